@@ -256,6 +256,8 @@ const WRITES = {
   delifeq: 857,
   msetex: 859,
   increx: 860,
+  "queue.next": 874,
+  "queue.ackall": 875,
 };
 
 export type ReadName = keyof typeof READS;

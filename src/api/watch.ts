@@ -1,10 +1,11 @@
 /** Watches: the changes of one shard, in the order of its revisions. */
 import type { ErrorCode } from "../core/errors.ts";
+import type { WaiterCall } from "../core/key-waits.ts";
 import type { Crossing } from "../core/crossings.ts";
 
 /** How a key came to be changed. */
 export interface WatchedCause {
-  /** The last command that changed it. */
+  /** The command that changed it. */
   readonly command: string;
   /** It was given a time to live. */
   readonly expires: boolean;
@@ -42,8 +43,13 @@ export interface WatchOptions {
   readonly from?: number;
   /** Only keys with this prefix, in internal form. A flush matches every prefix. */
   readonly prefix?: Uint8Array;
-  /** Include the cause of each change. Only events from the local replica have one. */
+  /**
+   * Include the cause of each change, and report a key once for each command that changed it. Only events from
+   * the local replica do so.
+   */
   readonly causes?: boolean;
+  /** Report which blocking pops the shard has called. */
+  readonly calls?: boolean;
   /** Emit an event without changes whenever keys move out of or into the shard. */
   readonly crossings?: boolean;
   /**
@@ -67,8 +73,11 @@ export interface WatchRefusal {
 export interface WatchListener {
   /** Once, before all events: they begin after this revision. */
   onStart(revision: number): void;
-  /** Events in order, without gaps or duplicates. Covers all revisions up to `upTo`, even if none matched. */
-  onEvents(events: readonly WatchEvent[], upTo: number): void;
+  /**
+   * Events in order, without gaps or duplicates. Covers all revisions up to `upTo`, even if none matched.
+   * `calls` has all that the shard made meanwhile, if they were asked for and the local replica knows them.
+   */
+  onEvents(events: readonly WatchEvent[], upTo: number, calls?: readonly WaiterCall[]): void;
   /**
    * The last call. `compacted`: events were missed, because the listener was away or paused for too long;
    * read the current state and continue from `resumeFrom`. After any other error, `resumeFrom` is the last

@@ -7,6 +7,9 @@
  *
  * Waiters for the same thing form a line (a queue). Only the front retries: if it fails, the others would
  * too. A waiter for several keys joins a line for each.
+ *
+ * A shard *calls* a blocking pop by its name when its turn has come. Where a watch reports these calls, a
+ * change that they account for wakes no other pop.
  */
 import { binaryBytes, binaryString } from "./bytes.ts";
 import { isCutOff } from "./cut-off.ts";
@@ -30,7 +33,17 @@ export interface NotYet {
 
 export type WaitEnd = "done" | "timeout" | "cancelled";
 
+export interface WaiterCall {
+  /** A binary string. */
+  readonly key: string;
+  readonly waiter: string;
+}
+
 export interface Wait {
+  /** The name by which the shard calls it. The waiters of a line all have one, or none has. */
+  readonly name?: string | undefined;
+  /** It tries when a push to its key is announced with `expect`. */
+  readonly isEager?: boolean;
   /** Full keys, including the keyspace prefix. A change to any of them triggers a retry. */
   readonly keys: readonly Uint8Array[];
   /** Names what is waited for. Waiters for one key share a line if this is equal; null shares none. */
@@ -50,11 +63,15 @@ export interface Wait {
   onCutOff?(detail: string): void;
 }
 
-type Changes = readonly ({ readonly kind: "flush" } | { readonly key: Uint8Array })[];
+type Changes = readonly ({ readonly kind: "flush" } | { readonly kind?: string; readonly key: Uint8Array })[];
 
 interface ShardListener {
   onStart(): void;
-  onEvents(events: readonly { readonly changes: Changes }[]): void;
+  onEvents(
+    events: readonly { readonly changes: Changes }[],
+    upTo?: number,
+    calls?: readonly WaiterCall[],
+  ): void;
   onEnd(error: ErrorCode, detail: string): void;
 }
 
@@ -88,6 +105,8 @@ interface Waiter {
   timer: TimerHandle | null;
   state: "trying" | "waiting" | "over";
   inLine: boolean;
+  /** The shard has called it since its last attempt began. */
+  isCalled: boolean;
   cancelled: boolean;
 }
 
@@ -110,6 +129,10 @@ interface WaitedKey {
   readonly lines: Map<Line["name"], Line>;
   /** The counter at its last change. */
   changed: number;
+  /** The counter at the last change that concerns waiters with a name. */
+  stocked: number;
+  /** Wakes those waiters if elements are left, as the one that was called may be dead. */
+  lateWake: TimerHandle | null;
   watch: SharedWatch | null;
 }
 
@@ -128,6 +151,7 @@ interface SharedWatch {
 export class KeyWaits {
   readonly #host: KeyWaitsHost;
   readonly #keys = new Map<string, WaitedKey>();
+  readonly #named = new Map<string, Waiter>();
   readonly #watches = new Map<GroupId, SharedWatch>();
   /** Lines are served in a loop, so that attempts that answer at once do not nest. */
   readonly #toServe = new Set<Line>();
@@ -154,10 +178,23 @@ export class KeyWaits {
       timer: null,
       state: "waiting",
       inLine: false,
+      isCalled: false,
       cancelled: false,
     };
+    if (wait.name !== undefined) this.#named.set(wait.name, waiter);
     this.#try(waiter);
     return () => this.#cancel(waiter);
+  }
+
+  /** A push to the key has just been sent: the attempt of an eager waiter follows it, into its log entry. */
+  expect(key: Uint8Array): void {
+    if (this.#named.size === 0) return;
+    let first: Waiter | undefined;
+    for (const { waiters } of this.#keys.get(binaryString(key))?.lines.values() ?? []) {
+      const waiter = waiters.find(({ state }) => state === "waiting");
+      if (waiter !== undefined && waiter.rank < (first?.rank ?? Infinity)) first = waiter;
+    }
+    if (first?.wait.isEager === true) this.#try(first);
   }
 
   /** Cancels every wait; later ones end after their first attempt. */
@@ -169,7 +206,14 @@ export class KeyWaits {
   }
 
   #join(key: string, name: Line["name"]): Line {
-    const waited: WaitedKey = this.#keys.get(key) ?? { name: key, lines: new Map(), changed: 0, watch: null };
+    const waited: WaitedKey = this.#keys.get(key) ?? {
+      name: key,
+      lines: new Map(),
+      changed: 0,
+      stocked: 0,
+      lateWake: null,
+      watch: null,
+    };
     this.#keys.set(key, waited);
     const line = waited.lines.get(name) ?? { waited, name, waiters: [], size: 0, streak: 0 };
     waited.lines.set(name, line);
@@ -186,6 +230,7 @@ export class KeyWaits {
     waiter.timer?.cancel();
     waiter.state = "trying";
     waiter.tried = this.#counter;
+    waiter.isCalled = false;
     waiter.wait.attempt((notYet) => {
       for (const line of waiter.lines) line.streak = notYet === null ? line.streak + 1 : 0;
       if (notYet === null) this.#end(waiter, "done");
@@ -210,7 +255,8 @@ export class KeyWaits {
     waiter.state = "waiting";
     waiter.retryAt = now + (retryAfter ?? Infinity);
     waiter.refreshAt = now + (refreshAfter ?? Infinity);
-    this.#setTimer(waiter);
+    if (waiter.isCalled) this.#try(waiter);
+    else this.#setTimer(waiter);
     this.#serve(waiter.lines);
   }
 
@@ -246,7 +292,7 @@ export class KeyWaits {
           0,
           Math.max(1, Math.min(next.streak, MAX_CONCURRENT_ATTEMPTS)),
         ))
-          if (waiter.state === "waiting" && waiter.tried < next.waited.changed) this.#try(waiter);
+          if (waiter.state === "waiting" && waiter.tried < changeFor(waiter, next.waited)) this.#try(waiter);
       }
     } finally {
       this.#serving = false;
@@ -258,22 +304,49 @@ export class KeyWaits {
     waiter.state = "over";
     waiter.timer?.cancel();
     leaveLines(waiter);
+    if (wait.name !== undefined) this.#named.delete(wait.name);
     for (const line of lines) {
       const { waited } = line;
       if (--line.size === 0) waited.lines.delete(line.name);
       if (waited.lines.size > 0) continue;
       this.#keys.delete(waited.name);
+      waited.lateWake?.cancel();
       waited.watch?.keys.delete(waited);
     }
     wait.ended(end);
     this.#serve(lines);
   }
 
-  #wake(keys: Iterable<WaitedKey>): void {
+  /** `spared`: keys whose waiters with a name are not woken. */
+  #wake(keys: Iterable<WaitedKey>, spared?: ReadonlySet<WaitedKey>): void {
     for (const waited of Array.from(keys)) {
       waited.changed = ++this.#counter;
+      if (spared?.has(waited) !== true) waited.stocked = waited.changed;
       for (const line of Array.from(waited.lines.values())) this.#serve([line]);
     }
+  }
+
+  /** Lets the called waiters try. Returns the keys at which no other waiter with a name needs to. */
+  #onCalls(calls: readonly WaiterCall[], gone: ReadonlySet<WaitedKey>): ReadonlySet<WaitedKey> {
+    const spared = new Set(gone);
+    for (const waited of gone) {
+      waited.lateWake?.cancel();
+      waited.lateWake = null;
+    }
+    for (const { key, waiter: name } of calls) {
+      const waited = this.#keys.get(key);
+      if (waited === undefined) continue;
+      spared.add(waited);
+      if (!gone.has(waited))
+        waited.lateWake ??= this.#host.clock.setTimer(SOON.retryAfter, () => {
+          waited.lateWake = null;
+          this.#wake([waited]);
+        });
+      const waiter = this.#named.get(name);
+      if (waiter?.state === "waiting") this.#try(waiter);
+      else if (waiter !== undefined) waiter.isCalled = true;
+    }
+    return spared;
   }
 
   /** Waiters whose key has moved to another shard retry, and then watch that shard. */
@@ -308,6 +381,7 @@ export class KeyWaits {
     waited.watch = watch;
     // The watch may have started during the attempt.
     waited.changed = Math.max(waited.changed, watch.since);
+    waited.stocked = Math.max(waited.stocked, watch.since);
     return true;
   }
 
@@ -320,15 +394,19 @@ export class KeyWaits {
     watch.since = 0;
     watch.handle = this.#watchAll(watch.group, binaryBytes(watch.prefix), {
       onStart: wakeAll,
-      onEvents: (events) => {
+      onEvents: (events, _upTo, calls) => {
         watch.heard = true;
         const changed = new Set<WaitedKey>();
+        const gone = new Set<WaitedKey>();
         for (const change of events.flatMap(({ changes }) => changes)) {
           if (!("key" in change)) return wakeAll();
           const waited = this.#keys.get(binaryString(change.key));
-          if (waited !== undefined) changed.add(waited);
+          if (waited === undefined) continue;
+          changed.add(waited);
+          if (change.kind === "set") gone.delete(waited);
+          else gone.add(waited);
         }
-        return this.#wake(changed);
+        return this.#wake(changed, calls && this.#onCalls(calls, gone));
       },
       onEnd: (error, detail) => {
         watch.since = 0;
@@ -376,6 +454,9 @@ export class KeyWaits {
     for (const waited of watch.keys) waited.watch = null;
   }
 }
+
+const changeFor = ({ wait }: Waiter, waited: WaitedKey): number =>
+  wait.name === undefined ? waited.changed : waited.stocked;
 
 function leaveLines(waiter: Waiter): void {
   if (waiter.inLine) for (const { waiters } of waiter.lines) waiters.splice(waiters.indexOf(waiter), 1);

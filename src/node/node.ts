@@ -183,6 +183,7 @@ export class Node implements KvorumNode {
 
   execute(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     this.#prefixes.execute(call, options, done);
+    this.#blocked.follow(call);
   }
 
   #executeOnce(call: CommandCall, options: CallOptions, done: ReplyCallback): void {
@@ -204,6 +205,7 @@ export class Node implements KvorumNode {
     done: ReplyCallback,
   ): void {
     this.#prefixes.transaction(calls, watched, options, done);
+    for (const call of calls) this.#blocked.follow(call);
   }
 
   #transactOnce(

@@ -146,6 +146,10 @@ export class ShardApplier implements Applier {
     return this.#machine.transactions;
   }
 
+  get hasOffers(): boolean {
+    return this.#machine.hasOffers;
+  }
+
   get prepared(): ReadonlyMap<AttemptId, Prepared> {
     return this.transactions.prepared;
   }

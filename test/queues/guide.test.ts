@@ -111,8 +111,9 @@ test("the table of commands", async () => {
   const replies: unknown[] = [];
   for (const [, name, rest] of page.matchAll(/^\| `(QUEUE\.\w+) (.*?)`/gm))
     replies.push(await redis.call(name!, rest!.replace("receipt", () => receiptOf(replies[1])).split(" ")));
-  const [added, , renewed, acknowledged, job, nextAt] = replies;
+  const [added, , renewed, acknowledged, next, job, nextAt] = replies;
   expect([added, renewed, acknowledged]).toEqual([["@1", "added", "@2", "added"], [1], "OK"]);
+  expect(next).toEqual([expect.any(Array), expect.any(Number), [0]]);
   expect(JSON.stringify(job)).toMatch(/"result"."sent"/);
   expect(new Date(nextAt as number).getUTCHours()).toBe(15);
 });

@@ -6,10 +6,16 @@ import * as queueCalls from "../../api/types/queue/calls.ts";
 import type { Ack, FailOptions } from "../../api/types/queue/calls.ts";
 import type { Child, TakenJob } from "../../api/types/queue/replies.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
-import type { TransactionOptions } from "../transactions/transact.ts";
+import {
+  transact,
+  TRANSACTION_OPTIONS,
+  type TransactionBody,
+  type TransactionOptions,
+} from "../transactions/transact.ts";
 import { isTransient } from "../watch/waiting.ts";
 import { errorText } from "./error-text.ts";
 import { deferred, type Batcher } from "./batcher.ts";
+import type { Commits } from "./commits.ts";
 import { type Job, type JobHandler, type JobOutcome, PROGRESS } from "./job.ts";
 import type { Leased, Leases } from "./leases.ts";
 import type { Declared, Remote } from "./remote.ts";
@@ -25,6 +31,7 @@ export interface Worker<Data, Result, Tx> {
   readonly declared: Declared<never, Data, Result>;
   readonly leases: Leases;
   readonly acks: Batcher<Ack, boolean>;
+  readonly commits: Commits;
   write<R>(call: Call<R>): Promise<R>;
   report(error: unknown, job: Job<Data, Result, Tx>): void;
   /** Resolves when there is room for another handler. */
@@ -165,10 +172,11 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
 
   async commit<R extends Result | void>(
     body: (tx: Tx) => R | Promise<R>,
-    options?: TransactionOptions,
+    options: TransactionOptions = {},
   ): Promise<R> {
-    const { remote } = this.#worker;
-    const committed = remote.caller.transact<Tx, R>(async (tx, scope) => {
+    checkOptions(options, TRANSACTION_OPTIONS);
+    const { remote, commits } = this.#worker;
+    const acknowledging: TransactionBody<Tx, R> = async (tx, scope) => {
       // The shard of the first queue command decides the transaction, so its keys are not locked. The result
       // is filled in once known.
       const ack = deferred<Call<void>>();
@@ -176,7 +184,10 @@ export class Attempt<Data, Result, Tx> implements Job<Data, Result, Tx>, Leased 
       const result = await body(tx);
       ack.resolve(queueCalls.ack({ receipt: this.receipt, result: await this.#encode(result) }));
       return result;
-    }, options);
+    };
+    const committed = transact(remote.caller, acknowledging, options, null, (_caller, commit) =>
+      commits.send(commit),
+    );
     await this.#settle(committed.then(() => "completed"));
     return committed;
   }

@@ -2,16 +2,18 @@
 import { MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import type { ClientDriver } from "../driver.ts";
 
+type Send<Item, Answer> = (items: readonly Item[]) => Promise<readonly Answer[]>;
+
 export class Batcher<Item, Answer> {
   readonly #driver: ClientDriver;
-  readonly #send: (items: readonly Item[]) => Promise<readonly Answer[]>;
+  readonly #send: Send<Item, Answer>;
   #open: {
     readonly items: Item[];
     readonly answers: Promise<readonly Answer[]>;
-    readonly leave: () => void;
+    readonly leave: (send: Send<Item, Answer>) => void;
   } | null = null;
 
-  constructor(driver: ClientDriver, send: (items: readonly Item[]) => Promise<readonly Answer[]>) {
+  constructor(driver: ClientDriver, send: Send<Item, Answer>) {
     this.#driver = driver;
     this.#send = send;
   }
@@ -20,7 +22,7 @@ export class Batcher<Item, Answer> {
     if (this.#open === null) {
       const items: Item[] = [];
       const { promise: answers, resolve } = deferred<readonly Answer[]>();
-      this.#open = { items, answers, leave: () => resolve(this.#send(items)) };
+      this.#open = { items, answers, leave: (send) => resolve(send(items)) };
       this.#driver.defer(() => this.flush());
     }
     const { items, answers } = this.#open;
@@ -29,10 +31,15 @@ export class Batcher<Item, Answer> {
     return answers.then((all) => all[index]!);
   }
 
-  flush(): void {
+  get isEmpty(): boolean {
+    return this.#open === null;
+  }
+
+  /** `send` replaces the usual command for the items that are waiting. */
+  flush(send: Send<Item, Answer> = this.#send): void {
     const open = this.#open;
     this.#open = null;
-    open?.leave();
+    open?.leave(send);
   }
 }
 

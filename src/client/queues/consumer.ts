@@ -12,11 +12,13 @@ import type { Millis } from "../../core/machine.ts";
 import type { Call } from "../../api/types/call.ts";
 import * as queueCalls from "../../api/types/queue/calls.ts";
 import { DEFAULT_LEASE_MS, MAX_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
+import type { Taken } from "../../api/types/queue/replies.ts";
 import { type AbortSignalLike, KEEPS_OUTCOME, onAbort } from "../calls/abort-signal.ts";
 import type { ClientDriver } from "../driver.ts";
 import { isTransient, STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";
 import { Attempt, type Worker } from "./attempt.ts";
 import { type Deferred, deferred, Batcher } from "./batcher.ts";
+import { Commits } from "./commits.ts";
 import type { Job } from "./job.ts";
 import { Leases } from "./leases.ts";
 import type { Declared, Remote } from "./remote.ts";
@@ -106,6 +108,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
       write,
       leases: new Leases(remote, lease),
       acks: new Batcher(driver, (acks) => write(queueCalls.ackMany(acks))),
+      commits: new Commits(remote),
       report: (error, job) => this.#report(error, job),
       started: async (attempt) => {
         this.#running.add(attempt);
@@ -280,12 +283,9 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
   async #take(): Promise<{ readonly value: null } | NotYet> {
     const worker = this.#worker;
     const { clock } = this.#driver;
-    // Acknowledgements may unblock the next job of a group.
-    worker.acks.flush();
     const count = Math.min(MAX_JOBS_PER_COMMAND, this.#concurrency - this.#working.size);
     let askedAt = clock.now();
-    const options = { ...WRITING, signal: this.#stopping.signal, [KEEPS_OUTCOME]: true };
-    const taken = await worker.remote.write(queueCalls.take({ count, lease: this.#lease }), options);
+    const taken = await this.#acknowledgeAndTake({ count, lease: this.#lease });
     this.#isCutOff = false;
     let { jobs } = taken;
     if (jobs.length === 0) return { retryAfter: taken.dueIn };
@@ -303,6 +303,23 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
       this.#ready.push(attempt);
     }
     return { value: null };
+  }
+
+  /** The acknowledgements come first, as they may unblock the next job of a group. */
+  #acknowledgeAndTake(wanted: { count: number; lease: Millis }): Promise<Taken> {
+    const { acks, remote, write } = this.#worker;
+    if (!acks.isEmpty && remote.isUpgraded)
+      return new Promise((resolve) =>
+        acks.flush((all) => {
+          // Stopping does not abort this write, as its acknowledgements have to arrive.
+          const taken = write(queueCalls.next(wanted, all));
+          resolve(taken);
+          return taken.then(({ held }) => held);
+        }),
+      );
+    acks.flush();
+    const options = { ...WRITING, signal: this.#stopping.signal, [KEEPS_OUTCOME]: true };
+    return remote.write(queueCalls.take(wanted), options);
   }
 
   #report(error: unknown, job: Job<Data, Result, Tx> | undefined): void {

@@ -1,7 +1,8 @@
-import { expect, expectTypeOf, test } from "vitest";
+import { expect, expectTypeOf, test, vi } from "vitest";
 import { z } from "zod";
 import { FakeCluster, NO_FAULTS, passing } from "../cluster.testkit.ts";
 import { type ConsumeOptions, type Database, type Job, queue } from "../index.ts";
+import { Remote } from "./remote.ts";
 
 const keyspaces = {
   jobs: queue<number>({ defaults: { backoff: 10, attempts: 3 } }),
@@ -73,7 +74,7 @@ test("a loop that awaits run has `concurrency` handlers at work, and acknowledge
       numbers(40).map(({ data }) => data * 2),
     );
     expect(most).toBe(8);
-    expect(story.sent("queue.mack")).toBeLessThan(20);
+    expect(story.sent("queue.mack") + story.sent("queue.next")).toBeLessThan(20);
     expect(story.errors).toEqual([]);
   }));
 
@@ -161,6 +162,18 @@ test("a commit that fails is never followed by an acknowledgement, even if the h
     );
     await expect(db.jobs.result(id)).rejects.toThrow("no stock");
   }));
+
+test.each([4, 5])(
+  "under cluster version %i, a job takes one write if that can acknowledge and take",
+  (version) =>
+    told(async (db, story) => {
+      vi.spyOn(Remote.prototype, "isUpgraded", "get").mockReturnValue(version === 5);
+      const added = await db.jobs.enqueueMany(numbers(10));
+      story.work(db, {}, ({ data }) => data);
+      expect(await db.jobs.result(added[9]!.id)).toBe(9);
+      expect([story.sent("queue.next"), story.sent("queue.mack")]).toEqual(version === 5 ? [10, 0] : [0, 10]);
+    }).finally(() => vi.restoreAllMocks()),
+);
 
 test("a result that cannot be stored is reported, and the work is not repeated", () =>
   told(async (db, story) => {

@@ -2,6 +2,7 @@
 import type { WriteName } from "../../api/command-ids.ts";
 import type { Call } from "../../api/types/call.ts";
 import type { JobSettings } from "../../api/types/queue/calls.ts";
+import { COMBINED_ACKS_VERSION } from "../../api/types/queue/limits.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
@@ -41,6 +42,11 @@ export class Remote {
 
   get maxValueBytes(): number {
     return this.caller.driver.keyspace(this.names.keyspace)?.limits.maxValueBytes ?? Infinity;
+  }
+
+  /** Whether all nodes know the commands that acknowledge jobs together with other work. */
+  get isUpgraded(): boolean {
+    return (this.caller.driver.topology?.clusterVersion ?? 0) >= COMBINED_ACKS_VERSION;
   }
 
   read<R>(call: Call<R>, options?: ReadOptions): Promise<R> {

@@ -8,6 +8,7 @@ import type { Bounds } from "../calls/options.ts";
 import { accepted, numberOf } from "../calls/replies.ts";
 import { arrayOf } from "../../api/types/replies.ts";
 import type { PlacedKey, Target } from "../machine/call.ts";
+import type { WatchedKey } from "../../api/operation.ts";
 import type { ClientCommand } from "../../api/transport.ts";
 import { type Fence, fenceCheck } from "./fence.ts";
 import type { TransactionScope } from "./scope.ts";
@@ -23,6 +24,27 @@ interface Touched extends PlacedKey {
   isContended: boolean;
   readonly writes: Operation<unknown>[];
 }
+
+/** The request that commits an attempt. */
+export interface Commit {
+  /** All keys that it names, and those of them that it writes. */
+  readonly keys: readonly PlacedKey[];
+  readonly written: readonly PlacedKey[];
+  readonly decider: Uint8Array | null;
+  readonly watched: readonly WatchedKey[];
+  readonly calls: readonly ClientCommand[];
+  readonly bounds: Bounds;
+}
+
+export type CommitSender = (caller: Caller, commit: Commit) => Promise<unknown>;
+
+export const sendCommit: CommitSender = (caller, { keys, written, decider, watched, calls, bounds }) =>
+  caller.write(
+    { kind: "shards", keys, decider },
+    { kind: "transaction", mode: "atomic", watched, calls },
+    written.length > 0 ? "conditional" : "harmless",
+    { ...bounds, delivery: "exactly-once" },
+  );
 
 /** The number of versions fetched per request. */
 const CHECKED_AT_ONCE = 1000;
@@ -121,7 +143,7 @@ export class Attempt {
    * Throws `conflict` if a key that was read has changed. With `yields`, also throws it instead of writing a
    * key at which others are queued, since a client that commits in a loop would starve them.
    */
-  async commit(fence: Fence | undefined, turns: Turns, yields: boolean): Promise<void> {
+  async commit(fence: Fence | undefined, turns: Turns, yields: boolean, send = sendCommit): Promise<void> {
     if (!this.writes && fence === undefined) return this.confirmReads();
     const watched = this.#end().map(({ key, version }) => ({ key, version: version! }));
     const written = [...this.#keys.values()].filter(({ writes }) => writes.length > 0);
@@ -135,12 +157,7 @@ export class Attempt {
     }
     // A queue's single key is hot, so let its shard decide: the deciding shard's keys are not locked.
     const decider = this.#writes.find(({ name }) => name.startsWith("queue."))?.key ?? null;
-    await this.#caller.write(
-      { kind: "shards", keys, decider },
-      { kind: "transaction", mode: "atomic", watched, calls },
-      this.writes ? "conditional" : "harmless",
-      { ...this.#bounds(), delivery: "exactly-once" },
-    );
+    await send(this.#caller, { keys, written, decider, watched, calls, bounds: this.#bounds() });
     turns.onCommitted(written);
   }
 

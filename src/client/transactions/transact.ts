@@ -8,7 +8,7 @@ import type { Millis } from "../../core/machine.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Bounds, BOUNDS, WRITE_OPTIONS } from "../calls/options.ts";
-import { Attempt, type Snapshot } from "./attempt.ts";
+import { Attempt, type CommitSender, type Snapshot } from "./attempt.ts";
 import type { Fence } from "./fence.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "./scope.ts";
 import { Turns } from "./turns.ts";
@@ -66,6 +66,7 @@ export async function transact<Tx, R>(
   body: TransactionBody<Tx, R>,
   options: TransactionOptions,
   keyspace: string | null = null,
+  send?: CommitSender,
 ): Promise<R> {
   const { signal, fence } = options;
   const { timeout, attempts, deadline, bounds } = limitsOf(caller, options);
@@ -84,7 +85,7 @@ export async function transact<Tx, R>(
           commitBegan = clock.now();
           // Yield to waiters only if another run is possible: they may belong to a dead client.
           const mayRunAgain = made < attempts && deadline - commitBegan > 3 * (commitBegan - began);
-          return attempt.commit(fence, turns, mayRunAgain && turns.areOffered);
+          return attempt.commit(fence, turns, mayRunAgain && turns.areOffered, send);
         },
       );
       if (!(outcome instanceof KvorumError)) return outcome.result;

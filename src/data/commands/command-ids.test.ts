@@ -99,6 +99,12 @@ const GIVEN: Readonly<Record<number, string>> = {
 
   // Size limits
   810: ".bound .measure .evict .evict-none .used .candidates .size",
+
+  // Offers to waiting pops
+  870: ".wish-turn .last-turn .line-wish .line-collect",
+
+  // Queues, continued
+  874: "queue.next queue.ackall",
 };
 
 test("every command keeps the number that it was given", () => {

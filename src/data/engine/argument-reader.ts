@@ -118,7 +118,7 @@ export function parsedCommand<Request>(
   return {
     ...facts,
     doc: [group, null, summary] as const,
-    peerVersion: 4,
+    peerVersion: facts.peerVersion ?? 4,
     cannotMerge,
     validate: (args: Args) => failureOrNull(requestOf(args)),
     blocking:

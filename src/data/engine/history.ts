@@ -18,12 +18,13 @@
  */
 import { readU32, writeU32 } from "../../core/big-endian.ts";
 import { binaryString } from "../../core/bytes.ts";
+import type { WaiterCall } from "../../core/key-waits.ts";
 import type { Crossing } from "../../core/crossings.ts";
 import { bodyOffset, copyOf, type Header, isCollection, stringValue } from "./header.ts";
 
 /** The cause of a key's change, for watchers that request it. */
 export interface ChangeCause {
-  /** The number of the last command that changed it. */
+  /** The id of the command that changed it. */
   readonly command: number;
   /** It was given a time to live. */
   readonly expires: boolean;
@@ -64,6 +65,7 @@ export const MAX_EVENT_VALUE_BYTES = 64 * 1024;
 const LARGEST_SHARE = 1 / 4;
 
 const MAX_CROSSINGS = 1024;
+const MAX_CALLS = 8192;
 const MAX_GAPS = 64;
 
 /** Events stand in blocks of at most so many bytes; those of a small history are smaller. */
@@ -73,6 +75,10 @@ const BLOCKS = 8;
 
 /** What follows the key: nothing, or the header with the value in it. */
 const KIND = { set: 0, setWithHeader: 1, delete: 2, expire: 3, flush: 4 } as const;
+/** Added to the kind of a change that a later one of its key follows in the event. The count omits these. */
+const SUPERSEDED = 0x80;
+/** An event keeps at most this share of the history's number of changes as superseded ones. */
+const SUPERSEDED_SHARE = 1 / 2;
 
 /** Enough for the length, revision and count of an event, and for kind and lengths of a change. */
 const EVENT_HEADER_BYTES = 20;
@@ -82,7 +88,7 @@ const CHANGE_HEADER_BYTES = 14;
  * A block of encoded events.
  *
  * ```
- * event  = bytes of all that follows u32 | revision varint | count varint | change × count
+ * event  = bytes of all that follows u32 | revision varint | count varint | changes
  * change = kind u8 | (not of a flush:) cause varint | key length varint | key
  *          | (of setWithHeader:) header length varint | header
  * ```
@@ -96,6 +102,19 @@ interface Block {
   changes: number;
 }
 
+/** A change of the current operation. */
+interface Noted {
+  readonly key: string;
+  /** A header means that the key was set. */
+  readonly state: Header | "delete" | "expire";
+  /** Twice the id of its command, plus 1 if the key was given a time to live. */
+  readonly cause: number;
+  /** Tells apart the runs of commands. */
+  readonly run: number;
+  /** Its place among the operation's changes. */
+  readonly order: number;
+}
+
 export class History {
   readonly #limits: HistoryLimits;
   #blocks: Block[] = [];
@@ -103,29 +122,29 @@ export class History {
   #head = 0;
   #bytes = 0;
   #changes = 0;
-  /**
-   * Changes of the current operation, ordered by each key's last change. A header means that the key was set.
-   */
-  readonly #pending = new Map<string, Header | "delete" | "expire">();
-  /**
-   * For each pending key: twice the number of the command that last changed it, plus 1 if it was given a time
-   * to live.
-   */
-  readonly #causes = new Map<string, number>();
+  /** The last change of each key in the current operation, in the order of those changes. */
+  readonly #pending = new Map<string, Noted>();
+  /** The changes that later commands of the operation have replaced. */
+  #superseded: Noted[] = [];
+  #notes = 0;
   /**
    * Fast path for operations that set a single key, which need no map. Unused while `#pending` is not empty.
    */
   #onlyKey = "";
   #onlyHeader: Header | null = null;
   #onlyCause = 0;
-  /** The id of the running command. */
-  command = 0;
+  #onlyRun = 0;
+  #command = 0;
+  #run = 0;
   #flushed = false;
   /** The current operation changed more than fits, so the whole history will be dropped with it. */
   #overflows = false;
   /** The changes of a script that may yet be undone. */
-  #heldBack: [key: string, state: Header | "delete" | "expire", cause: number][] | null = null;
+  #heldBack: Noted[] | null = null;
   readonly #crossings: Crossing[] = [];
+  /** The latest calls of waiters, and the revision of the last one that was dropped. */
+  readonly #calls: (WaiterCall & { readonly revision: number })[] = [];
+  #callsStart = 0;
   /**
    * Revisions between `after` and `before` were skipped here; a watcher that has one got it from another
    * history.
@@ -136,6 +155,16 @@ export class History {
 
   constructor(limits: HistoryLimits = DEFAULT_HISTORY_LIMITS) {
     this.#limits = limits;
+  }
+
+  /** The id of the running command. Setting it begins a run of that command. */
+  get command(): number {
+    return this.#command;
+  }
+
+  set command(id: number) {
+    this.#command = id;
+    this.#run++;
   }
 
   /** Every event after this revision is here. */
@@ -175,11 +204,12 @@ export class History {
     if (
       this.#heldBack === null &&
       this.#pending.size === 0 &&
-      (this.#onlyHeader === null || this.#onlyKey === key)
+      (this.#onlyHeader === null || (this.#onlyRun === this.#run && this.#onlyKey === key))
     ) {
       this.#onlyKey = key;
       this.#onlyHeader = header;
       this.#onlyCause = cause;
+      this.#onlyRun = this.#run;
     } else {
       this.#note(key, header, cause);
     }
@@ -197,12 +227,24 @@ export class History {
   release(keeps: boolean): void {
     const changes = this.#heldBack ?? [];
     this.#heldBack = null;
-    if (keeps) for (const [key, state, cause] of changes) this.#note(key, state, cause);
+    if (keeps) for (const change of changes) this.#keep(change);
   }
 
   noteCrossing(crossing: Crossing): void {
     if (this.#crossings.push(crossing) > MAX_CROSSINGS)
       this.#start = Math.max(this.#start, this.#crossings.shift()!.revision);
+  }
+
+  noteCall(revision: number, key: string, waiter: string): void {
+    if (this.#calls.push({ revision, key, waiter }) > MAX_CALLS)
+      this.#callsStart = this.#calls.splice(0, MAX_CALLS / 2).at(-1)!.revision;
+  }
+
+  /** The waiters that were called in these revisions; undefined if some have been forgotten. */
+  calls(after: number, upTo: number): readonly WaiterCall[] | undefined {
+    if (after < this.#callsStart) return undefined;
+    const first = this.#calls.findLastIndex(({ revision }) => revision <= after) + 1;
+    return this.#calls.slice(first).filter(({ revision }) => revision <= upTo);
   }
 
   /** Records that the current operation skips the revisions between these two. */
@@ -218,33 +260,50 @@ export class History {
 
   noteFlush(): void {
     this.#onlyHeader = null;
-    this.#pending.clear();
-    this.#causes.clear();
+    this.#clearPending();
     this.#flushed = true;
     this.#overflows = false;
   }
 
   #keepOnly(): void {
     if (this.#onlyHeader === null) return;
-    this.#pending.set(this.#onlyKey, this.#onlyHeader);
-    this.#causes.set(this.#onlyKey, this.#onlyCause);
+    const key = this.#onlyKey;
+    this.#pending.set(key, {
+      key,
+      state: this.#onlyHeader,
+      cause: this.#onlyCause,
+      run: this.#onlyRun,
+      order: 0,
+    });
     this.#onlyHeader = null;
   }
 
-  #note(key: string, state: Header | "delete" | "expire", cause: number): void {
+  #note(key: string, state: Noted["state"], cause: number): void {
     if (this.#overflows) return;
-    if (this.#heldBack !== null) {
-      this.#heldBack.push([key, state, cause]);
-      return;
-    }
+    const change = { key, state, cause, run: this.#run, order: ++this.#notes };
+    if (this.#heldBack === null) this.#keep(change);
+    else this.#heldBack.push(change);
+  }
+
+  #keep(change: Noted): void {
+    if (this.#overflows) return;
     this.#keepOnly();
-    this.#pending.delete(key);
-    this.#pending.set(key, state);
-    this.#causes.set(key, cause);
+    const earlier = this.#pending.get(change.key);
+    if (earlier !== undefined) {
+      this.#pending.delete(change.key);
+      const isOwnEvent = earlier.run !== change.run || earlier.state === "expire";
+      if (isOwnEvent && this.#superseded.length < this.#limits.changes * SUPERSEDED_SHARE)
+        this.#superseded.push(earlier);
+    }
+    this.#pending.set(change.key, change);
     if (this.#pending.size <= this.#limits.changes) return;
     this.#overflows = true;
+    this.#clearPending();
+  }
+
+  #clearPending(): void {
     this.#pending.clear();
-    this.#causes.clear();
+    if (this.#superseded.length > 0) this.#superseded = [];
   }
 
   #forgetAll(): void {
@@ -285,15 +344,18 @@ export class History {
     if (this.#pending.size === 0 && !this.#flushed) return;
     let bytes = EVENT_HEADER_BYTES + (this.#flushed ? CHANGE_HEADER_BYTES : 0);
     let valueBytes = 0;
-    for (const [key, state] of this.#pending) {
+    for (const { key, state } of this.#pending.values()) {
       bytes += CHANGE_HEADER_BYTES + key.length;
       valueBytes += carriedBytes(state);
     }
+    let supersededBytes = 0;
+    for (const { key } of this.#superseded) supersededBytes += CHANGE_HEADER_BYTES + key.length;
+    if (bytes + supersededBytes <= this.#limits.bytes * LARGEST_SHARE) bytes += supersededBytes;
+    else this.#superseded = [];
     // One event must not push out all others.
     const withValues = bytes + valueBytes <= this.#limits.bytes * LARGEST_SHARE;
     this.#write(revision, withValues, withValues ? bytes + valueBytes : bytes);
-    this.#pending.clear();
-    this.#causes.clear();
+    this.#clearPending();
     this.#flushed = false;
   }
 
@@ -303,10 +365,17 @@ export class History {
     const { bytes } = block;
     const count = this.#pending.size + (this.#flushed ? 1 : 0);
     let at = putVarint(bytes, putVarint(bytes, block.length + 4, revision), count);
+    const changes =
+      this.#superseded.length === 0
+        ? this.#pending.values()
+        : [...this.#superseded, ...this.#pending.values()].sort((a, b) => a.order - b.order);
     if (this.#flushed) bytes[at++] = KIND.flush;
-    for (const [key, state] of this.#pending) {
-      const cause = this.#causes.get(key)!;
-      at = putChange(bytes, at, key, state, cause, withValues && carriedBytes(state) > 0);
+    for (const change of changes) {
+      const { key, state, cause } = change;
+      const isLast = this.#superseded.length === 0 || this.#pending.get(key) === change;
+      const begin = at;
+      at = putChange(bytes, at, key, state, cause, isLast && withValues && carriedBytes(state) > 0);
+      if (!isLast) bytes[begin]! |= SUPERSEDED;
     }
     this.#end(block, revision, at, count);
   }
@@ -377,7 +446,7 @@ export class History {
   /**
    * Returns events after `revision`, oldest first: at least one, up to about `bytes`, and only changes under
    * `prefix`. `upTo` is the last revision covered. `revision` must not be before `start`. `causes` includes
-   * the cause of each change.
+   * the cause of each change, and the changes of a key by earlier commands of the same operation.
    */
   after(
     revision: number,
@@ -426,7 +495,6 @@ function carriedBytes(state: Header | "delete" | "expire"): number {
 
 interface StoredEvent {
   readonly revision: number;
-  readonly count: number;
   /** Where its changes begin, and where the next event does. */
   readonly changes: number;
   readonly end: number;
@@ -435,20 +503,22 @@ interface StoredEvent {
 function eventAt(bytes: Uint8Array, at: number): StoredEvent {
   const size = readU32(bytes, at);
   const revision = varintAt(bytes, at + 4);
-  const count = varintAt(bytes, behindVarint);
-  return { revision, count, changes: behindVarint, end: at + 4 + size };
+  // Skips the count.
+  varintAt(bytes, behindVarint);
+  return { revision, changes: behindVarint, end: at + 4 + size };
 }
 
 function changesUnder(
   bytes: Uint8Array,
-  { changes: begin, count }: StoredEvent,
+  { changes: begin, end }: StoredEvent,
   prefix: string,
   causes: boolean,
 ): KeyChange[] {
   const changes: KeyChange[] = [];
   let at = begin;
-  for (let left = count; left > 0; left--) {
-    const kind = bytes[at++]!;
+  while (at < end) {
+    const isSuperseded = (bytes[at]! & SUPERSEDED) !== 0;
+    const kind = bytes[at++]! & ~SUPERSEDED;
     if (kind === KIND.flush) {
       changes.push({ kind: "flush" });
       continue;
@@ -463,7 +533,7 @@ function changesUnder(
       at = behindVarint + headerBytes;
       value = stringValue(bytes.subarray(behindVarint, at));
     }
-    if (!key.startsWith(prefix)) continue;
+    if (!key.startsWith(prefix) || (isSuperseded && !causes)) continue;
     const cause = causes ? { cause: { command: Math.floor(number / 2), expires: number % 2 === 1 } } : {};
     if (kind === KIND.delete) changes.push({ kind: "delete", key, ...cause });
     else if (kind === KIND.expire) changes.push({ kind: "expire", key, ...cause });

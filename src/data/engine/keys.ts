@@ -2,6 +2,7 @@
  * Finds, stores and removes keys, and maintains their indexes and counts. All commands go through this
  * module, so the invariants of data/RECORDS.md are kept in one place.
  */
+import { TYPES } from "../../api/types/table.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import type { ExpiryUnit } from "./expiry-time.ts";
 import {
@@ -24,6 +25,9 @@ import {
 } from "./header.ts";
 import { reachedSince } from "./rewinds.ts";
 import type { ShardContext } from "./shard-state.ts";
+
+const LIST = TYPES.list.code;
+const SORTED_SET = TYPES.zset.code;
 
 /** The header of a key that exists at the context's time. */
 export function findKey(records: RecordReader, context: ShardContext, key: string): Header | undefined {
@@ -162,6 +166,8 @@ export function storeKey(
 ): void {
   storeKeyQuietly(records, context, key, old, header, givenIn);
   context.shard.history.noteSet(key, header, givenIn !== null);
+  const type = headerType(header);
+  if (type === LIST || type === SORTED_SET) context.shard.stockedKeys?.add(key);
 }
 
 /**

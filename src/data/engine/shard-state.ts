@@ -58,6 +58,11 @@ export class ShardState {
    */
   stamp = 0;
   notesOrigins = false;
+  /**
+   * Lists and sorted sets whose waiters may be served once the current operation ends. Not part of the meta.
+   * Null where nobody serves waiters: in trial runs, and before all nodes are upgraded.
+   */
+  stockedKeys: Set<string> | null = null;
   /** Number of the last command. */
   version = 0;
   /**

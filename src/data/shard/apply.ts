@@ -61,6 +61,9 @@ import { countRead, type KeyCounts } from "../engine/key-counts.ts";
 import type { KeyUses } from "../engine/key-uses.ts";
 import { refusesGrowth } from "./eviction/refusal.ts";
 import { CountedRecords } from "./eviction/counted-records.ts";
+import { OFFERS_VERSION } from "../engine/blocking.ts";
+import { Offers } from "../commands/pops/offers.ts";
+import { reviewsOffers, WaiterService } from "./serving-waiters.ts";
 import { declaredKeysOf } from "../engine/scope.ts";
 
 export type RunStep =
@@ -166,6 +169,11 @@ export class ShardMachine {
     return this.#state.transactions;
   }
 
+  /** Whether elements have been popped for waiters that have not collected them yet. */
+  get hasOffers(): boolean {
+    return new Offers(this.#records).size > 0;
+  }
+
   /** The prepared transactions that must finish before this read can see all acknowledged writes. */
   blockersOf(read: Operation, now: number, waited: boolean): readonly Blocker<AttemptId>[] {
     return blockersOfRead(this.#records, this.#state, read, now, waited);
@@ -194,6 +202,8 @@ export class ShardMachine {
   start(batch: Batch, observer?: BatchObserver): BatchRun {
     invariant(!this.busy, "a batch was started in the middle of another one");
     this.#state.advance(batch.time, batch.clusterVersion ?? 1);
+    const servesWaiters = (batch.clusterVersion ?? 1) >= OFFERS_VERSION;
+    this.#state.stockedKeys = servesWaiters ? (this.#state.stockedKeys ?? new Set()) : null;
     this.#run = new BatchRun(this.#records, this.#state, this.#applying, batch, observer, () => {
       this.#run = null;
     });
@@ -311,6 +321,8 @@ export class BatchRun {
   #task: Task<Reply> | null = null;
   /** A script that has paused, or waits for ranges. */
   #script: Task<Reply> | null = null;
+  /** The service of waiters that follows an operation, if it has paused. */
+  #serving: Work<void> | null = null;
   /** What the last command answered. */
   #reply: Reply = null;
   #done = false;
@@ -342,15 +354,23 @@ export class BatchRun {
     );
     if (loaded !== undefined) this.#context.loaded = loaded;
     const { operations } = this.#batch;
-    while (this.#replies.length < operations.length) {
-      const operation = operations[this.#replies.length]!;
-      if (this.#counted === null && this.#state.bound?.size)
-        this.#records = this.#counted = new CountedRecords(this.#records, this.#state);
-      const step = this.#advance(operation);
-      if (step !== null) return step;
-      this.#counted?.settle();
-      if (operation.serial !== undefined) this.#rememberNumbered(operation.serial);
-      this.#state.history.commit(this.#state.version);
+    while (this.#replies.length < operations.length || this.#serving !== null) {
+      if (this.#serving === null) {
+        const operation = operations[this.#replies.length]!;
+        if (this.#counted === null && this.#state.bound?.size)
+          this.#records = this.#counted = new CountedRecords(this.#records, this.#state);
+        const step = this.#advance(operation);
+        if (step !== null) return step;
+        this.#counted?.settle();
+        if (operation.serial !== undefined) this.#rememberNumbered(operation.serial);
+        this.#state.history.commit(this.#state.version);
+        this.#serving = this.#serveWaiters(operation);
+      }
+      if (this.#serving !== null) {
+        if (this.#serving.next().done !== true) return PAUSE;
+        this.#serving = null;
+        this.#counted?.settle();
+      }
       this.#observer?.onOperationDone();
       if (this.#replies.length < operations.length && this.#context.meter.endsPiece()) return PAUSE;
     }
@@ -358,6 +378,14 @@ export class BatchRun {
     this.#done = true;
     this.#finished();
     return { type: "done", replies: this.#replies };
+  }
+
+  #serveWaiters(after: Operation): Work<void> | null {
+    const { stockedKeys } = this.#state;
+    if (stockedKeys === null) return null;
+    const reviews = reviewsOffers(after);
+    if (!reviews && stockedKeys.size === 0) return null;
+    return new WaiterService(this.#records, this.#context, this.#batch).run(reviews);
   }
 
   /** Runs the operation to its end (null), or to the next load or pause. */

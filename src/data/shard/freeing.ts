@@ -3,6 +3,7 @@
  * commands for that.
  */
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import { Offers } from "../commands/pops/offers.ts";
 import { OK, type Reply } from "../../core/reply.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, readCommand, writeCommand } from "../engine/define.ts";
@@ -211,7 +212,9 @@ export function firstDeadline(loaded: readonly LoadedRange[]): number {
 }
 
 /** When the next `.expire` has something to do, in milliseconds, or -1. For a host that has just started. */
-function readNextExpiry(_records: RecordReader, _args: Args, context: ShardContext): Reply {
+function readNextExpiry(records: RecordReader, _args: Args, context: ShardContext): Reply {
+  // The review of offers that follows `.expire` announces their deadlines.
+  if (new Offers(records).size > 0) return context.time;
   // Only `.expire` finds out when a deadline comes that a rewind has moved.
   return context.shard.rewinds.length > 0 ? context.time : nextExpiry(context, firstDeadline(context.loaded));
 }

@@ -65,6 +65,8 @@ export class Shadows {
       } else if (source.sealedBy === seal) {
         if ((source.applier as ShardApplier).transactions.size > 0)
           return { is: "stuck", reason: "transactions over several shards are still in use" };
+        if ((source.applier as ShardApplier).hasOffers)
+          return { is: "stuck", reason: "blocking pops are still in use" };
         if (copier.isExact) marks[group.id] = rootOf(target) + contextOf(target);
       }
     }

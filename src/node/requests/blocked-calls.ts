@@ -3,7 +3,7 @@ import { mayPass } from "../../core/errors.ts";
 import { KeyWaits, SOON, type WaitEnd } from "../../core/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
-import type { Blocking, NamedCall } from "../../data/engine/blocking.ts";
+import { type Blocking, type NamedCall, OFFERS_VERSION } from "../../data/engine/blocking.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { waiterNames } from "../../api/types/list/turns.ts";
@@ -16,10 +16,12 @@ import { following, rangedKeyspace, rangedShards } from "../../core/placement/la
 import { databaseOf, keyIn } from "../../core/databases.ts";
 import { callIn, keysOf } from "../transactions/rounds.ts";
 
-type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces">;
+type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces" | "clusterVersion">;
 
 /** How long after a wait ends the node still tries to learn what an attempt took, or to return it. */
 const OVERTIME_MS = 30_000;
+
+const PUSHES: ReadonlySet<string> = new Set(["lpush", "rpush", "zadd"]);
 
 const NO_ENVELOPE = failureReply(
   "contradiction",
@@ -53,7 +55,11 @@ export class BlockedCalls {
       groupOf: (key) => node.groupOfKey(keyIn(database, key)),
       reachOf: (group) => rangedShards(node.keyspaces(), group),
       watch: (group, prefix, listener) =>
-        node.watch(group, { prefix, ...following(rangedKeyspace(node.keyspaces(), group)) }, listener),
+        node.watch(
+          group,
+          { prefix, calls: true, ...following(rangedKeyspace(node.keyspaces(), group)) },
+          listener,
+        ),
     });
     if (this.#closed) waits.close();
     this.#waits.set(database, waits);
@@ -68,6 +74,12 @@ export class BlockedCalls {
     else if (options.envelope !== undefined) done(NO_ENVELOPE);
     else return this.#wait(call, blocking, options, done);
     return () => undefined;
+  }
+
+  /** The call has just been sent. If it is a push, a pop that waits here collects in the same log entry. */
+  follow({ spec, args }: CommandCall): void {
+    if (this.#waits.size > 0 && PUSHES.has(spec.name) && args.length > 1)
+      this.#waits.get(databaseOf(args[0]!))?.expect(args[0]!);
   }
 
   /** Some keys belong to another keyspace from now on. */
@@ -89,7 +101,10 @@ export class BlockedCalls {
     const database = databaseOf(keysOf(call)[0]!);
     const callOf = ({ name, args }: NamedCall): CommandCall =>
       callIn(database, { spec: commandNamed(name), args });
-    let attempt = blocking.attempt === undefined ? call : callOf(blocking.attempt);
+    const offered = (this.#node.clusterVersion ?? 1) >= OFFERS_VERSION ? blocking.offered : undefined;
+    const first = offered?.attempt ?? blocking.attempt;
+    let attempt = first === undefined ? call : callOf(first);
+    const keys = blocking.keys ?? call.spec.keys(call.args).map((at) => call.args[at]!);
     // A read of a replica that lags behind the watch would lose a wake-up.
     const { refusal, consistency: _consistency, maxStaleness: _maxStaleness, ...options } = given;
     /**
@@ -111,6 +126,18 @@ export class BlockedCalls {
     };
 
     const ended = (end: WaitEnd): void => {
+      if (end !== "timeout" || offered === undefined || last === undefined || failure !== null)
+        return conclude(end);
+      // The shard may have popped for the waiter just now.
+      attempts++;
+      return send(callOf(offered.last), false, (final) => {
+        if (final instanceof Failure) return done(isDefinite(final) ? blocking.answer!(last!) : final);
+        last = final;
+        return blocking.notYet(final) === null ? conclude("done") : done(blocking.answer!(final));
+      });
+    };
+
+    const conclude = (end: WaitEnd): void => {
       // An unordered keyspace refused the session or the wait queue: send the plain command to get its own
       // error.
       if (!blocking.repeatable && failure?.code === "contradiction") {
@@ -143,7 +170,11 @@ export class BlockedCalls {
     };
 
     const cancel = this.#waitsIn(database).wait({
-      keys: blocking.keys ?? call.spec.keys(call.args).map((at) => call.args[at]!),
+      keys,
+      name: blocking.waiter,
+      isEager:
+        offered !== undefined &&
+        new Set(keys.map((key) => this.#node.groupOfKey(keyIn(database, key)))).size === 1,
       line: blocking.line === undefined ? call.spec.name : blocking.line,
       timeout: blocking.timeout,
       ended,

@@ -1,6 +1,9 @@
 /** The invariants of src/data/commands/pops/SPEC.md, in virtual time. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { extent } from "../../../test/extent.ts";
+import { PEER_VERSION } from "../../core/world.ts";
+import type { Operation } from "../../data/engine/batch.ts";
+import { ShardMachine } from "../../data/shard/apply.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { TransactionStory } from "../transactions/transactions.testkit.ts";
 import { block, followers } from "./blocked-calls.testkit.ts";
@@ -100,4 +103,70 @@ test("at the leader, a read after a push sees what the waiters there have made o
   story.do(name, "rpush l x");
   story.host(name).node!.tellWatchers();
   expect(["l", "m", "n"].map((key) => story.do(name, `llen ${key}`))).toEqual([0, 0, 1]);
+});
+
+const upgraded = (): Story => new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
+
+test.each([
+  ["blpop l 0", "rpush l x", "lpop l", ["l", "x"]],
+  ["brpop k l 0", "rpush l x", "lpop l", ["l", "x"]],
+  ["bzpopmin l 0", "zadd l 1 x", "zpopmin l", ["l", "x", expect.anything()]],
+  ["blmpop 0 1 l right count 3", "rpush l x y", "lpop l", ["l", ["y", "x"]]],
+])("P5: %s is served before the command behind the push", (command, push, pop, taken) => {
+  const story = upgraded();
+  const waiter = block(story, "n2", command);
+  const [, robbed] = story.answers([story.ask("n1", push), story.ask("n1", pop)]);
+  expect([robbed].flat().filter(Boolean)).toEqual([]);
+  expect(waiter.answer(100)).toEqual(taken);
+});
+
+test("P5: among ten idle waiters, a push and its pop take one log entry at one node, and two otherwise", () => {
+  const story = upgraded();
+  const waiters = Array.from({ length: 10 }, (_, i) => block(story, `n${1 + (i % 3)}`, "brpop l 0"));
+  const applied = vi.spyOn(ShardMachine.prototype, "start");
+  const entries = waiters.map(({ answers }, i) => {
+    applied.mockClear();
+    story.do("n2", `lpush l ${i}`);
+    story.pass(50);
+    expect(answers).toEqual([["l", String(i)]]);
+    return applied.mock.calls.filter(([{ operations }]) => !operations.some(isHousekeeping)).length / 3;
+  });
+  applied.mockRestore();
+  expect(entries).toEqual(waiters.map((_, i) => (i % 3 === 1 ? 1 : 2)));
+});
+
+const isHousekeeping = (operation: Operation): boolean =>
+  operation.kind === "command" && operation.spec.housekeeping;
+
+test("P6: what was popped for a dead node returns in its order, also under a new leader", () => {
+  const story = upgraded();
+  const [dying, living] = followers(story) as [string, string];
+  for (let i = 0; i < 5; i++) block(story, dying, "blpop l 0");
+  story.host(dying).crash();
+  story.do(living, "rpush l a b");
+  story.do(living, "rpush l c");
+  expect(story.do(living, "llen l")).toBe(0);
+  story.host(dying).start();
+  story.leaderOf("l").crash();
+  story.pass(6000);
+  story.do(living, "rpush l d");
+  expect(story.do(living, "lrange l 0 -1")).toEqual(["a", "b", "c", "d"]);
+});
+
+test("P6: an element that races a timeout or a client's leaving is delivered or stays", () => {
+  const story = upgraded();
+  const outcomes = new Set<string>();
+  for (const leaves of [false, true])
+    for (let delay = 0; delay < 24; delay++) {
+      const waiter = block(story, "n2", `blpop l ${leaves ? 0 : 0.07}`);
+      if (!leaves) story.pass(delay);
+      story.ask("n1", "rpush l x");
+      if (leaves) story.pass(delay);
+      if (leaves && waiter.answers.length === 0) waiter.cancel();
+      story.pass(100);
+      const isDelivered = Array.isArray(waiter.answers[0]) && waiter.answers[0][1] === "x";
+      expect([story.do("n1", "lpop l"), story.do("n1", "llen l")]).toEqual([isDelivered ? null : "x", 0]);
+      outcomes.add(`${leaves} ${isDelivered}`);
+    }
+  expect(outcomes.size).toBe(4);
 });

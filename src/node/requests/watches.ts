@@ -13,6 +13,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { cutOffDetail } from "../../core/cut-off.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
+import type { WaiterCall } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
@@ -64,6 +65,7 @@ interface Watcher {
   readonly group: GroupId;
   readonly prefix: string;
   readonly causes: boolean;
+  readonly calls: boolean;
   readonly crossings: boolean;
   /** As in `WatchOptions`; infinite for a watcher of this shard alone. */
   readonly shards: number;
@@ -106,6 +108,7 @@ export class Watches {
       group,
       prefix: options.prefix === undefined ? "" : binaryString(options.prefix),
       causes: options.causes === true,
+      calls: options.calls === true,
       crossings: options.crossings === true,
       shards: options.shards ?? Infinity,
       listener,
@@ -239,7 +242,8 @@ export class Watches {
     for (let more = true; more && !watcher.paused && this.#isWatching(watcher);) {
       const { at } = watcher;
       const { events, upTo } = history.after(at, watcher.prefix, CHANGES_PAGE_BYTES, watcher.causes);
-      this.#tell(watcher, { start: history.start, events, upTo, crossings: history.crossings(at, upTo) });
+      const page = { start: history.start, events, upTo, crossings: history.crossings(at, upTo) };
+      this.#tell(watcher, page, watcher.calls ? history.calls(at, upTo) : undefined);
       more = watcher.at > at;
     }
   }
@@ -309,7 +313,11 @@ export class Watches {
     if (page.events.length > 0) this.#schedule(watcher);
   }
 
-  #tell(watcher: Watcher, { start, upTo, events, crossings }: ChangesPage): void {
+  #tell(
+    watcher: Watcher,
+    { start, upTo, events, crossings }: ChangesPage,
+    calls?: readonly WaiterCall[],
+  ): void {
     const at = watcher.at!;
     // The shard's log may tell of resharding before this node's catalog does.
     const meetsMove = watcher.shards === 0 && !watcher.crossings && crossings.length > 0;
@@ -330,7 +338,7 @@ export class Watches {
     watcher.at = upTo;
     let told = events.map(toWatchEvent);
     if (watcher.crossings) told = [...told, ...crossings].sort((a, b) => a.revision - b.revision);
-    if (this.#isWatching(watcher)) watcher.listener.onEvents(told, upTo);
+    if (this.#isWatching(watcher)) watcher.listener.onEvents(told, upTo, calls);
   }
 
   #end(watcher: Watcher, error: ErrorCode, detail: string, resumeFrom: number | null): void {

@@ -13,6 +13,9 @@ import { ACCEPTED, undecided, type Verdict, worst, refusedFor } from "./verdict.
 
 export type PopOrder = "arrival" | "score";
 
+/** A waiter that is answered so long after a push may have missed the element's offer. */
+const STALLED_MS = 1000;
+
 const wrong = (problem: string, ...evidence: Operation[]): Verdict =>
   refusedFor(`pops: ${problem}`, evidence);
 
@@ -29,6 +32,16 @@ export function checkPops(history: readonly Operation[], order: PopOrder): Verdi
   }
   const precedes = (a: Operation, b: Operation): boolean =>
     order === "arrival" ? a.return < b.call : (a.input as number) < (b.input as number);
+
+  /** An element is out of its key while it is on offer to a waiter that does not collect it. */
+  const mayHaveBeenOffered = (push: Operation, passing: Operation): boolean =>
+    history.some((wait) => {
+      if (wait.f !== "wait" || wait === takerOf.get(push) || wait.call > passing.return) return false;
+      if (!(wait.input as readonly unknown[]).includes(push.key)) return false;
+      // The place of a waiter that has failed may outlast it.
+      if (wait.outcome !== "ok") return true;
+      return wait.completed >= push.invoked + (wait.output === null ? 0 : STALLED_MS);
+    });
 
   function checkKey(ofKey: readonly Operation[], read: Operation): Verdict {
     const left = new Set<Operation>();
@@ -52,7 +65,8 @@ export function checkPops(history: readonly Operation[], order: PopOrder): Verdi
         if (taken?.key !== read.key) return pop.f === "pop" && push.return < pop.call;
         return push.return < Math.max(pop.call, taken.call) && precedes(push, taken);
       });
-      if (passing !== undefined) return wrong("an element was passed over", push, passing);
+      if (passing !== undefined && !mayHaveBeenOffered(push, passing))
+        return wrong("an element was passed over", push, passing);
     }
     return ACCEPTED;
   }

@@ -1,7 +1,7 @@
 /** The calls of queues. Durations are milliseconds. */
 import { KvorumError } from "../../../core/errors.ts";
 import { call, type Optional, whole, withOptions, type Word } from "../call.ts";
-import { isOne, nothing, orNull } from "../replies.ts";
+import { arrayOf, isOne, nothing, orNull } from "../replies.ts";
 import type { JobState } from "./limits.ts";
 import {
   childOf,
@@ -140,6 +140,13 @@ export const ack = (ack: Ack) => call("queue.ack", ackWords(ack), nothing);
 
 /** For each, whether its lease held. */
 export const ackMany = (acks: readonly Ack[]) => call("queue.mack", acks.flatMap(ackWords), flagsOf);
+
+/** `ackMany`, and then `take`. */
+export const next = ({ count, lease }: { count: number; lease: number }, acks: readonly Ack[]) =>
+  call("queue.next", [count, lease, ...acks.flatMap(ackWords)], (reply) => {
+    const { jobs, dueIn } = takenOf(reply);
+    return { jobs, dueIn, held: flagsOf(arrayOf(reply)[2]!) };
+  });
 
 /** The job's new state. */
 export const fail = (receipt: string, error: string, { delay, dead }: FailOptions = {}) =>

@@ -41,3 +41,6 @@ export const MAX_ADDED_JOBS = 10_000;
 /** Jobs that any other command deals with. */
 export const MAX_JOBS_PER_COMMAND = 1000;
 export const MAX_SCHEDULES = 1000;
+
+/** The cluster version that has QUEUE.NEXT and QUEUE.ACKALL. */
+export const COMBINED_ACKS_VERSION = 5;

@@ -1,12 +1,12 @@
 /**
- * Descriptors of the pop commands in `forms.ts`, and of `.in-turn`, which replaces a blocking pop (SPEC.md).
+ * Descriptors of the pop commands in `forms.ts`, and of the attempts that replace a blocking pop (SPEC.md).
  */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/machine.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY } from "../../../core/reply.ts";
 import { admitsArguments, failureOrNull } from "../../engine/arguments.ts";
-import type { Blocking } from "../../engine/blocking.ts";
+import { type Blocking, OFFERS_VERSION } from "../../engine/blocking.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
@@ -15,7 +15,7 @@ import { parseDouble } from "../../types/sorted-set/scores.ts";
 import type { Plan } from "../../engine/plans.ts";
 import { type Form, FORMS } from "./forms.ts";
 import { lineCommands } from "./line-commands.ts";
-import { atOnce, carryOut, inTurn } from "./plans.ts";
+import { atOnce, carryOut, inTurn, type Otherwise } from "./plans.ts";
 import type { Pop } from "./pop.ts";
 import { notYetOf, type TurnReply } from "../../../api/types/list/turns.ts";
 
@@ -47,11 +47,17 @@ function parse(form: Form, args: Args, apart: boolean): Pop | Failure {
 function blockingOf(form: Form, args: Args, newWaiter: () => string): Blocking | null {
   const pop = parse(form, args, false);
   if (pop instanceof Failure) return null;
-  const waiter = binaryBytes(newWaiter());
+  const name = newWaiter();
+  const waiter = binaryBytes(name);
+  const turn = [waiter, binaryBytes(form.name), ...args];
   return {
     timeout: timeoutOf(form, args) as Millis,
     keys: pop.sources,
-    attempt: { name: ".in-turn", args: [waiter, binaryBytes(form.name), ...args] },
+    attempt: { name: ".in-turn", args: turn },
+    waiter: name,
+    ...(pop.wish !== null && {
+      offered: { attempt: { name: ".wish-turn", args: turn }, last: { name: ".last-turn", args: turn } },
+    }),
     // Ranks are those at the first key, and cannot be compared with those at another.
     line: `${pop.kind} ${binaryString(pop.sources[0]!)}`,
     repeatable: false,
@@ -71,15 +77,15 @@ function formIn(args: Args): Form | undefined {
 }
 
 export function firstPopCommands(named: (name: string) => CommandSpec): readonly CommandSpec[] {
-  const planned = (popOf: Form["parse"], planOf: (pop: Pop, args: Args) => Plan) => ({
+  const planned = (popOf: Form["parse"], planOf: (pop: Pop, args: Args, apart: boolean) => Plan) => ({
     keyFlags: ["RW access delete"] as const,
     frees: true,
     peerVersion: 4,
     validate: (args: Args) => failureOrNull(popOf(args, false)),
-    apart: (args: Args) => planOf(popOf(args, true) as Pop, args),
+    apart: (args: Args) => planOf(popOf(args, true) as Pop, args, true),
     run(records: RecordWriter, args: Args, context: ShardContext) {
       const pop = popOf(args, false);
-      return pop instanceof Failure ? pop : carryOut(planOf(pop, args), named, records, context);
+      return pop instanceof Failure ? pop : carryOut(planOf(pop, args, false), named, records, context);
     },
   });
   const commandOf = (form: Form): CommandSpec =>
@@ -93,18 +99,26 @@ export function firstPopCommands(named: (name: string) => CommandSpec): readonly
     const form = formIn(args);
     return form === undefined ? NO_POP : parse(form, args.slice(2), apart);
   };
-  return [
-    ...FORMS.map(commandOf),
-    ...lineCommands,
+  const attempt = (id: number, name: string, otherwise: Otherwise): CommandSpec =>
     writeCommand({
-      ...planned(parseInner, (pop, [waiter]) => inTurn(pop, waiter!)),
-      id: 241,
-      name: ".in-turn",
+      // Several shards would each pop for the waiter, and hide elements that it does not take.
+      ...planned(parseInner, (pop, [waiter], apart) =>
+        inTurn(pop, waiter!, apart && otherwise === "wish" ? "join" : otherwise),
+      ),
+      id,
+      name,
       cost: { work: "linear", written: "value", reply: "values" },
       arity: -5,
       keys: (args) => (formIn(args)?.keys(args.slice(2)) ?? []).map((at) => at + 2),
       cannotMerge: because("both sides of a partition would take the same element"),
-      forClients: true,
-    }),
+      forClients: otherwise === "join",
+      peerVersion: otherwise === "join" ? 4 : OFFERS_VERSION,
+    });
+  return [
+    ...FORMS.map(commandOf),
+    ...lineCommands(named),
+    attempt(241, ".in-turn", "join"),
+    attempt(870, ".wish-turn", "wish"),
+    attempt(871, ".last-turn", "leave"),
   ];
 }

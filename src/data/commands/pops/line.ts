@@ -12,22 +12,52 @@ import { MAX_LEAD_MS } from "../../engine/rewinds.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";
 
-const SPACE = "w";
+export const LINES_SPACE = "w";
 /** For this long after elements arrive, waiters are served strictly in order. */
 export const SINGLE_FILE_MS = 100;
 /** Time that the first waiter has to collect its element. */
-const GRACE_MS = 2000;
+export const GRACE_MS = 2000;
 
 /** The first letter of a kind is part of the ids of its records. */
 const LINE_KINDS = ["list", "zset", "transaction"] as const;
 
 type LineKind = (typeof LINE_KINDS)[number];
 
+/** The positions are stored. */
+export const ENDS = ["left", "right", "min", "max"] as const;
+
+/** The pop that the shard may do for a waiter. */
+export interface Wish {
+  readonly end: (typeof ENDS)[number];
+  /** Null: the command has no count. */
+  readonly count: number | null;
+}
+
+export function writeWish(writer: ByteWriter, { end, count }: Wish): void {
+  writer.u8(ENDS.indexOf(end));
+  writer.varint(count ?? 0);
+}
+
+export const readWish = (reader: ByteReader): Wish => ({
+  end: ENDS[reader.u8()]!,
+  count: reader.varint() || null,
+});
+
+interface Place {
+  readonly waiter: Uint8Array;
+  readonly rank: number;
+  /** Its lease has ended. */
+  readonly hasLapsed: boolean;
+  /** Null: the waiter pops for itself. */
+  readonly wish: Wish | null;
+}
+
 type Pair = readonly [number, number];
 
-function encodePair(pair: Pair): Uint8Array {
-  const writer = new ByteWriter(16);
+function encodePair(pair: Pair, wish: Wish | null = null): Uint8Array {
+  const writer = new ByteWriter(24);
   for (const number of pair) writer.varint(number);
+  if (wish !== null) writeWish(writer, wish);
   return writer.finish();
 }
 
@@ -37,7 +67,7 @@ function decodePair(bytes: Uint8Array): Pair {
 }
 
 const rankKey = (rank: number): Uint8Array => binaryBytes(u64(rank));
-const ownerOf = (waiter: Uint8Array): string => binaryString(waiter.subarray(0, OWNER_LENGTH));
+export const ownerOf = (waiter: Uint8Array): string => binaryString(waiter.subarray(0, OWNER_LENGTH));
 
 /** Wait queues beyond this limit are not migrated with their keys; their waiters enqueue again. */
 const MAX_LINES = 10_000;
@@ -45,21 +75,21 @@ const MAX_LINES = 10_000;
 /** One record for each wait queue of these keys; pass its id to `Line.named`. */
 export const linesWithin = ({ from, to }: Span): RangeRequest[] =>
   LINE_KINDS.map((kind) => `t${kind[0]}`).map((start) => ({
-    space: SPACE,
+    space: LINES_SPACE,
     from: start + from,
     to: start + to,
     limit: MAX_LINES,
   }));
 
 export const hasLine = (records: RecordReader, kind: LineKind, key: string): boolean =>
-  records.firstByte(SPACE, `t${kind[0]}${key}`) >= 0;
+  records.firstByte(LINES_SPACE, `t${kind[0]}${key}`) >= 0;
 
 /** The wait queue of one key. An instance is valid for one command. */
 export class Line {
   readonly #draft: Draft;
   /** From rank to waiter. */
   readonly #order: Tree;
-  /** From waiter to its rank and the end of its lease. */
+  /** From waiter to its rank, the end of its lease, and its wish if it has one. */
   readonly #places: Tree;
   readonly #timesId: string;
   readonly #now: number;
@@ -73,7 +103,7 @@ export class Line {
   constructor(records: RecordReader, kind: LineKind, key: Uint8Array, now: number) {
     const name = kind[0]! + binaryString(key);
     // All lines share the space, so its records are not counted.
-    this.#draft = new Draft(records, SPACE, Infinity);
+    this.#draft = new Draft(records, LINES_SPACE, Infinity);
     this.#order = new Tree(this.#draft, `o${name}`);
     this.#places = new Tree(this.#draft, `p${name}`);
     this.#timesId = `t${name}`;
@@ -120,6 +150,15 @@ export class Line {
     return this.#placeOf(waiter) !== undefined;
   }
 
+  first(): Place | undefined {
+    if (this.#order.size === 0) return undefined;
+    const waiter = Uint8Array.from(this.#first);
+    const reader = new ByteReader(this.#places.get(waiter)!);
+    const rank = reader.varint();
+    const hasLapsed = reader.varint() <= this.#now;
+    return { waiter, rank, hasLapsed, wish: reader.remaining > 0 ? readWish(reader) : null };
+  }
+
   /** Number of waiters ahead of this one; all of them if it is not queued. */
   aheadOf(waiter: Uint8Array): number {
     const place = this.#placeOf(waiter);
@@ -127,10 +166,10 @@ export class Line {
   }
 
   /** Enqueues the waiter, or renews its entry. Returns its rank. */
-  *join(waiter: Uint8Array, version: number, stocked: boolean): Work<number> {
+  *join(waiter: Uint8Array, version: number, stocked: boolean, wish: Wish | null = null): Work<number> {
     const rank = this.#placeOf(waiter)?.[0] ?? version;
     if (rank === version) this.#order.set(rankKey(rank), waiter);
-    this.#places.set(waiter, encodePair([rank, this.#now + PLACE_LEASE_MS]));
+    this.#places.set(waiter, encodePair([rank, this.#now + PLACE_LEASE_MS], wish));
     if (stocked && this.#calledAt > 0 && this.#now >= this.#calledAt + GRACE_MS)
       yield* this.#passOver(waiter);
     for (let gone = 1; this.#placeOf(this.#first)![1] <= this.#now; gone++) {
@@ -165,15 +204,23 @@ export class Line {
   /** Skips a first waiter that missed its turn. Its process is presumed dead, unless it is the asker's. */
   *#passOver(asker: Uint8Array): Work<void> {
     if (this.aheadOf(asker) === 0) return;
-    const owner = ownerOf(this.#first);
-    this.#remove(this.#first);
-    if (owner === ownerOf(asker)) return;
-    for (let gone = 1; ; gone++) {
+    const first = Uint8Array.from(this.#first);
+    this.#remove(first);
+    if (ownerOf(first) !== ownerOf(asker)) yield* this.dropOwnerOf(first);
+  }
+
+  /** Removes the places of all waiters of this one's process, and returns their names. */
+  *dropOwnerOf(waiter: Uint8Array): Work<string[]> {
+    const owner = ownerOf(waiter);
+    const dropped: string[] = [];
+    while (this.#order.size > 0) {
       const next = this.#places.seek(binaryBytes(owner));
-      if (!next.valid || ownerOf(next.key()) !== owner) return;
+      if (!next.valid || ownerOf(next.key()) !== owner) break;
+      dropped.push(binaryString(next.key()));
       this.#remove(next.key());
-      if (gone % PIECE === 0) yield;
+      if (dropped.length % PIECE === 0) yield;
     }
+    return dropped;
   }
 
   #remove(waiter: Uint8Array): void {

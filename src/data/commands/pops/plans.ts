@@ -4,7 +4,7 @@ import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { answering, type Plan, type Words } from "../../engine/plans.ts";
+import { type Acts, answering, type Plan, type Words } from "../../engine/plans.ts";
 import { endsPiece, isWork, type Work } from "../../engine/work.ts";
 import { TURN } from "./line-commands.ts";
 import type { Pop } from "./pop.ts";
@@ -20,16 +20,36 @@ export const atOnce = (pop: Pop): Plan => ({
   },
 });
 
-/** Pops and leaves all wait queues, or else joins all of them. */
-export function inTurn(pop: Pop, waiter: Uint8Array): Plan {
+/** What a waiter does if it gets nothing. With `wish` it joins, and asks the shard to pop for it. */
+export type Otherwise = "join" | "wish" | "leave";
+
+const NO_PLACE: TurnReply = [0, -1];
+
+/** Collects an offer or pops, and then leaves all wait queues. */
+export function inTurn(pop: Pop, waiter: Uint8Array, otherwise: Otherwise): Plan {
   const kind = binaryBytes(pop.kind);
   const atEach = (step: string): Words[] => pop.sources.map((key) => [step, kind, waiter, key]);
+  const goOn = (): Acts => {
+    if (otherwise === "leave") return answering(NO_PLACE, atEach(".line-leave"));
+    if (otherwise === "join" || pop.wish === null) return { commands: atEach(".line-join"), reply: placeOf };
+    const wish = [pop.wish.end, String(pop.wish.count ?? 0)].map(binaryBytes);
+    return { commands: atEach(".line-wish").map((words): Words => [...words, ...wish]), reply: placeOf };
+  };
   return {
     asks: [...atEach(".turn"), ...pop.asks],
     acts(answers) {
+      const offering = pop.sources.find((_, i) => answers[i] === TURN.offered);
+      if (offering !== undefined)
+        return {
+          commands: [
+            [".line-collect", kind, waiter, offering],
+            ...atEach(".line-leave").filter((words) => words[3] !== offering),
+          ],
+          reply: ([taken]): TurnReply => [taken!],
+        };
       const at = pop.sources.findIndex((_, i) => answers[i] !== TURN.none);
       if (answers[at] instanceof Failure) return answering(answers[at]);
-      if (answers[at] !== TURN.now) return { commands: atEach(".line-join"), reply: placeOf };
+      if (answers[at] !== TURN.now) return goOn();
       const taking = pop.take(pop.sources[at]!, answers.slice(pop.sources.length));
       // No commands means that the pop was rejected because of its destination.
       if (taking.commands.length === 0) return taking;

@@ -8,13 +8,17 @@ import type { Args } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { moveApart, parseWay } from "../../types/list/ends.ts";
 import type { Acts, Plan, Words } from "../../engine/plans.ts";
+import type { Wish } from "./line.ts";
+import type { Offer } from "./offers.ts";
 
 export type Kind = "list" | "zset";
-type End = "left" | "right" | "min" | "max";
+type End = Wish["end"];
 
 export interface Pop {
   readonly kind: Kind;
   readonly sources: Args;
+  /** Null if the shard cannot do this pop for a waiter. */
+  readonly wish: Wish | null;
   /** The reply of a non-blocking pop when all keys are empty. */
   readonly nothing: Reply;
   /** Additional reads that `take` needs. */
@@ -34,12 +38,30 @@ const ENDS = {
 const BAD_KEY_COUNT = new Failure("ERR numkeys should be greater than 0");
 const BAD_COUNT = new Failure("ERR count should be greater than 0");
 
+/** The shard pops no more than this many elements for a waiter. */
+const MAX_WISHED = 1000;
+
+export const kindOf = (end: End): Kind => ENDS[end].kind;
+
+/** The read that shows the elements which a pop with this count would take. */
+export function peekOf(key: Uint8Array, end: End, count: number): Words {
+  const range = end === "left" || end === "min" ? [0, count - 1] : [-count, -1];
+  return [kindOf(end) === "list" ? "lrange" : "zrange", key, ...range.map((at) => binaryBytes(String(at)))];
+}
+
+/** The write that returns the elements of an offer to their key. */
+export function returnOf({ key, wish, taken }: Offer): Words {
+  const { name, args } = popFrom([key], wish.end, wish.count).putBack(taken)!;
+  return [name, ...args];
+}
+
 /** Without a count the reply is flat: the key, and the element or the member and its score. */
 export function popFrom(sources: Args, end: End, count: number | null): Pop {
   const { kind, pop, push } = ENDS[end];
   return {
     kind,
     sources,
+    wish: (count ?? 1) <= MAX_WISHED ? { end, count } : null,
     nothing: NULL_ARRAY,
     asks: [],
     take: (key) => ({
@@ -82,6 +104,8 @@ export function parseMove(args: Args, apart: boolean): Pop | Failure {
   return {
     kind: "list",
     sources: args.slice(0, 1),
+    // A move for a dead waiter could not be undone.
+    wish: null,
     nothing: null,
     asks: plan.asks,
     take: (_source, answers) => plan.acts(answers),

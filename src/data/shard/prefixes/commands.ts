@@ -5,6 +5,7 @@ import { includes, restOf, spanOfKeyspace } from "../../../core/placement/spans.
 import type { LoadedRecord, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { type Failure, OK, type Reply } from "../../../core/reply.ts";
 import { Line, linesWithin } from "../../commands/pops/line.ts";
+import { Offers } from "../../commands/pops/offers.ts";
 import { admitsArguments, keyArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec, ReadCommand, FindCommand } from "../../engine/contract.ts";
 import { everyOtherKey, noKeys, readCommand, writeCommand } from "../../engine/define.ts";
@@ -58,7 +59,7 @@ const STEP = {
 export type Standing = readonly [
   /** A prepared transaction holds a key with the prefix, and may still write it. */
   isHeld: number,
-  /** Keys, due ones included, or lines of waiters. */
+  /** Keys, due ones included, lines of waiters, or offers to them. */
   hasRecords: number,
   /** The shard has removed keys before, so versions and fencing tokens of this prefix may be in use. */
   hasRemoved: number,
@@ -69,7 +70,7 @@ export type Standing = readonly [
 ];
 
 /** `version subject [name state ...]` replaces all states by those of a newer catalog. */
-function assign(_records: RecordWriter, args: Args, context: ShardContext): Standing | Failure {
+function assign(records: RecordWriter, args: Args, context: ShardContext): Standing | Failure {
   const { shard, loaded } = context;
   const states = new Map<string, PrefixState>();
   for (let at = 2; at + 1 < args.length; at += 2) {
@@ -85,10 +86,12 @@ function assign(_records: RecordWriter, args: Args, context: ShardContext): Stan
     ({ claim }) =>
       claim === WHOLE_SHARD || [...claim.reads, ...claim.writes].some((key) => includes(span, key)),
   );
-  const [remembered, ...records] = loaded.map(({ entries }) => entries[0]);
+  const [remembered, ...firsts] = loaded.map(({ entries }) => entries[0]);
+  // Offered elements return to their keys right after this command.
+  const isOffered = new Offers(records).all().some(({ key }) => includes(span, binaryString(key)));
   return [
     Number(isHeld),
-    Number(records.some((first) => first !== undefined)),
+    Number(isOffered || firsts.some((first) => first !== undefined)),
     Number(shard.removals.some((number) => number > 0)),
     context.version,
     context.time,

@@ -40,6 +40,21 @@ test("backoff doubles up to its limit, and the last failure makes a dead letter"
   });
 });
 
+test("QUEUE.ACKALL completes all jobs or none, and QUEUE.NEXT those whose leases hold", () => {
+  const queue = filled(4);
+  const [a, b, c] = queue.take(3).map(({ receipt }) => receipt) as [string, string, string];
+  const completed = (): number => queue.ask(queueCalls.stats()).totals.completed;
+  expect(() =>
+    queue.ask({ ...queueCalls.ackMany([a, a].map((receipt) => ({ receipt }))), name: "queue.ackall" }),
+  ).toThrow("FENCED");
+  expect(completed()).toBe(0);
+  expect([queue.say("ackall", a, b), completed()]).toEqual([{ status: "OK" }, 2]);
+  const { jobs, held } = queue.ask(
+    queueCalls.next({ count: 2, lease: 1000 }, [{ receipt: b }, { receipt: c }]),
+  );
+  expect([jobs.map(({ id }) => id), held, completed()]).toEqual([["@4"], [false, true], 3]);
+});
+
 test("a job that kills its workers dies alone", () => {
   const queue = filled(8, { keep: 0 });
   for (;;) {

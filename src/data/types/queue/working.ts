@@ -3,6 +3,7 @@
  * commands.
  */
 import {
+  COMBINED_ACKS_VERSION,
   DEFAULT_LEASE_MS,
   MAX_DURATION_MS,
   MAX_JOBS_PER_COMMAND,
@@ -29,6 +30,8 @@ import { fireSchedules } from "./schedules.ts";
 const SETTLED_BY_TAKE = 128;
 /** More than a job needs in a reply besides its data, id and group. */
 const JOB_OVERHEAD_BYTES = 128;
+/** More than the outcome of an acknowledgement needs in a reply. */
+const FLAG_BYTES = 10;
 
 interface Take {
   count: number;
@@ -48,7 +51,8 @@ function parseTake(words: ArgumentReader): Take {
   return request;
 }
 
-function take(queue: Queue, { count, lease }: Take): Reply {
+/** `reserved`: the bytes that the reply needs for other things. */
+function take(queue: Queue, { count, lease }: Omit<Take, "wait">, reserved = 0): readonly Reply[] {
   fireSchedules(queue);
   settle(queue, SETTLED_BY_TAKE + count);
   // The version survives deletion of the queue, and the queue's own counter survives a move to another shard.
@@ -56,7 +60,7 @@ function take(queue: Queue, { count, lease }: Take): Reply {
   const jobs: Reply[] = [];
   // Keep the reply small enough for a session to store; the jobs of a lost reply would have to wait for their
   // leases to expire.
-  let room = MAX_REMEMBERED_REPLY_BYTES;
+  let room = MAX_REMEMBERED_REPLY_BYTES - reserved;
   while (jobs.length < count && nextStart(queue) <= queue.now) {
     const job = queue.job(queue.trees.waiting.first);
     const { group, attempts } = job.settings;
@@ -133,6 +137,14 @@ function acknowledge(queue: Queue, job: Job, result: Uint8Array | null): void {
   complete(queue, job, result);
 }
 
+/** For each job: 1 if its lease held. */
+const acknowledgeEach = (queue: Queue, acks: readonly Ack[]): number[] =>
+  acks.map(({ receipt, result }) => {
+    const job = findLeased(queue, receipt);
+    if (job !== undefined) acknowledge(queue, job, result);
+    return job === undefined ? 0 : 1;
+  });
+
 interface Fail {
   readonly receipt: Receipt;
   error: string;
@@ -196,12 +208,42 @@ export const workingCommands: readonly CommandSpec[] = [
     arity: -3,
     frees: true,
     parse: (words) => readJobs(words, readAck),
-    run: (queue, acks) =>
-      acks.map(({ receipt, result }) => {
-        const job = findLeased(queue, receipt);
-        if (job !== undefined) acknowledge(queue, job, result);
-        return job === undefined ? 0 : 1;
-      }),
+    run: acknowledgeEach,
+  }),
+  queueWrite({
+    id: 874,
+    name: "queue.next",
+    syntax: "key count milliseconds receipt [RESULT result] [receipt ...]",
+    summary: "Completes jobs as QUEUE.MACK does, and then leases the next ones as QUEUE.TAKE does",
+    arity: -5,
+    frees: true,
+    lasting: true,
+    peerVersion: COMBINED_ACKS_VERSION,
+    parse: (words) => ({
+      count: words.integer("the count", 1, MAX_JOBS_PER_COMMAND),
+      lease: words.integer("the lease", 1, MAX_LEASE_MS),
+      acks: readJobs(words, readAck),
+    }),
+    run(queue, request) {
+      const held = acknowledgeEach(queue, request.acks);
+      return [...take(queue, request, held.length * FLAG_BYTES), held];
+    },
+  }),
+  queueWrite({
+    id: 875,
+    name: "queue.ackall",
+    syntax: "key receipt [RESULT result] [receipt ...]",
+    summary:
+      "Completes several jobs; a transaction that contains it commits only while all their leases hold",
+    arity: -3,
+    frees: true,
+    guard: true,
+    peerVersion: COMBINED_ACKS_VERSION,
+    parse: (words) => readJobs(words, readAck),
+    run(queue, acks) {
+      for (const ack of acks) acknowledge(queue, leased(queue, ack.receipt), ack.result);
+      return OK;
+    },
   }),
   queueWrite({
     id: 452,

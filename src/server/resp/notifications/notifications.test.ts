@@ -50,9 +50,16 @@ test("a key that expires is told of, and so is what a transaction did", async ()
   await listener.call("PSUBSCRIBE", "__keyevent@0__:*");
   expect(await events("SET", "a", 1, "PX", 1)).toEqual(["set a", "expire a"]);
   await new Promise((done) => void setTimeout(done, 5));
-  expect(await events("SETNX", "a", 1)).toEqual(["set a"]);
+  expect(await events("SETNX", "a", 1)).toEqual(["expired a", "set a"]);
   await client.pipeline(["MULTI"], ["HSET", "{t}h", "f", 1], ["SADD", "{t}s", 1]);
   expect(await events("EXEC")).toEqual(["hset {t}h", "sadd {t}s"]);
+});
+
+test("a transaction tells of each command's change, in their order", async () => {
+  await client.call("CONFIG", "SET", "notify-keyspace-events", "EA");
+  await listener.call("PSUBSCRIBE", "__keyevent@0__:*");
+  await client.pipeline(["MULTI"], ["HSET", "{t}h", "f", 1], ["SET", "{t}s", 1], ["EXPIRE", "{t}h", 100]);
+  expect(await events("EXEC")).toEqual(["hset {t}h", "set {t}s", "expire {t}h"]);
 });
 
 test("a time to live that is given again is told of again, though it ends at the same moment; a kept one is not", async () => {

@@ -1,0 +1,118 @@
+/**
+ * Sends the commits of a consumer's jobs that come in one event loop turn as one transaction, so that they
+ * share its rounds between shards. If that is refused, each is sent alone, and gets its own outcome.
+ */
+import { binaryString } from "../../core/bytes.ts";
+import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/machine.ts";
+import type { ClientCommand } from "../../api/transport.ts";
+import type { Caller } from "../calls/caller.ts";
+import { type Commit, sendCommit } from "../transactions/attempt.ts";
+import { deferred } from "./batcher.ts";
+import type { Remote } from "./remote.ts";
+
+/** Bounds of a group, so that it fits into a request and holds its keys briefly. */
+const MAX_CALLS = 500;
+const MAX_BYTES = 256 * 1024;
+/** A commit with less time left goes alone, as its deadline would leave the others' outcome unknown. */
+const MIN_TIMEOUT_MS = 20_000;
+
+interface Group {
+  readonly commits: Commit[];
+  /** The keys that its commits write. */
+  readonly written: Set<string>;
+  calls: number;
+  bytes: number;
+  /** Null once it is committed, or the error that says that it was not. */
+  readonly refusal: Promise<KvorumError | null>;
+  readonly leave: () => void;
+}
+
+export class Commits {
+  readonly #caller: Caller;
+  readonly #remote: Remote;
+  #open: Group | null = null;
+
+  constructor(remote: Remote) {
+    this.#caller = remote.caller;
+    this.#remote = remote;
+  }
+
+  async send(commit: Commit): Promise<unknown> {
+    const { clock } = this.#caller.driver;
+    const { signal, timeout = 0 } = commit.bounds;
+    const deadline = clock.now() + timeout;
+    const group = signal === undefined && timeout >= MIN_TIMEOUT_MS ? this.#join(commit) : null;
+    if (group === null) return sendCommit(this.#caller, commit);
+    const refusal = await group.refusal;
+    if (refusal === null) return null;
+    const left: Millis = deadline - clock.now();
+    if (group.commits.length === 1 || left < 1) throw refusal;
+    return sendCommit(this.#caller, { ...commit, bounds: { timeout: left } });
+  }
+
+  /** Null: the commit has to go alone. */
+  #join(commit: Commit): Group | null {
+    const { calls, watched, written } = commit;
+    let bytes = 0;
+    for (const { args } of calls) for (const { length } of args) bytes += length;
+    for (const { key } of watched) bytes += key.length;
+    const count = calls.length + watched.length;
+    if (count > MAX_CALLS || bytes > MAX_BYTES) return null;
+    // All versions are checked before any write, so the group would miss this conflict.
+    if (watched.some(({ key }) => this.#open?.written.has(binaryString(key)))) return null;
+    if (this.#open !== null && (this.#open.calls + count > MAX_CALLS || this.#open.bytes + bytes > MAX_BYTES))
+      this.#flush();
+    const group = (this.#open ??= this.#begin());
+    group.commits.push(commit);
+    group.calls += count;
+    group.bytes += bytes;
+    for (const { key } of written) group.written.add(binaryString(key));
+    return group;
+  }
+
+  #begin(): Group {
+    const commits: Commit[] = [];
+    const { promise: refusal, resolve } = deferred<KvorumError | null>();
+    const leave = (): void => resolve(this.#sendAll(commits));
+    this.#caller.driver.defer(() => this.#flush());
+    return { commits, written: new Set(), calls: 0, bytes: 0, refusal, leave };
+  }
+
+  #flush(): void {
+    const group = this.#open;
+    this.#open = null;
+    group?.leave();
+  }
+
+  /** Acknowledges all jobs in one command, unless the order could matter to other calls. */
+  #callsOf(commits: readonly Commit[]): Commit["calls"] {
+    const calls = commits.flatMap((commit) => commit.calls);
+    const { key, isUpgraded } = this.#remote;
+    const name = binaryString(key);
+    const isOfQueue = ({ args }: ClientCommand): boolean => binaryString(args[0]!) === name;
+    const acks = calls.filter(isOfQueue);
+    if (!isUpgraded || acks.length === 1 || acks.some((ack) => ack.name !== "queue.ack")) return calls;
+    const all: ClientCommand = {
+      name: "queue.ackall",
+      args: [key, ...acks.flatMap(({ args }) => args.slice(1))],
+    };
+    return [all, ...calls.filter((call) => !isOfQueue(call))];
+  }
+
+  async #sendAll(commits: readonly Commit[]): Promise<KvorumError | null> {
+    try {
+      await sendCommit(this.#caller, {
+        ...commits[0]!,
+        keys: commits.flatMap(({ keys }) => keys),
+        watched: commits.flatMap(({ watched }) => watched),
+        calls: this.#callsOf(commits),
+        bounds: { timeout: Math.min(...commits.map(({ bounds }) => bounds.timeout!)) },
+      });
+      return null;
+    } catch (error) {
+      if (error instanceof KvorumError && error.definite) return error;
+      throw error;
+    }
+  }
+}

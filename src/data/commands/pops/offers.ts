@@ -1,0 +1,84 @@
+/** The elements that a shard has popped for waiters which have not collected them yet (SPEC.md). */
+import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
+import { decodeReply, encodeReply } from "../../../core/reply-codec.ts";
+import type { Reply } from "../../../core/reply.ts";
+import { Draft } from "../../engine/draft.ts";
+import { Tree } from "../../engine/tree/tree.ts";
+import { LINES_SPACE, readWish, type Wish, writeWish } from "./line.ts";
+
+export interface Offer {
+  readonly waiter: Uint8Array;
+  readonly key: Uint8Array;
+  readonly wish: Wish;
+  /** The waiter's rank in the key's line. */
+  readonly rank: number;
+  /** The log time at which the elements return to their key. */
+  readonly deadline: number;
+  /** The reply of the waiter's command. */
+  readonly taken: Reply;
+}
+
+/** The offers of a shard, at most one for each waiter. An instance is valid for one command. */
+export class Offers {
+  readonly #draft: Draft;
+  readonly #tree: Tree;
+
+  constructor(records: RecordReader) {
+    this.#draft = new Draft(records, LINES_SPACE, Infinity);
+    this.#tree = new Tree(this.#draft, "f");
+  }
+
+  get size(): number {
+    return this.#tree.size;
+  }
+
+  has(waiter: Uint8Array): boolean {
+    return this.size > 0 && this.#tree.get(waiter) !== undefined;
+  }
+
+  /** The offer that the waiter has from this key. */
+  find(waiter: Uint8Array, key: Uint8Array): Offer | undefined {
+    const value = this.size === 0 ? undefined : this.#tree.get(waiter);
+    const offer = value && decodeOffer(waiter, value);
+    return offer && binaryString(offer.key) === binaryString(key) ? offer : undefined;
+  }
+
+  all(): Offer[] {
+    return Array.from({ length: this.size }, (_, i) => {
+      const entry = this.#tree.at(i);
+      return decodeOffer(binaryBytes(binaryString(entry.key())), entry.value());
+    });
+  }
+
+  add({ waiter, key, wish, rank, deadline, taken }: Offer): void {
+    const writer = new ByteWriter(192);
+    writer.bytes(key);
+    writeWish(writer, wish);
+    writer.varint(rank);
+    writer.varint(deadline);
+    encodeReply(writer, taken);
+    this.#tree.set(waiter, writer.finish());
+  }
+
+  delete(waiter: Uint8Array): void {
+    this.#tree.delete(waiter);
+  }
+
+  save(records: RecordWriter): void {
+    this.#draft.writeTo(records);
+  }
+}
+
+function decodeOffer(waiter: Uint8Array, value: Uint8Array): Offer {
+  // A copy, as the offer outlives changes of the tree's page.
+  const reader = new ByteReader(Uint8Array.from(value));
+  return {
+    waiter,
+    key: reader.bytes(),
+    wish: readWish(reader),
+    rank: reader.varint(),
+    deadline: reader.varint(),
+    taken: decodeReply(reader),
+  };
+}

@@ -1,0 +1,176 @@
+/**
+ * What a shard does for blocking pops after an operation, in the same log entry: it pops elements for the
+ * first waiters, and returns those that were not collected (data/commands/pops/SPEC.md).
+ */
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import type { RecordWriter } from "../../core/records.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import type { OperationContext } from "../commands/operation-context.ts";
+import { GRACE_MS, hasLine, Line, ownerOf, type Wish } from "../commands/pops/line.ts";
+import { type Offer, Offers } from "../commands/pops/offers.ts";
+import { type Kind, kindOf, peekOf, popFrom, returnOf } from "../commands/pops/pop.ts";
+import type { BatchHeader, Operation } from "../engine/batch.ts";
+import { headerType } from "../engine/header.ts";
+import { findKey } from "../engine/keys.ts";
+import { sizeOfReply } from "../engine/meter.ts";
+import type { Words } from "../engine/plans.ts";
+import { MAX_LEAD_MS } from "../engine/rewinds.ts";
+import { isWork, type Work } from "../engine/work.ts";
+import { LIST } from "../types/list/list.ts";
+import { SORTED_SET } from "../types/sorted-set/sorted-set.ts";
+import { commandNamed } from "./command-table.ts";
+
+/** Beyond this many offers in a shard, waiters pop for themselves. */
+const MAX_OFFERS = 4096;
+/** A waiter whose elements, if it asks for several, are larger than this pops for itself. */
+const MAX_OFFER_BYTES = 32 * 1024;
+/** A waiter costs about a dozen records. */
+const WAITERS_PER_PIECE = 64;
+/** How soon an overdue offer is looked at again while a transaction holds its key. */
+const RETRY_MS = 100;
+
+const REVIEWING_COMMANDS: ReadonlySet<string> = new Set([".expire", ".range-freeze", ".prefix-assign"]);
+
+/** Whether an offer may have to return after this operation: time has passed, or keys are about to move. */
+export const reviewsOffers = (operation: Operation): boolean =>
+  operation.kind === "command"
+    ? operation.spec.housekeeping && REVIEWING_COMMANDS.has(operation.spec.name)
+    : operation.step?.type === "finish";
+
+export class WaiterService {
+  readonly #records: RecordWriter;
+  readonly #context: OperationContext;
+  readonly #batch: BatchHeader;
+  #steps = 0;
+
+  constructor(records: RecordWriter, context: OperationContext, batch: BatchHeader) {
+    this.#records = records;
+    this.#context = context;
+    this.#batch = batch;
+  }
+
+  /** Serves the lines of the shard's `stockedKeys`, and empties that set. */
+  *run(reviews: boolean): Work<void> {
+    const { shard } = this.#context;
+    this.#context.begin(this.#batch, 0);
+    if (reviews) yield* this.#review();
+    for (const key of shard.stockedKeys!) {
+      const kind = this.#kindAt(key);
+      if (kind !== null && hasLine(this.#records, kind, key) && this.#isOpen(key) && !this.#isHeld(key))
+        yield* this.#serve(kind, key);
+      if (this.#endsPiece()) yield;
+    }
+    shard.stockedKeys!.clear();
+  }
+
+  *#serve(kind: Kind, name: string): Work<void> {
+    const { shard, time } = this.#context;
+    const key = binaryBytes(name);
+    const line = new Line(this.#records, kind, key, time);
+    const offers = new Offers(this.#records);
+    let isStocked = true;
+    for (let first = line.first(); first !== undefined && isStocked; first = line.first()) {
+      const { waiter, rank, wish, hasLapsed } = first;
+      if (!hasLapsed && !offers.has(waiter)) {
+        this.#beginStep();
+        const isServed = wish !== null && offers.size < MAX_OFFERS && (yield* this.#fits(key, wish));
+        if (isServed) {
+          const { commands, reply } = popFrom([key], wish.end, wish.count).take(key, []);
+          const taken = reply([yield* this.#execute(commands[0]!)]);
+          offers.add({ waiter, key, wish, rank, deadline: time + GRACE_MS, taken });
+          this.#context.noteExpiry(time + GRACE_MS);
+          isStocked = this.#kindAt(name) !== null;
+        }
+        shard.history.noteCall(shard.version, name, binaryString(waiter));
+        shard.history.commit(shard.version);
+        if (!isServed) break;
+      }
+      line.leave(waiter, isStocked);
+      if (this.#endsPiece()) yield;
+    }
+    offers.save(this.#records);
+    yield* line.save(this.#records);
+  }
+
+  *#fits(key: Uint8Array, wish: Wish): Work<boolean> {
+    if (wish.count === null || wish.count === 1) return true;
+    const elements = yield* this.#execute(peekOf(key, wish.end, wish.count));
+    return !(elements instanceof Failure) && sizeOfReply(elements) <= MAX_OFFER_BYTES;
+  }
+
+  /** Returns the offers that are overdue, and those whose keys are about to move. */
+  *#review(): Work<void> {
+    const { time } = this.#context;
+    const offers = new Offers(this.#records);
+    if (offers.size === 0) return;
+    // The log time may have been set back since.
+    const isOverdue = ({ deadline }: Offer): boolean =>
+      deadline <= time || deadline > time + GRACE_MS + MAX_LEAD_MS;
+    // The last one returns first, so that the elements are in their old order.
+    const all = offers.all().sort((a, b) => b.rank - a.rank);
+    const silent = new Set(all.filter(isOverdue).map(ownerAndKeyOf));
+    for (const offer of all) {
+      const name = binaryString(offer.key);
+      const isAbandoned = silent.has(ownerAndKeyOf(offer));
+      if ((isAbandoned || !this.#isOpen(name)) && !this.#isHeld(name)) {
+        offers.delete(offer.waiter);
+        yield* this.#takeBack(offer, isAbandoned);
+      } else this.#context.noteExpiry(isOverdue(offer) ? time + RETRY_MS : offer.deadline);
+      if (this.#endsPiece()) yield;
+    }
+    offers.save(this.#records);
+  }
+
+  *#takeBack(offer: Offer, isAbandoned: boolean): Work<void> {
+    const { waiter, key, wish, rank } = offer;
+    const { shard, time } = this.#context;
+    const name = binaryString(key);
+    this.#beginStep();
+    // This fails only if the key has been replaced by another type, which would have removed the elements too.
+    yield* this.#execute(returnOf(offer));
+    const line = new Line(this.#records, kindOf(wish.end), key, time);
+    if (isAbandoned) {
+      // If their process is alive after all, they hear of it and join again.
+      for (const dropped of [binaryString(waiter), ...(yield* line.dropOwnerOf(waiter))])
+        shard.history.noteCall(shard.version, name, dropped);
+    } else yield* line.join(waiter, rank, false, wish);
+    yield* line.save(this.#records);
+    shard.history.commit(shard.version);
+    shard.stockedKeys!.add(name);
+  }
+
+  /** Each step has a command number of its own, so that watchers see the push before the pop. */
+  #beginStep(): void {
+    this.#context.shard.version++;
+    this.#context.begin(this.#batch, 0);
+  }
+
+  *#execute([name, ...args]: Words): Work {
+    const spec = commandNamed(name);
+    this.#context.shard.history.command = spec.id;
+    const result: Reply | Work = spec.run(this.#records, args, this.#context);
+    return isWork(result) ? yield* result : result;
+  }
+
+  #endsPiece(): boolean {
+    return ++this.#steps % WAITERS_PER_PIECE === 0;
+  }
+
+  #kindAt(key: string): Kind | null {
+    const header = findKey(this.#records, this.#context, key);
+    const type = header && headerType(header);
+    return type === LIST ? "list" : type === SORTED_SET ? "zset" : null;
+  }
+
+  /** Whether the shard takes writes of the key, which it does not while the key moves. */
+  #isOpen(key: string): boolean {
+    const { ownership, prefixes } = this.#context.shard;
+    return ownership?.takesWrites(key) !== false && prefixes?.stateOfId(key) === undefined;
+  }
+
+  #isHeld(key: string): boolean {
+    return this.#context.shard.transactions.holds.blockerOf({ reads: [], writes: [key] }) !== null;
+  }
+}
+
+const ownerAndKeyOf = ({ waiter, key }: Offer): string => ownerOf(waiter) + binaryString(key);
