@@ -8,6 +8,7 @@ import type { Consistency } from "../core/replications.ts";
 import type { Failure, Reply } from "../core/reply.ts";
 import type { Seen } from "../core/seen.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
+import type { ListenerCounts, OutsideFacts } from "../data/engine/scope.ts";
 import type { WatchedKey } from "../api/operation.ts";
 import type { Envelope } from "../api/envelope.ts";
 import type { BackupAccess } from "./backup/access.ts";
@@ -99,6 +100,10 @@ export interface CallOptions {
    * script runs, so its source is not stored. Default: the first shard of `default`.
    */
   readonly scriptHome?: GroupId | null;
+  /** For scripts that call INFO: its sections. Default: none. */
+  readonly info?: (database: number) => NonNullable<OutsideFacts["info"]>;
+  /** For a script outside a transaction: is told the keys that it changed, if they are few, before the reply. */
+  readonly onChanged?: (keys: readonly Uint8Array[]) => void;
   /** For transactions. Default: as EXEC. */
   readonly mode?: TransactionMode;
   /**
@@ -221,6 +226,11 @@ export interface Channels {
    * turn of `done`.
    */
   listeners(done: (listeners: readonly NodeListeners[]) => void): void;
+  /**
+   * The listeners at all nodes, as far as they are known without waiting. If there are many, only those of
+   * the candidates are counted.
+   */
+  listenerCounts(candidates: () => readonly string[]): ListenerCounts;
   describe(): ChannelsInfo;
 }
 

@@ -224,6 +224,11 @@ export class History {
     this.#heldBack = [];
   }
 
+  /** The keys that have changed since `holdBack`. */
+  heldBackKeys(): ReadonlySet<string> {
+    return new Set(this.#heldBack?.map(([key]) => key));
+  }
+
   release(keeps: boolean): void {
     const changes = this.#heldBack ?? [];
     this.#heldBack = null;

@@ -11,6 +11,22 @@ import type { Prefixes } from "./prefixes.ts";
 import { unitOf } from "../../core/placement/spans.ts";
 import { databaseOf, isDatabase, keyIn } from "../../core/databases.ts";
 
+export interface ListenerCounts {
+  /** `all` includes those who listen by a pattern. It is given only if the counts are not complete. */
+  readonly channels: readonly (readonly [name: string, byName: number, all?: number])[];
+  readonly patterns: readonly (readonly [pattern: string, count: number])[];
+  /** False: there were too many, so only some channels were looked up. */
+  readonly isComplete: boolean;
+}
+
+/** See `data/scripts/outside.ts`. All texts are binary strings. */
+export interface OutsideFacts {
+  /** The needs that these facts were gathered for. */
+  readonly needs: number;
+  readonly info?: readonly (readonly [section: string, text: string])[];
+  readonly listeners?: ListenerCounts;
+}
+
 export interface Scope {
   /** Empty for the default keyspace. */
   readonly keyspace: string;
@@ -31,6 +47,11 @@ export interface Scope {
   readonly mayPublish: boolean;
   /** The source of an EVAL is not stored, so it evicts no other script. Only from cluster version 5 on. */
   readonly isTransient?: boolean;
+  /** The node proposes the call again if it lacks facts. Like the next two, only from cluster version 5 on. */
+  readonly isRepeatable?: boolean;
+  /** The outcome lists the keys that the script has changed. */
+  readonly listsChanges?: boolean;
+  readonly facts?: OutsideFacts;
 }
 
 /**
@@ -59,9 +80,22 @@ export function declaredKeysOf(args: Args): Args {
 const COLON = 0x3a;
 const MAY_PUBLISH = 1;
 const TRANSIENT = 2;
+const REPEATABLE = 4;
+const LISTS_CHANGES = 8;
+/** Flags of a scope are below this. */
+export const FLAG_VALUES = 16;
 
-export const flagsOf = ({ mayPublish, isTransient }: Pick<Scope, "mayPublish" | "isTransient">): number =>
-  (mayPublish ? MAY_PUBLISH : 0) | (isTransient === true ? TRANSIENT : 0);
+export type ScopeFlags = Pick<Scope, "mayPublish" | "isTransient" | "isRepeatable" | "listsChanges">;
+
+export const flagsOf = ({ mayPublish, isTransient, isRepeatable, listsChanges }: ScopeFlags): number =>
+  (mayPublish ? MAY_PUBLISH : 0) |
+  (isTransient === true ? TRANSIENT : 0) |
+  (isRepeatable === true ? REPEATABLE : 0) |
+  (listsChanges === true ? LISTS_CHANGES : 0);
+
+/** Facts follow an encoded scope as a second line, in JSON. */
+export const withFacts = (scope: Uint8Array, facts: OutsideFacts | undefined): Uint8Array =>
+  facts === undefined ? scope : binaryBytes(`${binaryString(scope)}\n${JSON.stringify(facts)}`);
 
 export function encodeScope(scope: Scope): Uint8Array {
   const { keyspace, shard, shards, maxKeyBytes, others } = scope;
@@ -73,11 +107,13 @@ let last: { readonly text: string; readonly scope: Scope } | undefined;
 
 export function decodeScope(bytes: Uint8Array, routingKey: Uint8Array): Scope {
   const text = binaryString(bytes);
-  if (last?.text !== text) last = { text, scope: scopeOf(text.split(":")) };
+  if (last?.text !== text) last = { text, scope: scopeOf(text) };
   return last.scope.shards === 0 ? { ...last.scope, unit: unitOf(binaryString(routingKey)) } : last.scope;
 }
 
-function scopeOf(words: readonly string[]): Scope {
+function scopeOf(text: string): Scope {
+  const [line, facts] = text.split("\n");
+  const words = line!.split(":");
   return {
     keyspace: words[0]!,
     shard: Number(words[1]),
@@ -85,6 +121,9 @@ function scopeOf(words: readonly string[]): Scope {
     maxKeyBytes: Number(words[3]),
     mayPublish: (Number(words[4]) & MAY_PUBLISH) !== 0,
     isTransient: (Number(words[4]) & TRANSIENT) !== 0,
+    isRepeatable: (Number(words[4]) & REPEATABLE) !== 0,
+    listsChanges: (Number(words[4]) & LISTS_CHANGES) !== 0,
+    ...(facts !== undefined && { facts: JSON.parse(facts) as OutsideFacts }),
     others: words.slice(5),
   };
 }

@@ -1,7 +1,7 @@
 /**
  * EVAL and its variants, and `.script`, which a node proposes in their place (`node/requests/scripts.ts`).
  */
-import { binaryString } from "../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { OperationContext } from "../commands/operation-context.ts";
@@ -20,7 +20,8 @@ import { Execution, type Invocation, NO_FUNCTION } from "./execution.ts";
 import { librarySource, libraryWith } from "./libraries.ts";
 import { limitFailure, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
 import { managingCommands } from "./managing.ts";
-import { libraries, refuseLongSource, scripts } from "./programs.ts";
+import { refuseWithoutFacts } from "./outside.ts";
+import { libraries, refuseLongSource, refuseNewFlags, scripts } from "./programs.ts";
 import { sha1 } from "./sha1.ts";
 import { hasSource, sourceOf, storeSource } from "./sources.ts";
 import { Workspace } from "./workspace.ts";
@@ -31,12 +32,14 @@ export type Outcome = readonly [
   isNewSource: boolean,
   messages: Dispatcher["messages"],
   logged: Execution["logged"],
+  ...changedKeys: [] | [Args],
 ];
 
 export const NO_SCRIPT = new Failure("NOSCRIPT No matching script. Please use EVAL.");
 const NOT_PLACED = new Failure("ERR a script cannot be part of this request");
 
 const SHA_LENGTH = 40;
+const MAX_LISTED_CHANGES = 1000;
 
 const FORMS = [
   ["eval", "script", "2.6.0", "Runs a Lua script as one atomic step"],
@@ -133,6 +136,10 @@ function* runScript(
         ? stored(records, scripts, name.toLowerCase())
         : libraryFor(records, name, all[2]!);
   if (program instanceof Failure) return program;
+  const refusal =
+    (context.meter.inForce ? null : refuseNewFlags(program)) ??
+    (scope.isRepeatable === true ? refuseWithoutFacts(program.needs, scope.facts) : null);
+  if (refusal !== null) return refusal;
   const isNew =
     form.script === "script" && scope.isTransient !== true && storeSource(records, name, args[0]!);
   // Compiling may have taken long.
@@ -152,8 +159,12 @@ function* runScript(
   );
   try {
     const reply = yield* execution.result();
+    const changed = scope.listsChanges === true ? context.shard.history.heldBackKeys() : null;
     yield* workspace.commit();
-    return [reply, isNew, dispatcher.messages, execution.logged];
+    const outcome = [reply, isNew, dispatcher.messages, execution.logged] as const;
+    return changed === null || changed.size > MAX_LISTED_CHANGES
+      ? outcome
+      : [...outcome, [...changed].map(binaryBytes)];
   } catch (error) {
     if (!(error instanceof LuaLimit || error instanceof ScriptLimit)) throw error;
     workspace.discard();

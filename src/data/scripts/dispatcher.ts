@@ -1,4 +1,5 @@
 /** Implements `redis.call`: finds the command, checks it against the script's scope, and starts it. */
+import { binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
 import { admitsArguments, optionName } from "../engine/arguments.ts";
 import { mayGrow, OUT_OF_MEMORY } from "../engine/bound.ts";
@@ -10,8 +11,16 @@ import type { Task } from "../engine/work.ts";
 import { formatNumber, type Value } from "../lua/index.ts";
 import type { Protocol } from "./conversions.ts";
 import { REDIS_8_VERSION } from "../engine/redis-8.ts";
-import { MAX_OUTPUT_BYTES, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
-import { NOT_FOR_SCRIPTS, type Server, SERVER_COMMANDS, type ServerCommand } from "./server-commands.ts";
+import { MAX_OUTPUT_BYTES, OLD_LIMITS, ScriptLimit, SCRIPTS_VERSION } from "./limits.ts";
+import { info, Listeners, NO_LISTENERS } from "./outside.ts";
+import {
+  NEWER_SERVER_COMMANDS,
+  NOT_ALLOWED,
+  NOT_FOR_SCRIPTS,
+  type Server,
+  SERVER_COMMANDS,
+  type ServerCommand,
+} from "./server-commands.ts";
 import { argumentOf, commandName } from "./words.ts";
 import type { Workspace } from "./workspace.ts";
 import { databaseOfKeyspace } from "../../core/databases.ts";
@@ -26,11 +35,11 @@ interface Call {
 const NO_WORDS = new Failure("ERR Please specify at least one argument for this redis lib call");
 const BAD_WORD = new Failure("ERR Lua redis lib command arguments must be strings or integers");
 const UNKNOWN = new Failure("ERR Unknown Redis command called from script");
-const NOT_ALLOWED = new Failure("ERR This Redis command is not allowed from script");
 const READ_ONLY = new Failure("ERR Write commands are not allowed from read-only scripts.");
 const NO_WHOLE_SHARD = new Failure(
   "ERR A script cannot list or count the keys of a keyspace that is placed by range, or was resharded",
 );
+const NO_PUBSUB = new Failure("ERR The user executing the script can't run this command or subcommand");
 const NO_CHANNEL = new Failure(
   "ERR The user executing the script can't publish to the channel mentioned in the command",
 );
@@ -61,6 +70,7 @@ export class Dispatcher implements Server {
   readonly #scope: Scope;
   readonly #find: FindCommand;
   #cursors: Map<string, string> | undefined;
+  #listeners: Listeners | undefined;
   #publishedBytes = 0;
 
   constructor(workspace: Workspace, scope: Scope, find: FindCommand) {
@@ -112,11 +122,30 @@ export class Dispatcher implements Server {
     return spec === undefined ? UNKNOWN : yield* this.records.perform(spec, args);
   }
 
-  publish(channel: Uint8Array, message: Uint8Array): void {
+  publish(channel: Uint8Array, message: Uint8Array): number {
     this.records.count(ACCESSES_PER_MESSAGE);
     this.#publishedBytes += channel.length + message.length;
     if (this.#publishedBytes > MAX_OUTPUT_BYTES) throw new ScriptLimit("output");
     this.messages.push([channel, message]);
+    return this.#listenersFor(channel.length)?.receivers(binaryString(channel)) ?? 0;
+  }
+
+  info(args: Args): Reply {
+    return info(this.#scope.facts, args);
+  }
+
+  pubsub(args: Args): Reply {
+    if (!this.#scope.mayPublish) return NO_PUBSUB;
+    return this.#listenersFor(args[1]?.length ?? 0)?.pubsub(args) ?? NO_LISTENERS;
+  }
+
+  /** Charges for matching a name or a pattern of this length with each subscription. */
+  #listenersFor(length: number): Listeners | undefined {
+    const counts = this.#scope.facts?.listeners;
+    if (counts === undefined) return undefined;
+    this.#listeners ??= new Listeners(counts);
+    this.records.count(this.#listeners.size * (1 + (length >>> 6)));
+    return this.#listeners;
   }
 
   #parse(words: readonly Value[]): Call | Failure {
@@ -141,10 +170,13 @@ export class Dispatcher implements Server {
     return { command, args };
   }
 
-  #dataCommand(name: string, args: Args): CommandSpec | Failure {
+  #dataCommand(name: string, args: Args): Call["command"] | Failure {
     const spec = name.startsWith(".") ? undefined : this.#find(name);
     if (name === "move" && this.database !== null) return OTHER_DATABASE;
-    if (NOT_FOR_SCRIPTS.has(name)) return NOT_ALLOWED;
+    if (NOT_FOR_SCRIPTS.has(name))
+      return this.records.limits === OLD_LIMITS
+        ? NOT_ALLOWED
+        : (NEWER_SERVER_COMMANDS.get(name) ?? NOT_ALLOWED);
     const version = Math.max(SCRIPTS_VERSION, this.records.conditions.clusterVersion ?? 1);
     if (spec === undefined || spec.peerVersion > version) return UNKNOWN;
     // `lasting` and `resolve` commands need preparation before they enter the log, which a script cannot

@@ -3,7 +3,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader } from "../../core/records.ts";
 import { Failure, OK, type Reply, SetReply, Status } from "../../core/reply.ts";
 import { keyArg, optionName } from "../engine/arguments.ts";
-import type { Args, CommandSpec } from "../engine/contract.ts";
+import type { Args, CommandContext, CommandSpec } from "../engine/contract.ts";
 import { type CommandFacts, noKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { quotedAtEnd } from "../engine/failures.ts";
 import { compileGlob, refuseGlobs } from "../engine/glob.ts";
@@ -13,7 +13,7 @@ import { mapped } from "../engine/work.ts";
 import { dumpOf } from "./dump.ts";
 import { allLibraries, keepOnly, librarySource, libraryWith, loadLibraries } from "./libraries.ts";
 import { SCRIPTS_VERSION } from "./limits.ts";
-import { refuseLongSource, scripts } from "./programs.ts";
+import { refuseLongSource, refuseNewFlags, scripts } from "./programs.ts";
 import { sha1 } from "./sha1.ts";
 import { forgetSources, hasSource, sourceOf, storeSource } from "./sources.ts";
 
@@ -29,6 +29,8 @@ const facts = (
   peerVersion: SCRIPTS_VERSION,
 });
 
+const isUpgraded = (context: CommandContext): boolean => (context as ShardContext).meter.inForce;
+
 const shaOf = (arg: Uint8Array): string =>
   arg.length === 40 ? binaryString(arg).replace(/[A-F]/g, (digit) => digit.toLowerCase()) : "";
 
@@ -37,11 +39,13 @@ export const managingCommands: readonly CommandSpec[] = [
     ...facts(527, ".script-load", 2),
     cost: { work: "page", written: "arguments", reply: "small" },
     validate: ([source]) => refuseLongSource(source!),
-    *run(records, [source]) {
+    *run(records, [source], context) {
       const sha = sha1(source!);
       const program = scripts.get(sha, () => source!);
       yield;
       if (program instanceof Failure) return program;
+      const refusal = isUpgraded(context) ? null : refuseNewFlags(program);
+      if (refusal !== null) return refusal;
       storeSource(records, sha, source!);
       return binaryBytes(sha);
     },
@@ -75,7 +79,7 @@ export const managingCommands: readonly CommandSpec[] = [
     cost: { work: "page", written: "arguments", reply: "small" },
     lasting: true,
     run: (records, [policy, ...sources], context) =>
-      loadLibraries(records, optionName(policy!), sources, (context as ShardContext).meter.inForce),
+      loadLibraries(records, optionName(policy!), sources, isUpgraded(context)),
   }),
   writeCommand({
     ...facts(533, ".function-delete", 2),

@@ -6,6 +6,7 @@ import { Failure } from "../../core/reply.ts";
 import { compile, type Form, LuaError, type LuaFunction } from "../lua/index.ts";
 import { failureReply } from "../engine/failures.ts";
 import { MAX_SOURCE_BYTES } from "./limits.ts";
+import { needsOf } from "./outside.ts";
 
 /** In the order in which FUNCTION LIST shows them. Only `no-writes` and `allow-oom` have an effect. */
 export const FLAGS: readonly string[] = [
@@ -15,6 +16,9 @@ export const FLAGS: readonly string[] = [
   "no-cluster",
   "allow-cross-slot-keys",
 ];
+
+/** Upstash's flag for scripts that use only their declared keys. It has no effect either. */
+const KEY_LOCKING = "allow-key-locking";
 
 export const isName = (name: string): boolean => /^\w+$/.test(name);
 export const BAD_NAME =
@@ -30,6 +34,8 @@ export interface Program<Heading> {
   resumable(): LuaFunction;
   /** What its `#!` line says. */
   readonly heading: Heading;
+  /** What it asks about the world outside its shard. */
+  readonly needs: number;
   readonly bytes: number;
 }
 
@@ -75,6 +81,7 @@ class Programs<Heading> {
         chunk: inForm("direct"),
         resumable: () => (resumable ??= inForm("resumable")),
         heading,
+        needs: needsOf(text),
         bytes: source.length + OVERHEAD_BYTES,
       };
     } catch (error) {
@@ -106,6 +113,13 @@ function wordsOf(text: string): readonly string[] | null {
   return /["']/.test(line) ? null : line.trim().split(/\s+/);
 }
 
+const unexpectedFlag = (flag: string): Failure =>
+  new Failure(`ERR Unexpected flag in script shebang: ${flag}`);
+
+/** Refuses what nodes before `COSTS_VERSION` do not compile, for the entries that they may apply too. */
+export const refuseNewFlags = ({ heading }: Program<unknown>): Failure | null =>
+  Array.isArray(heading) && heading.includes(KEY_LOCKING) ? unexpectedFlag(KEY_LOCKING) : null;
+
 /** Null: there is no such line. */
 function flagsOf(text: string): readonly string[] | null | Failure {
   if (!text.startsWith("#!")) return null;
@@ -117,7 +131,7 @@ function flagsOf(text: string): readonly string[] | null | Failure {
   for (const word of words.slice(1)) {
     if (!word.startsWith("flags=")) return new Failure(`ERR Unknown lua shebang option: ${word}`);
     for (const flag of word === "flags=" ? [] : word.slice("flags=".length).split(",")) {
-      if (!FLAGS.includes(flag)) return new Failure(`ERR Unexpected flag in script shebang: ${flag}`);
+      if (!FLAGS.includes(flag) && flag !== KEY_LOCKING) return unexpectedFlag(flag);
       flags.add(flag);
     }
   }

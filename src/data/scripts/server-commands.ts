@@ -5,7 +5,9 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, OK, type Reply, Status } from "../../core/reply.ts";
+import { memoryUsage } from "../commands/memory-usage.ts";
 import { shardChannel } from "../commands/shard-channels.ts";
+import { optionName } from "../engine/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { firstKey, noKeys } from "../engine/define.ts";
 import { NOT_AN_INTEGER, wrongArity } from "../engine/failures.ts";
@@ -26,7 +28,10 @@ export interface Server {
   /** The script's database. Null in entries from before there were several. */
   readonly database: number | null;
   perform(name: string, args: Args): Task<Reply>;
-  publish(channel: Uint8Array, message: Uint8Array): void;
+  /** Returns the number of listeners. */
+  publish(channel: Uint8Array, message: Uint8Array): number;
+  info(args: Args): Reply;
+  pubsub(args: Args): Reply;
 }
 
 export interface ServerCommand {
@@ -35,6 +40,8 @@ export interface ServerCommand {
   keys(args: Args): readonly number[];
   answer(server: Server, args: Args): Reply | Task<Reply>;
 }
+
+export const NOT_ALLOWED = new Failure("ERR This Redis command is not allowed from script");
 
 type Page = readonly [next: Uint8Array | null, found: readonly Reply[]];
 
@@ -46,7 +53,11 @@ const CURSOR_PREFIX = "1".padEnd(21, "0");
 
 const bulk = (value: number): Uint8Array => binaryBytes(String(value));
 
-const read = (arity: number, answer: ServerCommand["answer"], keys = noKeys): ServerCommand => ({
+const read = (
+  arity: number,
+  answer: ServerCommand["answer"],
+  keys: ServerCommand["keys"] = noKeys,
+): ServerCommand => ({
   arity,
   access: "read",
   keys,
@@ -74,6 +85,15 @@ export const SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
   }),
 );
 
+/** From `COSTS_VERSION` on. For older entries they are in `NOT_FOR_SCRIPTS`. */
+export const NEWER_SERVER_COMMANDS: ReadonlyMap<string, ServerCommand> = new Map(
+  Object.entries({
+    info: read(-1, (server, args) => server.info(args)),
+    pubsub: read(-2, (server, args) => server.pubsub(args)),
+    memory: read(-2, memory, (args) => (args.length > 1 ? [1] : [])),
+  }),
+);
+
 /** Commands that scripts may not call: they block, depend on the connection or node, or span shards. */
 export const NOT_FOR_SCRIPTS: ReadonlySet<string> = new Set(
   `blpop brpop blmove brpoplpush bzpopmin bzpopmax
@@ -93,16 +113,24 @@ function select({ database: own }: Server, [index]: Args): Reply {
   return database === 0 ? OK : new Failure("ERR DB index is out of range");
 }
 
-/** A replica cannot know how many subscribers will receive the message. */
+function* memory(server: Server, [subcommand, ...args]: Args): Task<Reply> {
+  if (optionName(subcommand!) !== "usage") return NOT_ALLOWED;
+  if (args.length === 0) return wrongArity("memory|usage");
+  const estimate = memoryUsage(args);
+  for (let reply: Reply = null; ;) {
+    const step = estimate.next(reply);
+    if (step.done === true) return step.value;
+    reply = yield* server.perform(...step.value);
+    if (reply instanceof Failure) return reply;
+  }
+}
+
 function publishing(channelOf: (name: Uint8Array) => Uint8Array): ServerCommand {
   return {
     arity: 3,
     access: "publish",
     keys: noKeys,
-    answer(server, [name, message]) {
-      server.publish(channelOf(name!), message!);
-      return 0;
-    },
+    answer: (server, [name, message]) => server.publish(channelOf(name!), message!),
   };
 }
 

@@ -12,6 +12,7 @@ import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
 import { compileChannelPattern } from "../../data/commands/shard-channels.ts";
+import type { ListenerCounts } from "../../data/engine/scope.ts";
 import type { NodeListeners } from "../api.ts";
 import type { Subscriptions } from "./subscriptions.ts";
 
@@ -34,6 +35,9 @@ const ANSWER_TIMEOUT_MS = 250;
 const RETRY_MS = 1000;
 /** Names per message and turn, so that the disconnect of a client with many subscriptions blocks nothing. */
 const NAMES_PER_TURN = 2000;
+/** Counts for a script go into the log, with about this overhead for each name. */
+const LISTED_NAME_BYTES = 8;
+const MAX_LISTED_BYTES = 8192;
 
 interface Pattern {
   readonly matches: (channel: string) => boolean;
@@ -159,6 +163,39 @@ export class Census {
     }));
   }
 
+  /** See `Channels.listenerCounts`. Includes this node. */
+  counts(candidates: () => readonly string[]): ListenerCounts {
+    // Nodes that have connected since the last question are counted next time.
+    if (this.#waiting.length === 0) this.askOnce(() => undefined);
+    const { subscriptions } = this.#host;
+    const told = [...this.#told.values()];
+    const byName = (name: string): number =>
+      told.reduce(
+        (sum, { channels }) => sum + (channels.get(name) ?? 0),
+        subscriptions.channelListeners(name),
+      );
+    const channels = fewNames([subscriptions.channelNames, ...told.map((peer) => peer.channels.keys())]);
+    const patterns = fewNames([subscriptions.patternNames, ...told.map((peer) => peer.patterns.keys())]);
+    if (channels === null || patterns === null) {
+      const all = (name: string): number => subscriptions.receivers(name) + this.receivers(name);
+      return {
+        channels: candidates().map((name) => [name, byName(name), all(name)]),
+        patterns: [],
+        isComplete: false,
+      };
+    }
+    const byPattern = (name: string): number =>
+      told.reduce(
+        (sum, peer) => sum + (peer.patterns.get(name)?.count ?? 0),
+        subscriptions.patternListeners(name),
+      );
+    return {
+      channels: channels.map((name) => [name, byName(name)]),
+      patterns: patterns.map((name) => [name, byPattern(name)]),
+      isComplete: true,
+    };
+  }
+
   /** The number of listeners at this node has changed. */
   changed(kind: "channels" | "patterns", name: string): void {
     if (this.#listeners.size === 0) return;
@@ -277,6 +314,20 @@ export class Census {
     question.timer.cancel();
     question.done();
   }
+}
+
+/** The different names; null if they would take more than `MAX_LISTED_BYTES`. */
+function fewNames(lists: readonly Iterable<string>[]): string[] | null {
+  const names = new Set<string>();
+  let bytes = 0;
+  for (const list of lists) {
+    for (const name of list) {
+      if (!names.has(name)) bytes += LISTED_NAME_BYTES + name.length;
+      if (bytes > MAX_LISTED_BYTES) return null;
+      names.add(name);
+    }
+  }
+  return [...names];
 }
 
 const isOpen = ({ reset, channels, patterns, asked }: Listener): boolean =>

@@ -23,6 +23,7 @@ import type {
 } from "../api.ts";
 import { type ChannelCommand, type ChannelMembership, NO_CHANNEL_MEMBERS } from "../catalog/channels.ts";
 import { failureReply } from "../../data/engine/failures.ts";
+import type { ListenerCounts } from "../../data/engine/scope.ts";
 import { encodeChannelFrame } from "../peers/frames.ts";
 import { Census } from "./census.ts";
 import { ChannelGroup } from "./group.ts";
@@ -244,6 +245,10 @@ export class Channels implements ChannelsApi {
 
   listeners(done: (listeners: readonly NodeListeners[]) => void): void {
     this.#census.ask(() => done([this.#listenersHere(), ...this.#census.others()]));
+  }
+
+  listenerCounts(candidates: () => readonly string[]): ListenerCounts {
+    return this.#census.counts(candidates);
   }
 
   #listenersHere(): NodeListeners {

@@ -13,7 +13,16 @@ import type { WatchedKey } from "../../api/operation.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { NO_SCRIPT, type Outcome } from "../../data/scripts/commands.ts";
-import { encodeScope, flagsOf, HOME_KEY, routingKeyOf, runsAsScript } from "../../data/engine/scope.ts";
+import {
+  encodeScope,
+  FLAG_VALUES,
+  flagsOf,
+  HOME_KEY,
+  routingKeyOf,
+  runsAsScript,
+  type ScopeFlags,
+  withFacts,
+} from "../../data/engine/scope.ts";
 import type { CallOptions, Channels, ReplyCallback } from "../api.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { refuseContradiction, SCRIPT_ACROSS_SHARDS } from "../calls/commands.ts";
@@ -27,9 +36,9 @@ import { failureReply } from "../../data/engine/failures.ts";
 import { keyOrderOf } from "../../core/placement/layout.ts";
 import { NO_FUNCTION } from "../../data/scripts/execution.ts";
 import { isDatabase } from "../../core/databases.ts";
-
-/** Flags of a scope are below this. */
-const FLAG_VALUES = 4;
+import { needsOf, reportedNeeds } from "../../data/scripts/outside.ts";
+import { sha1 } from "../../data/scripts/sha1.ts";
+import { ScriptFacts } from "./script-facts.ts";
 
 const SCRIPT = internalCall(".script").spec;
 const LOG_LEVELS = ["debug", "debug", "info", "warn"] as const;
@@ -50,6 +59,7 @@ type Resolved = (library: Uint8Array | Failure) => void;
 export class Scripts {
   readonly #requests: Requests;
   readonly #channels: Channels;
+  readonly #facts: ScriptFacts;
   readonly #logger: Logger;
   readonly #table: () => RoutingTable;
   /** By group and flags. */
@@ -58,6 +68,7 @@ export class Scripts {
   constructor(requests: Requests, channels: Channels, logger: Logger, table: () => RoutingTable) {
     this.#requests = requests;
     this.#channels = channels;
+    this.#facts = new ScriptFacts(channels);
     this.#logger = logger;
     this.#table = table;
   }
@@ -73,7 +84,14 @@ export class Scripts {
         done(library, null);
         return;
       }
-      this.#requests.execute(this.#placed(call, library, options), options, (reply, seen) => {
+      const placed = this.#placed(call, library, options, this.#facts.expectedNeeds(call), true);
+      this.#requests.execute(placed, options, (reply, seen) => {
+        const needs = reportedNeeds(reply);
+        if (needs > 0) {
+          this.#learn(call, needs);
+          this.#facts.prepare(needs, () => attempt(library, isLast));
+          return;
+        }
         // Its key has moved meanwhile, to a shard that was given no code.
         if (lacksCode(reply) && this.#groupOf(call) !== group) this.execute(call, options, done);
         else if (isMissing(reply) && !isLast)
@@ -118,14 +136,49 @@ export class Scripts {
       }
       const libraries = new Map(distinct.map((call, i) => [codeOf(call), found[i] as Uint8Array]));
       const placed = calls.map((call) =>
-        runsAsScript(call.spec, call.args) ? this.#placed(call, libraries.get(codeOf(call))!, options) : call,
+        runsAsScript(call.spec, call.args)
+          ? this.#placed(call, libraries.get(codeOf(call))!, options, this.#facts.expectedNeeds(call), false)
+          : call,
       );
       this.#requests.transaction(placed, watched, options, (reply, seen) => {
         if (Array.isArray(reply)) conclude(reply as readonly Reply[], (results) => done(results, seen));
         else done(reply, seen);
       });
     };
-    onEach(distinct, (call, next) => this.#supply(group, call, options, next), send);
+    const findNeeds = (call: CommandCall, next: (needs: number) => void): void =>
+      this.#findNeeds(call, options, next);
+    const withSource = scripts.filter(({ spec }) => spec.script === "script");
+    onEach([...new Set([...distinct, ...withSource])], findNeeds, (needs) =>
+      this.#facts.prepare(
+        needs.reduce<number>((all, each) => all | (each as number), 0),
+        () => onEach(distinct, (call, next) => this.#supply(group, call, options, next), send),
+      ),
+    );
+  }
+
+  /** An EVAL is often followed by pipelined EVALSHAs, which would lose their order if they were refused. */
+  #learn(call: CommandCall, needs: number): void {
+    const isSource = call.spec.script === "script";
+    this.#facts.learn(isSource ? internalCall("evalsha", binaryBytes(sha1(call.args[0]!))) : call, needs);
+  }
+
+  /** Reads a script's needs from its source, for a call that its shard cannot send back. */
+  #findNeeds(call: CommandCall, options: CallOptions, done: (needs: number) => void): void {
+    const { spec, args } = call;
+    const found = (source: Reply): void => {
+      const needs = source instanceof Uint8Array ? needsOf(binaryString(source)) : 0;
+      if (source instanceof Uint8Array && (needs > 0 || spec.script !== "script")) this.#learn(call, needs);
+      done(needs);
+    };
+    const known = spec.script === "sha1" ? this.#facts.knownNeeds(call) : undefined;
+    if (spec.script === undefined || this.#table().clusterVersion < 5) done(0);
+    else if (known !== undefined) done(known);
+    else if (spec.script === "script") found(args[0]!);
+    else if (spec.script === "sha1") this.#findSource(args[0]!, options, found);
+    else
+      this.#ask(this.#home, ".function-find", args[0]!, (sha) =>
+        sha instanceof Uint8Array ? this.#ask(this.#home, ".script-source", sha, found) : done(0),
+      );
   }
 
   get #home(): GroupId {
@@ -147,19 +200,32 @@ export class Scripts {
     return refuseContradiction(table, [{ group, call }], {}) ?? group;
   }
 
-  #placed(call: CommandCall, library: Uint8Array, options: CallOptions): CommandCall {
+  #placed(
+    call: CommandCall,
+    library: Uint8Array,
+    options: CallOptions,
+    needs: number,
+    isAlone: boolean,
+  ): CommandCall {
     const key = routingKeyOf(call);
+    const isUpgraded = this.#table().clusterVersion >= 5;
+    const scope = this.#scopeOf(key, {
+      mayPublish: options.mayPublish ?? true,
+      isTransient: isUpgraded && options.scriptHome === null,
+      isRepeatable: isUpgraded && isAlone,
+      listsChanges: isUpgraded && isAlone && options.onChanged !== undefined,
+    });
+    const facts = this.#facts.gather(needs, call, options);
     return {
       spec: SCRIPT,
-      args: [key, this.#scopeOf(key, options), library, binaryBytes(call.spec.name), ...call.args],
+      args: [key, withFacts(scope, facts), library, binaryBytes(call.spec.name), ...call.args],
     };
   }
 
-  #scopeOf(key: Uint8Array, { mayPublish = true, scriptHome }: CallOptions): Uint8Array {
+  #scopeOf(key: Uint8Array, flags: ScopeFlags): Uint8Array {
     const table = this.#table();
     const group = table.groupOf(key);
-    const isTransient = scriptHome === null && table.clusterVersion >= 5;
-    const id = group * FLAG_VALUES + flagsOf({ mayPublish, isTransient });
+    const id = group * FLAG_VALUES + flagsOf(flags);
     const known = this.#scopes.get(table) ?? new Map<number, Uint8Array>();
     if (known.has(id)) return known.get(id)!;
     const { name, shards, groups, limits, layout } = table.keyspaceOfKey(key)!;
@@ -174,8 +240,7 @@ export class Scripts {
       shard: groups.indexOf(group),
       shards: layout === undefined ? shards : layout.bySlot === true ? layout.homes! : 0,
       maxKeyBytes: limits.maxKeyBytes,
-      mayPublish,
-      isTransient,
+      ...flags,
     });
     this.#scopes.set(table, known.set(id, scope));
     return scope;
@@ -241,7 +306,7 @@ export class Scripts {
   #conclude(
     group: GroupId,
     { args }: CommandCall,
-    { scriptHome = this.#home }: CallOptions,
+    { scriptHome = this.#home, onChanged }: CallOptions,
     outcome: Reply,
     done: (reply: Reply) => void,
   ): void {
@@ -249,7 +314,8 @@ export class Scripts {
       done(outcome);
       return;
     }
-    const [reply, isNewSource, messages, logged] = outcome as Outcome;
+    const [reply, isNewSource, messages, logged, changedKeys] = outcome as Outcome;
+    if (changedKeys !== undefined) onChanged?.(changedKeys);
     for (const [level, text] of logged)
       this.#logger[LOG_LEVELS[level]!]({ text: new TextDecoder().decode(text) }, "a script logged");
     onEach(

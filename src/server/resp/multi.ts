@@ -90,7 +90,13 @@ export class Multi {
           this.refuse(call);
           return true;
         }
-        if (command.afterCommit || command.besideCommit || command.asRead !== undefined)
+        if (command.beforeCommit) this.#client.scriptCalls.forget();
+        if (
+          command.beforeCommit ||
+          command.afterCommit ||
+          command.besideCommit ||
+          command.asRead !== undefined
+        )
           return this.#enqueue(transaction, command, args, bytes);
         this.refuse(
           new Failure(`ERR ${command.name.toUpperCase()} cannot be part of a transaction in Kvorum`),

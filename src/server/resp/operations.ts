@@ -150,15 +150,24 @@ export class DataOperation extends Running {
 export class ScriptOperation extends Running {
   readonly access: Access;
   override isScript = true;
+  readonly isAlone: boolean;
+  changedKeys: Args = NO_ARGS;
   readonly #spec: CommandSpec;
   readonly #options: CallOptions;
 
   constructor(connection: OperationClient, command: DataCommand, args: Args, bytes: number) {
     super(connection, command, args, bytes);
     const call = { spec: command.spec, args };
-    this.access = connection.scriptCalls.isDirect(connection.server.node, call) ? "write" : "barrier";
+    const { scriptCalls, server, tracker } = connection;
+    const options = scriptCalls.withInfo(
+      connection,
+      forScripts(connection, call, callOptionsFor(connection, call)),
+    );
+    // NOLOOP tells a script's changes from those of others only if nothing else runs on the connection.
+    this.isAlone = tracker?.settings.flags.has("noloop") === true && command.spec.script !== undefined;
+    this.access = scriptCalls.isDirect(server.node, call) && !this.isAlone ? "write" : "barrier";
     this.#spec = command.spec;
-    this.#options = forScripts(connection, call, callOptionsFor(connection, call));
+    this.#options = this.isAlone ? { ...options, onChanged: (keys) => (this.changedKeys = keys) } : options;
   }
 
   keys(): string[] {
@@ -344,7 +353,8 @@ export class ExecOperation extends Running {
       : transaction.access(watches);
     this.access = access === "read" ? accessOfLinearizableRead(connection) : access;
     this.#transaction = transaction;
-    this.#options = transaction.options(connection);
+    const options = transaction.options(connection);
+    this.#options = access === "barrier" ? connection.scriptCalls.withInfo(connection, options) : options;
     this.#watches = watches;
   }
 

@@ -186,6 +186,8 @@ export interface OrderedCommand extends SessionCommandBase {
   takes?(args: Args): boolean;
   /** It may be part of MULTI, and then runs once the transaction has committed. */
   readonly afterCommit?: true;
+  /** It may be part of MULTI, and then runs before the commit, even if that fails. */
+  readonly beforeCommit?: true;
   /** A read that may come before or after all writes of a MULTI. It runs just before or after the commit. */
   readonly besideCommit?: true;
   /** Translates the command into one call, such as a read of its key, which allows it in MULTI. */

@@ -57,6 +57,8 @@ const callsOf = ({ command, args, read }: Queued): CommandCall[] =>
 
 const isWrite = ({ command }: Queued): boolean =>
   command.kind === "data" ? command.spec.access === "write" : command.flags.includes("write");
+const isBefore = ({ command }: Queued): boolean =>
+  command.kind === "ordered" && command.beforeCommit === true;
 const isBeside = ({ command }: Queued): boolean =>
   command.kind === "ordered" && command.besideCommit === true;
 
@@ -189,7 +191,8 @@ export class Transaction {
       conclude([]);
       return;
     }
-    const early = this.#queued.slice(0, this.#queued.findIndex(isWrite) + 1).filter(isBeside);
+    const firstWrite = this.#queued.findIndex(isWrite);
+    const early = this.#queued.filter((each, i) => isBefore(each) || (i < firstWrite && isBeside(each)));
     runOutside(session, early, () =>
       session.server.node.transaction(calls, watches.keys, options, (reply) => {
         if (Array.isArray(reply)) conclude(reply as readonly Reply[]);

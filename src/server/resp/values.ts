@@ -48,7 +48,7 @@ interface ImmediateSubcommand extends Described {
 }
 
 /** Asks shards or other nodes. It is dispatched as an `OrderedCommand`. */
-interface OrderedSubcommand extends Described, Pick<OrderedCommand, "everywhere"> {
+interface OrderedSubcommand extends Described, Pick<OrderedCommand, "everywhere" | "beforeCommit"> {
   readonly start: OrderedCommand["run"];
 }
 
@@ -116,7 +116,7 @@ function asCommand(facts: ContainerFacts, subcommand: Subcommand): Command | nul
     const { spec } = subcommand;
     return { kind: "data", name: facts.name, arity: spec.arity, spec, pairs: false };
   }
-  const { arity, everywhere, start: run } = subcommand;
+  const { arity, everywhere, beforeCommit, start: run } = subcommand;
   // As a command of its own, it does not count the container's name.
   return {
     ...facts,
@@ -125,6 +125,7 @@ function asCommand(facts: ContainerFacts, subcommand: Subcommand): Command | nul
     flags: [],
     run,
     ...(everywhere && { everywhere }),
+    ...(beforeCommit && { beforeCommit }),
   };
 }
 

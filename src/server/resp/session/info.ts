@@ -81,6 +81,17 @@ export const INFO: OrderedCommand = {
   },
 };
 
+/** The sections that scripts get, as binary strings. Counting keys would have to wait for other shards. */
+export function sectionsForScripts(
+  session: Session,
+  database: number,
+): (readonly [name: string, text: string])[] {
+  const keyspace: Occupancy = { ...sizeLimitOf(session, database), size: null };
+  return Object.entries(SECTIONS)
+    .filter(([name]) => !ON_DEMAND.has(name))
+    .map(([name, fields]) => [name, textOf(bulk(section(name, fields(session.server, session, keyspace))))]);
+}
+
 function section(name: string, fields: Fields): string {
   const title = name[0]!.toUpperCase() + name.slice(1);
   return `# ${title}\r\n${fields.map(([field, value]) => `${field}:${value}\r\n`).join("")}`;

@@ -43,6 +43,7 @@ const OF_SCRIPT: Readonly<Record<string, Subcommand>> = {
   load: {
     arity: 3,
     help: ["LOAD <script>", "Stores a script and answers its SHA-1."],
+    beforeCommit: true,
     start: loadScript,
   },
   exists: {

@@ -7,11 +7,13 @@
  * 3. A key whose changes would not be reported is invalidated with each read.
  *
  * Changes do not identify their writer. For NOLOOP, one report is skipped for each of our writes that is sure
- * to cause one. If the skipped report was another client's, ours follows and is delivered in its place.
+ * to cause one. If the skipped report was another client's, ours follows and is delivered in its place. A
+ * script tells only with its reply which keys it changed, so reports are held back while it runs.
  */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args, CommandCall } from "../../../data/engine/contract.ts";
+import { routingKeyOf } from "../../../data/engine/scope.ts";
 import type { Command, Session } from "../session.ts";
 import { bulk, word } from "../values.ts";
 import { Pushes } from "../writer.ts";
@@ -35,6 +37,9 @@ interface Call {
 interface Tracked extends Call {
   /** The commands on data that it consists of. */
   calls(): readonly CommandCall[];
+  /** For a script under NOLOOP: nothing else runs on the connection, and it reports its `changedKeys`. */
+  readonly isAlone?: boolean;
+  readonly changedKeys?: Args;
 }
 
 const INVALIDATE = bulk("invalidate");
@@ -72,6 +77,8 @@ export class Tracker implements Cache {
   readonly #table: TrackingTable;
   readonly #cached = new WeakSet<Tracked>();
   readonly #ownWrites = new Map<string, number>();
+  /** The reports that came while a script runs. Null also if some may have been delivered or lost. */
+  #heldBack: string[] | null = null;
 
   constructor(session: Session, settings: TrackingSettings) {
     this.settings = settings;
@@ -117,10 +124,27 @@ export class Tracker implements Cache {
       // Locks and queues, which Redis lacks, also change with time alone.
       else if (isCached) this.#reading(keysOf(call), database, doc?.[1] !== null);
     }
+    if (operation.isAlone === true) this.#heldBack = [];
+  }
+
+  /** Skips one report for each key that a script has changed, and delivers the others that were held back. */
+  #scriptEnded(script: Tracked): void {
+    const heldBack = this.#heldBack;
+    this.#heldBack = null;
+    if (heldBack === null) return;
+    const database = databaseOf(routingKeyOf(script.calls()[0]!));
+    this.#writing(script.changedKeys!.map(binaryString), database, true);
+    this.#deliver(heldBack.filter((key) => !this.skips(key)));
+  }
+
+  #deliver(reported: readonly string[]): void {
+    const keys = [...new Set(reported)];
+    this.invalidate(this.#isBroadcast ? keys : keys.filter((key) => this.#table.forget(this, key)));
   }
 
   answered(operation: Tracked, reply: Reply): void {
     const { command, args } = operation;
+    if (operation.isAlone === true) this.#scriptEnded(operation);
     // Invalidations overtake a read that blocks, so its reply must not stay cached.
     if (
       command.kind === "data" &&
@@ -159,10 +183,18 @@ export class Tracker implements Cache {
     const count = this.#ownWrites.get(key) ?? 0;
     if (count > 1) this.#ownWrites.set(key, count - 1);
     else this.#ownWrites.delete(key);
-    return count > 0;
+    if (count > 0 || this.#heldBack === null || this.#heldBack.length >= MAX_OWN_WRITES) return count > 0;
+    this.#heldBack.push(key);
+    return true;
   }
 
   invalidate(keys: readonly string[] | null): void {
+    const heldBack = this.#heldBack;
+    if (heldBack !== null && keys?.length !== 0) {
+      // This may stand for a report of the script's own change, which then must not be expected any more.
+      this.#heldBack = null;
+      this.#deliver(heldBack);
+    }
     if (keys === null) {
       this.#ownWrites.clear();
       this.#send([null]);
