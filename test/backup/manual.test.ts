@@ -188,6 +188,23 @@ test("a new cluster gets every kind of key, and fencing tokens go on above those
   for (const key of changed) expect(await target.redis.get(key)).toBe("newer");
 });
 
+test("a database is restored by itself, and a prefix alone means database 0", async () => {
+  const { cli, send } = await start();
+  for (const line of ["set user:a 0", "select 1", "set user:a 1"]) await send(line);
+  await cli("backup backups-numbered");
+  await send("flushall");
+  const values = async (): Promise<unknown[]> =>
+    (await Promise.all([0, 1, 2].flatMap((db) => [send(`select ${db}`), send("get user:a")]))).filter(
+      (reply) => reply !== "OK",
+    );
+  await cli("restore backups-numbered --prefix user:");
+  expect(await values()).toEqual(["0", null, null]);
+  await cli("restore backups-numbered --keyspace _db1 --as _db2");
+  expect(await values()).toEqual(["0", null, "1"]);
+  await cli("restore backups-numbered --keyspace _db1 --prefix user:");
+  expect(await values()).toEqual(["0", "1", "1"]);
+});
+
 test("streams; one that is cut short restores nothing", async () => {
   for (const line of streaming!) await source.cli(line);
   expect(await source.redis.scard("carts-copy:huge")).toBe(MEMBERS);

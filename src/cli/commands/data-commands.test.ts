@@ -109,4 +109,12 @@ describe("kvorum shell", () => {
     await run("shell", "--address", node.address);
     expect(out()).toMatch(/^OK\n\(error\) .*may or may not have been carried out\nPONG\n$/);
   });
+
+  it("sends nothing to database 0 that was meant for the database of a lost connection", async () => {
+    const node = await resp("+OK\r\n", null, "+OK\r\n", ":1\r\n");
+    const { run, out } = fakeProcess({ input: "select 1\nget a\nflushdb\nselect 1\ndel a\n" });
+    await run("shell", "--address", node.address);
+    expect(out()).toMatch(/Send SELECT again.\nOK\n\(integer\) 1\n$/);
+    expect(node.received()).not.toContain("flushdb");
+  });
 });

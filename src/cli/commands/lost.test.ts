@@ -49,12 +49,12 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-async function lose(): Promise<void> {
+async function lose(database = 0): Promise<void> {
   const batch = new BatchBuilder();
   for (const value of VALUES) batch.add({ kind: "command", ...call("set", "carts:a", Buffer.from(value)) });
   batch.add({ kind: "command", ...call(".expire") });
   const command = batch.finish({ time: Date.parse("2026-01-02T03:04:05.678Z"), seed: 1, maxValueBytes: 100 });
-  const { writes, text } = describeLost([{ kind: "command", index: 7, command, request: null }]);
+  const { writes, text } = describeLost([{ kind: "command", index: 7, command, request: null }], database);
   expect(writes).toBe(VALUES.length);
   await new Promise((resolve) => node.lost.keep(groupId(1), 7, text, resolve));
 }
@@ -88,6 +88,12 @@ test("what was lost is printed as commands that do the same again, byte for byte
       ),
     );
   }
+});
+
+test("the writes of another database are done again in that database", async () => {
+  await lose(3);
+  const lines = (await lost("--data", directory)).out.trimEnd().split("\n");
+  expect([lines[1], lines[3], lines.at(-1)]).toEqual(["select 3", "set carts:a plain", "select 0"]);
 });
 
 test("as JSON, an object for each write", async () => {

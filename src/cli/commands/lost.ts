@@ -143,13 +143,16 @@ async function show(source: LostFiles, { json, done }: LostFlags, { stdout }: Cl
 /** Formats writes as input for `kvorum shell`, each below the time at which it was accepted. */
 function commandsOf(writes: readonly LostWrite[]): string {
   let last = "";
-  return writes
+  const commands = writes
     .map(({ at, command }) => {
       const time = at === last ? "" : `# ${at}\n`;
       last = at;
       return `${time}${command.map(typed).join(" ")}\n`;
     })
     .join("");
+  // The writes of one file are those of one shard.
+  const database = writes[0]?.database;
+  return database === undefined ? commands : `select ${database}\n${commands}select 0\n`;
 }
 
 /** Exactly the same bytes for the shell, and readable where they are text. */

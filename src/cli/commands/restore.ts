@@ -21,6 +21,7 @@ import type { CliContext } from "../context.ts";
 import { CliError, EXIT, usage } from "../failure.ts";
 import { addHelp } from "../help.ts";
 import { duration, plural } from "../text/units.ts";
+import { isDatabase } from "../../core/databases.ts";
 
 interface Flags extends ClusterFlags, KeyFlag {
   readonly prefix?: string;
@@ -78,7 +79,10 @@ function transfersOf(manifest: Manifest, flags: Flags): Transfer[] {
   let chosen = manifest.keyspaces.filter(({ spec }) => flags.keyspace?.includes(spec.name) ?? true);
   if (flags.prefix !== undefined) {
     chosen = chosen.filter(({ spec }) => prefix !== "" && prefix.startsWith(keyPrefixOf(spec.name)));
-    if (chosen.length > 1) chosen = chosen.filter(({ spec }) => spec.name !== DEFAULT_KEYSPACE);
+    // Any prefix fits every database. It means database 0, unless others are named.
+    if (flags.keyspace === undefined) chosen = chosen.filter(({ spec }) => !isDatabase(spec.name));
+    if (chosen.some(({ spec }) => keyPrefixOf(spec.name) !== ""))
+      chosen = chosen.filter(({ spec }) => spec.name !== DEFAULT_KEYSPACE);
     if (chosen.length === 0)
       throw usage(`--prefix: "${flags.prefix}" lies in none of the keyspaces`, PREFIX_ADVICE);
   }

@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
-import { Failure } from "../../core/reply.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
 import type { Address } from "../../core/world.ts";
 import { formatAddress } from "../../server/options/notation.ts";
 import type { CliContext } from "../context.ts";
@@ -31,9 +31,21 @@ export function defineShell(shell: Command, context: CliContext): void {
   );
 }
 
+interface Session {
+  connection: RespConnection;
+  /** Whether another database than 0 was ever asked for. */
+  hasSelected: boolean;
+  /** The connection was replaced since, and no SELECT has followed. */
+  mustSelect: boolean;
+}
+
 async function runShell(addresses: readonly Address[], context: CliContext): Promise<void> {
   const interactive = context.stdin.isTTY === true && context.stdout.isTTY;
-  const session = { connection: await connectFirst(addresses) };
+  const session: Session = {
+    connection: await connectFirst(addresses),
+    hasSelected: false,
+    mustSelect: false,
+  };
   const lines = createInterface({
     input: interactive ? context.stdin : Readable.from([]),
     ...(interactive ? { output: process.stdout } : {}),
@@ -91,7 +103,7 @@ async function* pipedLines(stdin: Readable): AsyncGenerator<string | Uint8Array>
 
 async function runLine(
   line: string | Uint8Array,
-  session: { connection: RespConnection },
+  session: Session,
   addresses: readonly Address[],
   context: CliContext,
 ): Promise<"done" | "failed" | "leave"> {
@@ -108,8 +120,7 @@ async function runLine(
     return "done";
   }
   try {
-    if (!session.connection.open) session.connection = await connectFirst(addresses);
-    const reply = await session.connection.call(args);
+    const reply = await send(first, args, session, addresses);
     const text = formatReply(reply);
     context.stdout.write(`${reply instanceof Failure ? context.style.red(text) : text}\n`);
     return reply instanceof Failure ? "failed" : "done";
@@ -117,4 +128,23 @@ async function runLine(
     context.stdout.write(`${context.style.red(`(error) ${printable(messageOf(error))}`)}\n`);
     return "failed";
   }
+}
+
+/** A new connection is in database 0, where commands that were meant for another one must not run. */
+async function send(
+  name: string,
+  args: readonly Uint8Array[],
+  session: Session,
+  addresses: readonly Address[],
+): Promise<Reply> {
+  session.hasSelected ||= name === "select" && Buffer.from(args[1] ?? []).toString() !== "0";
+  if (!session.connection.open) {
+    session.connection = await connectFirst(addresses);
+    session.mustSelect = session.hasSelected;
+  }
+  if (session.mustSelect && name !== "select")
+    return new Failure("ERR The connection was lost, and with it the database. Send SELECT again.");
+  const reply = await session.connection.call(args);
+  if (!(reply instanceof Failure)) session.mustSelect = false;
+  return reply;
 }

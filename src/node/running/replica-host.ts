@@ -35,6 +35,7 @@ import type { Elections } from "../replication/log/elections.ts";
 import type { OpenStorage } from "../storage/open-storage.ts";
 import type { RunningHost } from "./host.ts";
 import type { Quarantine } from "../quarantine/quarantine.ts";
+import { databaseOfKeyspace } from "../../core/databases.ts";
 
 const REPORT_RETRY_MS = 100;
 const SHADOW_EXPIRY_MS = 1000;
@@ -235,7 +236,8 @@ function onDiverged(
     if (applied) clock.defer(() => replicas.renew(group));
   };
   const [first] = entries;
-  const { writes, text } = describeLost(entries);
+  const database = databaseOfKeyspace(parts.table().group(group)?.keyspace ?? "");
+  const { writes, text } = describeLost(entries, database);
   if (first === undefined || writes === 0) {
     // The lost writes were reported before this process started, or there are none.
     renew();

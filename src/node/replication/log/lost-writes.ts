@@ -8,6 +8,8 @@ import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 export interface LostWrite {
   /** When the write was accepted, as ISO 8601. */
   readonly at: string;
+  /** The Redis database, unless that is 0. */
+  readonly database?: number;
   /** The command and its arguments, as text where possible. */
   readonly command: readonly (string | { readonly base64: string })[];
 }
@@ -18,14 +20,18 @@ export interface LostWrites {
   readonly text: string;
 }
 
-export function describeLost(entries: readonly Committed<OrderedVocabulary>[]): LostWrites {
+export function describeLost(entries: readonly Committed<OrderedVocabulary>[], database = 0): LostWrites {
   const lines = entries.flatMap((entry) => {
     if (entry.kind !== "command") return [];
     const { time, operations } = decodeBatch(entry.command);
     const at = new Date(time).toISOString();
     const calls = operations.flatMap(callsOf).filter(({ spec }) => !spec.housekeeping);
     return calls.map(({ spec, args }) => {
-      const write: LostWrite = { at, command: [spec.name, ...args.map(readable)] };
+      const write: LostWrite = {
+        at,
+        ...(database !== 0 && { database }),
+        command: [spec.name, ...args.map(readable)],
+      };
       return `${JSON.stringify(write)}\n`;
     });
   });

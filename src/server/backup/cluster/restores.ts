@@ -23,7 +23,7 @@ import { DEFAULT_KEYSPACE, isPlanned, storingNodes } from "../../../node/catalog
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
 import { isAdministrator } from "../../../node/catalog/users.ts";
-import { databaseOfKeyspace, keyIn } from "../../../core/databases.ts";
+import { databaseOfKeyspace, isDatabase, keyIn } from "../../../core/databases.ts";
 
 const CALLS_AT_ONCE = 128;
 const MOVE_POLL_MS = 25;
@@ -46,6 +46,7 @@ export class Restores implements RestoreEndpoint {
         "Restore under another name with --as.",
       );
     if (keyspace === undefined && regions !== undefined) this.#checkPin(name, regions);
+    if (keyspace === undefined && isDatabase(name)) return { spec: null, hasKeys: false };
     // A keyspace that the restore creates takes over what `default` has with its prefix.
     const { shardList } = keyspace ?? this.#keyspace(DEFAULT_KEYSPACE);
     const found = await inParallel(shardList, CALLS_AT_ONCE, async (shard) => {

@@ -18,6 +18,7 @@ test("lines and words are run, and nothing is rounded", async () => {
     "",
     'GET "a',
     "MULTI",
+    "select 1",
     "SUBSCRIBE a",
     "AUTH x",
     "client reply off",

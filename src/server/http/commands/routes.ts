@@ -85,7 +85,9 @@ export function serveCommands(
     const command = commands.find(words[0]!, 0, words[0]!.length);
     if (command !== undefined) {
       const { name, effect, warning } = entryOf(command, fullName(command, words.slice(1)));
-      if (effect === "connection")
+      // The next request would be in database 0 again.
+      const leavesZero = name === "SELECT" && words.length === 2 && Buffer.from(words[1]!).toString() !== "0";
+      if (effect === "connection" || leavesZero)
         throw problem("bad-request", `${name} needs a connection that lasts: use redis-cli or kvorum shell.`);
       if (effect === "write") authentication.demandUnlocked(request);
       if (warning !== null && !given.confirmed) throw httpProblem("unconfirmed", { message: warning });
