@@ -77,7 +77,7 @@ export const SCRIPTS: readonly string[] = [
   "redis.call('hset','h','','x','f','y') return {redis.call('hscan','h',0),redis.call('hscan','h',0,'match',''),redis.pcall('sscan','h',0),redis.pcall('scan','x')}",
   "return redis.call('eval','return 1',0)",
   "return redis.call('.flush')",
-  "return {redis.replicate_commands(),redis.REDIS_VERSION,redis.REDIS_VERSION_NUM,redis.acl_check_cmd('get','a'),redis.set_repl(redis.REPL_ALL)}",
+  "return {redis.replicate_commands(),type(redis.REDIS_VERSION),type(redis.REDIS_VERSION_NUM),redis.acl_check_cmd('get','a'),redis.set_repl(redis.REPL_ALL)}",
   "local t={} for i=0,130 do t[i+1]=redis.sha1hex(string.rep('\\200',i)) end return t",
   "#!lua flags=no-writes,allow-oom\nreturn redis.call('del','a')",
   "#!lua flags=no-writes\nreturn redis.call('publish','a','b')",

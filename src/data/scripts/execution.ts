@@ -44,7 +44,7 @@ import {
   ScriptLimit,
 } from "./limits.ts";
 import type { Program } from "./programs.ts";
-import { type Caller, redisFields, VALKEY_FIELDS } from "./redis-table.ts";
+import { type Caller, redisFields, UPGRADED_FIELDS } from "./redis-table.ts";
 import { functionsOf, loadingGlobals } from "./registration.ts";
 
 export interface Invocation {
@@ -98,7 +98,7 @@ class Suspension {
 
 const running: { caller: Caller | null } = { caller: null };
 const REDIS_FIELDS = redisFields(() => running.caller!);
-const SERVER = LuaTable.of({ ...REDIS_FIELDS, ...VALKEY_FIELDS });
+const SERVER = LuaTable.of({ ...REDIS_FIELDS, ...UPGRADED_FIELDS });
 
 function globalsWith(
   extra: Readonly<Record<string, Value>>,

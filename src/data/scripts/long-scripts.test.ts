@@ -110,3 +110,8 @@ test("a transaction that is all or nothing has the new limits too", () => {
   const replies = new Shard().order({ kind: "transaction", mode: "atomic", watched: [], calls });
   expect(replies).toMatchObject([{ 0: 1 }, 1]);
 });
+
+test("scripts see the version 7.4.0, and the one that older nodes have until all are upgraded", () => {
+  expect(evaluate(new Shard(), "return redis.REDIS_VERSION_NUM")).toBe(0x07_04_00);
+  expect(evaluate(oldShard(), "return redis.REDIS_VERSION_NUM")).toBe(0x07_00_0f);
+});

@@ -49,11 +49,16 @@ export function basicFields(log: Caller["log"]): Record<string, Value> {
   };
 }
 
-/** What Valkey has besides. It calls the table `server`, and keeps `redis` as another name. */
-export const VALKEY_FIELDS = {
+/**
+ * What entries see once all nodes are upgraded: the version that INFO reports, and the fields of Valkey, which
+ * calls the table `server` and keeps `redis` as another name.
+ */
+export const UPGRADED_FIELDS = {
+  REDIS_VERSION: "7.4.0",
+  REDIS_VERSION_NUM: 0x07_04_00,
   SERVER_NAME: "kvorum",
-  VALKEY_VERSION: "7.0.15",
-  VALKEY_VERSION_NUM: 0x07_00_0f,
+  VALKEY_VERSION: "7.4.0",
+  VALKEY_VERSION_NUM: 0x07_04_00,
 };
 
 export function redisFields(caller: () => Caller): Record<string, Value> {

@@ -13,7 +13,7 @@ import {
 } from "../lua/index.ts";
 import { entriesOf, raise, textOf } from "./conversions.ts";
 import { BAD_NAME, FLAGS, isName } from "./programs.ts";
-import { basicFields, VALKEY_FIELDS } from "./redis-table.ts";
+import { basicFields, UPGRADED_FIELDS } from "./redis-table.ts";
 
 export interface Registered {
   name: string;
@@ -30,7 +30,7 @@ let registered: Map<string, Registered> | null = null;
 const loadingTable = (more = {}): LuaTable =>
   protectGlobals(LuaTable.of({ ...basicFields(() => undefined), register_function: register, ...more }));
 
-const SERVER = loadingTable(VALKEY_FIELDS);
+const SERVER = loadingTable(UPGRADED_FIELDS);
 const LOADING_GLOBALS = protectGlobals(LuaTable.of({ redis: SERVER, server: SERVER }));
 const OLD_LOADING_GLOBALS = protectGlobals(LuaTable.of({ redis: loadingTable() }));
 

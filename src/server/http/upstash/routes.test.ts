@@ -92,6 +92,17 @@ test("a bad command spoils a transaction, but not a pipeline", async () => {
   ]);
 });
 
+test("SELECT lasts for its request, so it is refused on its own", async () => {
+  expect(await ask("/select/0")).toEqual([200, { result: "OK" }]);
+  expect(await ask("/select/1")).toEqual([400, error(/begins in database 0/)]);
+  expect(
+    await ask("/pipeline", [
+      ["SELECT", 1],
+      ["CLIENT", "INFO"],
+    ]),
+  ).toEqual([200, [{ result: "OK" }, { result: expect.stringContaining(" db=1 ") }]]);
+});
+
 test("tokens have their users' roles", async () => {
   expect(await ask("/", ["PING"], {})).toEqual([401, error(/^WRONGPASS/)]);
   expect(await ask("/", ["PING"], as("nobody"))).toEqual([401, error(/^WRONGPASS/)]);

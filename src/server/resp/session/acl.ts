@@ -11,6 +11,7 @@ import type { KvorumNode } from "../../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { Access, FULL_ACCESS } from "../../security/access.ts";
 import { mayListen, refusalOf } from "../authorise.ts";
+import { placeIn } from "../databases.ts";
 import { printable, textOf } from "../failures.ts";
 import type { Session } from "../session.ts";
 import { bulk, bulks, container, deferredSubcommand, integer, mapReply, unrecognized } from "../values.ts";
@@ -104,10 +105,11 @@ interface Rules {
   readonly commands: string;
 }
 
-/** No pattern says "keys outside all other keyspaces", so a role in `default` is shown as one on all keys. */
+/** No pattern says "outside all other keyspaces" or "in database 1", so such roles are shown for all keys. */
 function rulesOf(node: KvorumNode, access: Access): Rules {
   const keys = access.grants.map(({ keyspace, role }) => {
-    const pattern = keyspace === EVERY_KEYSPACE || keyspace === DEFAULT_KEYSPACE ? "*" : `${keyspace}:*`;
+    const hasPrefix = ![EVERY_KEYSPACE, DEFAULT_KEYSPACE].includes(keyspace) && !keyspace.startsWith("_db");
+    const pattern = hasPrefix ? `${keyspace}:*` : "*";
     return `${role === "read" ? "%R" : ""}~${pattern}`;
   });
   const writes = access.grants.some(({ role }) => role !== "read");
@@ -131,7 +133,9 @@ function randomPassword(arg: Uint8Array | undefined): Reply {
   return bulk(randomBytes(digits).toString("hex").slice(0, digits));
 }
 
-function dryRun({ server: { node, commands } }: Session, [user, name, ...rest]: Args): Reply {
+/** Judges the command in the database of the connection that asks. */
+function dryRun(session: Session, [user, name, ...rest]: Args): Reply {
+  const { node, commands } = session.server;
   const access = usersOf(node).get(textOf(user!));
   if (access === undefined) return new Failure(`ERR User '${printable(user!, user!.length)}' not found`);
   const named = commands.named(textOf(name!));
@@ -139,6 +143,7 @@ function dryRun({ server: { node, commands } }: Session, [user, name, ...rest]: 
   const command = deferredSubcommand(named, rest) ?? named;
   const args = command === named ? rest : rest.slice(1);
   if (!admitsArguments(command.arity, args.length)) return wrongArity(command.name);
-  const refusal = refusalOf(command, args, access, node);
+  const placed = placeIn(session, session.database, command, args);
+  const refusal = refusalOf(placed.command, placed.args, access, node, session.database);
   return refusal === null ? OK : bulk(refusal.message.replace(/^NOPERM this/, "This"));
 }
