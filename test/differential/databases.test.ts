@@ -73,6 +73,13 @@ describe.skipIf(lacks("redis-server")).each([1, 3])("databases of %i shards", (d
     expect(JSON.stringify(await run("KVORUM STATUS"))).not.toContain("_db7");
   });
 
+  test("a read of a missing database waits for the commands before it", async () => {
+    const replies = run("BLPOP go 0; SELECT 9; GET a");
+    await expect.poll(() => run("CLIENT LIST")).toEqual([expect.stringMatching(/flags=b db=9 /)]);
+    await run("SELECT 9; SET a new; SELECT 0; RPUSH go now");
+    expect(await replies).toEqual([["go", "now"], "+OK", "new"]);
+  });
+
   test.each(STORIES)("%s", async (story) => {
     const theirs = await redis.connect();
     const whole = `FLUSHALL; ${story}; ${STATE}`;

@@ -369,7 +369,11 @@ export class Connection implements MultiClient {
     this.server.shared.monitors.show(command, sent, this, database);
     const missing = isPlaced ? missingDatabases(this, database, { command, args }) : null;
     if (missing === null) this.#run(command, args, bytes);
-    else this.#runOnceOpen(missing, command, args, bytes);
+    else {
+      // A read that has to wait for its turn cannot be answered from what the catalog says now.
+      const mustWait = command.kind === "data" && this.#slots.some(({ answered }) => !answered);
+      this.#runOnceOpen({ ...missing, creates: missing.creates || mustWait }, command, args, bytes);
+    }
   }
 
   #runOnceOpen(missing: Missing, command: Command, args: Args, bytes: number): void {

@@ -76,6 +76,10 @@ export function entryOf(command: Command, name: string): Entry {
   };
 }
 
+/** Such a SELECT needs a connection that lasts: the next request is in database 0 again. */
+export const selectsOtherDatabase = (name: string, words: readonly Uint8Array[]): boolean =>
+  name === "SELECT" && words.length === 2 && Buffer.from(words[1]!).toString() !== "0";
+
 export const manualOf = (commands: readonly Command[]): readonly Entry[] =>
   commands
     .flatMap((command) => [

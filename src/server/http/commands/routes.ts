@@ -11,7 +11,7 @@ import { malformed, problemOf } from "../data/calls.ts";
 import { bytes, timeout } from "../data/inputs.ts";
 import { check, type RouteInfo } from "../data/route.ts";
 import { httpProblem, problem } from "../problems.ts";
-import { entryOf, manualEntry, manualOf } from "./manual.ts";
+import { entryOf, manualEntry, manualOf, selectsOtherDatabase } from "./manual.ts";
 import { jsonOfReply, replyJson } from "./reply-json.ts";
 
 const PATH = "/v1/commands";
@@ -85,9 +85,7 @@ export function serveCommands(
     const command = commands.find(words[0]!, 0, words[0]!.length);
     if (command !== undefined) {
       const { name, effect, warning } = entryOf(command, fullName(command, words.slice(1)));
-      // The next request would be in database 0 again.
-      const leavesZero = name === "SELECT" && words.length === 2 && Buffer.from(words[1]!).toString() !== "0";
-      if (effect === "connection" || leavesZero)
+      if (effect === "connection" || selectsOtherDatabase(name, words))
         throw problem("bad-request", `${name} needs a connection that lasts: use redis-cli or kvorum shell.`);
       if (effect === "write") authentication.demandUnlocked(request);
       if (warning !== null && !given.confirmed) throw httpProblem("unconfirmed", { message: warning });

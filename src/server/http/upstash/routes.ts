@@ -22,7 +22,7 @@ import { bulks } from "../../resp/values.ts";
 import { ReplyWriter } from "../../resp/writer.ts";
 import type { Authentication } from "../authentication.ts";
 import { readBody } from "../body.ts";
-import { entryOf } from "../commands/manual.ts";
+import { entryOf, selectsOtherDatabase } from "../commands/manual.ts";
 import type { CommandOptions } from "../commands/routes.ts";
 import type { ErrorBody } from "../errors.ts";
 import { beginStream, HEARTBEAT_MS } from "../event-stream.ts";
@@ -116,7 +116,9 @@ function admitted(words: Args | Failure): Args | Failure {
   const command = commandTable().commands.find(words[0]!, 0, words[0]!.length);
   if (command === undefined || command.kind === "data") return words;
   const { name, effect } = entryOf(command, fullName(command, words.slice(1)));
-  return effect === "connection" ? new Failure(`ERR ${name} is not available over HTTP`) : words;
+  return effect === "connection" || selectsOtherDatabase(name, words)
+    ? new Failure(`ERR ${name} is not available over HTTP`)
+    : words;
 }
 
 async function pipeline(given: readonly (Args | Failure)[], run: Run): Promise<readonly Reply[]> {
