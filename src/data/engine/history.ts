@@ -226,7 +226,7 @@ export class History {
 
   /** The keys that have changed since `holdBack`. */
   heldBackKeys(): ReadonlySet<string> {
-    return new Set(this.#heldBack?.map(([key]) => key));
+    return new Set(this.#heldBack?.map(({ key }) => key));
   }
 
   release(keeps: boolean): void {
