@@ -64,7 +64,7 @@ export function bodyOffset(header: Header): number {
   return hasExpiry(header) ? EXPIRING_BODY : PLAIN_BODY;
 }
 
-/** The value of a string. It may be a view of the record. */
+/** The value of a string. It may be a view of the record or a copy, so it is only for reading. */
 export function stringValue(header: Header): Uint8Array {
   return restOf(header, bodyOffset(header));
 }

@@ -6,7 +6,7 @@ import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "../../engine/failures.ts";
-import { stringValue } from "../../engine/header.ts";
+import { bodyOffset } from "../../engine/header.ts";
 import { EMPTY, findKeyToWrite, isString, storeKey } from "../../engine/keys.ts";
 import { fitting, parseInteger } from "../../engine/numbers.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
@@ -125,7 +125,7 @@ function* writeFields(
   if (old !== undefined && !isString(old)) return WRONG_TYPE;
   const length = steps.filter(writes).reduce((most, { field }) => Math.max(most, endByte(field)), 0);
   const header = stretchedString(old, length, context);
-  const bytes = stringValue(header);
+  const bytes = header.subarray(bodyOffset(header));
   let changed = header.length !== old?.length;
   const replies = yield* mapped(steps, (step) => {
     const before = readField(bytes, step.field);
