@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { BatchBuilder } from "../data/shard/batch-codec.ts";
 import { MapRecords, call } from "../data/data.testkit.ts";
 import { DEFAULT_HISTORY_LIMITS } from "../data/engine/history.ts";
+import { KeyCounts } from "../data/engine/key-counts.ts";
 import { Scheduler } from "../sim/scheduler.ts";
 import { SimulatedClock } from "../sim/simulated-clock.ts";
 import type { ShardRecords } from "../io/storage/state/records.ts";
@@ -26,6 +27,9 @@ function leading(answer: (now: number) => number = () => -1) {
     onRewound: () => undefined,
     doubtsClock: () => false,
     history: DEFAULT_HISTORY_LIMITS,
+    counts: new KeyCounts(),
+    wantedBound: () => null,
+    ask: (_call, done) => done(null),
     onOpenTransactions: () => undefined,
     onChanges: () => undefined,
     propose: ({ spec }, done) => {

@@ -6,6 +6,7 @@ import { nodeId } from "../../core/ids.ts";
 import { promisesOf, type ReplicationChoice, REPLICATIONS } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { KeyspaceSpec } from "../../api/keyspaces.ts";
+import { DEFAULT_LIMITS } from "../catalog/state.ts";
 import { explainKeyspace } from "./explain.ts";
 
 const CHOICES: readonly Partial<ReplicationChoice>[] = [
@@ -38,7 +39,8 @@ function mayBeDown(shard: ShardSpec, access: Access): number {
 
 test.each(CHOICES)("explain gives the numbers of the table for %j", (given) => {
   for (const count of [2, 3, 4, 5]) {
-    const choice = { name: "data", quorum: null, conflicts: null, replicas: count, ...given } as KeyspaceSpec;
+    const defaults = { name: "data", quorum: null, conflicts: null, limits: DEFAULT_LIMITS };
+    const choice = { ...defaults, replicas: count, ...given } as KeyspaceSpec;
     const replicas = Array.from({ length: count }, (_, at) => nodeId(at + 1));
     const shard = { choice, replicas, clusterVersion: PEER_VERSION };
     const { acknowledged, survives } = explainKeyspace(choice, null);
