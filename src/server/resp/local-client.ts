@@ -3,7 +3,7 @@
  * and statistics as any other.
  */
 import { Socket } from "node:net";
-import { Failure, type Reply } from "../../core/reply.ts";
+import type { Reply } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { Principal } from "../security/security.ts";
@@ -47,11 +47,6 @@ const DISCONNECTED = failureReply(
   "The node gave up on the command: its reply is too large, or the node is closing.",
 );
 
-/** An OK would let the caller's next request, such as a FLUSHDB, run in database 0 unawares. */
-const LONE_SELECT = new Failure(
-  "ERR each HTTP request begins in database 0: send SELECT in one pipeline with its commands",
-);
-
 /** Resolves with one reply for each command. */
 export function runLocally(
   { commands, principal, address, signal, hear }: LocalClient,
@@ -68,7 +63,6 @@ export function runLocally(
         for (const message of reply.messages) hear?.(message);
         return;
       }
-      if (commands.length === 1 && connection.database !== 0) return end(LONE_SELECT);
       // All replies are held until the last one.
       if (replies.length > 0) bytes += replyBytes(replies.at(-1)!);
       if (bytes > connection.server.options.maxPipelinedBytes) end(DISCONNECTED);

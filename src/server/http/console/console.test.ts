@@ -50,7 +50,7 @@ async function serve(settings: Partial<ConsoleSettings> = {}, withUsers = false)
 
 describe("a locked console", () => {
   test("is refused by every route that could write", async () => {
-    const { routes, outcome, node } = await serve();
+    const { routes, ask, outcome, node } = await serve();
     const bodies: Readonly<Record<string, object>> = {
       "POST /v1/commands": { command: "DEL x" },
       "POST /v1/transactions": {
@@ -62,7 +62,18 @@ describe("a locked console", () => {
     };
     const writing = routes.filter((route) => !/^(GET|HEAD) |\/v1\/console\//.test(route));
     expect(writing).toContain("POST /v1/keyspaces/:keyspace/batch");
-    for (const route of writing)
+    // Upstash's protocol has errors of another shape, and also writes by GET.
+    const upstash = routes.filter((route) => route.includes(" /v1/redis"));
+    expect(upstash).toContain("GET /v1/redis/*");
+    for (const route of upstash) {
+      const answer = await ask("none", route.replace("*", "del/x"), undefined, { authorization: "Bearer x" });
+      expect([route, answer.statusCode, answer.body]).toEqual([
+        route,
+        403,
+        expect.stringMatching(/read-only/),
+      ]);
+    }
+    for (const route of writing.filter((each) => !upstash.includes(each)))
       expect([route, await outcome("none", route.replace(/:\w+/g, "default"), bodies[route] ?? {})]).toEqual([
         route,
         "console-read-only",

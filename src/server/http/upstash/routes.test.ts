@@ -92,9 +92,13 @@ test("a bad command spoils a transaction, but not a pipeline", async () => {
   ]);
 });
 
-test("SELECT lasts for its request, so it is refused on its own", async () => {
+test("SELECT lasts for its request, so it is refused if no command follows it", async () => {
   expect(await ask("/select/0")).toEqual([200, { result: "OK" }]);
   expect(await ask("/select/1")).toEqual([400, error(/begins in database 0/)]);
+  expect(await ask("/pipeline", [["PING"], ["SELECT", 1]])).toEqual([
+    200,
+    [{ result: "PONG" }, error(/begins in database 0/)],
+  ]);
   expect(
     await ask("/pipeline", [
       ["SELECT", 1],
@@ -121,7 +125,11 @@ test("no page of another origin and no locked console can run a command", async 
   const json = { "content-type": "application/json" };
   const [, session] = await ask("/v1/console/login", { name: "root", password: SECRET }, json);
   const locked = { ...as("root"), "kvorum-console": (session as { token: string }).token };
-  expect((await send("/set/stolen/1", undefined, locked)).status).toBe(403);
+  const write = ["SET", "stolen", 1];
+  const requests = { "/": write, "/pipeline": [write], "/multi-exec": [write], "/set/stolen": "1" };
+  for (const prefix of ["", "/v1/redis"])
+    for (const [path, body] of [...Object.entries(requests), ["/set/stolen/1", undefined] as const])
+      expect(await ask(prefix + path, body, locked)).toEqual([403, error(/read-only/)]);
   expect(await ask("/exists/stolen", "", basic)).toEqual([200, { result: 0 }]);
 });
 

@@ -35,6 +35,11 @@ export const UPSTASH_PATH = "/v1/redis";
 const BODY = { bytes: 32 * 1024 * 1024, of: "a request in Upstash's protocol" };
 const NO_BODY = Buffer.alloc(0);
 
+/** An OK would let the caller's next request, such as a FLUSHDB, run in database 0 unawares. */
+const LAST_SELECT = new Failure(
+  "ERR each HTTP request begins in database 0: send SELECT in one pipeline with its commands",
+);
+
 type Run = (commands: readonly Args[], hear?: LocalClient["hear"]) => Promise<readonly Reply[]>;
 
 /** The URL by which a request is routed. No other route begins with the name of a command. */
@@ -111,14 +116,14 @@ export function serveUpstash(
 }
 
 /** Refuses what changes or needs a connection that lasts. */
-function admitted(words: Args | Failure): Args | Failure {
+function admitted(words: Args | Failure, index: number, all: readonly unknown[]): Args | Failure {
   if (words instanceof Failure) return words;
   const command = commandTable().commands.find(words[0]!, 0, words[0]!.length);
   if (command === undefined || command.kind === "data") return words;
   const { name, effect } = entryOf(command, fullName(command, words.slice(1)));
-  return effect === "connection" || selectsOtherDatabase(name, words)
-    ? new Failure(`ERR ${name} is not available over HTTP`)
-    : words;
+  if (effect === "connection") return new Failure(`ERR ${name} is not available over HTTP`);
+  // An earlier SELECT has to run, since a pipeline goes on after a refusal, and would do so in database 0.
+  return index === all.length - 1 && selectsOtherDatabase(name, words) ? LAST_SELECT : words;
 }
 
 async function pipeline(given: readonly (Args | Failure)[], run: Run): Promise<readonly Reply[]> {
