@@ -5,8 +5,8 @@
  * creates a coroutine, or meets a command that has to wait. The next pass is a resumable run, which works in
  * pieces and waits in place. It gets the recorded replies up to that point, so each command runs once.
  *
- * A resumable run cannot wait in a metamethod, and is abandoned there too. Under `OLD_LIMITS` all passes are
- * direct.
+ * A resumable run cannot wait in a metamethod, and is abandoned there too. Once starting over would cost too
+ * much, the command goes on without its pauses instead. Under `OLD_LIMITS` all passes are direct.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -176,7 +176,8 @@ export class Execution implements Caller {
     const withoutSuspending = (): void => {
       const suspension = this.#waiting!;
       this.#waiting = null;
-      if (this.#replies !== null) this.#abandon(suspension);
+      const mayStartOver = this.#replayedSteps + this.#stepsTaken <= MAX_REPLAYED_STEPS;
+      if (this.#replies !== null && mayStartOver) this.#abandon(suspension);
       this.#awaited = suspension.finishAtOnce();
     };
     return suspend(withoutSuspending, () => then(this.#record(this.#awaited)));
@@ -191,15 +192,20 @@ export class Execution implements Caller {
     if (this.logged.length < MAX_LOG_LINES) this.logged.push([level, binaryBytes(text)]);
   }
 
+  /** In this pass. */
+  get #stepsTaken(): number {
+    return this.#steps - stepsLeft();
+  }
+
   #record(reply: Reply): Reply {
     this.#calls++;
-    if (this.#isResumable && this.#steps - stepsLeft() > MAX_RECORDED_STEPS) this.#replies = null;
+    if (this.#isResumable && this.#stepsTaken > MAX_RECORDED_STEPS) this.#replies = null;
     this.#replies?.push(reply);
     return reply;
   }
 
   #abandon(suspension: Suspension): never {
-    this.#replayedSteps += this.#steps - stepsLeft();
+    this.#replayedSteps += this.#stepsTaken;
     throw this.#replayedSteps > MAX_REPLAYED_STEPS ? new ScriptLimit("replays") : suspension;
   }
 

@@ -86,6 +86,16 @@ test.each([
   expect(evaluate(shard, script)).toEqual([["a", "b"], 3]);
 });
 
+test("a metamethod may run many commands, although it cannot pause between them", () => {
+  const shard = new Shard();
+  shard.run("set", "large", "x".repeat(1e6));
+  const script = `local lengths = setmetatable({}, {__index = function(_, key) return redis.call('strlen', key) end})
+    local s, sum = ('x'):rep(1e6), 0
+    for i = 1, 200 do local _ = s == s end
+    for i = 1, 100 do sum = sum + lengths.large end return sum`;
+  expect(evaluate(shard, script)).toBe(1e8);
+});
+
 test("long scripts of two shards take turns, and keep their own arguments", () => {
   const script = `local n = 0 for i = 1, 2e5 do n = n + #ARGV[1] end return {n, redis.call('incrby', KEYS[1], n)}`;
   const runs = ["a", "bb"].map((name) => {
