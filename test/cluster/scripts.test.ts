@@ -96,6 +96,13 @@ test("messages and keyspace notifications come once, and not from a script that 
   await expect.poll(() => heard.toSorted()).toEqual(["a", "c", "{k}a", "{k}c"]);
 });
 
+test("the first PUBLISH at a node counts the listeners of other nodes", async () => {
+  const [client, listener] = [await at(2), await at(1)];
+  await listener.subscribe("first");
+  await client.eval("return redis.call('info', 'server')", 0);
+  expect(await client.eval("return redis.call('publish', 'first', 'm')", 0)).toBe(1);
+});
+
 test("a script's write wakes a client that is blocked at another node", async () => {
   const [client, waiter, observer] = [await at(0), await at(1), await at(1)];
   const popped = waiter.blpop("{q}jobs", 0);

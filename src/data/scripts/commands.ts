@@ -38,6 +38,9 @@ export type Outcome = readonly [
 export const NO_SCRIPT = new Failure("NOSCRIPT No matching script. Please use EVAL.");
 const NOT_PLACED = new Failure("ERR a script cannot be part of this request");
 
+export const lacksCode = (reply: Reply): boolean =>
+  reply instanceof Failure && (reply.message === NO_SCRIPT.message || reply.message === NO_FUNCTION.message);
+
 const SHA_LENGTH = 40;
 const MAX_LISTED_CHANGES = 1000;
 

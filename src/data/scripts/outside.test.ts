@@ -10,6 +10,11 @@ test.each([
   ["return redis.call('publish', KEYS[1], 1)", NEEDS_LISTENERS],
   ['local n =\n rcall( "SPUBLISH", KEYS[1], 1)', NEEDS_LISTENERS],
   ["if redis.pcall('publish', 'c', 1) == 0 then end", NEEDS_LISTENERS],
+  ["local n = -- the receivers\n  redis.call('publish', 'c', 1)", NEEDS_LISTENERS],
+  ["-- Tell the workers.\n  redis.call('publish', 'c', 1)", 0],
+  ["local n = client:call('publish', 'c', 1)", NEEDS_LISTENERS],
+  ["local ok, n = pcall(redis.call, 'publish', 'c', 1)", NEEDS_LISTENERS],
+  ["local ok, text = pcall(redis.call, 'info')", NEEDS_INFO],
   ["redis.call('pubsub', 'numpat') redis.call('INFO')", NEEDS_LISTENERS | NEEDS_INFO],
 ])("the needs of %s", (source, needs) => {
   expect(needsOf(source)).toBe(needs);

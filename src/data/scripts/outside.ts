@@ -20,18 +20,23 @@ import type { ListenerCounts, OutsideFacts } from "../engine/scope.ts";
 export const NEEDS_INFO = 1;
 export const NEEDS_LISTENERS = 2;
 
-const COMMAND_NAME = /\(\s*["'](info|pubsub|s?publish)["']/gi;
+/** As the first argument of a call, or as in `pcall(redis.call, 'INFO')`. */
+const COMMAND_NAME = /(?:\(|\.p?call\s*,)\s*["'](info|pubsub|s?publish)["']/gi;
 /** Matches the text before the parenthesis of a call whose result is used. */
-const USES_RESULT = /(?:[-=,({[+*/%<>.]|\b(?:return|and|or|not|if|elseif|while|until))\s*\b[a-z_][\w.]*\s*$/i;
-const QUALIFIER = /\b(?:redis|server)\.(?=p?call\s*$)/;
+const USES_RESULT =
+  /(?:[-=,({[+*/%<>]|\.\.|\b(?:return|and|or|not|if|elseif|while|until))\s*\b[a-z_][\w.:]*\s*$/i;
+const COMMENT = /--.*\n/g;
 const LOOK_BEHIND = 100;
 
-/** Many scripts publish and ignore the count, and those need nothing. A needless fact only costs space. */
+/**
+ * Many scripts publish and ignore the count, and those need nothing. A needless fact only costs space.
+ * Replicas refuse a call by this result, so changing it for any source needs a new cluster version.
+ */
 export function needsOf(source: string): number {
   let needs = 0;
   for (const { 1: name, index } of source.matchAll(COMMAND_NAME)) {
     const command = name!.toLowerCase();
-    const before = source.slice(Math.max(0, index - LOOK_BEHIND), index).replace(QUALIFIER, "");
+    const before = source.slice(Math.max(0, index - LOOK_BEHIND), index).replace(COMMENT, " ");
     if (command === "info") needs |= NEEDS_INFO;
     else if (command === "pubsub" || USES_RESULT.test(before)) needs |= NEEDS_LISTENERS;
   }

@@ -5,6 +5,7 @@ import { shardChannel } from "../../data/commands/shard-channels.ts";
 import type { Args, CommandCall } from "../../data/engine/contract.ts";
 import { type OutsideFacts, routingKeyOf } from "../../data/engine/scope.ts";
 import { NEEDS_INFO, NEEDS_LISTENERS, needsOf } from "../../data/scripts/outside.ts";
+import { sha1 } from "../../data/scripts/sha1.ts";
 import type { CallOptions, Channels } from "../api.ts";
 
 const MAX_REMEMBERED = 20_000;
@@ -12,12 +13,15 @@ const MAX_REMEMBERED = 20_000;
 const MAX_CANDIDATES = 32;
 const MAX_CANDIDATE_BYTES = 256;
 
+/** EVAL and EVALSHA of one script have the same id. */
 const idOf = ({ spec, args }: CommandCall): string =>
-  `${spec.script} ${binaryString(args[0]!.subarray(0, 256)).toLowerCase()}`;
+  spec.script === "script"
+    ? `sha1 ${sha1(args[0]!)}`
+    : `${spec.script} ${binaryString(args[0]!.subarray(0, 256)).toLowerCase()}`;
 
 export class ScriptFacts {
   readonly #channels: Channels;
-  /** The needs of scripts and functions that were called by name. */
+  /** Learned from a refusal or for a transaction, both of which lead to `prepare`. */
   readonly #needs = new Map<string, number>();
   #hasAnyNeeds = false;
 
@@ -32,7 +36,8 @@ export class ScriptFacts {
   }
 
   knownNeeds(call: CommandCall): number | undefined {
-    return call.spec.script === "script" ? needsOf(binaryString(call.args[0]!)) : this.#needs.get(idOf(call));
+    const needsNothing = call.spec.script === "script" && needsOf(binaryString(call.args[0]!)) === 0;
+    return needsNothing ? 0 : this.#needs.get(idOf(call));
   }
 
   learn(call: CommandCall, needs: number): void {

@@ -12,7 +12,7 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
-import { NO_SCRIPT, type Outcome } from "../../data/scripts/commands.ts";
+import { lacksCode, NO_SCRIPT, type Outcome } from "../../data/scripts/commands.ts";
 import {
   encodeScope,
   FLAG_VALUES,
@@ -34,10 +34,8 @@ import { commonUnit } from "../../core/placement/spans.ts";
 import { keysOf } from "../transactions/rounds.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { keyOrderOf } from "../../core/placement/layout.ts";
-import { NO_FUNCTION } from "../../data/scripts/execution.ts";
 import { isDatabase } from "../../core/databases.ts";
 import { needsOf, reportedNeeds } from "../../data/scripts/outside.ts";
-import { sha1 } from "../../data/scripts/sha1.ts";
 import { ScriptFacts } from "./script-facts.ts";
 
 const SCRIPT = internalCall(".script").spec;
@@ -49,9 +47,6 @@ const SCRIPT_ACROSS_UNITS = failureReply(
 );
 
 const isMissing = (reply: Reply): boolean => reply instanceof Failure && reply.message === NO_SCRIPT.message;
-
-const lacksCode = (reply: Reply): boolean =>
-  isMissing(reply) || (reply instanceof Failure && reply.message === NO_FUNCTION.message);
 
 /** Takes the SHA-1 of the called function's library, which is empty for anything else. */
 type Resolved = (library: Uint8Array | Failure) => void;
@@ -88,7 +83,7 @@ export class Scripts {
       this.#requests.execute(placed, options, (reply, seen) => {
         const needs = reportedNeeds(reply);
         if (needs > 0) {
-          this.#learn(call, needs);
+          this.#facts.learn(call, needs);
           this.#facts.prepare(needs, () => attempt(library, isLast));
           return;
         }
@@ -156,18 +151,13 @@ export class Scripts {
     );
   }
 
-  /** An EVAL is often followed by pipelined EVALSHAs, which would lose their order if they were refused. */
-  #learn(call: CommandCall, needs: number): void {
-    const isSource = call.spec.script === "script";
-    this.#facts.learn(isSource ? internalCall("evalsha", binaryBytes(sha1(call.args[0]!))) : call, needs);
-  }
-
   /** Reads a script's needs from its source, for a call that its shard cannot send back. */
   #findNeeds(call: CommandCall, options: CallOptions, done: (needs: number) => void): void {
     const { spec, args } = call;
     const found = (source: Reply): void => {
       const needs = source instanceof Uint8Array ? needsOf(binaryString(source)) : 0;
-      if (source instanceof Uint8Array && (needs > 0 || spec.script !== "script")) this.#learn(call, needs);
+      if (source instanceof Uint8Array && (needs > 0 || spec.script !== "script"))
+        this.#facts.learn(call, needs);
       done(needs);
     };
     const known = spec.script === "sha1" ? this.#facts.knownNeeds(call) : undefined;

@@ -3,6 +3,7 @@ import { performance } from "node:perf_hooks";
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, flattened, OK, type Reply } from "../../core/reply.ts";
 import type { Args, CommandCall, CommandSpec } from "../../data/engine/contract.ts";
+import { lacksCode } from "../../data/scripts/commands.ts";
 import type { CallOptions } from "../../node/api.ts";
 import { type Access, Operation } from "./order.ts";
 import type {
@@ -176,9 +177,10 @@ export class ScriptOperation extends Running {
 
   protected execute(): void {
     const { connection, args } = this;
-    connection.server.node.execute({ spec: this.#spec, args }, this.#options, (reply) =>
-      connection.answer(this, reply),
-    );
+    connection.server.node.execute({ spec: this.#spec, args }, this.#options, (reply) => {
+      if (lacksCode(reply)) connection.scriptCalls.forget();
+      connection.answer(this, reply);
+    });
   }
 }
 

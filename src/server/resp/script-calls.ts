@@ -40,7 +40,7 @@ export class ScriptCalls {
     return this.#last.withInfo;
   }
 
-  /** After SCRIPT FLUSH or SCRIPT LOAD, an earlier call says nothing about what a shard has. */
+  /** After SCRIPT FLUSH, SCRIPT LOAD or NOSCRIPT, an earlier call says nothing about what a shard has. */
   forget(): void {
     this.#sent = undefined;
   }

@@ -79,6 +79,15 @@ test("a script that needs facts keeps its place in a pipeline", async () => {
   expect(await client.get("order")).toBe("abcde");
 });
 
+test("a script keeps its place in a pipeline after it was once unknown", async () => {
+  const [client, loader] = [connect(), connect()];
+  const script = "redis.call('info') return redis.call('append', KEYS[1], 'a')";
+  await expect(client.evalsha(shaOf(script), 1, "late")).rejects.toThrow("NOSCRIPT");
+  await loader.script("LOAD", script);
+  await client.pipeline().evalsha(shaOf(script), 1, "late").append("late", "b").exec();
+  expect(await client.get("late")).toBe("ab");
+});
+
 test("INFO and MEMORY USAGE answer as outside a script", async () => {
   const client = connect();
   await client.hset("h", "field", "value");
