@@ -53,6 +53,23 @@ export interface RangeRequest {
   readonly totalBytes?: number;
   /** All values in the space are empty, so they need not be read. */
   readonly valueless?: boolean;
+  /**
+   * Only the records that have so many before them in the range, and without their values. Ascending; ranks
+   * beyond the end are left out. `more` is then set only if the limit of bytes has cut the result short. The
+   * same `from` must always come with the same `to`.
+   */
+  readonly ranks?: readonly number[];
+}
+
+/** Answers a request from all records of its range, in ascending order; for stores that are in memory. */
+export function selectRange(
+  { reverse, limit, ranks }: RangeRequest,
+  all: readonly LoadedRecord[],
+): LoadedRange {
+  if (ranks === undefined)
+    return { entries: (reverse === true ? all.toReversed() : all).slice(0, limit), more: all.length > limit };
+  const found = ranks.filter((rank) => rank < all.length);
+  return { entries: found.map((rank) => ({ id: all[rank]!.id, value: new Uint8Array(0) })), more: false };
 }
 
 export interface LoadedRecord {

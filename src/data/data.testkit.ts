@@ -1,6 +1,6 @@
 /** A shard in memory for tests: records in maps, commands in words, ranges loaded on demand. */
 import { binaryBytes, binaryString } from "../core/bytes.ts";
-import type { LoadedRange, RangeRequest, RecordWriter } from "../core/records.ts";
+import { type LoadedRange, type RangeRequest, type RecordWriter, selectRange } from "../core/records.ts";
 import { Double, Failure, MapReply, NullArray, SetReply, Status, type Reply } from "../core/reply.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { ShardMachine, type ReadStep, type RunStep } from "./shard/apply.ts";
@@ -46,14 +46,16 @@ export class MapRecords implements RecordWriter {
     this.dropped.add(space);
   }
 
-  load({ space, from, to, reverse, limit }: RangeRequest): LoadedRange {
+  load(request: RangeRequest): LoadedRange {
+    const { space, from, to } = request;
     this.#refuseDropped(space);
     const ids = [...(this.spaces.get(space)?.keys() ?? [])]
       .filter((id) => id >= from && (to === undefined || id < to))
       .sort();
-    if (reverse === true) ids.reverse();
-    const entries = ids.slice(0, limit).map((id) => ({ id, value: this.spaces.get(space)!.get(id)! }));
-    return { entries, more: ids.length > limit };
+    return selectRange(
+      request,
+      ids.map((id) => ({ id, value: this.spaces.get(space)!.get(id)! })),
+    );
   }
 
   /** A copy, as a snapshot would be. */

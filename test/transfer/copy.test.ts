@@ -221,10 +221,8 @@ describe.skipIf(lacks("redis-server"))("import and export", () => {
     expect(await refusal(good.slice(0, -12))).toContain("ends too early");
     expect(await refusal(`${good}*1\r\n`)).toContain("append-only");
     const module = `\x07\x01m\x81${Buffer.from("ReJSON-RLAA", "base64url").toString("latin1")}\x05\x02{}\x02\x01\0`;
-    const file = rdb("0012", `${module}\x18\x01h${"\0".repeat(8)}\x01\x01\x01f\x01v\0\x01a\x01b`);
-    expect(await stage.fails("import -", file)).toMatch(
-      /"m": a value of a module \(ReJSON-RL\)[^]*"h": a hash whose fields expire/,
-    );
+    const file = rdb("0012", `${module}\0\x01a\x01b`);
+    expect(await stage.fails("import -", file)).toMatch(/"m": a value of a module \(ReJSON-RL\)/);
     expect(await stage.kvorum.dbsize()).toBe(0);
     await stage.ok("import - --skip-unsupported", file);
     expect(await stage.kvorum.keys("*")).toEqual(["a"]);

@@ -41,6 +41,38 @@ async function expectCopies(stage: Stage): Promise<void> {
   expect(await kvorum.xlen("copy")).toBe(await redis.xlen("jobs"));
 }
 
+/** Small, large and paged hashes go from the server and its file to Kvorum, and through JSON back again. */
+async function expectFieldsToExpire(stage: Stage): Promise<void> {
+  const { redis, kvorum, url } = stage;
+  const hashes = { small: 1, table: 100, paged: 400_000 };
+  for (const [key, length] of Object.entries(hashes)) {
+    await redis.hset(key, ...["a", "b", "c"].flatMap((field) => [field, "v".repeat(length)]));
+    await send(redis, `HPEXPIREAT ${key} 4000000000001 FIELDS 1 a`, `HEXPIREAT ${key} 5000000000 FIELDS 1 c`);
+  }
+  const expectDeadlines = async (server: Redis): Promise<void> => {
+    for (const key of Object.keys(hashes))
+      expect(await server.call("HPEXPIRETIME", key, "FIELDS", 3, "a", "b", "c")).toEqual([
+        4e12 + 1,
+        -1,
+        5e12,
+      ]);
+  };
+  await redis.save();
+  for (const source of [url, stage.path("dump.rdb")]) {
+    await kvorum.flushall();
+    expect(await stage.ok(`import ${source}`)).toContain("3 compared, all equal");
+    await expectDeadlines(kvorum);
+  }
+  await kvorum.restore("small", 0, await redis.dumpBuffer("small"), "REPLACE");
+  const lines = await stage.ok("export -");
+  await Promise.all([redis.flushall(), kvorum.flushall()]);
+  await stage.ok("import -", lines);
+  await stage.ok(`export ${url}`);
+  await expectDeadlines(redis);
+  await send(kvorum, "HPEXPIREAT table 4000000000002 FIELDS 1 a");
+  expect(await stage.fails(`import ${url} --compare-only`)).toContain("other fields that expire");
+}
+
 describe.skipIf(lacks("valkey9"))("Valkey 9", () => {
   const stage = new Stage("valkey9");
 
@@ -50,6 +82,8 @@ describe.skipIf(lacks("valkey9"))("Valkey 9", () => {
     const moving = Buffer.from("VALKEY080\xf3", "latin1");
     expect(await stage.fails("import -", moving)).toContain("while slots were moving");
   });
+
+  test("fields keep their expiry on every way in and out", () => expectFieldsToExpire(stage));
 
   test("DELIFEQ deletes as there, also in a paxos keyspace", async () => {
     for (const server of [stage.redis, stage.kvorum]) {
@@ -75,6 +109,8 @@ describe.skipIf(lacks("redis8"))("Redis 8", () => {
     await stage.ok(`export ${url}`);
     expect(await pendingOf(redis)).toEqual(expected);
   });
+
+  test("fields keep their expiry on every way in and out", () => expectFieldsToExpire(stage));
 
   test("a stream in pieces keeps them too, and what it loses is named", async () => {
     const { redis, kvorum, url } = stage;

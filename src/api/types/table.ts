@@ -5,7 +5,7 @@
 import type { CommandName } from "../command-ids.ts";
 
 interface TypeFacts {
-  /** Stored in the low four bits of a key's header. Never changed or reused. */
+  /** Stored in the low four bits of a key's header. Never changed or reused; 15 is taken too. */
   readonly code: number;
   /** What `GET /keys?type=` calls the type, if not by its name. */
   readonly httpName?: string;

@@ -140,7 +140,7 @@ export class Changes {
   #note(key: string, event: string): void {
     if (event === "keymiss" || !this.#selects(key)) return;
     if (event === "evicted") this.evictions++;
-    else if (event !== "expired") {
+    else if (event !== "expired" && event !== "hexpired") {
       this.writes++;
       this.lastWritten = key;
     }

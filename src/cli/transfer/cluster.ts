@@ -59,7 +59,7 @@ export async function openCluster(given: readonly Address[], db: number, report:
   return {
     link,
     version: 700,
-    fieldsExpire: false,
+    fieldsExpire: true,
     identity: `cluster ${status.cluster}${db === 0 ? "" : `/${db}`}`,
     keyspaces: keyspacesOf(status.keyspaces, db),
     db,

@@ -2,7 +2,12 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import { avalanche, hash64 } from "../../core/hash64.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
-import type { GroupValue, Pending } from "../../data/types/value.ts";
+import {
+  type ExpiringHash,
+  type GroupValue,
+  hasExpiringFields,
+  type Pending,
+} from "../../data/types/value.ts";
 import { encodeId } from "../../data/types/stream/ids.ts";
 import { ahead, BATCH_KEYS, type Items, type Piece } from "./items.ts";
 import { pairsOf } from "./link.ts";
@@ -22,6 +27,10 @@ class Digest {
   counters = "";
   /** Pending ids whose entries are gone. A dump can carry them, but no command. */
   pendingDeleted = 0;
+  /** The fields of a hash that expire are summed apart, by the second in which they do. */
+  expiring: Map<number, number> | null = null;
+  /** When the last element is gone. */
+  lastDeadline = 0;
   #ids: NameSet | null = null;
   /** Of the target, which decides what can be copied of a stream. */
   readonly #version: number;
@@ -34,7 +43,9 @@ class Digest {
   }
 
   add({ value, offset }: Piece): void {
-    if (value.type === "string") this.#element([value.bytes]);
+    if (!hasExpiringFields(value)) this.lastDeadline = Infinity;
+    if (hasExpiringFields(value)) this.#expiringFields(value);
+    else if (value.type === "string") this.#element([value.bytes]);
     else if (value.type === "zset")
       for (const { member, score } of value.entries) this.#element([member, binaryBytes(String(score))]);
     else if (value.type === "hash") for (const pair of pairsOf(value.elements)) this.#element(pair);
@@ -52,6 +63,23 @@ class Digest {
       // A piece has the counters so far.
       if (this.#version >= 700) this.counters = `${value.entriesAdded} ${value.maxDeletedId}`;
       for (const group of value.groups) this.#group(group, value.entriesAdded, ids);
+    }
+  }
+
+  #expiringFields({ elements, deadlines }: ExpiringHash): void {
+    const sums = (this.expiring ??= new Map<number, number>());
+    for (const [at, pair] of pairsOf(elements).entries()) {
+      const deadline = deadlines[at]!;
+      this.lastDeadline = Math.max(this.lastDeadline, deadline === 0 ? Infinity : deadline);
+      if (deadline === 0) this.#element(pair);
+      else {
+        const second = deadline - (deadline % 1_000);
+        const sum = pair.reduce(
+          (hash, part) => avalanche(avalanche(hash) ^ hash64(part).low),
+          deadline % 1_000,
+        );
+        sums.set(second, ((sums.get(second) ?? 0) + sum) | 0);
+      }
     }
   }
 
@@ -107,13 +135,18 @@ async function* digests(items: Items, version: number): AsyncGenerator<Digest[]>
 }
 
 function difference(ours: Digest, theirs: Digest | undefined, toleranceMs: number): string | null {
+  const soon = Date.now() + toleranceMs;
   if (theirs === undefined)
-    return (ours.expiresAt ?? Infinity) <= Date.now() + toleranceMs ? null : "missing";
+    return Math.min(ours.expiresAt ?? Infinity, ours.lastDeadline) <= soon ? null : "missing";
   if (ours.type !== theirs.type) return "another type";
   if (ours.high !== theirs.high || ours.low !== theirs.low || ours.lastId !== theirs.lastId)
     return "another value";
   if (ours.counters !== theirs.counters || ours.pendingDeleted < theirs.pendingDeleted)
     return "another value";
+  // Fields may have expired between the two readings.
+  for (const second of [...(ours.expiring?.keys() ?? []), ...(theirs.expiring?.keys() ?? [])])
+    if (second > soon && ours.expiring?.get(second) !== theirs.expiring?.get(second))
+      return "other fields that expire";
   return Math.abs((ours.expiresAt ?? 0) - (theirs.expiresAt ?? 0)) > toleranceMs ? "another expiry" : null;
 }
 

@@ -3,16 +3,16 @@ import { statSync } from "node:fs";
 import { Readable } from "node:stream";
 import { binaryString, CodecError } from "../../core/bytes.ts";
 import { check } from "../../data/commands/rdb/input.ts";
-import type { Value } from "../../data/types/value.ts";
+import { MAX_FIELD_DEADLINE, type Value } from "../../data/types/value.ts";
 import { CliError } from "../failure.ts";
 import { textPieces } from "../input/text-stream.ts";
 import { countOf, type Piece, quoted, type Source } from "./items.ts";
-import { bytes, parseExactly, record, valueOf } from "./json-values.ts";
+import { bytes, pairs, parseExactly, record, valueOf } from "./json-values.ts";
 import { NameSet } from "./name-set.ts";
 
 /** The largest value fits, with every byte escaped. */
 const MAX_LINE_LENGTH = 300_000_000;
-const FIELDS = ["key", "type", "value", "expiresAt", "ttl", "append", "db"] as const;
+const FIELDS = ["key", "type", "value", "expiresAt", "ttl", "fieldsExpireAt", "append", "db"] as const;
 const DATE = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
 
 /** Yields the file's lines in batches. */
@@ -41,16 +41,34 @@ function expiryOf(at: unknown, ttl: unknown, now: number): number | null {
     );
     return time;
   }
-  if (at === null) return null;
+  return at === null ? null : timeOf(at, "expiresAt");
+}
+
+function timeOf(at: unknown, what: string): number {
   const text = typeof at === "string" ? at.trim() : "";
   // Fewer digits would be seconds.
   if (/^[1-9]\d{11,15}$/.test(text)) return Math.min(Number(text), Number.MAX_SAFE_INTEGER);
   const day = DATE.exec(text)?.[1];
   check(
     day !== undefined && Date.parse(text) > 0 && new Date(day).toISOString().startsWith(day),
-    'expiresAt must be a time with its zone, as "2031-01-31T12:00:00Z", or milliseconds (not seconds) since 1970',
+    `${what} must be a time with its zone, as "2031-01-31T12:00:00Z", or milliseconds (not seconds) since 1970`,
   );
   return Date.parse(text);
+}
+
+function withDeadlines(value: Value, json: unknown): Value {
+  if (json === null) return value;
+  check(value.type === "hash", "only a hash has fieldsExpireAt");
+  const names = value.elements.filter((_, at) => at % 2 === 0);
+  const places = new Map(names.map((name, at) => [binaryString(name), at]));
+  const deadlines = names.map(() => 0);
+  const given = pairs(json, "fieldsExpireAt");
+  for (const [name, time] of given) {
+    const at = places.get(binaryString(name));
+    check(at !== undefined, `fieldsExpireAt names ${quoted(binaryString(name))}, which is not in this line`);
+    deadlines[at] = Math.min(timeOf(time.toString(), "a value in fieldsExpireAt"), MAX_FIELD_DEADLINE);
+  }
+  return given.length === 0 ? value : { ...value, deadlines };
 }
 
 function databaseOf(given: unknown): number {
@@ -98,7 +116,7 @@ class LineReader {
     } else if (!this.#keys.add(`${db} ${key}`)) throw new CodecError(`the key ${quoted(key)} occurs twice`);
     else if (this.#members.size > 0) this.#members = new NameSet();
     check(given.value !== undefined, "the value is missing");
-    const value = valueOf(type, given.value, before?.value);
+    const value = withDeadlines(valueOf(type, given.value, before?.value), given.fieldsExpireAt ?? null);
     check(countOf(value) > 0 || type === "stream", `a ${type} cannot be empty`);
     checkMembers(value, this.#members);
     this.#last =

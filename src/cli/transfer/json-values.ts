@@ -57,7 +57,7 @@ function list(json: unknown, what: string): readonly unknown[] {
   return json;
 }
 
-function pairs(json: unknown, what: string): [Buffer, Buffer][] {
+export function pairs(json: unknown, what: string): [Buffer, Buffer][] {
   const all = isObject(json) ? Object.entries(json) : list(json, `${what}, unless an object,`);
   return all.map((pair) => {
     check(Array.isArray(pair) && pair.length === 2, `${what} must be an object or an array of pairs`);

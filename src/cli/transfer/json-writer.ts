@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { binaryString } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
-import type { Value } from "../../data/types/value.ts";
+import { type ExpiringHash, hasExpiringFields, type Value } from "../../data/types/value.ts";
 import { idReply } from "../../data/types/stream/ids.ts";
 import { printable } from "../text/printable.ts";
 import { asBuffer, type Piece } from "./items.ts";
@@ -55,6 +55,15 @@ function jsonOf(value: Value): unknown {
   };
 }
 
+const time = (at: number): Date | number => (at < YEAR_10000 ? new Date(at) : at);
+
+const deadlinesOf = ({ elements, deadlines }: ExpiringHash): unknown =>
+  named(
+    deadlines.flatMap((deadline, at) =>
+      deadline === 0 ? [] : [[elements[2 * at]!, time(deadline)] as const],
+    ),
+  );
+
 const line = (record: object): string => `${printable(JSON.stringify(record))}\n`;
 
 export const libraryLine = (code: string): string => line({ type: "library", value: code });
@@ -66,6 +75,6 @@ export const pieceLine = ({ key, value, offset, expiresAt }: Piece, db = 0): str
     type: value.type,
     ...(offset > 0 && { append: true }),
     value: jsonOf(value),
-    ...(offset === 0 &&
-      expiresAt !== null && { expiresAt: expiresAt < YEAR_10000 ? new Date(expiresAt) : expiresAt }),
+    ...(offset === 0 && expiresAt !== null && { expiresAt: time(expiresAt) }),
+    ...(hasExpiringFields(value) && { fieldsExpireAt: deadlinesOf(value) }),
   });

@@ -1,6 +1,7 @@
 /** Reads a value of any size with ordinary commands, none of which holds up the server for long. */
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { GroupValue, Pending, Value } from "../../data/types/value.ts";
+import { type ExpiringField, hashOf } from "../../data/commands/rdb/expiring-hashes.ts";
+import { type GroupValue, MAX_FIELD_DEADLINE, type Pending, type Value } from "../../data/types/value.ts";
 import { nearestDouble } from "../../data/types/sorted-set/scores.ts";
 import { idReply, LAST_ID, parseId } from "../../data/types/stream/ids.ts";
 import type { Words } from "../remote/resp-connection.ts";
@@ -13,6 +14,8 @@ type Ask = (...words: Words) => Promise<Reply>;
 const FIRST_COUNT = 16;
 /** The idle time of an entry without an owner, and of a consumer that never got one. */
 const NEVER = -1;
+/** What HPEXPIRETIME answers for a field that does not exist. */
+const NO_FIELD = -2;
 const SCANS = { set: "SSCAN", hash: "HSCAN", zset: "ZSCAN" } as const;
 
 /** As many as fill a piece, if they are like the last ones. */
@@ -22,6 +25,10 @@ const countAfter = (value: Value): number =>
 /** A cursor of Kvorum is known only to the node that made it. */
 export const isLostCursor = (reply: Reply | undefined): boolean =>
   reply instanceof Failure && reply.message.startsWith("ERR unknown cursor");
+
+/** A cluster that is not upgraded refuses a new command, and so has nothing that the command would tell. */
+export const isTooNew = (reply: Reply): boolean =>
+  reply instanceof Failure && /unknown command|needs all nodes upgraded/.test(reply.message);
 
 const idOf = (reply: Reply | undefined): bigint => (reply instanceof Uint8Array ? parseId(reply)! : 0n);
 
@@ -70,6 +77,26 @@ async function* scannedPages(ask: Ask, key: string, type: keyof typeof SCANS): A
     yield value;
     count = countAfter(value);
   } while (cursor !== "0");
+}
+
+/** Asks when the fields of a page expire, and leaves out those that have gone meanwhile. Null if all have. */
+export async function withDeadlines(
+  ask: Ask,
+  key: string,
+  page: readonly Uint8Array[],
+): Promise<Value | null> {
+  const fields: ExpiringField[] = [];
+  for (let from = 0; from < page.length; from += PIECE_ELEMENTS) {
+    const pairs = pairsOf(page.slice(from, from + PIECE_ELEMENTS));
+    const reply = await ask("HPEXPIRETIME", key, "FIELDS", pairs.length, ...pairs.map(([name]) => name));
+    if (isTooNew(reply)) return { type: "hash", elements: page };
+    const times = listOf(reply);
+    for (const [at, [name, value]] of pairs.entries()) {
+      const time = Number(times[at] ?? NO_FIELD);
+      if (time !== NO_FIELD) fields.push([name, value, Math.min(Math.max(0, time), MAX_FIELD_DEADLINE)]);
+    }
+  }
+  return fields.length === 0 ? null : hashOf(fields);
 }
 
 async function* streamPages(ask: Ask, key: string): AsyncGenerator<Value> {

@@ -4,6 +4,12 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { binaryString, ByteReader, CodecError } from "../../core/bytes.ts";
+import {
+  type ExpiringField,
+  expiringFields,
+  hashOf,
+  isExpiringHash,
+} from "../../data/commands/rdb/expiring-hashes.ts";
 import { unsigned } from "../../data/commands/rdb/packed.ts";
 import { advanceCrc, CRC_BYTES, NEWEST_VERSION, VALKEY_VERSION } from "../../data/commands/rdb/payload.ts";
 import { COLLECTIONS, STREAMS, UNSUPPORTED } from "../../data/commands/rdb/reader.ts";
@@ -44,7 +50,7 @@ const OPCODE = {
   db: 254,
   end: 255,
 };
-const TYPE = { string: 0, module: 7, array: 28, valkeyHash: 22, expiringHash: 24, expiringListpack: 25 };
+const TYPE = { string: 0, module: 7, array: 28 };
 
 class FileInput implements Input {
   readonly #file: number;
@@ -99,23 +105,16 @@ class FileInput implements Input {
   }
 }
 
-function skipExpiringHash(reader: RdbReader, type: number): void {
-  reader.input.raw(8);
-  if (type === TYPE.expiringListpack) reader.string();
-  else
-    for (let left = reader.length(); left > 0; left--) {
-      reader.length();
-      reader.string();
-      reader.string();
-    }
-}
-
-function skipValkeyHash(reader: RdbReader): void {
-  for (let left = reader.length(); left > 0; left--) {
-    reader.string();
-    reader.string();
-    reader.input.raw(8);
+function* expiringHashPieces(reader: RdbReader, type: number): Generator<Value> {
+  const fields: ExpiringField[] = [];
+  let bytes = 0;
+  for (const field of expiringFields(reader, type)) {
+    bytes += field[0].length + field[1].length;
+    if (2 * fields.push(field) < PIECE_ELEMENTS && bytes < PIECE_BYTES) continue;
+    yield hashOf(fields.splice(0));
+    bytes = 0;
   }
+  if (fields.length > 0) yield hashOf(fields);
 }
 
 function* streamPieces(reader: RdbReader, revision: number): Generator<Value> {
@@ -164,23 +163,25 @@ function piecesOf(reader: RdbReader, type: number, key: string): Iterable<Value>
   return collectionPieces(reader, encoding);
 }
 
-function* itemsOfKey(reader: RdbReader, type: number, expiresAt: number | null): Generator<Item> {
+function* itemsOfKey(
+  reader: RdbReader,
+  type: number,
+  expiresAt: number | null,
+  isValkey: boolean,
+): Generator<Item> {
   const key = binaryString(reader.string());
   const why = UNSUPPORTED.find(([, types]) => types.includes(type))?.[0];
-  if (why === undefined) {
+  const fieldsExpire = isExpiringHash(type, isValkey);
+  if (fieldsExpire || why === undefined) {
     let offset = 0;
-    for (const value of piecesOf(reader, type, key)) {
+    for (const value of fieldsExpire ? expiringHashPieces(reader, type) : piecesOf(reader, type, key)) {
       yield { kind: "piece", key, value, offset, expiresAt };
       offset += countOf(value);
     }
   } else if (type === TYPE.module) yield { kind: "unfit", key, why: `${why} (${skipModule(reader)})` };
   else {
-    if (type === TYPE.array) skipArray(reader);
-    else if (type === TYPE.valkeyHash) skipValkeyHash(reader);
-    else {
-      check([TYPE.expiringHash, TYPE.expiringListpack].includes(type), `${quoted(key)} is ${why}`);
-      skipExpiringHash(reader, type);
-    }
+    check(type === TYPE.array, `${quoted(key)} is ${why}`);
+    skipArray(reader);
     yield { kind: "unfit", key, why };
   }
 }
@@ -218,7 +219,7 @@ export function rdbFile(path: string, name: string, chosen: number, note: (text:
         modules.add(module);
       } else {
         databases.add(db);
-        for (const item of itemsOfKey(reader, code, expiresAt))
+        for (const item of itemsOfKey(reader, code, expiresAt, isValkey))
           if (db === chosen)
             yield hasMetadata && item.kind === "piece"
               ? { ...item, without: "what modules have attached to it" }

@@ -2,7 +2,7 @@
 import { ByteReader, CodecError } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
-import { unseal } from "../../data/commands/rdb/payload.ts";
+import { isFromValkey, unseal } from "../../data/commands/rdb/payload.ts";
 import { readValue } from "../../data/commands/rdb/reader.ts";
 import { UnsupportedValue } from "../../data/commands/rdb/input.ts";
 import type { Value } from "../../data/types/value.ts";
@@ -10,7 +10,7 @@ import { atOnce } from "../../data/engine/work.ts";
 import type { Words } from "../remote/resp-connection.ts";
 import { BATCH_BYTES, BATCH_KEYS, countOf, type Item, PIECE_BYTES, quoted } from "./items.ts";
 import { listOf, textOf } from "./link.ts";
-import { isLostCursor, pagesOf } from "./pages.ts";
+import { isLostCursor, isTooNew, pagesOf, withDeadlines } from "./pages.ts";
 import { infoField, mergesAt, type Server } from "./server.ts";
 import { typeNamed } from "../../api/types/table.ts";
 
@@ -191,39 +191,32 @@ async function* readSmall(server: Server, heads: readonly Head[]): AsyncGenerato
 
 /** Null: ordinary commands will have to do, as with a dump of a newer Redis. */
 function decode(payload: Reply | undefined): Value | null {
-  const body = payload instanceof Uint8Array ? atOnce(unseal(payload)) : null;
+  if (!(payload instanceof Uint8Array)) return null;
+  const body = atOnce(unseal(payload));
   if (body === null) return null;
   try {
     const input = new ByteReader(body);
-    return atOnce(readValue(input.u8(), input, DUMP_BOUNDS));
+    return atOnce(readValue(input.u8(), input, DUMP_BOUNDS, isFromValkey(payload)));
   } catch (error) {
     if (error instanceof CodecError || error instanceof UnsupportedValue) return null;
     throw error;
   }
 }
 
-async function* readInPages(
-  { link, fieldsExpire }: Server,
-  { key, type, expiresAt }: Head,
-): AsyncGenerator<Item> {
+async function* readInPages(server: Server, { key, type, expiresAt }: Head): AsyncGenerator<Item> {
+  const { link } = server;
+  const fieldsExpire = server.fieldsExpire && !mergesAt(server, key);
   const ask = async (...words: Words): Promise<Reply> => {
     const reply = await link.attempt(...words);
-    if (isLostCursor(reply)) return reply;
+    if (isLostCursor(reply) || (words[0] === "HPEXPIRETIME" && isTooNew(reply))) return reply;
     // The key has changed meanwhile, which a notification or the comparison will tell.
     if (reply instanceof Failure && /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message)) return null;
     return link.accepted(reply, `${String(words[0])} of ${quoted(key)}`);
   };
   let offset = 0;
-  for await (const value of pagesOf(ask, key, type as Value["type"])) {
-    if (value.type === "hash" && fieldsExpire) {
-      const fields = value.elements.filter((_, at) => at % 2 === 0);
-      if (
-        listOf(await ask("HPTTL", key, "FIELDS", fields.length, ...fields)).some((left) => Number(left) >= 0)
-      ) {
-        yield { kind: "unfit", key, why: "a hash whose fields expire" };
-        return;
-      }
-    }
+  for await (const page of pagesOf(ask, key, type as Value["type"])) {
+    const value = page.type === "hash" && fieldsExpire ? await withDeadlines(ask, key, page.elements) : page;
+    if (value === null) continue;
     yield { kind: "piece", key, value, offset, expiresAt };
     offset += countOf(value);
   }

@@ -13,7 +13,7 @@ import { connectResp, type RespConnection, type Words } from "../remote/resp-con
 import { loginOf } from "../remote/target.ts";
 import { readTextFile } from "../input/text-file.ts";
 import { bytes } from "../text/units.ts";
-import { hasReleased, stringsOf } from "../../data/types/value.ts";
+import { hasExpiringFields, hasReleased, stringsOf } from "../../data/types/value.ts";
 import { binaryOf, type Piece } from "./items.ts";
 import { Link, passes, textOf } from "./link.ts";
 import type { Report } from "./report.ts";
@@ -148,6 +148,8 @@ export function mergesAt(server: Server, key: string): boolean {
 /** Null if the server can hold it. */
 export function whyUnfit(server: Server, { key, value, expiresAt }: Piece): string | null {
   const keyspace = keyspaceOf(server, key);
+  if (hasExpiringFields(value) && !server.fieldsExpire)
+    return "fields that expire need Redis 7.4 or Valkey 9";
   if (keyspace === undefined)
     return value.type === "stream" && hasReleased(value) && server.version < 808
       ? "pending entries without an owner need Redis 8.8"
@@ -165,5 +167,5 @@ export function whyUnfit(server: Server, { key, value, expiresAt }: Piece): stri
       : null;
   if (merges !== true || value.type === "list" || value.type === "stream")
     return `${where} holds no ${value.type}`;
-  return expiresAt === null ? null : `in ${where} only strings expire`;
+  return expiresAt === null && !hasExpiringFields(value) ? null : `in ${where} only strings expire`;
 }

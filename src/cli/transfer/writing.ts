@@ -3,7 +3,12 @@ import { ByteWriter } from "../../core/bytes.ts";
 import { doubleText } from "../../core/double-text.ts";
 import { Failure } from "../../core/reply.ts";
 import { seal } from "../../data/commands/rdb/payload.ts";
-import type { StreamValue, Value } from "../../data/types/value.ts";
+import {
+  type ExpiringHash,
+  hasExpiringFields,
+  type StreamValue,
+  type Value,
+} from "../../data/types/value.ts";
 import { writeValue } from "../../data/commands/rdb/writer.ts";
 import { idReply } from "../../data/types/stream/ids.ts";
 import { atOnce } from "../../data/engine/work.ts";
@@ -43,7 +48,9 @@ export function commandsFor(server: Server, { key, value, offset, expiresAt }: P
     return modern && expiresAt !== null
       ? [["SET", key, value.bytes, "PXAT", expiresAt]]
       : [["SET", key, value.bytes], ...expiry];
-  if (offset === 0 && modern && !mergesAt(server, key) && bytesOf(value) <= 2 * BATCH_BYTES) {
+  // Valkey, which calls itself Redis 7.2, has another format for fields that expire.
+  const readsDump = hasExpiringFields(value) ? server.version >= 704 || server.keyspaces.size > 0 : modern;
+  if (offset === 0 && readsDump && !mergesAt(server, key) && bytesOf(value) <= 2 * BATCH_BYTES) {
     const body = new ByteWriter();
     const withActiveTimes = server.version >= 702 || server.keyspaces.size > 0;
     const payload = atOnce(seal(body, atOnce(writeValue(body, value, withActiveTimes))));
@@ -74,8 +81,15 @@ function additions(
     ]);
   const name = { list: "RPUSH", set: "SADD", hash: "HSET" }[value.type];
   const commands = slices(value.elements).map((some): Words => [name, key, ...some]);
+  if (hasExpiringFields(value)) return [...commands, ...fieldExpiries(key, value)];
   // Cuts off what an earlier attempt has pushed.
   return value.type === "list" && offset > 0 ? [["LTRIM", key, 0, offset - 1], ...commands] : commands;
+}
+
+function fieldExpiries(key: string, { elements, deadlines }: ExpiringHash): Words[] {
+  return deadlines.flatMap((deadline, at): Words[] =>
+    deadline === 0 ? [] : [["HPEXPIREAT", key, deadline, "FIELDS", 1, elements[2 * at]!]],
+  );
 }
 
 function streamAdditions({ version }: Server, key: string, stream: StreamValue): Words[] {

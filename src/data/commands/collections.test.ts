@@ -144,7 +144,7 @@ describe("random choices", () => {
     expect(chiSquare([...first.values()], 200)).toBeLessThan(27.9);
   });
 
-  test("of a large set load a window only, and still give as many different members as asked for", () => {
+  test("of a large set load only what they need, and still give as many different members as asked for", () => {
     const shard = new Shard();
     const members = Array.from({ length: 5000 }, (_, i) => `user:${i}`);
     shard.run("sadd", "s", ...members);
@@ -155,7 +155,7 @@ describe("random choices", () => {
       return load(request);
     };
     expect(members).toContain(shard.run("srandmember", "s"));
-    expect(asked).toEqual([1000, 1000]);
+    expect(asked).toEqual([1]);
     const some = shard.run("srandmember", "s", 3000) as string[];
     expect(new Set(some).size).toBe(3000);
     const { set: popped } = shard.run("spop", "s", 1200) as { set: string[] };

@@ -19,8 +19,8 @@ import type { DataType } from "../types/descriptor.ts";
 import { DATA_TYPES, dataTypeOf } from "../types/table.ts";
 import type { Value } from "../types/value.ts";
 import { UnsupportedValue } from "./rdb/input.ts";
-import { seal, unseal } from "./rdb/payload.ts";
-import { FIRST_NEW_TYPE, readValue } from "./rdb/reader.ts";
+import { isFromValkey, seal, unseal } from "./rdb/payload.ts";
+import { FIRST_EXPIRING_TYPE, FIRST_NEW_TYPE, readValue } from "./rdb/reader.ts";
 import type { Bounds } from "./rdb/strings.ts";
 import { writeValue } from "./rdb/writer.ts";
 
@@ -33,6 +33,7 @@ const BAD_FREQUENCY = new Failure("ERR Invalid FREQ value, must be >= 0 and <= 2
 const BAD_FRAME = new Failure("ERR DUMP payload version or checksum are wrong");
 const BAD_FORMAT = new Failure("ERR Bad data format");
 const HAS_PRODUCERS = new Failure("ERR Kvorum cannot restore a stream with idempotent producers");
+const FIELDS_EXPIRE = new Failure("ERR Kvorum cannot restore a hash whose fields expire");
 const TOO_LARGE = new Failure(`ERR Kvorum cannot dump more than ${BOUNDS.bytes} bytes`);
 
 /**
@@ -79,7 +80,8 @@ function* decode(payload: Uint8Array, upgraded: boolean): Work<Value | Failure> 
     const input = new ByteReader(body);
     const typeByte = input.u8();
     if (typeByte >= FIRST_NEW_TYPE && !upgraded) return BAD_FORMAT;
-    const value = yield* readValue(typeByte, input, BOUNDS);
+    if (typeByte >= FIRST_EXPIRING_TYPE && !upgraded) return FIELDS_EXPIRE;
+    const value = yield* readValue(typeByte, input, BOUNDS, isFromValkey(payload));
     return value.type === "stream" && value.hasProducers === true ? HAS_PRODUCERS : value;
   } catch (error) {
     if (error instanceof CodecError) return BAD_FORMAT;

@@ -1,13 +1,13 @@
 /** One step of SCAN, and RANDOMKEY, on one shard. */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import type { RangeRequest, RecordReader } from "../../core/records.ts";
+import type { LoadedRecord, RangeRequest, RecordReader } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { failureOrNull, keyArg } from "../engine/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, readCommand } from "../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../engine/elements.ts";
-import { expireAt, typeName } from "../engine/header.ts";
-import { chooseOne, sampleOf, sampleRanges } from "../engine/sampling.ts";
+import { endOfKey, typeName } from "../engine/header.ts";
+import { chooseOne, sampleOf, sampleRange, SMALL, windowRanges } from "../engine/sampling.ts";
 import { isLeftOver, matcher, matching, parseStep, stepReply, stepSize } from "../engine/scan-steps.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import type { Work } from "../engine/work.ts";
@@ -28,7 +28,7 @@ function* scan(_records: RecordReader, args: Args, context: ShardContext): Work 
   const found = yield* matching(
     context.loaded[0]?.entries ?? [],
     ({ id, value }) =>
-      !context.isDue(expireAt(value)) &&
+      !context.isDue(endOfKey(value)) &&
       !isLeftOver(context, id) &&
       (type === "" || typeName(value) === type) &&
       matches(id),
@@ -39,15 +39,23 @@ function* scan(_records: RecordReader, args: Args, context: ShardContext): Work 
   );
 }
 
+/** Keys that RANDOMKEY draws by rank. Only if all have expired or moved does it choose from a window. */
+const CANDIDATES = 4;
+
 function rangesOfRandomKey(
   _records: RecordReader,
   _args: Args,
   context: ShardContext,
 ): readonly RangeRequest[] {
   const { shard } = context;
-  return shard.keys === 0
-    ? NOTHING_TO_LOAD
-    : sampleRanges(shard.keySpace, shard.keys, 1, () => context.random());
+  if (shard.keys === 0) return NOTHING_TO_LOAD;
+  const random = (): number => context.random();
+  if (!context.meter.inForce || shard.keys <= SMALL)
+    return windowRanges(shard.keySpace, shard.keys, 1, random);
+  return [
+    sampleRange(shard.keySpace, shard.keys, CANDIDATES, random),
+    ...windowRanges(shard.keySpace, shard.keys, 1, random),
+  ];
 }
 
 export const scanCommands: readonly CommandSpec[] = [
@@ -69,13 +77,16 @@ export const scanCommands: readonly CommandSpec[] = [
     arity: 1,
     keys: noKeys,
     ranges: rangesOfRandomKey,
-    run(_records, _args, context) {
-      const live = sampleOf(context.loaded).filter(
-        ({ id, value }) =>
-          context.shard.ownership?.owns(id) !== false &&
-          !isLeftOver(context, id) &&
-          !context.isDue(expireAt(value)),
-      );
+    run(records, _args, context) {
+      const { shard, loaded, meter } = context;
+      const isLive = ({ id, value }: LoadedRecord): boolean =>
+        shard.ownership?.owns(id) !== false && !isLeftOver(context, id) && !context.isDue(endOfKey(value));
+      const isByRank = meter.inForce && shard.keys > SMALL;
+      const candidates = (isByRank ? loaded[0]!.entries : [])
+        .map(({ id }) => ({ id, value: records.get(shard.keySpace, id)! }))
+        .filter(isLive);
+      const live =
+        candidates.length > 0 ? candidates : sampleOf(loaded.slice(isByRank ? 1 : 0)).filter(isLive);
       const chosen = chooseOne(live, () => context.random());
       return chosen === undefined ? null : binaryBytes(chosen.id);
     },

@@ -8,7 +8,8 @@ import { Failure } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
 import { MAX_ELEMENTS } from "../engine/elements.ts";
 import { COUNT_TOO_LARGE, textOfKey, untilNul } from "../engine/failures.ts";
-import { elementSpace, headerType, STRING, stringValue } from "../engine/header.ts";
+import { headerType, STRING, stringValue } from "../engine/header.ts";
+import { findField } from "../types/hash/deadlines.ts";
 import { HASH } from "../types/hash/hashes.ts";
 import { findKey } from "../engine/keys.ts";
 import { refuseKey } from "../engine/scope.ts";
@@ -76,5 +77,5 @@ function cellOf(
   if (header === undefined || headerType(header) !== (pattern.field === null ? STRING : HASH)) return null;
   return pattern.field === null
     ? stringValue(header)
-    : (records.get(elementSpace(header), pattern.field) ?? null);
+    : (findField(records, context, header, pattern.field) ?? null);
 }

@@ -15,7 +15,15 @@ import { keyArg } from "./arguments.ts";
 import type { Args } from "./contract.ts";
 import { Draft } from "./draft.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "./failures.ts";
-import { elementCount, elementSpace, type Header, headerType, typeFacts } from "./header.ts";
+import {
+  elementCount,
+  elementSpace,
+  fieldCount,
+  hasDeadlines,
+  type Header,
+  headerType,
+  typeFacts,
+} from "./header.ts";
 import { elementSpaceToWrite, findKey, findKeyToWrite } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
@@ -57,10 +65,18 @@ export const draftOf = (records: RecordReader, context: ShardContext, header: He
 
 /** Builds the `run` of a read of the collection under the first key, which refuses keys of other types. */
 export const readsCollection =
-  (type: number, read: (header: Header | undefined, records: RecordReader, args: Args) => Reply | Work) =>
+  (
+    type: number,
+    read: (
+      header: Header | undefined,
+      records: RecordReader,
+      args: Args,
+      context: ShardContext,
+    ) => Reply | Work,
+  ) =>
   (records: RecordReader, args: Args, context: ShardContext): Reply | Work => {
     const header = findCollection(records, context, keyArg(args, 0), type);
-    return header instanceof Failure ? header : read(header, records, args);
+    return header instanceof Failure ? header : read(header, records, args, context);
   };
 
 export function wholeCollection(header: Header): RangeRequest {
@@ -84,15 +100,24 @@ export function loadWhole(
   type: number,
 ): readonly RangeRequest[] {
   const header = findCollection(records, context, key, type);
-  if (header === undefined || header instanceof Failure || elementCount(header) > MAX_ELEMENTS)
+  if (header === undefined || header instanceof Failure || fieldCount(header) > MAX_ELEMENTS)
     return NOTHING_TO_LOAD;
-  return [wholeCollection(header)];
+  const whole = wholeCollection(header);
+  return [hasDeadlines(header) ? { ...whole, limit: fieldCount(header) } : whole];
 }
 
 type Entries = LoadedRange["entries"];
 
 /** The member or field, for a reply. */
 export const nameOf = ({ id, idBytes }: LoadedRecord): Uint8Array => idBytes ?? binaryBytes(id);
+
+/** Of the records of a collection, those that are elements which exist at the context's time. */
+export type LiveFilter = <Entry extends { readonly id: string }>(
+  records: RecordReader,
+  context: ShardContext,
+  header: Header,
+  entries: readonly Entry[],
+) => Work<readonly Entry[]>;
 
 const NO_ENTRIES: Entries = [];
 
@@ -106,6 +131,9 @@ export function wholeEntries(
   const header = findCollection(records, context, key, type);
   if (header instanceof Failure) return header;
   if (header === undefined) return NO_ENTRIES;
-  if (elementCount(header) > MAX_ELEMENTS) return COLLECTION_TOO_LARGE;
-  return isCutShort(context) ? COLLECTION_TOO_LARGE : (context.loaded[0]?.entries ?? NO_ENTRIES);
+  if (fieldCount(header) > MAX_ELEMENTS) return COLLECTION_TOO_LARGE;
+  const entries = context.loaded[0]?.entries ?? NO_ENTRIES;
+  // The deadlines of a hash follow its fields, and are not loaded.
+  const isPartial = hasDeadlines(header) ? entries.length < fieldCount(header) : isCutShort(context);
+  return isPartial ? COLLECTION_TOO_LARGE : entries;
 }

@@ -16,6 +16,17 @@ export type CollectionType = Exclude<KeyType, typeof STRING>;
 const TYPE_MASK = 0x0f;
 const HAS_EXPIRY = 0x80;
 
+/** The stored code of a hash whose fields have deadlines. Older versions refuse it as an unknown type. */
+const EXPIRING_HASH = 15;
+/** Offsets in the body of such a header. */
+const FIELDS_AT = 16;
+const FIRST_DEADLINE_AT = 24;
+const LAST_DEADLINE_AT = 32;
+const EXPIRING_HASH_BYTES = 40;
+
+/** In such a hash, the ids from this one on hold the deadlines. */
+export const RESERVED_IDS = "\xff".repeat(32);
+
 const VERSION_OFFSET = 1;
 const EXPIRY_OFFSET = 9;
 const PLAIN_BODY = 9;
@@ -29,7 +40,50 @@ const BY_CODE = Array.from({ length: TYPE_MASK + 1 }, (_, at) => ALL_TYPES.find(
 export type Header = Uint8Array;
 
 export function headerType(header: Header): number {
-  return header[0]! & TYPE_MASK;
+  const code = header[0]! & TYPE_MASK;
+  return code === EXPIRING_HASH ? TYPES.hash.code : code;
+}
+
+/** Whether this is a hash in which at least one field has a deadline. */
+export function hasDeadlines(header: Header): boolean {
+  return (header[0]! & TYPE_MASK) === EXPIRING_HASH;
+}
+
+/** The earliest deadline of a field; 0 for none. */
+export function firstDeadline(header: Header): number {
+  return hasDeadlines(header) ? readU64(header, bodyOffset(header) + FIRST_DEADLINE_AT) : 0;
+}
+
+/** When the key ceases to exist: at its expiry, or when its last field expires. 0 for never. */
+export function endOfKey(header: Header): number {
+  const expiry = expireAt(header);
+  const last = hasDeadlines(header) ? readU64(header, bodyOffset(header) + LAST_DEADLINE_AT) : 0;
+  return last !== 0 && (expiry === 0 || last < expiry) ? last : expiry;
+}
+
+/** Like `elementCount`, without the records that hold the deadlines of fields. */
+export function fieldCount(header: Header): number {
+  return hasDeadlines(header) ? readU64(header, bodyOffset(header) + FIELDS_AT) : elementCount(header);
+}
+
+/** Where the order of a hash's fields begins. */
+export function fieldOrderOffset(hash: Header): number {
+  return bodyOffset(hash) + (hasDeadlines(hash) ? EXPIRING_HASH_BYTES : FIELDS_AT);
+}
+
+/** The same hash with other deadlines. `first` is 0 if no field has one, and `last` unless all have. */
+export function withDeadlines(hash: Header, fields: number, first: number, last: number): Header {
+  const body = bodyOffset(hash);
+  const order = hash.subarray(fieldOrderOffset(hash));
+  const changed = allocate(body + (first === 0 ? FIELDS_AT : EXPIRING_HASH_BYTES) + order.length);
+  changed.set(hash.subarray(0, body + FIELDS_AT));
+  changed.set(order, changed.length - order.length);
+  changed[0] = (hash[0]! & ~TYPE_MASK) | (first === 0 ? TYPES.hash.code : EXPIRING_HASH);
+  if (first === 0) return changed;
+  writeU64(changed, body + FIELDS_AT, fields);
+  writeU64(changed, body + FIRST_DEADLINE_AT, first);
+  writeU64(changed, body + LAST_DEADLINE_AT, last);
+  return changed;
 }
 
 /** Undefined if a newer version wrote the header. */
@@ -107,7 +161,7 @@ export function withCount(header: Header, version: number, count: number): Heade
 /** The same key with another expiry; 0 for none. */
 export function withExpiry(header: Header, version: number, expiry: number): Header {
   const from = bodyOffset(header);
-  const changed = newHeader(headerType(header) as KeyType, version, expiry, header.length - from);
+  const changed = newHeader((header[0]! & TYPE_MASK) as KeyType, version, expiry, header.length - from);
   changed.set(restOf(header, from), bodyOffset(changed));
   return changed;
 }
@@ -160,6 +214,11 @@ export function indexSpaceOf({ index }: Pick<IndexedType, "index">, epoch: numbe
 
 export function expirySpaceOf(epoch: number): string {
   return `x${u32(epoch)}`;
+}
+
+/** The hashes of an epoch whose fields have deadlines, by the first one. */
+export function fieldExpirySpaceOf(epoch: number): string {
+  return `v${u32(epoch)}`;
 }
 
 /** The space of the elements of the collection that the command with this version creates. */

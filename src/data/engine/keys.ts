@@ -9,8 +9,11 @@ import {
   bodyOffset,
   type CollectionType,
   elementSpace,
+  endOfKey,
   expireAt,
   expiryId,
+  fieldExpirySpaceOf,
+  firstDeadline,
   type Header,
   headerType,
   headerVersion,
@@ -32,7 +35,7 @@ const SORTED_SET = TYPES.zset.code;
 /** The header of a key that exists at the context's time. */
 export function findKey(records: RecordReader, context: ShardContext, key: string): Header | undefined {
   const header = records.get(context.shard.keySpace, key);
-  if (header !== undefined && !context.isDue(expireAt(header))) return header;
+  if (header !== undefined && !context.isDue(endOfKey(header))) return header;
   context.misses++;
   return undefined;
 }
@@ -44,7 +47,7 @@ export function findKeyToWrite(
   key: string,
 ): Header | undefined {
   const header = records.get(context.shard.keySpace, key);
-  if (header === undefined || !context.isDue(expireAt(header))) return header;
+  if (header === undefined || !context.isDue(endOfKey(header))) return header;
   removeKey(records, context, key, header);
   return undefined;
 }
@@ -73,7 +76,22 @@ export function findKeyToReplace(
 export function keyVersion(records: RecordReader, context: ShardContext, key: string): number {
   const header = records.get(context.shard.keySpace, key);
   if (header === undefined) return 2 * context.shard.lastRemoval(key) + 1;
-  return 2 * headerVersion(header) + (context.isDue(expireAt(header)) ? 1 : 0);
+  return 2 * headerVersion(header) + (context.isDue(endOfKey(header)) ? 1 : 0);
+}
+
+/**
+ * Whether the key is as it was at that version. A hash's version changes only when its expired fields are
+ * removed, so until then it counts as changed.
+ */
+export function isUnchanged(
+  records: RecordReader,
+  context: ShardContext,
+  key: string,
+  version: number,
+): boolean {
+  if (keyVersion(records, context, key) !== version) return false;
+  if (isAbsentVersion(version) || context.shard.collections === 0) return true;
+  return !context.isDue(firstDeadline(records.get(context.shard.keySpace, key)!));
 }
 
 /** The key did not exist when this version was read. */
@@ -147,6 +165,7 @@ function forgetKeyQuietly(records: RecordWriter, { shard }: ShardContext, key: s
   if (expiry !== 0) records.delete(shard.expirySpace, expiryId(expiry, key));
   if (isCollection(header)) shard.collections--;
   reindex(records, shard.epoch, key, header, undefined);
+  reindexDeadline(records, shard.epoch, key, firstDeadline(header), 0);
   shard.keys--;
   shard.ownership?.index?.remove(records, key);
   records.delete(shard.keySpace, key);
@@ -201,6 +220,9 @@ export function storeKeyQuietly(
   }
   if (isCollection(header)) shard.collections++;
   reindex(records, shard.epoch, key, old, header);
+  const deadline = firstDeadline(header);
+  reindexDeadline(records, shard.epoch, key, old === undefined ? 0 : firstDeadline(old), deadline);
+  if (deadline !== 0) context.noteExpiry(deadline);
   records.put(shard.keySpace, key, header);
 }
 
@@ -281,6 +303,13 @@ function reindex(
   if (from === to) return;
   if (from !== null) records.delete(indexSpaceOf(from, epoch), key);
   if (to !== null) records.put(indexSpaceOf(to, epoch), key, EMPTY);
+}
+
+/** Keeps a hash listed under the first deadline of its fields; 0 stands for none. */
+function reindexDeadline(records: RecordWriter, epoch: number, key: string, from: number, to: number): void {
+  if (from === to) return;
+  if (from !== 0) records.delete(fieldExpirySpaceOf(epoch), expiryId(from, key));
+  if (to !== 0) records.put(fieldExpirySpaceOf(epoch), expiryId(to, key), EMPTY);
 }
 
 export function isString(header: Header): boolean {

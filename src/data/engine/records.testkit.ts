@@ -10,6 +10,9 @@ import {
   expireAt,
   expiryId,
   expirySpaceOf,
+  fieldExpirySpaceOf,
+  firstDeadline,
+  hasDeadlines,
   headerType,
   INDEXED_TYPES,
   indexSpaceOf,
@@ -29,6 +32,13 @@ export function checkRecords({ records, machine }: Shard): void {
   const expiring = headers.filter(([, header]) => expireAt(header) !== 0);
   const index = [...(records.spaces.get(state.expirySpace)?.keys() ?? [])];
   expect(index.sort()).toEqual(expiring.map(([key, header]) => expiryId(expireAt(header), key)).sort());
+  const expiringHashes = headers.filter(([, header]) => hasDeadlines(header));
+  // A rewind lists hashes under further times.
+  const listedHashes = [...(records.spaces.get(fieldExpirySpaceOf(state.epoch))?.keys() ?? [])];
+  const firsts = expiringHashes.map(([key, header]) => expiryId(firstDeadline(header), key));
+  expect(listedHashes.filter((id) => state.rewinds.length === 0 || firsts.includes(id)).sort()).toEqual(
+    firsts.sort(),
+  );
   for (const type of INDEXED_TYPES) {
     const listed = headers.filter(([, header]) => headerType(header) === type.code).map(([key]) => key);
     expect(new Set(records.spaces.get(indexSpaceOf(type, state.epoch))?.keys())).toEqual(new Set(listed));
@@ -102,6 +112,7 @@ export function checkRecords({ records, machine }: Shard): void {
     ...(state.ownership?.index ? [state.ownership.index.space] : []),
     ...(state.bound?.size ? [state.bound.size.space] : []),
     expirySpaceOf(state.epoch),
+    fieldExpirySpaceOf(state.epoch),
     ...INDEXED_TYPES.map((type) => indexSpaceOf(type, state.epoch)),
     ...garbage,
     ...elementSpaces,

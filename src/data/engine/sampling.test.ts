@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { MapRecords } from "../data.testkit.ts";
-import { chooseDistinct, chooseOne, chooseRepeatedly, sampleOf, sampleRanges, SMALL } from "./sampling.ts";
+import { chooseDistinct, chooseOne, chooseRepeatedly, sampleOf, windowRanges, SMALL } from "./sampling.ts";
 import { atOnce } from "./work.ts";
 
 /** 1,100 records whose ids are spread evenly over the first byte. */
@@ -16,11 +16,11 @@ function spread(): MapRecords {
   return records;
 }
 
-describe("a sample of a large space", () => {
+describe("a window of a large space", () => {
   test("goes on from the start when it meets the end, and holds nothing twice", () => {
     const records = spread();
     for (const place of [0, 0.05, 0.3, 0.5, 0.9, 0.999]) {
-      const requests = sampleRanges("e", 1100, 5, () => place);
+      const requests = windowRanges("e", 1100, 5, () => place);
       const sample = sampleOf(requests.map((request) => records.load(request)));
       const ids = sample.map(({ id }) => id);
       expect(new Set(ids).size).toBe(ids.length);
@@ -29,10 +29,10 @@ describe("a sample of a large space", () => {
   });
 
   test("of all elements, or of a few, is everything", () => {
-    expect(sampleRanges("e", 5000, 5000, () => 0.5)).toEqual([
+    expect(windowRanges("e", 5000, 5000, () => 0.5)).toEqual([
       { space: "e", from: "", limit: 5000, whole: true },
     ]);
-    expect(sampleRanges("e", SMALL, 1, () => 0.5)).toEqual([
+    expect(windowRanges("e", SMALL, 1, () => 0.5)).toEqual([
       { space: "e", from: "", limit: SMALL, whole: true },
     ]);
     expect(sampleOf([])).toEqual([]);

@@ -1,5 +1,5 @@
 /** Parses the options after the cursor of SCAN and its variants. */
-import type { Failure } from "../../core/reply.ts";
+import { Failure } from "../../core/reply.ts";
 import { optionName } from "./arguments.ts";
 import type { Args } from "./contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "./failures.ts";
@@ -10,28 +10,37 @@ export interface ScanOptions {
   readonly match: Uint8Array | null;
   /** Empty: any. */
   readonly type: Uint8Array;
+  readonly noValues: boolean;
 }
 
 const DEFAULT_COUNT = 10;
 /** A shard looks at no more in one step anyway. */
 const MAX_COUNT = 10_000;
 
-export function parseScanOptions(args: Args, takesType: boolean): ScanOptions | Failure {
+const ONLY_HSCAN = new Failure("ERR NOVALUES option can only be used in HSCAN");
+
+export function parseScanOptions(args: Args, command: string): ScanOptions | Failure {
   let count = DEFAULT_COUNT;
   let match: Uint8Array | null = null;
   let type: Uint8Array = new Uint8Array(0);
-  for (let at = 0; at < args.length; at += 2) {
-    const value = args[at + 1];
-    if (value === undefined) return SYNTAX_ERROR;
+  let noValues = false;
+  for (let at = 0; at < args.length; at++) {
     const option = optionName(args[at]!);
+    if (option === "novalues") {
+      if (command !== "hscan") return ONLY_HSCAN;
+      noValues = true;
+      continue;
+    }
+    const value = args[++at];
+    if (value === undefined) return SYNTAX_ERROR;
     if (option === "count") {
       const wanted = parseInteger(value);
       if (wanted === undefined) return NOT_AN_INTEGER;
       if (wanted < 1) return SYNTAX_ERROR;
       count = Math.min(Number(wanted), MAX_COUNT);
     } else if (option === "match") match = value;
-    else if (option === "type" && takesType) type = value;
+    else if (option === "type" && command === "scan") type = value;
     else return SYNTAX_ERROR;
   }
-  return { count, match, type };
+  return { count, match, type, noValues };
 }

@@ -9,9 +9,17 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import { countArg, failureOrNull, keyArg } from "./arguments.ts";
 import type { CommandSpec } from "./contract.ts";
 import { type CommandFacts, noKeys, readCommand } from "./define.ts";
-import { findCollection, NOTHING_TO_LOAD } from "./elements.ts";
+import { findCollection, type LiveFilter, NOTHING_TO_LOAD } from "./elements.ts";
 import { compileGlob, refuseGlobs } from "./glob.ts";
-import { type CollectionType, elementSpace, type IndexedType, indexSpaceOf, typeFacts } from "./header.ts";
+import {
+  type CollectionType,
+  elementSpace,
+  hasDeadlines,
+  type IndexedType,
+  indexSpaceOf,
+  RESERVED_IDS,
+  typeFacts,
+} from "./header.ts";
 import { findKey } from "./keys.ts";
 import type { ShardContext } from "./shard-state.ts";
 import { isPieceFull, type Work } from "./work.ts";
@@ -63,7 +71,7 @@ export function matcher(pattern: Uint8Array): (text: string) => boolean {
  * `.hscan key from count pattern` and `.sscan key from count pattern`. A hash yields fields and values in
  * turn.
  */
-export function elementScan(type: CollectionType, facts: CommandFacts): CommandSpec {
+export function elementScan(type: CollectionType, facts: CommandFacts, live?: LiveFilter): CommandSpec {
   return readCommand({
     ...facts,
     cost: { work: "page", written: "nothing", reply: "values" },
@@ -83,10 +91,15 @@ export function elementScan(type: CollectionType, facts: CommandFacts): CommandS
       if (header instanceof Failure) return header;
       if (limit instanceof Failure) return limit;
       const matches = matcher(args[3]!);
-      const found = yield* matching(context.loaded[0]?.entries ?? [], ({ id }) => matches(id));
+      const page = context.loaded[0];
+      const entries = page?.entries ?? [];
+      const existing = header && live ? yield* live(records, context, header, entries) : entries;
+      const found = yield* matching(existing, ({ id }) => matches(id));
+      const isPastFields =
+        header !== undefined && hasDeadlines(header) && (entries.at(-1)?.id ?? "") >= RESERVED_IDS;
       const valueless = header !== undefined && typeFacts(header)?.valueless === true;
       return stepReply(
-        context.loaded[0],
+        isPastFields ? undefined : page,
         found.flatMap(({ id, value }) => (valueless ? [binaryBytes(id)] : [binaryBytes(id), value])),
       );
     },

@@ -1,5 +1,6 @@
 /** A record overlay for trial runs: commands see their own changes, and the shard sees none. */
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import { mergeRanks, widenRanks } from "./trial-ranks.ts";
 import { PAUSE, PIECE, type Task } from "./work.ts";
 
 export class TrialRecords implements RecordWriter {
@@ -58,13 +59,18 @@ export class TrialRecords implements RecordWriter {
 
   /** The range to load from the shard. It is wider, because some records may be deleted in the overlay. */
   widen(request: RangeRequest): RangeRequest {
-    return { ...request, limit: request.limit + (this.#changes.get(request.space)?.size ?? 0) };
+    const changed = this.#changes.get(request.space)?.size ?? 0;
+    if (request.ranks === undefined) return { ...request, limit: request.limit + changed };
+    const ranks = widenRanks(request.ranks, changed);
+    return { ...request, limit: Math.max(ranks.length, request.limit + changed), ranks };
   }
 
   /** The range as it is here, from what was loaded for `widen`. */
-  merge({ space, from, limit }: RangeRequest, loaded: LoadedRange): LoadedRange {
+  merge({ space, from, limit, ranks }: RangeRequest, loaded: LoadedRange): LoadedRange {
     const changes = this.#changes.get(space);
     if (changes === undefined) return loaded;
+    if (ranks !== undefined)
+      return mergeRanks(ranks, changes, loaded, (id) => this.#below.firstByte(space, id) >= 0);
     const end = loaded.more ? loaded.entries.at(-1)?.id : undefined;
     const entries = loaded.entries.filter(({ id }) => !changes.has(id));
     for (const [id, value] of changes) {

@@ -11,11 +11,12 @@ import { nameOf } from "../engine/elements.ts";
 import { COUNT_TOO_LARGE } from "../engine/failures.ts";
 import {
   chooseDistinct,
+  chooseFromSample,
   chooseOne,
-  chooseRepeatedly,
   repliesOfChosen,
   sampleOf,
-  sampleRanges,
+  sampleRange,
+  shuffled,
 } from "../engine/sampling.ts";
 import { matcher, matching, parseStep, stepReply, stepSize } from "../engine/scan-steps.ts";
 import type { Work } from "../engine/work.ts";
@@ -100,9 +101,10 @@ function rangesOfSample(reader: MergingReader, args: Args): readonly RangeReques
   if (draw instanceof Failure || size instanceof Failure || size === 0 || draw.count === 0) return [];
   const wanted = Math.min(size, Math.max(draw.count ?? 1, 1));
   if (wanted > MAX_ELEMENTS) return [];
-  const prefix = spanOfKind(keyArg(args, 0), reader.memberKind).from;
-  const ranges = sampleRanges(spaceOf(reader.memberKind), size, wanted, () => reader.random());
-  return ranges.map((range) => ({ ...range, from: prefix + range.from }));
+  const { from, to } = spanOfKind(keyArg(args, 0), reader.memberKind);
+  const distinct = Math.min(Math.abs(draw.count ?? 1), MAX_ELEMENTS);
+  const range = sampleRange(spaceOf(reader.memberKind), size, distinct, () => reader.random());
+  return [{ ...range, from, to: to! }];
 }
 
 function* srandmember(reader: MergingReader, args: Args): Work {
@@ -121,7 +123,9 @@ function* srandmember(reader: MergingReader, args: Args): Work {
   const random = (): number => reader.random();
   if (count === null) return chooseOne(members, random) ?? null;
   const chosen =
-    count > 0 ? chooseDistinct(members, count, random) : yield* chooseRepeatedly(members, -count, random);
+    count < 0
+      ? yield* chooseFromSample(members, size, -count, random)
+      : (members.length < size ? shuffled : chooseDistinct)(members, count, random);
   return yield* repliesOfChosen(
     chosen,
     ({ length }) => length,
@@ -133,6 +137,9 @@ const TOO_MANY = new Failure(
   `ERR a shard has more than ${MAX_ELEMENTS} elements, too many for one flush; SCAN and DEL, or drop the keyspace and create it anew`,
   "too-large",
 );
+
+/** Keys that RANDOMKEY draws, because some may have expired. */
+const KEY_CANDIDATES = 32;
 
 function rangesOfFlush(reader: MergingReader): readonly RangeRequest[] {
   return reader.meta.keys === 0 ? [] : [{ space: ITEMS, from: "", limit: MAX_ELEMENTS }];
@@ -158,7 +165,9 @@ export const scanCommands: Readonly<Record<string, MergingCommand>> = {
   ".randomkey": {
     access: "read",
     ranges: (reader) =>
-      reader.meta.keys === 0 ? [] : sampleRanges(KEYS, reader.meta.keys, 1, () => reader.random()),
+      reader.meta.keys === 0
+        ? []
+        : [sampleRange(KEYS, reader.meta.keys, KEY_CANDIDATES, () => reader.random())],
     run(reader) {
       const live = sampleOf(reader.loaded).filter(({ id }) => reader.has(id, ...KINDS));
       const chosen = chooseOne(live, () => reader.random());

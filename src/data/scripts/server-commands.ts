@@ -166,7 +166,7 @@ function* scan(
   const scope = key === undefined ? "" : ` ${binaryString(key)}`;
   const from = positionOf(server.cursors.get(given + scope) ?? given);
   if (from === null) return new Failure("ERR invalid cursor");
-  const options = parseScanOptions(rest, key === undefined);
+  const options = parseScanOptions(rest, name.slice(1));
   if (options instanceof Failure) return options;
   // A script that returns the cursor to its caller, as Bull's removeJobs does, relies on COUNT to bound its
   // work.
@@ -174,12 +174,13 @@ function* scan(
   const step = [from, bulk(Math.max(options.count, shortest)), options.match ?? EMPTY];
   const page = yield* server.perform(name, key === undefined ? [...step, options.type] : [key, ...step]);
   if (page instanceof Failure) return page;
-  const [position, found] = page as Page;
+  const [position, all] = page as Page;
+  const found = options.noValues ? all.filter((_, i) => i % 2 === 0) : all;
   const next = position === null ? "0" : cursorOf(position);
   server.cursors.set(formatNumber(Number(next), 17) + scope, next);
   if (options.match?.length !== 0) return [binaryBytes(next), found];
   // To a shard the empty pattern means all, and to Redis only the empty name.
-  const width = name === ".hscan" || name === ".zscan" ? 2 : 1;
+  const width = (name === ".hscan" && !options.noValues) || name === ".zscan" ? 2 : 1;
   return [binaryBytes(next), found.filter((_, i) => (found[i - (i % width)] as Uint8Array).length === 0)];
 }
 

@@ -208,12 +208,13 @@ export class Workspace implements RecordWriter {
   *#stored(request: RangeRequest): Task<LoadedRange> {
     const { space, from, limit } = request;
     if (this.#earlier.lacks(space)) return EMPTY_RANGE;
-    const known = from === "" ? this.#loaded?.get(space) : undefined;
+    const isFromStart = from === "" && request.ranks === undefined;
+    const known = isFromStart ? this.#loaded?.get(space) : undefined;
     if (known !== undefined && known.entries.length <= limit) return known;
     const range = (yield { type: "load", requests: [request] })![0]!;
     this.count(ACCESSES_PER_LOAD);
     for (const { id, value } of range.entries) this.count(1 + ((id.length + value.length) >>> 8));
-    if (from === "" && !range.more) (this.#loaded ??= new Map()).set(space, range);
+    if (isFromStart && !range.more) (this.#loaded ??= new Map()).set(space, range);
     return range;
   }
 }

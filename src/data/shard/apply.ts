@@ -31,7 +31,7 @@ import { digestOf } from "./digest.ts";
 import { NOTHING_TO_LOAD } from "../engine/elements.ts";
 import { headerVersion, INDEXED_TYPES } from "../engine/header.ts";
 import type { History, HistoryLimits } from "../engine/history.ts";
-import { keyVersion, revisionOf } from "../engine/keys.ts";
+import { isUnchanged, revisionOf } from "../engine/keys.ts";
 import { OperationContext } from "../commands/operation-context.ts";
 import { recall, remember } from "../engine/remembered.ts";
 import { decodeShardState, encodeShardState, ShardState } from "../engine/shard-state.ts";
@@ -559,8 +559,8 @@ export class BatchRun {
   #unchanged(watched: readonly WatchedKey[]): boolean {
     if (watched.length === 0) return true;
     this.#context.begin(this.#batch, this.#position);
-    return watched.every(
-      ({ key, version }) => keyVersion(this.#records, this.#context, binaryString(key)) === version,
+    return watched.every(({ key, version }) =>
+      isUnchanged(this.#records, this.#context, binaryString(key), version),
     );
   }
 }

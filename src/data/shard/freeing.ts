@@ -11,6 +11,7 @@ import { NOTHING_TO_LOAD } from "../engine/elements.ts";
 import {
   elementSpace,
   expireAt,
+  fieldExpirySpaceOf,
   INDEXED_TYPES,
   indexSpaceOf,
   isCollection,
@@ -23,7 +24,9 @@ import { expireRemembered, forgetRemembered, rangesOfRemembered } from "../engin
 import { DEADLINE_INDEXES, reachedSince } from "../engine/rewinds.ts";
 import type { ShardContext, ShardState } from "../engine/shard-state.ts";
 import { NOT_HERE } from "../engine/ownership.ts";
+import { removes } from "../engine/key-events.ts";
 import { SlotIndex } from "../engine/slot-index.ts";
+import { MAX_HASHES, rangeOfHashes, removeDueFields } from "../types/hash/due-fields.ts";
 
 /** Due keys that one `.expire` removes. */
 const MAX_DUE = 200;
@@ -50,7 +53,7 @@ function rangesOfExpire(
     due.map((range, at) => ({ ...range, from: cursors[at]! })),
   );
   const garbage = shard.garbage[0];
-  const always = [...heads, ...moved];
+  const always = [...heads, ...moved, { ...rangeOfHashes(shard, MAX_HASHES + 1), head: true }];
   return garbage === undefined
     ? always
     : [...always, { space: keySpaceOf(garbage.epoch), from: garbage.from, limit: MAX_SWEPT }];
@@ -67,9 +70,13 @@ const rangesOfDeadlines = (shard: ShardState, limit: number): readonly RangeRequ
 function expire(records: RecordWriter, _args: Args, context: ShardContext): Reply {
   const { loaded, shard } = context;
   const [due, sessions, keys] = loaded;
-  sweepFirstGarbage(records, context, loaded[DEADLINE_INDEXES * (1 + shard.rewinds.length)]);
+  const [hashes, garbage] = loaded.slice(DEADLINE_INDEXES * (1 + shard.rewinds.length));
+  sweepFirstGarbage(records, context, garbage);
   let next = expireRemembered(records, context, sessions, keys);
   for (const at of shard.rewinds.keys()) next = Math.min(next, expireMoved(records, context, at));
+  const retryAt = (key: string): number | null =>
+    keepsFields(shard, key) ? context.time + HELD_RETRY_MS : null;
+  next = Math.min(next, removeDueFields(records, context, hashes, retryAt));
   let held = 0;
   const entries = due?.entries ?? [];
   for (let i = 0; i < entries.length; i++) {
@@ -85,6 +92,10 @@ function expire(records: RecordWriter, _args: Args, context: ShardContext): Repl
 
 const isHeld = ({ ownership, transactions }: ShardState, key: string): boolean =>
   ownership?.isInTransit(key) === true || transactions.holds.holderOf(key) !== undefined;
+
+/** A hash that is handed over is copied page by page, so its records must not change meanwhile. */
+const keepsFields = (shard: ShardState, key: string): boolean =>
+  isHeld(shard, key) || (shard.prefixes?.stateOfId(key) ?? "closed") !== "closed";
 
 /**
  * Expires entries whose lifetime began in the clock jump undone by the rewind at this position. Returns when
@@ -180,6 +191,7 @@ export function removeAllKeys(records: RecordWriter, _args: Args, context: Shard
     records.drop(shard.keySpace);
   }
   records.drop(shard.expirySpace);
+  if (shard.collections > 0 && context.clusterVersion >= 5) records.drop(fieldExpirySpaceOf(shard.epoch));
   if (shard.collections > 0) for (const type of INDEXED_TYPES) records.drop(indexSpaceOf(type, shard.epoch));
   restartSlotIndex(records, context);
   shard.epoch++;
@@ -202,7 +214,7 @@ export function rangesOfNextExpiry(
   _args: Args,
   { shard }: ShardContext,
 ): readonly RangeRequest[] {
-  return rangesOfDeadlines(shard, 1);
+  return [...rangesOfDeadlines(shard, 1), rangeOfHashes(shard, 1)];
 }
 
 /** The earliest deadline that `rangesOfNextExpiry` loaded; infinity if there is none. */
@@ -228,6 +240,7 @@ export const freeingCommands: readonly CommandSpec[] = [
     keys: noKeys,
     frees: true,
     housekeeping: true,
+    event: removes("h hexpired"),
     ranges: rangesOfExpire,
     run: expire,
   }),

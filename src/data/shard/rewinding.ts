@@ -10,11 +10,15 @@ import { DEADLINE_INDEXES, MAX_LEAD_MS, Rewind, withRewind } from "../engine/rew
 import type { ShardContext } from "../engine/shard-state.ts";
 import type { Work } from "../engine/work.ts";
 import { forgetScriptTime } from "../scripts/script-time.ts";
+import { rangeOfHashes, rewindFields } from "../types/hash/due-fields.ts";
 import { DATA_TYPES } from "../types/table.ts";
 import { firstDeadline, rangesOfNextExpiry } from "./freeing.ts";
 
 /** Keys rewound for each type with leases. Leases of further keys run until their stored deadlines. */
 const MAX_KEYS = 1_000_000;
+
+/** The ranges of `rangesOfNextExpiry`, which has one for the fields of hashes too. */
+const FIRST_DEADLINES = DEADLINE_INDEXES + 1;
 
 const REWOUND_TYPES = INDEXED_TYPES.filter(({ name }) => "rewind" in DATA_TYPES[name]);
 
@@ -23,6 +27,7 @@ function ranges(records: RecordReader, args: Args, context: ShardContext): reado
   return [
     ...rangesOfNextExpiry(records, args, context),
     ...indexes.map((space) => ({ space, from: "", limit: MAX_KEYS })),
+    { ...rangeOfHashes(context.shard, MAX_KEYS), whole: true },
   ];
 }
 
@@ -33,14 +38,15 @@ function* run(records: RecordWriter, _args: Args, context: ShardContext): Work {
   const isMoving = (shard.ownership?.phase ?? "idle") !== "idle" || shard.prefixes?.isCopying === true;
   const isBusy = shard.transactions.prepared.size > 0 || isMoving;
   // Keys that have expired but are not yet freed would reappear.
-  if (time - shard.stamp <= MAX_LEAD_MS || isBusy || firstDeadline(loaded.slice(0, DEADLINE_INDEXES)) <= time)
+  if (time - shard.stamp <= MAX_LEAD_MS || isBusy || firstDeadline(loaded.slice(0, FIRST_DEADLINES)) <= time)
     return 0;
   const cursors = Array.from({ length: DEADLINE_INDEXES }, () => u64(time));
   const rewind = new Rewind(time, shard.stamp, cursors);
   for (const [at, { name }] of REWOUND_TYPES.entries()) {
-    for (const { id } of loaded[DEADLINE_INDEXES + at]!.entries)
+    for (const { id } of loaded[FIRST_DEADLINES + at]!.entries)
       yield* DATA_TYPES[name].rewind!(records, context, id, rewind);
   }
+  yield* rewindFields(records, context, loaded.at(-1)!, rewind);
   forgetScriptTime(records);
   shard.logTime = rewind.to;
   shard.timeline.rewind(rewind.to);

@@ -14,9 +14,25 @@ export type Value = PlainValue | StreamValue;
 
 export type PlainValue =
   | { readonly type: "string"; readonly bytes: Uint8Array }
-  /** For a hash: field, value, field, value, … */
-  | { readonly type: "list" | "set" | "hash"; readonly elements: readonly Uint8Array[] }
+  | {
+      readonly type: "list" | "set" | "hash";
+      /** For a hash: field, value, field, value, … */
+      readonly elements: readonly Uint8Array[];
+      /** Only of a hash in which a field expires: when each does, in milliseconds since 1970, or 0. */
+      readonly deadlines?: readonly number[];
+    }
   | { readonly type: "zset"; readonly entries: readonly Scored[] };
+
+export interface ExpiringHash {
+  readonly type: "hash";
+  readonly elements: readonly Uint8Array[];
+  readonly deadlines: readonly number[];
+}
+
+/** The latest deadline of a field that Redis takes. */
+export const MAX_FIELD_DEADLINE = 2 ** 46 - 1;
+
+export const hasExpiringFields = (value: Value): value is ExpiringHash => "deadlines" in value;
 
 export interface StreamValue {
   readonly type: "stream";

@@ -8,7 +8,7 @@ import { Failure } from "../../core/reply.ts";
 import { eventsOf } from "../../core/seen.ts";
 import { bytesOfPiece, FATE, type Piece } from "../../data/engine/backup-pieces.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
-import { expireAt, isCollection, stringValue, typeName } from "../../data/engine/header.ts";
+import { expireAt, hasDeadlines, isCollection, stringValue, typeName } from "../../data/engine/header.ts";
 import { EMPTY } from "../../data/engine/keys.ts";
 import { type CausalContext, causalContexts, fromBytes, toBytes } from "../../data/merging/lattices/index.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
@@ -57,6 +57,7 @@ export function whyUnfit(
   const type = typeName(value);
   if (!isMerging(replication) || typeNamed(type)?.merging === undefined)
     return `${textOfKey(id)} is a ${type}`;
+  if (hasDeadlines(value)) return `${textOfKey(id)} is a hash whose fields expire`;
   return expireAt(value) === 0 ? null : `${textOfKey(id)} is a ${type} that expires`;
 }
 

@@ -4,7 +4,14 @@
  */
 import { createHash } from "node:crypto";
 import { ByteWriter } from "../../core/bytes.ts";
-import { expireAt, isCollection, withExpiry, withNewCollectionId } from "../../data/engine/header.ts";
+import {
+  endOfKey,
+  expireAt,
+  firstDeadline,
+  isCollection,
+  withExpiry,
+  withNewCollectionId,
+} from "../../data/engine/header.ts";
 import { shownItem } from "../../data/merging/restoring.ts";
 import { decodeChunk } from "./chunks.ts";
 import type { SavedKeyspace } from "./repository/manifest.ts";
@@ -17,11 +24,15 @@ export interface Digest {
   readonly sum: bigint;
 }
 
-/** Computes the digest, leaving out keys that have expired by `now`. */
+/**
+ * Computes the digest, leaving out keys that have expired by `now`. A hash with expired fields is added to
+ * `shrunk`. Keys in there count by their names only, because a restored cluster removes such fields.
+ */
 export async function digestOf(
   repository: Repository,
   { spec, shards }: SavedKeyspace,
   now: number,
+  shrunk: Set<string>,
 ): Promise<Digest> {
   const { name, conflicts } = spec;
   const lives = (expiry: number): boolean => expiry === 0 || expiry > now;
@@ -53,7 +64,10 @@ export async function digestOf(
         );
       hash.update(writer.finish());
       if (header === null) continue;
-      if (conflicts === null ? lives(expireAt(header)) : hasItems) {
+      if (conflicts === null ? lives(endOfKey(header)) : hasItems) {
+        const own = key.slice(keyPrefixOf(name).length);
+        if (conflicts === null && !lives(firstDeadline(header))) shrunk.add(own);
+        if (shrunk.has(own)) hash = createHash("sha256").update(own);
         digest.keys++;
         digest.sum += BigInt(`0x${hash.digest("hex")}`);
       }

@@ -69,8 +69,14 @@ export function rehearse(
     for (const { saved, into } of transfers) {
       supervision.signal.throwIfAborted();
       supervision.onProgress(`comparing ${saved.spec.name}`);
-      const wanted = await digestOf(repository, saved, now);
-      const found = await digestOf(scratch, copy.keyspaces.find(({ spec }) => spec.name === into.name)!, now);
+      const shrunk = new Set<string>();
+      const wanted = await digestOf(repository, saved, now, shrunk);
+      const found = await digestOf(
+        scratch,
+        copy.keyspaces.find(({ spec }) => spec.name === into.name)!,
+        now,
+        shrunk,
+      );
       if (found.sum !== wanted.sum)
         throw differs(`${saved.spec.name} (${plural(found.keys, "key")} for ${wanted.keys})`);
       keys += found.keys;

@@ -1,7 +1,7 @@
 /** Reads a key from one replica with the ordinary commands, without a message and without time passing. */
 import { ByteReader } from "../../core/bytes.ts";
 import type { Content } from "../../core/per-key.ts";
-import type { LoadedRange, RangeRequest, RecordReader } from "../../core/records.ts";
+import { type LoadedRange, type RangeRequest, type RecordReader, selectRange } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { RunStep } from "../../data/shard/apply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
@@ -24,13 +24,14 @@ export function runAtOnce<Done extends { readonly type: "done" }>(
   records: RecordReader,
   idsIn: (space: string) => Iterable<string>,
 ): Done {
-  const load = ({ space, from, to, reverse, limit }: RangeRequest): LoadedRange => {
+  const load = (request: RangeRequest): LoadedRange => {
+    const { space, from, to } = request;
     const ids = [...idsIn(space)].filter((id) => id >= from && (to === undefined || id < to)).sort();
-    const entries = (reverse === true ? ids.reverse() : ids).flatMap((id) => {
+    const entries = ids.flatMap((id) => {
       const value = records.get(space, id);
       return value === undefined ? [] : [{ id, value }];
     });
-    return { entries: entries.slice(0, limit), more: entries.length > limit };
+    return selectRange(request, entries);
   };
   let step = run.next();
   while (step.type !== "done") step = run.next(step.type === "load" ? step.requests.map(load) : undefined);

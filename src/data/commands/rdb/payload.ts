@@ -5,7 +5,7 @@ import { charge, PIECE_BYTES, type Work } from "../../engine/work.ts";
 /** The RDB version of Redis 7.0. */
 export const BASE_VERSION = 10;
 /** The last version that nodes read until all are upgraded. */
-const REDIS_7_4_VERSION = 12;
+export const REDIS_7_4_VERSION = 12;
 /** Of Redis 8.8. Later RDB versions only add types, and unknown types are rejected individually. */
 export const NEWEST_VERSION = 14;
 /** Valkey 9 continues from version 11 with numbers of its own. */
@@ -52,6 +52,8 @@ export function* seal(body: ByteWriter, version = BASE_VERSION): Work<Uint8Array
   payload.set(yield* crc64(payload.subarray(0, -CRC_BYTES)), payload.length - CRC_BYTES);
   return payload;
 }
+
+export const isFromValkey = (payload: Uint8Array): boolean => payload.at(-TRAILER_BYTES) === VALKEY_VERSION;
 
 /** The body; null if version or checksum are wrong. */
 export function* unseal(payload: Uint8Array, upgraded = true): Work<Uint8Array | null> {

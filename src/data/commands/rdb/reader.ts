@@ -3,6 +3,7 @@ import { binaryString, type ByteReader } from "../../../core/bytes.ts";
 import type { Scored } from "../../types/sorted-set/arguments.ts";
 import { nearestDouble } from "../../types/sorted-set/scores.ts";
 import { inPieces, PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
+import { expiringFields, isExpiringHash } from "./expiring-hashes.ts";
 import { intset, listpack, type Unpack, ziplist } from "./packed.ts";
 import { StreamReader } from "./stream-reader.ts";
 import { type Bounds, RdbReader } from "./strings.ts";
@@ -60,11 +61,13 @@ export const COLLECTIONS: Readonly<Record<number, Encoding>> = {
 export const STREAMS = [15, 19, 21, 26, 27];
 /** Type bytes from this one on are unknown to nodes before the upgrade. */
 export const FIRST_NEW_TYPE = 26;
+/** Type bytes from this one up to those are hashes whose fields expire, which such nodes refuse by name. */
+export const FIRST_EXPIRING_TYPE = 22;
 
 export const UNSUPPORTED: readonly (readonly [what: string, typeBytes: readonly number[]])[] = [
   ["an encoding from before Redis 4.0", [3, 9, 10]],
   ["a value of a module", [6, 7]],
-  ["a hash whose fields expire", [22, 23, 24, 25]],
+  ["a hash from a release candidate of Redis 7.4", [22, 23]],
   ["an array", [28]],
   ["a key with the metadata of a module", [243]],
 ];
@@ -84,18 +87,35 @@ function* gather(reader: RdbReader, layout: Layout, width: number): Work<Uint8Ar
   return strings;
 }
 
+/** Yields the fields and values, and adds the deadlines to the list. */
+const expiringLayout = (typeByte: number, deadlines: number[]): Layout =>
+  function* (reader) {
+    for (const [name, value, deadline] of expiringFields(reader, typeByte)) {
+      deadlines.push(deadline);
+      yield* [name, value];
+    }
+  };
+
 /**
  * Reads a value. In a dump it follows its type byte; in an RDB file the key is between them. The result may
  * hold views of the input.
  */
-export function* readValue(typeByte: number, input: ByteReader, bounds: Bounds): Work<Value> {
+export function* readValue(
+  typeByte: number,
+  input: ByteReader,
+  bounds: Bounds,
+  isValkey = false,
+): Work<Value> {
   const reader = new RdbReader(input, bounds);
   if (typeByte === 0) return { type: "string", bytes: reader.string() };
   const revision = STREAMS.indexOf(typeByte) + 1;
   if (revision > 0) return yield* new StreamReader(reader, revision).read();
+  const deadlines: number[] = [];
+  const encoding: Encoding | undefined = isExpiringHash(typeByte, isValkey)
+    ? ["hash", expiringLayout(typeByte, deadlines)]
+    : COLLECTIONS[typeByte];
   for (const [what, typeBytes] of UNSUPPORTED)
-    if (typeBytes.includes(typeByte)) throw new UnsupportedValue(what);
-  const encoding = COLLECTIONS[typeByte];
+    if (encoding === undefined && typeBytes.includes(typeByte)) throw new UnsupportedValue(what);
   check(encoding !== undefined, "unknown type");
   const [type, layout, scoreOf = nearestDouble] = encoding;
   const width = type === "hash" || type === "zset" ? 2 : 1;
@@ -110,5 +130,6 @@ export function* readValue(typeByte: number, input: ByteReader, bounds: Bounds):
   });
   check(names.size * width === elements.length, "an element occurs twice");
   check(!entries.some(({ score }) => Number.isNaN(score)), "a score is not a number");
-  return type === "zset" ? { type, entries } : { type, elements };
+  if (type === "zset") return { type, entries };
+  return deadlines.some((at) => at !== 0) ? { type, elements, deadlines } : { type, elements };
 }

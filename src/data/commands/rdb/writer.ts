@@ -1,11 +1,12 @@
 /** Writes values in the plainest encodings, uncompressed: Redis packs them as it reads them. */
 import type { ByteWriter } from "../../../core/bytes.ts";
 import { inPieces, type Work } from "../../engine/work.ts";
-import { BASE_VERSION, NEWEST_VERSION } from "./payload.ts";
+import { writeExpiringHash } from "./expiring-hashes.ts";
+import { BASE_VERSION, NEWEST_VERSION, REDIS_7_4_VERSION } from "./payload.ts";
 import { STREAMS } from "./reader.ts";
 import { writeStream } from "./stream-writer.ts";
 import { writeLength, writeString } from "./strings.ts";
-import { hasReleased, type Value } from "../../types/value.ts";
+import { hasExpiringFields, hasReleased, type Value } from "../../types/value.ts";
 
 const TYPE_BYTES: Readonly<Record<Exclude<Value["type"], "stream">, number>> = {
   string: 0,
@@ -31,6 +32,10 @@ export function* writeValue(output: ByteWriter, value: Value, withActiveTimes = 
     output.u8(STREAMS[revision - 1]!);
     yield* writeStream(output, value, revision);
     return version;
+  }
+  if (hasExpiringFields(value)) {
+    yield* writeExpiringHash(output, value);
+    return REDIS_7_4_VERSION;
   }
   output.u8(TYPE_BYTES[value.type]);
   if (value.type === "string") {

@@ -9,7 +9,10 @@ import { everyOtherKey, noKeys, readCommand, writeCommand } from "../../engine/d
 import {
   bodyOffset,
   copyOf,
+  endOfKey,
   expireAt,
+  fieldOrderOffset,
+  hasDeadlines,
   headerType,
   headerVersion,
   isCollection,
@@ -35,12 +38,14 @@ const stageOf = (record: Uint8Array): Stage => JSON.parse(binaryString(record)) 
 
 export const stagedSpace = (record: Uint8Array): string => newElementSpace(stageOf(record)[0]);
 
-function checked(piece: Piece): Piece {
+function checked(piece: Piece, { clusterVersion }: ShardContext): Piece {
   const { header, follows, elements } = piece;
   if (header === null) return piece;
   const hasElements = follows !== "" || elements.length > 0;
-  if (typeName(header) === "unknown") throw new CodecError("its type is unknown to this version");
-  if (isCollection(header) !== hasElements || header.length < bodyOffset(header) + (hasElements ? 16 : 0))
+  if (typeName(header) === "unknown" || (hasDeadlines(header) && clusterVersion < 5))
+    throw new CodecError("its type is unknown to this version");
+  const least = hasDeadlines(header) ? fieldOrderOffset(header) : bodyOffset(header) + (hasElements ? 16 : 0);
+  if (isCollection(header) !== hasElements || header.length < least)
     throw new CodecError("its header does not fit its type");
   return piece;
 }
@@ -62,7 +67,7 @@ function* restorePiece(
 ): Work<number> {
   const { key, follows, elements, header } = piece;
   if (findKeyToReplace(records, context, key) !== undefined) return header === null ? FATE.staged : FATE.kept;
-  if (header !== null && context.isDue(expireAt(header))) return FATE.expired;
+  if (header !== null && context.isDue(endOfKey(header))) return FATE.expired;
   const record = follows === "" && header !== null ? undefined : records.get(STAGES, key);
   const stage = record && stageOf(record);
   const next = header === null ? `${token} ${linkTo(piece)}` : null;
@@ -93,7 +98,7 @@ function* restorePiece(
 }
 
 function* restore(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const pieces = piecesOf(args, checked);
+  const pieces = piecesOf(args, (piece) => checked(piece, context));
   if (pieces instanceof Failure) return pieces;
   const floor = numberArg(args, 0);
   const { shard } = context;
@@ -115,7 +120,7 @@ export function* restorePieces(
   context: ShardContext,
   how: Restoring,
 ): Work {
-  const pieces = piecesOf(args, checked);
+  const pieces = piecesOf(args, (piece) => checked(piece, context));
   return pieces instanceof Failure ? pieces : yield* store(records, pieces, context, how);
 }
 

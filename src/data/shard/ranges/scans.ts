@@ -10,6 +10,7 @@ import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import {
   elementCount,
   elementSpace,
+  endOfKey,
   expireAt,
   indexedTypeNamed,
   indexSpaceOf,
@@ -53,7 +54,7 @@ const scan = readCommand({
         ? page.entries.map(({ id }) => ({ id, value: records.get(context.shard.keySpace, id)! }))
         : page.entries;
     const found = headers.filter(
-      ({ value }) => !context.isDue(expireAt(value)) && (type === "" || typeName(value) === type),
+      ({ value }) => !context.isDue(endOfKey(value)) && (type === "" || typeName(value) === type),
     );
     const last = page.more ? page.entries.at(-1) : undefined;
     return [

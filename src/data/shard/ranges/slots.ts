@@ -7,7 +7,7 @@ import { keyArg } from "../../engine/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
-import { expireAt, indexedTypeNamed, indexSpaceOf, typeName } from "../../engine/header.ts";
+import { endOfKey, indexedTypeNamed, indexSpaceOf, typeName } from "../../engine/header.ts";
 import { Ownership } from "../../engine/ownership.ts";
 import { isLeftOver, matcher, matching, parseStep, stepSize } from "../../engine/scan-steps.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
@@ -78,7 +78,7 @@ const scan = readCommand({
     const found = yield* matching(entries, ({ id, value }) => {
       if (ownership?.owns(id) === false || isLeftOver(context, id)) return false;
       const header = isIndexed ? records.get(keySpace, id)! : value;
-      return !context.isDue(expireAt(header)) && (type === "" || typeName(header) === type) && matches(id);
+      return !context.isDue(endOfKey(header)) && (type === "" || typeName(header) === type) && matches(id);
     });
     return [
       more ? binaryBytes(`${entries.at(-1)!.id}\0`) : null,

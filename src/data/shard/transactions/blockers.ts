@@ -1,7 +1,7 @@
 /** Finds the prepared transactions that block other operations on their shard. */
 import type { RecordReader } from "../../../core/records.ts";
 import type { Operation } from "../../engine/batch.ts";
-import { expireAt } from "../../engine/header.ts";
+import { expireAt, firstDeadline } from "../../engine/header.ts";
 import { type Blocker, claimOf, NO_CLAIM } from "../../engine/holds.ts";
 import type { ShardState } from "../../engine/shard-state.ts";
 import type { AttemptId, Claim } from "../../engine/transaction-steps.ts";
@@ -26,8 +26,8 @@ function dueAndHeld(
     const holder = transactions.holds.holderOf(key);
     if (holder === undefined) continue;
     const header = records.get(keySpace, key);
-    const expiry = header === undefined ? 0 : expireAt(header);
-    if (expiry !== 0 && expiry <= Math.max(now, logTime)) return { key, holder };
+    const deadlines = header === undefined ? [] : [expireAt(header), firstDeadline(header)];
+    if (deadlines.some((at) => at !== 0 && at <= Math.max(now, logTime))) return { key, holder };
   }
   return null;
 }

@@ -17,6 +17,7 @@ import {
   elementCount,
   elementSpace,
   expireAt,
+  hasDeadlines,
   type Header,
   headerType,
   isCollection,
@@ -134,7 +135,8 @@ function* importKey(records: RecordWriter, args: Args, context: ShardContext): W
   const [source, elements] = exported;
   const values = isCollection(source) ? elements.map(({ value }) => value) : [stringValue(source)];
   // A record of a tree holds more than a value: a page of several, or a member with its score.
-  const slack = isCollection(source) && headerType(source) !== HASH ? 2 * PAGE_BYTES : 0;
+  const slack =
+    isCollection(source) && (headerType(source) !== HASH || hasDeadlines(source)) ? 2 * PAGE_BYTES : 0;
   if (values.some(({ length }) => length > context.maxValueBytes + slack)) return VALUE_TOO_LARGE;
   const old = findKeyToReplace(records, context, key);
   if (!isCollection(source)) {

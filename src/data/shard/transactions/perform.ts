@@ -10,7 +10,7 @@ import type { BatchHeader, Transaction } from "../../engine/batch.ts";
 import { OUT_OF_MEMORY } from "../../engine/bound.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { failureReply, textOfKey } from "../../engine/failures.ts";
-import { isAbsentVersion, keyVersion } from "../../engine/keys.ts";
+import { isAbsentVersion, isUnchanged, keyVersion } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { TrialRecords } from "../../engine/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../../engine/work.ts";
@@ -50,10 +50,9 @@ export function refuseChanged(
 ): Reply {
   for (const { key, version } of watched) {
     const name = binaryString(key);
-    const now = keyVersion(records, context, name);
-    if (now === version) continue;
+    if (isUnchanged(records, context, name, version)) continue;
     if (mode === undefined) return NULL_ARRAY;
-    if (!isAbsentVersion(now) || !isAbsentVersion(version))
+    if (!isAbsentVersion(keyVersion(records, context, name)) || !isAbsentVersion(version))
       return failureReply("conflict", `The key ${textOfKey(name)} ${CHANGED}`);
   }
   return null;

@@ -8,17 +8,13 @@
  * places.
  */
 import type { LoadedRange } from "../../../core/records.ts";
-import { bodyOffset, elementCount, type Header } from "../../engine/header.ts";
+import { fieldCount, fieldOrderOffset, type Header } from "../../engine/header.ts";
 import { readU32, writeU32 } from "../../../core/big-endian.ts";
 
 type Entries = LoadedRange["entries"];
 
 /** Redis' hash-max-listpack-entries in its own configuration file. */
 export const MAX_ORDERED_FIELDS = 128;
-
-const COLLECTION_BYTES = 16;
-
-const orderOffset = (header: Header): number => bodyOffset(header) + COLLECTION_BYTES;
 
 /** FNV-1a. */
 export function nameHash(field: string): number {
@@ -28,7 +24,7 @@ export function nameHash(field: string): number {
 }
 
 export function orderOf(header: Header): number[] {
-  const from = orderOffset(header);
+  const from = fieldOrderOffset(header);
   const order: number[] = [];
   for (let at = from; at + 4 <= header.length; at += 4) order.push(readU32(header, at));
   return order;
@@ -36,9 +32,8 @@ export function orderOf(header: Header): number[] {
 
 /** The header of a hash whose number of fields is right already, after these came and went. */
 export function withFields(header: Header, added: readonly string[], removed: readonly string[]): Header {
-  const from = orderOffset(header);
-  if (elementCount(header) > MAX_ORDERED_FIELDS)
-    return header.length === from ? header : header.slice(0, from);
+  const from = fieldOrderOffset(header);
+  if (fieldCount(header) > MAX_ORDERED_FIELDS) return header.length === from ? header : header.slice(0, from);
   if (added.length + removed.length === 0) return header;
   const order = orderOf(header);
   for (const field of removed) {

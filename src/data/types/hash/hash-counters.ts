@@ -8,7 +8,6 @@ import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
 import { findCollectionToWrite } from "../../engine/elements.ts";
 import { NOT_A_FLOAT, VALUE_TOO_LARGE, WOULD_BE_NAN, WOULD_OVERFLOW } from "../../engine/failures.ts";
-import { elementSpace } from "../../engine/header.ts";
 import {
   addLongDoubles,
   type FiniteLongDouble,
@@ -18,6 +17,7 @@ import {
 } from "../../engine/long-double.ts";
 import { addIntegers, parseInteger } from "../../engine/numbers.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
+import { findField } from "./deadlines.ts";
 import { HASH, storeField } from "./hashes.ts";
 
 const NOT_AN_INTEGER_FIELD = new Failure("ERR hash value is not an integer");
@@ -31,14 +31,13 @@ function hincrby(records: RecordWriter, args: Args, context: ShardContext): Repl
   const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
   const field = keyArg(args, 1);
-  const stored = hash === undefined ? undefined : records.get(elementSpace(hash), field);
+  const stored = findField(records, context, hash, field);
   const value = stored === undefined ? 0 : parseInteger(stored);
   if (value === undefined) return NOT_AN_INTEGER_FIELD;
   const sum = addIntegers(value, increment);
   if (sum === undefined) return WOULD_OVERFLOW;
   if (field.length > context.maxValueBytes) return VALUE_TOO_LARGE;
-  storeField(records, context, key, hash, field, binaryBytes(String(sum)));
-  return sum;
+  return storeField(records, context, key, hash, field, binaryBytes(String(sum))) ?? sum;
 }
 
 function parseIncrement(arg: Uint8Array): FiniteLongDouble | Failure {
@@ -54,15 +53,14 @@ function hincrbyfloat(records: RecordWriter, args: Args, context: ShardContext):
   const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
   const field = keyArg(args, 1);
-  const stored = hash === undefined ? undefined : records.get(elementSpace(hash), field);
+  const stored = findField(records, context, hash, field);
   const value = stored === undefined ? ZERO : parseLongDouble(stored);
   if (value === undefined) return NOT_A_FLOAT_FIELD;
   const sum = addLongDoubles(value, increment);
   if (sum === undefined || typeof sum === "string") return WOULD_BE_NAN;
   if (field.length > context.maxValueBytes) return VALUE_TOO_LARGE;
   const text = binaryBytes(formatLongDouble(sum));
-  storeField(records, context, key, hash, field, text);
-  return text;
+  return storeField(records, context, key, hash, field, text) ?? text;
 }
 
 export const hashCounterCommands: readonly CommandSpec[] = [

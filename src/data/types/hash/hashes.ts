@@ -7,7 +7,7 @@ import { failureOrNull, keyArg } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
-import { drawn, loadSample, parseDraw } from "../../engine/draws.ts";
+import { drawn, type Expiring, loadSample, parseDraw } from "../../engine/draws.ts";
 import {
   findCollection,
   findCollectionToWrite,
@@ -18,20 +18,34 @@ import {
   wholeEntries,
 } from "../../engine/elements.ts";
 import { VALUE_TOO_LARGE, wrongArity } from "../../engine/failures.ts";
-import { copyOf, elementCount, elementSpace, type Header } from "../../engine/header.ts";
+import {
+  copyOf,
+  elementCount,
+  elementSpace,
+  hasDeadlines,
+  type Header,
+  RESERVED_IDS,
+} from "../../engine/header.ts";
 import { removes } from "../../engine/key-events.ts";
 import { elementSpaceToWrite, storeCollection } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { inPieces, mapped, valuesOf, type Work } from "../../engine/work.ts";
+import { atOnce, endsPiece, inPieces, mapped, valuesOf, type Work } from "../../engine/work.ts";
+import { countDue, countLive, findField, liveFields } from "./deadlines.ts";
 import { inOrder, withFields } from "./field-order.ts";
+import { Fields, RESERVED_NAME } from "./fields.ts";
 
 export const HASH = TYPES.hash.code;
 
-function valueOf(records: RecordReader, hash: Header | undefined, field: Uint8Array): Uint8Array | undefined {
-  return hash === undefined ? undefined : records.get(elementSpace(hash), binaryString(field));
-}
+export const HDEL_ID = 134;
 
-/** Stores the field and counts it if it is new. `value` is kept. */
+const valueOf = (
+  records: RecordReader,
+  context: ShardContext,
+  hash: Header | undefined,
+  field: Uint8Array,
+): Uint8Array | undefined => hash && findField(records, context, hash, binaryString(field));
+
+/** Stores the field, which keeps its deadline, and counts it if it is new. `value` is kept. */
 export function storeField(
   records: RecordWriter,
   context: ShardContext,
@@ -39,7 +53,14 @@ export function storeField(
   hash: Header | undefined,
   field: string,
   value: Uint8Array,
-): void {
+): Failure | null {
+  if (hash !== undefined && hasDeadlines(hash)) {
+    if (field >= RESERVED_IDS) return RESERVED_NAME;
+    const fields = new Fields(records, context, key, hash);
+    fields.set(field, value);
+    atOnce(fields.save(records));
+    return null;
+  }
   const space = elementSpaceToWrite(context, hash);
   const added = hash === undefined || records.get(space, field) === undefined ? [field] : [];
   records.put(space, field, value);
@@ -47,6 +68,33 @@ export function storeField(
   storeCollection(records, context, key, hash, HASH, count, (header) =>
     withFields(header, context.clusterVersion >= 4 ? added : [], []),
   );
+  return null;
+}
+
+/** A field that is overwritten loses its deadline. */
+function* setExpiringFields(records: RecordWriter, args: Args, fields: Fields): Work<number | Failure> {
+  let added = 0;
+  for (let i = 1; i < args.length; i += 2) {
+    const field = keyArg(args, i);
+    if (fields.isReserved(field)) return RESERVED_NAME;
+    if (fields.set(field, copyOf(args[i + 1]!))) added++;
+    else fields.persist(field);
+    if (endsPiece(i + 1)) yield;
+  }
+  yield* fields.save(records);
+  return added;
+}
+
+function* deleteExpiringFields(records: RecordWriter, args: Args, fields: Fields): Work<number> {
+  let removed = 0;
+  yield* inPieces(args.slice(1), (arg) => {
+    const field = binaryString(arg);
+    if (fields.get(field) === undefined) return;
+    fields.delete(field);
+    removed++;
+  });
+  yield* fields.save(records);
+  return removed;
 }
 
 /** How many fields are new, or why nothing was stored. */
@@ -61,6 +109,8 @@ function* setFields(
   const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
   for (let i = 1; i < args.length; i++) if (args[i]!.length > context.maxValueBytes) return VALUE_TOO_LARGE;
+  if (hash !== undefined && hasDeadlines(hash))
+    return yield* setExpiringFields(records, args, new Fields(records, context, key, hash));
 
   const space = elementSpaceToWrite(context, hash);
   const added = new Set<string>();
@@ -86,6 +136,8 @@ function* hdel(records: RecordWriter, args: Args, context: ShardContext): Work {
   const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
   if (hash === undefined) return 0;
+  if (hasDeadlines(hash))
+    return yield* deleteExpiringFields(records, args, new Fields(records, context, key, hash));
   const space = elementSpace(hash);
   const removed: string[] = [];
   yield* inPieces(args.slice(1), (arg) => {
@@ -102,6 +154,10 @@ function* hdel(records: RecordWriter, args: Args, context: ShardContext): Work {
 
 type Entries = readonly LoadedRecord[];
 
+function* replyWhenDone(entries: Work<Entries>, reply: (entries: Entries) => Work): Work {
+  return yield* reply(yield* entries);
+}
+
 /** HGETALL, HKEYS and HVALS. */
 function wholeHash(reply: (entries: Entries) => Work, facts: CommandFacts): CommandSpec {
   return readCommand({
@@ -114,7 +170,11 @@ function wholeHash(reply: (entries: Entries) => Work, facts: CommandFacts): Comm
       const entries = wholeEntries(records, context, keyArg(args, 0), HASH);
       if (entries instanceof Failure) return entries;
       const hash = findCollection(records, context, keyArg(args, 0), HASH);
-      return reply(hash === undefined || hash instanceof Failure ? entries : inOrder(hash, entries));
+      if (hash === undefined || hash instanceof Failure) return reply(entries);
+      const ordered = inOrder(hash, entries);
+      return hasDeadlines(hash)
+        ? replyWhenDone(liveFields(records, context, hash, ordered), reply)
+        : reply(ordered);
     },
   });
 }
@@ -126,6 +186,8 @@ function validateFields(name: "hset" | "hmset"): (args: Args) => Failure | null 
 function* fieldsAndValues(entries: Entries): Work {
   return new MapReply(yield* mapped(entries, (entry): [Reply, Reply] => [nameOf(entry), entry.value]));
 }
+
+const EXPIRING: Expiring = { countDue, live: liveFields };
 
 export const hashCommands: readonly CommandSpec[] = [
   writeCommand({
@@ -169,14 +231,13 @@ export const hashCommands: readonly CommandSpec[] = [
       const key = keyArg(args, 0);
       const hash = findCollectionToWrite(records, context, key, HASH);
       if (hash instanceof Failure) return hash;
-      if (valueOf(records, hash, args[1]!) !== undefined) return 0;
+      if (valueOf(records, context, hash, args[1]!) !== undefined) return 0;
       if (Math.max(args[1]!.length, args[2]!.length) > context.maxValueBytes) return VALUE_TOO_LARGE;
-      storeField(records, context, key, hash, keyArg(args, 1), copyOf(args[2]!));
-      return 1;
+      return storeField(records, context, key, hash, keyArg(args, 1), copyOf(args[2]!)) ?? 1;
     },
   }),
   writeCommand({
-    id: 134,
+    id: HDEL_ID,
     name: "hdel",
     cost: { work: "arguments", written: "arguments", reply: "small" },
     syntax: "key field [field ...]",
@@ -194,7 +255,10 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field",
     doc: ["hash", "2.0.0", "Reads one field"],
     arity: 3,
-    run: readsCollection(HASH, (hash, records, args) => valueOf(records, hash, args[1]!) ?? null),
+    run: readsCollection(
+      HASH,
+      (hash, records, args, context) => valueOf(records, context, hash, args[1]!) ?? null,
+    ),
   }),
   readCommand({
     id: 132,
@@ -203,8 +267,8 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field [field ...]",
     doc: ["hash", "2.0.0", "Reads several fields"],
     arity: -3,
-    run: readsCollection(HASH, (hash, records, args) =>
-      valuesOf(args.slice(1), (field) => valueOf(records, hash, field) ?? null),
+    run: readsCollection(HASH, (hash, records, args, context) =>
+      valuesOf(args.slice(1), (field) => valueOf(records, context, hash, field) ?? null),
     ),
   }),
   readCommand({
@@ -215,8 +279,8 @@ export const hashCommands: readonly CommandSpec[] = [
     doc: ["hash", "2.0.0", "Tells whether a field is there"],
     arity: 3,
     keyFlags: ["RO"],
-    run: readsCollection(HASH, (hash, records, args) =>
-      valueOf(records, hash, args[1]!) === undefined ? 0 : 1,
+    run: readsCollection(HASH, (hash, records, args, context) =>
+      valueOf(records, context, hash, args[1]!) === undefined ? 0 : 1,
     ),
   }),
   readCommand({
@@ -227,7 +291,10 @@ export const hashCommands: readonly CommandSpec[] = [
     doc: ["hash", "3.2.0", "Counts the bytes in a field"],
     arity: 3,
     keyFlags: ["RO"],
-    run: readsCollection(HASH, (hash, records, args) => valueOf(records, hash, args[1]!)?.length ?? 0),
+    run: readsCollection(
+      HASH,
+      (hash, records, args, context) => valueOf(records, context, hash, args[1]!)?.length ?? 0,
+    ),
   }),
   readCommand({
     id: 136,
@@ -237,7 +304,7 @@ export const hashCommands: readonly CommandSpec[] = [
     doc: ["hash", "2.0.0", "Counts the fields"],
     arity: 2,
     keyFlags: ["RO"],
-    run: readsCollection(HASH, sizeOf),
+    run: readsCollection(HASH, (hash, records, _args, context) => countLive(records, context, hash)),
   }),
   readCommand({
     id: 142,
@@ -249,8 +316,9 @@ export const hashCommands: readonly CommandSpec[] = [
     pairs: true,
     validate: (args) => failureOrNull(parseDraw(args, "withvalues")),
     ranges: (records, args, context) =>
-      loadSample(records, args, context, HASH, parseDraw(args, "withvalues")),
-    run: (records, args, context) => drawn(records, args, context, HASH, parseDraw(args, "withvalues")),
+      loadSample(records, args, context, HASH, parseDraw(args, "withvalues"), EXPIRING),
+    run: (records, args, context) =>
+      drawn(records, args, context, HASH, parseDraw(args, "withvalues"), EXPIRING),
   }),
   wholeHash(fieldsAndValues, { id: 133, name: "hgetall", doc: ["hash", "2.0.0", "Reads a whole hash"] }),
   wholeHash((entries) => mapped(entries, nameOf), {

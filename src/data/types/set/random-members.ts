@@ -6,13 +6,13 @@ import { countArg, failureOrNull, keyArg } from "../../engine/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
-import { type Draw, drawn, loadSample, parseDraw } from "../../engine/draws.ts";
+import { type Draw, drawn, loadedSample, loadSample, parseDraw } from "../../engine/draws.ts";
 import { findCollectionToWrite, MAX_ELEMENTS } from "../../engine/elements.ts";
 import { COUNT_TOO_LARGE, SYNTAX_ERROR } from "../../engine/failures.ts";
 import { elementCount } from "../../engine/header.ts";
 import { removes } from "../../engine/key-events.ts";
 import { removeKey } from "../../engine/keys.ts";
-import { chooseDistinct, sampleOf } from "../../engine/sampling.ts";
+import { chooseDistinct, shuffled } from "../../engine/sampling.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { mapped, type Work } from "../../engine/work.ts";
 import { removeMembers, SET } from "./sets.ts";
@@ -33,7 +33,11 @@ function* spop(records: RecordWriter, args: Args, context: ShardContext): Work {
   const size = elementCount(set);
   if (Math.min(size, count ?? 1) > MAX_ELEMENTS) return COUNT_TOO_LARGE;
 
-  const popped = chooseDistinct(sampleOf(context.loaded), count ?? 1, () => context.random());
+  const sample = loadedSample(context, set);
+  if (sample === null) return COUNT_TOO_LARGE;
+  // A sample by rank comes in byte order.
+  const choose = context.meter.inForce && sample.length < size ? shuffled : chooseDistinct;
+  const popped = choose(sample, count ?? 1, () => context.random());
   const members = popped.map(({ id }) => id);
   if (members.length === size) removeKey(records, context, key, set);
   else yield* removeMembers(records, context, key, set, members);

@@ -8,6 +8,7 @@ import type { Clock, DiskError, Done, Store, StoreEntry, StoreSnapshot } from ".
 import { idOf, recordKey, spaceRange } from "./keys.ts";
 import { lowerBound } from "./layer.ts";
 import type { Layer, SpaceView } from "./layer.ts";
+import type { RankIndexes, Scan } from "./rank-index.ts";
 
 /** Entries read from the store at once. */
 const PAGE = 1024;
@@ -50,22 +51,41 @@ export class Result {
   }
 }
 
+/** Passes the ids on instead of keeping the records. */
+class Visits {
+  readonly missingBytes = Number.MAX_SAFE_INTEGER;
+  more = false;
+  missing: number;
+  readonly #visit: (id: string) => void;
+
+  constructor(limit: number, visit: (id: string) => void) {
+    this.missing = limit;
+    this.#visit = visit;
+  }
+
+  offer({ id }: LoadedRecord): void {
+    this.#visit(id);
+    this.more = --this.missing === 0;
+  }
+}
+
+const viewsOf = (layers: readonly (Layer | null)[], space: string): SpaceView[] =>
+  layers.flatMap((layer) => layer?.spaces.get(space)?.view() ?? []);
+
 const precedes = ({ reverse }: RangeRequest, a: string, b: string): boolean =>
   reverse === true ? a > b : a < b;
 
-/** The changes of both layers within the request, as they are now, the newer one first. */
+/** The changes of both layers within the request, the newer one first. */
 class Changes {
   readonly #sources: { readonly view: SpaceView; at: number }[] = [];
   /** The next changed id, or null at the end. */
   id: string | null = null;
   readonly #request: RangeRequest;
 
-  constructor(layers: readonly (Layer | null)[], request: RangeRequest) {
-    const { space, from, to, reverse } = request;
+  constructor(views: readonly SpaceView[], request: RangeRequest) {
+    const { from, to, reverse } = request;
     this.#request = request;
-    for (const layer of layers) {
-      const view = layer?.spaces.get(space)?.view();
-      if (view === undefined) continue;
+    for (const view of views) {
       const end = to === undefined ? view.ids.length : lowerBound(view.ids, to);
       this.#sources.push({ view, at: reverse === true ? end - 1 : lowerBound(view.ids, from) });
     }
@@ -85,10 +105,6 @@ class Changes {
     return value ?? null;
   }
 
-  release(): void {
-    for (const { view } of this.#sources) view.release();
-  }
-
   #find(): void {
     const { from, to } = this.#request;
     let first: string | null = null;
@@ -101,29 +117,62 @@ class Changes {
   }
 }
 
-/**
- * Reads one range. `layers`: the newer one first; `prefix` is the generation's; `snapshot` was taken with the
- * call.
- */
+/** What a load reads from. */
+export interface Source {
+  readonly store: Pick<Store, "range">;
+  readonly clock: Clock;
+  /** Taken with the call. */
+  readonly snapshot: StoreSnapshot;
+  /** Of the generation. */
+  readonly prefix: Uint8Array;
+  /** The newer one first. */
+  readonly layers: readonly (Layer | null)[];
+}
+
 export function loadRange(
-  { store, clock }: { readonly store: Pick<Store, "range">; readonly clock: Clock },
-  snapshot: StoreSnapshot,
-  prefix: Uint8Array,
-  layers: readonly (Layer | null)[],
+  source: Source,
   request: RangeRequest,
   limitBytes: number,
   done: Done<LoadedRange>,
 ): void {
-  const changes = new Changes(layers, request);
+  const views = viewsOf(source.layers, request.space);
   const result = new Result(request.limit, limitBytes);
+  readRange(source, views, request, result, (error) => {
+    for (const view of views) view.release();
+    if (error === null) done(null, { entries: result.entries, more: result.more });
+    else done(error);
+  });
+}
+
+/** Loads a request with `ranks`. */
+export function loadRanks(
+  source: Source,
+  indexes: RankIndexes,
+  request: RangeRequest,
+  limitBytes: number,
+  done: Done<LoadedRange>,
+): void {
+  const { space } = request;
+  const views = viewsOf(source.layers, space);
+  const scan: Scan = (span, visit, finish) =>
+    readRange(source, views, { ...span, space, valueless: true }, new Visits(span.limit, visit), finish);
+  indexes.load(request, limitBytes, scan, (error, range) => {
+    for (const view of views) view.release();
+    source.clock.defer(() => (error === null ? done(null, range!) : done(error)));
+  });
+}
+
+function readRange(
+  { store, clock, snapshot, prefix }: Source,
+  views: readonly SpaceView[],
+  request: RangeRequest,
+  result: Result | Visits,
+  finish: (error: DiskError | null) => void,
+): void {
+  const changes = new Changes(views, request);
   const { space, reverse = false } = request;
   let size = 0;
 
-  const finish = (error: DiskError | null): void => {
-    changes.release();
-    if (error === null) done(null, { entries: result.entries, more: result.more });
-    else done(error);
-  };
   /**
    * Merges a page with the changes in its range, and after the last page all remaining ones. One piece per
    * turn.

@@ -12,6 +12,7 @@ import type { Weighed } from "./halves.ts";
 import { HeadCache } from "./head-cache.ts";
 import { recordCost } from "./layer.ts";
 import { PackedRecords } from "./packed-records.ts";
+import { RankIndexes } from "./rank-index.ts";
 import { SpaceCache } from "./space-cache.ts";
 
 /** The share of memory for heap objects: large records, whole spaces, heads, and space numbers. */
@@ -93,6 +94,8 @@ export class RecordCache {
 export class CachePart {
   readonly spaces: SpaceCache;
   readonly heads: HeadCache;
+  /** They have bounds of their own and do not age, because each costs a scan. */
+  readonly ranks = new RankIndexes();
   readonly #cache: RecordCache;
   readonly #numbers: Halves<SpaceNumber>;
 
@@ -128,12 +131,14 @@ export class CachePart {
   drop(space: string): void {
     this.spaces.drop(space);
     this.heads.drop(space);
+    this.ranks.drop(space);
     this.#numbers.take(space);
   }
 
   clear(): void {
     this.spaces.clear();
     this.heads.clear();
+    this.ranks.clear();
     this.#numbers.clear();
   }
 

@@ -4,13 +4,13 @@ import type { GroupId } from "../../../core/ids.ts";
 import type { LogIndex } from "../../../core/machine.ts";
 import type { LoadedRange, RangeRequest, RecordTap, RecordWriter } from "../../../core/records.ts";
 import { DiskError } from "../../../core/world.ts";
-import type { Clock, Store } from "../../../core/world.ts";
+import type { Clock, Done, Store } from "../../../core/world.ts";
 import type { Demand } from "../pacer.ts";
 import type { Flusher } from "./flusher.ts";
 import type { GroupState } from "./group-state.ts";
 import type { ScanHost } from "./indexed-space.ts";
 import { idOf, type KeyRange, LookupKey, spaceRange } from "./keys.ts";
-import { loadRange } from "./range-load.ts";
+import { loadRange, loadRanks, type Source } from "./range-load.ts";
 import { ABSENT, firstByteOf, UNKNOWN } from "./record-index.ts";
 import { bytesOf, loadInGroups, totalBytesOf } from "./group-load.ts";
 
@@ -264,34 +264,30 @@ export class ShardRecords implements RecordWriter {
     const layers = [state.overlay, state.flushing?.layer ?? null];
     host.loading(1);
     const snapshot = host.store.snapshot();
+    const source: Source = { store, clock, snapshot, prefix: state.prefix, layers };
     let left = present.length;
     let failure: DiskError | null = null;
     for (const i of present) {
       const request = requests[i]!;
       const keep = isWholeSpace(request) ? state.cache.spaces.expect(request.space) : undefined;
       const extension = isHead(request) ? state.cache.heads.extend(request, host.loadBytes) : undefined;
-      loadRange(
-        { store, clock },
-        snapshot,
-        state.prefix,
-        layers,
-        extension?.request ?? request,
-        limitBytes(request),
-        (error, range) => {
-          keep?.(range);
-          failure ??= error;
-          loaded[i] = extension === undefined ? range : extension.complete(range);
-          if (--left > 0) return;
-          snapshot.release();
-          host.loading(-1);
-          if (failure !== null) {
-            if (!host.closing) host.fail(failure);
-            done(failure);
-          } else {
-            done(null, loaded as LoadedRange[]);
-          }
-        },
-      );
+      const arrive: Done<LoadedRange> = (error, range) => {
+        keep?.(range);
+        failure ??= error;
+        loaded[i] = extension === undefined ? range : extension.complete(range);
+        if (--left > 0) return;
+        snapshot.release();
+        host.loading(-1);
+        if (failure !== null) {
+          if (!host.closing) host.fail(failure);
+          done(failure);
+        } else {
+          done(null, loaded as LoadedRange[]);
+        }
+      };
+      if (request.ranks === undefined)
+        loadRange(source, extension?.request ?? request, limitBytes(request), arrive);
+      else loadRanks(source, state.cache.ranks, request, WHOLE_BYTES, arrive);
     }
   }
 
@@ -299,6 +295,9 @@ export class ShardRecords implements RecordWriter {
     const state = this.#state;
     invariant(state.midEntry, "records change only between begin and applied");
     invariant(state.dropped.size === 0 || !state.dropped.has(space), "a dropped space is not used again");
+    const { ranks } = state.cache;
+    if (ranks.has(space))
+      ranks.onWrite(space, id, Number(value !== null) - Number(this.firstByte(space, id) !== ABSENT));
     this.#host.flusher.overlayBytes += state.overlay.set(space, id, value);
     state.cache.spaces.onWrite(space, id, value);
     state.cache.heads.onWrite(space, id, value);

@@ -49,7 +49,7 @@ function scan(session: Session, args: Args, done: Done, database: number): void 
     done(INVALID_CURSOR);
     return;
   }
-  const options = parseScanOptions(args.slice(1), true);
+  const options = parseScanOptions(args.slice(1), "scan");
   if (options instanceof Failure) {
     done(options);
     return;
@@ -108,7 +108,7 @@ function elementScan(name: "hscan" | "sscan" | "zscan", group: string, summary: 
   return {
     kind: "ordered",
     name,
-    syntax: "key cursor [MATCH pattern] [COUNT count]",
+    syntax: `key cursor [MATCH pattern] [COUNT count]${name === "hscan" ? " [NOVALUES]" : ""}`,
     arity: -3,
     group,
     since: "2.8.0",
@@ -129,7 +129,7 @@ function elementStep(name: string, { server: { cursors } }: Session, args: Args)
   const [key, cursorArg] = args as [Uint8Array, Uint8Array];
   const cursor = parseCursor(cursorArg);
   if (cursor === undefined) return INVALID_CURSOR;
-  const options = parseScanOptions(args.slice(2), false);
+  const options = parseScanOptions(args.slice(2), name);
   if (options instanceof Failure) return options;
   const scope = `${name} ${binaryString(key)}`;
   const position = cursor === 0 ? { from: NOTHING } : cursors.find(cursor, scope);
@@ -143,7 +143,9 @@ function elementStep(name: string, { server: { cursors } }: Session, args: Args)
       const page = pageOf(reply);
       if (page instanceof Failure) return page;
       const next = page.next === null ? 0 : cursors.save({ scope, group: 0, from: page.next }, cursor);
-      return stepReply(next, onlyMatching(page, options.match, name === "sscan" ? 1 : 2));
+      const found = onlyMatching(page, options.match, name === "sscan" ? 1 : 2);
+      if (!options.noValues) return stepReply(next, found);
+      return stepReply(next, { ...found, elements: found.elements.filter((_, at) => at % 2 === 0) });
     },
   };
 }
