@@ -32,7 +32,7 @@ export async function digestOf(
   repository: Repository,
   { spec, shards }: SavedKeyspace,
   now: number,
-  shrunk: Set<string>,
+  shrunk = new Set<string>(),
 ): Promise<Digest> {
   const { name, conflicts } = spec;
   const lives = (expiry: number): boolean => expiry === 0 || expiry > now;
