@@ -5,7 +5,7 @@ import { countArg, failureOrNull, keyArg } from "../engine/arguments.ts";
 import { because, CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import type { CommandSpec } from "../engine/contract.ts";
 import { noKeys, readCommand, writeCommand } from "../engine/define.ts";
-import { splitExpiryId, stringValue, typeName } from "../engine/header.ts";
+import { hasDeadlines, splitExpiryId, stringValue, typeName } from "../engine/header.ts";
 import { expiryInEffect, findKey, isString, keyVersion } from "../engine/keys.ts";
 import { closeSession, openSession, rangesOfOpening } from "../engine/remembered.ts";
 import { changesCommand } from "./changes.ts";
@@ -42,7 +42,7 @@ export const shardCommands: readonly CommandSpec[] = [
   }),
   /**
    * For GET with an entity tag: an atomic [type, version, milliseconds to live or -1, value or null]; null if
-   * the key is absent.
+   * the key is absent. A 1 follows for a hash whose fields expire, which a migration must know.
    */
   readCommand({
     id: 29,
@@ -60,6 +60,7 @@ export const shardCommands: readonly CommandSpec[] = [
         keyVersion(records, context, key),
         expiry === 0 ? -1 : Math.max(expiry - context.clock, 0),
         isString(header) ? stringValue(header) : null,
+        ...(hasDeadlines(header) ? [1] : []),
       ];
     },
   }),

@@ -23,7 +23,9 @@ export type Job<T = void> = Generator<readonly Question[], T, readonly Reply[]>;
 
 type Words = readonly CallWord[];
 type Page = readonly [next: Uint8Array | null, items: Args];
-type Entry = readonly [type: Uint8Array, version: number, ttl: number, value: Uint8Array | null] | null;
+type Entry =
+  | readonly [type: Uint8Array, version: number, ttl: number, value: Uint8Array | null, fieldsExpire?: 1]
+  | null;
 
 export const PAGE = 512;
 /** The page size of a scan: smaller, since clients wait while a replica applies a page. */
@@ -103,7 +105,7 @@ function* tryKey(key: Uint8Array): Job<string | null> {
 function* copyKey(key: Uint8Array): Job<unknown> {
   const entry = yield* ask<Entry>("source", ".entry", key);
   if (entry === null) return yield* replace("del", key);
-  const [, , ttl, value] = entry;
+  const [, , ttl, value, fieldsExpire] = entry;
   if (value !== null) {
     const expiry = ttl < 0 ? 0 : Number(yield* ask("source", "pexpiretime", key));
     // It has expired between the two questions, and must not be written as a key without an expiry.
@@ -113,6 +115,7 @@ function* copyKey(key: Uint8Array): Job<unknown> {
   const type = binaryString(entry[0]);
   if (typeNamed(type)?.merging === undefined) throw new Unmergeable(`is a ${type}`);
   if (ttl >= 0) throw new Unmergeable(`is a ${type} that expires`);
+  if (fieldsExpire === 1) throw new Unmergeable("is a hash whose fields expire");
   const present = yield* ask<Entry>("target", ".entry", key);
   if (present === null || binaryString(present[0]) !== type) yield* replace("del", key);
   else yield* reconcile("target", key, type);

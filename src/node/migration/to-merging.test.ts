@@ -55,6 +55,11 @@ test("keys that cannot merge are named, and the keyspace goes on as it was", () 
   });
   expect(story.host("n1").node!.status().replicas).toHaveLength(3);
   expect(story.do("n1", "del c:list c:set")).toBe(2);
+  story.do("n1", "hsetex c:hash ex 1000 fields 1 a 1");
+  expect(story.migrate("gossip").reason).toBe(
+    'some keys cannot merge: "c:hash" is a hash whose fields expire',
+  );
+  story.do("n1", "hpersist c:hash fields 1 a");
   expect(story.migrate("gossip").phase).toBe("done");
   expect(new MigrationStory({ placement: "range" }).start("gossip")).toMatchObject(
     refusal("placement range"),
