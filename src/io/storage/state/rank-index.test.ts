@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../../test/extent.ts";
 import type { RangeRequest } from "../../../core/records.ts";
+import { RankIndexes, type Scan } from "./rank-index.ts";
 import { apply, G1, TestNode } from "./state.testkit.ts";
 
 const idOf = (number: number): string => `user:${number}`;
@@ -37,4 +38,30 @@ test("ranks are those of the moment of the request, whatever is written, flushed
     expect(answered).toEqual(expected);
   });
   fc.assert(property, { ...tries(10), seed: 1 });
+});
+
+test("ids that come and go in ascending order leave no empty blocks behind", () => {
+  const indexes = new RankIndexes();
+  let ids: string[] = [];
+  let end: string | undefined;
+  const scan: Scan = ({ from, to, limit }, visit, done) => {
+    end = to;
+    for (const id of ids.filter((each) => each >= from && each < (to ?? "z")).slice(0, limit)) visit(id);
+    done(null);
+  };
+  const draw = (rank: number): void =>
+    indexes.load({ space: "x", from: "", limit: 1, ranks: [rank] }, Infinity, scan, (_error, range) =>
+      expect(range!.entries[0]!.id).toBe(ids[rank]),
+    );
+  for (let first = 1000; first <= 5000; first += 1000) {
+    for (const id of ids) indexes.onWrite("x", id, -1);
+    ids = Array.from({ length: 1000 }, (_, i) => idOf(first + i));
+    for (const id of ids) indexes.onWrite("x", id, 1);
+    draw(999);
+  }
+  ids.unshift("a");
+  indexes.onWrite("x", "a", 1);
+  draw(0);
+  // The first block reaches up to the last ids that were deleted.
+  expect(end! > idOf(4800)).toBe(true);
 });

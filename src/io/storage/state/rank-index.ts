@@ -114,19 +114,28 @@ class RankIndex {
       if (counts.at(-1) === BLOCK) {
         fences.push(shortestAfter(previous, id));
         counts.push(0);
-        this.bytes += BLOCK_OVERHEAD + fences.at(-1)!.length;
       }
       counts[counts.length - 1]!++;
       previous = id;
     };
     draw.scan({ ...span, limit: Number.POSITIVE_INFINITY }, visit, (error) => {
       this.#failure = error;
-      this.#fences = this.#fences.slice(0, block).concat(fences, this.#fences.slice(block + 1));
-      this.#counts = this.#counts.slice(0, block).concat(counts, this.#counts.slice(block + 1));
+      this.#setBlocks(
+        this.#fences.slice(0, block).concat(fences, this.#fences.slice(block + 1)),
+        this.#counts.slice(0, block).concat(counts, this.#counts.slice(block + 1)),
+      );
       this.#waiting = null;
       // If one of them begins another scan, the rest wait again, in the same order.
       for (const resume of waiting) resume();
     });
+  }
+
+  /** An empty block joins the one before it. Otherwise ids that ascend would leave ever more of them behind. */
+  #setBlocks(fences: readonly string[], counts: readonly number[]): void {
+    const stays = (_: unknown, block: number): boolean => block === 0 || counts[block]! > 0;
+    this.#fences = fences.filter(stays);
+    this.#counts = counts.filter(stays);
+    this.bytes = this.#fences.reduce((sum, { length }) => sum + BLOCK_OVERHEAD + length, 0);
   }
 }
 
