@@ -7,7 +7,14 @@ import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, readCommand } from "../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../engine/elements.ts";
 import { endOfKey, typeName } from "../engine/header.ts";
-import { chooseOne, sampleOf, sampleRange, SMALL, windowRanges } from "../engine/sampling.ts";
+import {
+  chooseOne,
+  MAX_RANKED_KEYS,
+  sampleOf,
+  sampleRange,
+  SMALL,
+  windowRanges,
+} from "../engine/sampling.ts";
 import { isLeftOver, matcher, matching, parseStep, stepReply, stepSize } from "../engine/scan-steps.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import type { Work } from "../engine/work.ts";
@@ -42,6 +49,9 @@ function* scan(_records: RecordReader, args: Args, context: ShardContext): Work 
 /** Keys that RANDOMKEY draws by rank. Only if all have expired or moved does it choose from a window. */
 const CANDIDATES = 4;
 
+const drawsKeysByRank = ({ meter, shard: { keys } }: ShardContext): boolean =>
+  meter.inForce && keys > SMALL && keys <= MAX_RANKED_KEYS;
+
 function rangesOfRandomKey(
   _records: RecordReader,
   _args: Args,
@@ -50,8 +60,7 @@ function rangesOfRandomKey(
   const { shard } = context;
   if (shard.keys === 0) return NOTHING_TO_LOAD;
   const random = (): number => context.random();
-  if (!context.meter.inForce || shard.keys <= SMALL)
-    return windowRanges(shard.keySpace, shard.keys, 1, random);
+  if (!drawsKeysByRank(context)) return windowRanges(shard.keySpace, shard.keys, 1, random);
   return [
     sampleRange(shard.keySpace, shard.keys, CANDIDATES, random),
     ...windowRanges(shard.keySpace, shard.keys, 1, random),
@@ -78,10 +87,10 @@ export const scanCommands: readonly CommandSpec[] = [
     keys: noKeys,
     ranges: rangesOfRandomKey,
     run(records, _args, context) {
-      const { shard, loaded, meter } = context;
+      const { shard, loaded } = context;
       const isLive = ({ id, value }: LoadedRecord): boolean =>
         shard.ownership?.owns(id) !== false && !isLeftOver(context, id) && !context.isDue(endOfKey(value));
-      const isByRank = meter.inForce && shard.keys > SMALL;
+      const isByRank = drawsKeysByRank(context);
       const candidates = (isByRank ? loaded[0]!.entries : [])
         .map(({ id }) => ({ id, value: records.get(shard.keySpace, id)! }))
         .filter(isLive);

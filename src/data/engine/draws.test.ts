@@ -1,9 +1,10 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
-import { MapRecords, Shard } from "../data.testkit.ts";
-import { chooseFromSample } from "./sampling.ts";
+import { call, MapRecords, Shard } from "../data.testkit.ts";
+import { chooseFromSample, MAX_RANKED_KEYS } from "./sampling.ts";
 import { SeededRandom } from "./random.ts";
+import { encodeShardState, ShardState } from "./shard-state.ts";
 import { TrialRecords } from "./trial-records.ts";
 import { atOnce } from "./work.ts";
 
@@ -48,6 +49,25 @@ test("draws of several come in random order, with their values, and without expi
     expect(pairs.filter(([name, value]) => !due.includes(name) && value === `of ${name}`)).toHaveLength(200);
     expectEven(pairs.map(([name]) => name));
   }
+});
+
+test("a hash that is too large to be loaded whole gives as many fields as were loaded", () => {
+  const shard = new Shard();
+  shard.run("hset", "hash", "a", 1, "b", 2, "c", 3);
+  const load = shard.records.load.bind(shard.records);
+  shard.records.load = (request) => load({ ...request, limit: 2 });
+  expect(shard.run("hrandfield", "hash")).toMatch(/^[ab]$/);
+  expect(shard.run("hrandfield", "hash", 2)).toHaveLength(2);
+  expect(shard.run("hrandfield", "hash", 3)).toHaveProperty("error");
+});
+
+test("RANDOMKEY does not have the keys of a very large shard counted", () => {
+  const asksForRanks = (keys: number): boolean => {
+    const meta = encodeShardState(Object.assign(new ShardState(), { keys }));
+    const step = new Shard(new MapRecords(), meta).machine.read(call(".randomkey"));
+    return step.type === "load" && step.requests.some(({ ranks }) => ranks !== undefined);
+  };
+  expect([MAX_RANKED_KEYS, MAX_RANKED_KEYS + 1].map(asksForRanks)).toEqual([true, false]);
 });
 
 test("choices from a sample repeat as often as choices among all", () => {

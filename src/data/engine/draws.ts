@@ -51,10 +51,15 @@ export interface Expiring {
 /** Log entries from before version 5 draw from a window. The limits came into force with the same version. */
 const drawsByRank = (context: ShardContext): boolean => context.meter.inForce;
 
-/** The elements that `loadSample` loaded. Null if their names are too long to be loaded at once. */
-export function loadedSample(context: ShardContext, header: Header): LoadedRange["entries"] | null {
+/** The elements that `loadSample` loaded. Null if they are so large that too few could be loaded at once. */
+export function loadedSample(
+  context: ShardContext,
+  header: Header,
+  count: number | null,
+): LoadedRange["entries"] | null {
   const sample = sampleOf(context.loaded);
-  return drawsByRank(context) && isCutShort(context) && sample.length < fieldCount(header) ? null : sample;
+  const isTooFew = sample.length < Math.min(fieldCount(header), Math.abs(count ?? 1));
+  return drawsByRank(context) && isCutShort(context) && isTooFew ? null : sample;
 }
 
 /** `ranges` of a draw from the collection under the first key. */
@@ -95,7 +100,7 @@ export function* drawn(
   const { count, withValues } = draw;
   if (header === undefined || count === 0) return count === null ? null : [];
 
-  const loaded = loadedSample(context, header);
+  const loaded = loadedSample(context, header, count);
   if (loaded === null) return COUNT_TOO_LARGE;
   const sample = expiring === undefined ? loaded : yield* expiring.live(records, context, header, loaded);
   const random = (): number => context.random();

@@ -25,6 +25,7 @@ import {
   typeFacts,
 } from "./header.ts";
 import { elementSpaceToWrite, findKey, findKeyToWrite } from "./keys.ts";
+import { SMALL } from "./sampling.ts";
 import type { ShardContext } from "./shard-state.ts";
 import type { Work } from "./work.ts";
 
@@ -103,7 +104,8 @@ export function loadWhole(
   if (header === undefined || header instanceof Failure || fieldCount(header) > MAX_ELEMENTS)
     return NOTHING_TO_LOAD;
   const whole = wholeCollection(header);
-  return [hasDeadlines(header) ? { ...whole, limit: fieldCount(header) } : whole];
+  // A small hash is loaded with the deadlines of its fields, because only whole spaces are cached.
+  return [hasDeadlines(header) && whole.limit > SMALL ? { ...whole, limit: fieldCount(header) } : whole];
 }
 
 type Entries = LoadedRange["entries"];
@@ -133,7 +135,7 @@ export function wholeEntries(
   if (header === undefined) return NO_ENTRIES;
   if (fieldCount(header) > MAX_ELEMENTS) return COLLECTION_TOO_LARGE;
   const entries = context.loaded[0]?.entries ?? NO_ENTRIES;
-  // The deadlines of a hash follow its fields, and are not loaded.
-  const isPartial = hasDeadlines(header) ? entries.length < fieldCount(header) : isCutShort(context);
-  return isPartial ? COLLECTION_TOO_LARGE : entries;
+  if (!hasDeadlines(header)) return isCutShort(context) ? COLLECTION_TOO_LARGE : entries;
+  // The deadlines of a hash follow its fields.
+  return entries.length < fieldCount(header) ? COLLECTION_TOO_LARGE : entries.slice(0, fieldCount(header));
 }

@@ -15,6 +15,9 @@ const CHOICES_PER_STEP = 16;
 type Entry = LoadedRange["entries"][number];
 type Random = () => number;
 
+/** RANDOMKEY draws by rank among up to so many keys: the shard waits while the first draw counts them. */
+export const MAX_RANKED_KEYS = 200_000;
+
 const loadsAll = (size: number, wanted: number): boolean => size <= SMALL || wanted >= size;
 
 /**
@@ -34,7 +37,7 @@ export function sampleRange(space: string, size: number, wanted: number, random:
 
 /**
  * Like `sampleRange`, but loads a window of neighbours from a position of random bytes. That favours elements
- * after a wide gap. It is for log entries from before version 5, and the last resort of RANDOMKEY.
+ * after a wide gap. It is for log entries from before version 5, and for RANDOMKEY.
  */
 export function windowRanges(
   space: string,

@@ -19,14 +19,14 @@ const MAX_COUNT = 10_000;
 
 const ONLY_HSCAN = new Failure("ERR NOVALUES option can only be used in HSCAN");
 
-export function parseScanOptions(args: Args, command: string): ScanOptions | Failure {
+export function parseScanOptions(args: Args, command: string, knowsNoValues = true): ScanOptions | Failure {
   let count = DEFAULT_COUNT;
   let match: Uint8Array | null = null;
   let type: Uint8Array = new Uint8Array(0);
   let noValues = false;
   for (let at = 0; at < args.length; at++) {
     const option = optionName(args[at]!);
-    if (option === "novalues") {
+    if (option === "novalues" && knowsNoValues) {
       if (command !== "hscan") return ONLY_HSCAN;
       noValues = true;
       continue;

@@ -13,10 +13,12 @@ import {
   chooseDistinct,
   chooseFromSample,
   chooseOne,
+  MAX_RANKED_KEYS,
   repliesOfChosen,
   sampleOf,
   sampleRange,
   shuffled,
+  windowRanges,
 } from "../engine/sampling.ts";
 import { matcher, matching, parseStep, stepReply, stepSize } from "../engine/scan-steps.ts";
 import type { Work } from "../engine/work.ts";
@@ -141,6 +143,13 @@ const TOO_MANY = new Failure(
 /** Keys that RANDOMKEY draws, because some may have expired. */
 const KEY_CANDIDATES = 32;
 
+function rangesOfRandomKey(reader: MergingReader): readonly RangeRequest[] {
+  const { keys } = reader.meta;
+  const random = (): number => reader.random();
+  if (keys > MAX_RANKED_KEYS) return windowRanges(KEYS, keys, 1, random);
+  return keys === 0 ? [] : [sampleRange(KEYS, keys, KEY_CANDIDATES, random)];
+}
+
 function rangesOfFlush(reader: MergingReader): readonly RangeRequest[] {
   return reader.meta.keys === 0 ? [] : [{ space: ITEMS, from: "", limit: MAX_ELEMENTS }];
 }
@@ -164,10 +173,7 @@ export const scanCommands: Readonly<Record<string, MergingCommand>> = {
   ),
   ".randomkey": {
     access: "read",
-    ranges: (reader) =>
-      reader.meta.keys === 0
-        ? []
-        : [sampleRange(KEYS, reader.meta.keys, KEY_CANDIDATES, () => reader.random())],
+    ranges: rangesOfRandomKey,
     run(reader) {
       const live = sampleOf(reader.loaded).filter(({ id }) => reader.has(id, ...KINDS));
       const chosen = chooseOne(live, () => reader.random());

@@ -81,10 +81,12 @@ export class Dispatcher implements Server {
     this.#find = find;
   }
 
+  get isUpgraded(): boolean {
+    return (this.records.conditions.clusterVersion ?? 1) >= 5;
+  }
+
   get database(): number | null {
-    return (this.records.conditions.clusterVersion ?? 1) >= 5
-      ? databaseOfKeyspace(this.#scope.keyspace)
-      : null;
+    return this.isUpgraded ? databaseOfKeyspace(this.#scope.keyspace) : null;
   }
 
   get cursors(): Map<string, string> {

@@ -25,6 +25,8 @@ export interface Server {
   readonly time: number;
   /** The cursors that this script was given, by what is left of them after `tonumber`. */
   readonly cursors: Map<string, string>;
+  /** False in entries from before all nodes had version 5. */
+  readonly isUpgraded: boolean;
   /** The script's database. Null in entries from before there were several. */
   readonly database: number | null;
   perform(name: string, args: Args): Task<Reply>;
@@ -166,7 +168,7 @@ function* scan(
   const scope = key === undefined ? "" : ` ${binaryString(key)}`;
   const from = positionOf(server.cursors.get(given + scope) ?? given);
   if (from === null) return new Failure("ERR invalid cursor");
-  const options = parseScanOptions(rest, name.slice(1));
+  const options = parseScanOptions(rest, name.slice(1), server.isUpgraded);
   if (options instanceof Failure) return options;
   // A script that returns the cursor to its caller, as Bull's removeJobs does, relies on COUNT to bound its
   // work.

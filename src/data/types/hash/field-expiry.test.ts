@@ -6,6 +6,7 @@ import { call, plain, Shard } from "../../data.testkit.ts";
 import { bytesOfPiece } from "../../engine/backup-pieces.ts";
 import { elementSpace, keySpaceOf, RESERVED_IDS } from "../../engine/header.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
+import { evaluate, failure } from "../../scripts/scripts.testkit.ts";
 
 const HOUR = 3_600_000;
 
@@ -222,4 +223,42 @@ test("no field can reach the records of the deadlines", () => {
   expect(shard.run("hexpire", "plain", 1, "fields", 1, "a")).toEqual(refused);
   expect(plain(shard.write(call("hgetdel", "plain", "fields", 1, binaryBytes(name)))[0]!)).toEqual(["1"]);
   checkRecords(shard);
+});
+
+test("a full shard lets fields expire, and counts what that frees", () => {
+  const shard = shardWithHash();
+  shard.run(".bound", shard.machine.commandNumber, 1, "noeviction");
+  while (shard.machine.bound!.size?.isComplete === false) shard.run(".measure");
+  expect([
+    shard.run("hsetex", "h", "px", 100, "fields", 1, "d", 4),
+    shard.run("hpersist", "h", "fields", 1, "a"),
+    shard.run("hgetex", "h", "px", 300, "fields", 1, "a"),
+    shard.run("hpexpire", "h", 300, "fields", 1, "c"),
+  ]).toEqual([failure(/^OOM /), [1], ["1"], [1]]);
+  pass(shard, 200);
+  checkRecords(shard);
+  pass(shard, 100);
+  expect(shard.machine.bound!.size!.bytes).toBe(0);
+});
+
+test("HGETALL loads the whole space of a small hash, which can be cached, and only the fields of a large one", () => {
+  const shard = shardWithHash();
+  const isWhole = (): boolean => {
+    const step = shard.machine.read(call("hgetall", "h"));
+    return step.type === "load" && !shard.records.load(step.requests[0]!).more;
+  };
+  expect(isWhole()).toBe(true);
+  shard.run("hset", "h", ...Array.from({ length: 2000 }, (_, i) => i));
+  expect(isWhole()).toBe(false);
+  expect(shard.run("hkeys", "h")).toHaveLength(1003);
+});
+
+test("scripts have HSCAN NOVALUES only once all nodes are upgraded", () => {
+  const shard = new Shard();
+  shard.clusterVersion = 4;
+  shard.run("hset", "h", "a", 1);
+  const script = "return redis.pcall('hscan', 'h', 0, 'novalues')";
+  expect(evaluate(shard, script)).toEqual(failure(/syntax error/));
+  shard.clusterVersion = 5;
+  expect(evaluate(shard, script)).toEqual(["0", ["a"]]);
 });

@@ -33,7 +33,7 @@ function* spop(records: RecordWriter, args: Args, context: ShardContext): Work {
   const size = elementCount(set);
   if (Math.min(size, count ?? 1) > MAX_ELEMENTS) return COUNT_TOO_LARGE;
 
-  const sample = loadedSample(context, set);
+  const sample = loadedSample(context, set, count);
   if (sample === null) return COUNT_TOO_LARGE;
   // A sample by rank comes in byte order.
   const choose = context.meter.inForce && sample.length < size ? shuffled : chooseDistinct;
