@@ -24,7 +24,7 @@ export type Job<T = void> = Generator<readonly Question[], T, readonly Reply[]>;
 type Words = readonly CallWord[];
 type Page = readonly [next: Uint8Array | null, items: Args];
 type Entry =
-  | readonly [type: Uint8Array, version: number, ttl: number, value: Uint8Array | null, fieldsExpire?: 1]
+  | readonly [type: Uint8Array, version: number, ttl: number, value: Uint8Array | null, ...fieldsExpire: 1[]]
   | null;
 
 export const PAGE = 512;
