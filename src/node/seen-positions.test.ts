@@ -108,3 +108,13 @@ test("a connection keeps the positions of a limited number of shards", () => {
   const positions = new SeenPositions(2);
   expect([1, 2, 3, 1].map((group) => positions.admits(groupId(group)))).toEqual([true, true, false, true]);
 });
+
+test("only a write to a merging keyspace marks its caller", () => {
+  const story = new TransactionStory({ replication: "gossip" });
+  const positions = new SeenPositions();
+  story.do("n1", "set ordered 1", { positions });
+  story.do("n1", "get a:n", { positions });
+  expect(positions.hasMergingWrites).toBe(false);
+  story.do("n1", "set a:n 1", { positions });
+  expect(positions.hasMergingWrites).toBe(true);
+});

@@ -13,6 +13,8 @@ import type { LogIndex } from "../core/machine.ts";
 const MAX_SHARDS_OF_CONNECTION = 128;
 
 export class SeenPositions {
+  /** Whether the client has written to a merging keyspace, where a write may be on fewer disks (WAIT). */
+  hasMergingWrites = false;
   readonly #indexes = new Map<GroupId, LogIndex>();
   readonly #maxShards: number;
 

@@ -490,6 +490,8 @@ export class Requests {
     if (counts) this.inFlight++;
     const { envelope, consistency = "linearizable" } = options;
     const positions = this.#positionsOf(group, options);
+    if (write && options.positions !== undefined && this.#state.table.merges(group))
+      options.positions.hasMergingWrites = true;
     const wanted = positions !== null && !write && consistency === "sequential" ? positions.of(group) : 0;
     const atLeast = options.atLeast ?? wanted;
     const request: Request = new Request(

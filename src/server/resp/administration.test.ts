@@ -1,5 +1,5 @@
 /** SENTINEL, ACL, CLIENT PAUSE and WAITAOF, over sockets. */
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { NodeInfo } from "../../api/status.ts";
 import { nodeId } from "../../core/ids.ts";
 import { HOME_KEY } from "../../data/engine/scope.ts";
@@ -64,6 +64,11 @@ describe("SENTINEL", () => {
     expect(await root.call("SENTINEL", "CKQUORUM", "any")).toMatch(/^-NOQUORUM/);
   });
 
+  test("names a master while its shard has a majority, however many other nodes are down", async () => {
+    node.others = [member(2, true), ...[3, 4, 5].map((id) => member(id, false))];
+    expect(await address()).toEqual(["n2.example", "7410"]);
+  });
+
   test("announces a master's death to any user, but not a change of leader", async () => {
     const [listener, spy] = [await logIn("reader"), await logIn("root")];
     expect(await listener.call("SUBSCRIBE", "+switch-master", "news")).toMatch(/^-NOPERM/);
@@ -104,7 +109,10 @@ test("ACL shows roles as rules, to administrators", async () => {
 test("CLIENT PAUSE WRITE holds writes and what follows them until CLIENT UNPAUSE", async () => {
   const [writer, queued] = [await logIn("root"), await logIn("root")];
   await queued.pipeline(["MULTI"], ["INCR", "b"]);
+  const reader = await logIn("reader");
+  expect(await reader.call("CLIENT", "UNPAUSE")).toBe("+OK");
   expect(await root.call("CLIENT", "PAUSE", 3_600_000, "WRITE")).toBe("+OK");
+  expect(await reader.call("CLIENT", "UNPAUSE")).toMatch(/^-NOPERM/);
   const replies = Promise.all([writer.pipeline(["INCR", "a"], ["GET", "a"]), queued.call("EXEC")]);
   await expect.poll(() => root.call("INFO", "clients")).toContain("blocked_clients:2");
   expect(await root.call("MGET", "a", "b")).toEqual([null, null]);
@@ -116,6 +124,15 @@ test("CLIENT PAUSE ALL holds reads too, and ends by itself", async () => {
   const replies = root.pipeline(["CLIENT", "PAUSE", 20], ["PING"]);
   expect(await replies).toEqual(["+OK", "+PONG"]);
   expect(running.server.shared.pause.mode).toBeNull();
+});
+
+test("a gossip keyspace lowers WAIT only for a connection that has written to one", async () => {
+  const [first] = node.keyspaces();
+  vi.spyOn(node, "keyspaces").mockReturnValue([first!, { ...first!, name: "likes", replication: "gossip" }]);
+  await root.call("SET", "a", 1);
+  expect(await root.call("WAIT", 1, 0)).toBe(1);
+  node.lastOptions.positions!.hasMergingWrites = true;
+  expect(await root.call("WAIT", 1, 0)).toBe(0);
 });
 
 test("WAITAOF counts the disks of a majority, and CLIENT KILL MAXAGE spares young clients", async () => {

@@ -5,7 +5,7 @@
  * reason a mere change of leader is not announced: clients would drop working connections and resend writes.
  */
 import { binaryString } from "../../core/bytes.ts";
-import type { NodeId } from "../../core/ids.ts";
+import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { compileGlob } from "../../data/engine/glob.ts";
 import { HOME_KEY } from "../../data/engine/scope.ts";
@@ -60,8 +60,7 @@ export class Failovers {
     const self = nodes.find((each) => each.self);
     const group = node.groupOfKey(HOME_KEY);
     if (self === undefined || group === null) return null;
-    const members = node.nodes().filter(({ lost }) => lost !== true);
-    const hasQuorum = 2 * members.filter(({ up }) => up).length > members.length;
+    const hasQuorum = reachesMajority(node, group);
     const leader = node.leaderOf(group);
     const master = nodes.find(({ id, up }) => up && id === leader) ?? self;
     if (hasQuorum) this.#masters.set(master.id, master);
@@ -84,6 +83,15 @@ export class Failovers {
       announce(listeners, "+switch-master", `${this.#name} ${host} ${port} ${master.host} ${master.port}`);
     }
   }
+}
+
+/** Of all nodes, or of the shard's replicas: the loss of many other nodes leaves the shard in service. */
+function reachesMajority(node: KvorumNode, group: GroupId): boolean {
+  const members = node.nodes().filter(({ lost }) => lost !== true);
+  const reached = new Set(members.filter(({ up }) => up).map(({ id }) => id));
+  if (2 * reached.size > members.length) return true;
+  const replicas = node.shards().find((shard) => shard.group === group)?.replicas ?? [];
+  return 2 * replicas.filter((id) => reached.has(id)).length > replicas.length;
 }
 
 /** Bypasses the cluster's channels: each node reports its own view, and `PSUBSCRIBE *` must not hear it. */

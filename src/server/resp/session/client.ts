@@ -2,6 +2,7 @@
 import { Failure, NULL_ARRAY, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../data/engine/failures.ts";
+import { noCommand } from "../authorise.ts";
 import { textOf } from "../failures.ts";
 import type { Session } from "../session.ts";
 import { redirectOf, TRACKING_SUBCOMMANDS } from "../tracking/commands.ts";
@@ -110,12 +111,8 @@ export const CLIENT = container(
     },
     unpause: {
       arity: 2,
-      admin: true,
-      help: ["UNPAUSE", "Ends a pause of writes."],
-      run({ server }) {
-        server.shared.pause.end();
-        return OK;
-      },
+      help: ["UNPAUSE", "Ends a pause of writes, which only an administrator may do."],
+      run: unpause,
     },
   },
 );
@@ -156,6 +153,14 @@ function pause({ server }: Session, args: Args): Reply {
   if (timeout === undefined) return new Failure("ERR timeout is not an integer or out of range");
   if (timeout < 0) return new Failure("ERR timeout is negative");
   server.shared.pause.begin(mode === "ALL" ? "all" : "write", timeout);
+  return OK;
+}
+
+/** Any user gets OK while nothing is paused, as in the versions that had no CLIENT PAUSE. */
+function unpause({ server, access }: Session): Reply {
+  const { pause: current } = server.shared;
+  if (current.mode !== null && access?.everywhere("admin") !== true) return noCommand("client|unpause");
+  current.end();
   return OK;
 }
 

@@ -46,15 +46,16 @@ function refuseTimeout(arg: Uint8Array | undefined): Failure | null {
 
 /**
  * A bound that holds for every key: the fewest disks that a write to any shard waits for, minus the replica
- * that Redis calls the primary.
+ * that Redis calls the primary. A merging keyspace lowers it only for clients that have written to one.
  */
 function otherDisks(session: Session): number {
+  const mayHaveMerged = session.callOptions.linearizable.positions?.hasMergingWrites ?? true;
   const disks = session.server.node.keyspaces().flatMap((keyspace) => {
     const { external, views, acks } = promisesOf(keyspace.replication);
     if (external === true) return [];
-    if (keyspace.replication === "gossip") return [1];
+    if (mayHaveMerged && keyspace.replication === "gossip") return [1];
     // A quorum's W may lie below a majority.
-    if (keyspace.quorum !== null)
+    if (mayHaveMerged && keyspace.quorum !== null)
       return [Math.min(session.quorum?.w ?? keyspace.quorum.w, keyspace.replicas)];
     const ack = (acks === true ? session.ack : null) ?? keyspace.ack;
     return keyspace.shardList.map(({ replicas, counted: length = replicas.length, inSync }) => {
