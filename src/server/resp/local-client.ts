@@ -8,6 +8,7 @@ import type { Args } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { Principal } from "../security/security.ts";
 import type { Connection } from "./connection.ts";
+import { ARGUMENT_OVERHEAD, excessOf } from "./parser.ts";
 import { type Output, Pushes, ReplyWriter, replyBytes } from "./writer.ts";
 import { optionsByConsistency } from "./session/call-options.ts";
 
@@ -79,8 +80,11 @@ export function runLocally(
       if (commands.length > 1 || !connection.blocked.unblock(STOPPED)) end(STOPPED);
     });
     for (const words of commands) {
-      const size = words.reduce((sum, { length }) => sum + length, 0);
-      connection.onCommand(words[0]!, 0, words[0]!.length, words.slice(1), size);
+      const size = words.reduce((sum, { length }) => sum + length + ARGUMENT_OVERHEAD, 0);
+      const longest = words.reduce((most, { length }) => Math.max(most, length), 0);
+      const excess = excessOf(connection.server.options, longest, size);
+      if (excess === null) connection.onCommand(words[0]!, 0, words[0]!.length, words.slice(1), size);
+      else connection.onOversized(excess);
     }
   }).finally(() => socket.destroy());
 }

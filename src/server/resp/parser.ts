@@ -55,6 +55,15 @@ const NEGATIVE = -1;
 
 const EMPTY = new Uint8Array(0);
 
+/** Why a command of this size, with an argument of this length, is refused; null if it is not. */
+export function excessOf(limits: ParserLimits, argumentBytes: number, commandBytes: number): string | null {
+  if (argumentBytes > limits.maxBulkBytes)
+    return `an argument of ${argumentBytes} bytes is over the limit of ${limits.maxBulkBytes} bytes`;
+  return commandBytes > limits.maxCommandBytes
+    ? `the command is over the limit of ${limits.maxCommandBytes} bytes, ${ARGUMENT_OVERHEAD} for each argument included: send it in parts`
+    : null;
+}
+
 export class RequestParser {
   readonly #limits: ParserLimits;
   readonly #handler: RequestHandler;
@@ -170,13 +179,8 @@ export class RequestParser {
       }
       at = this.#after;
       this.#commandBytes += length + ARGUMENT_OVERHEAD;
-      if (length > limits.maxBulkBytes) {
-        this.#oversize(`an argument of ${length} bytes is over the limit of ${limits.maxBulkBytes} bytes`);
-      } else if (this.#commandBytes > limits.maxCommandBytes) {
-        this.#oversize(
-          `the command is over the limit of ${limits.maxCommandBytes} bytes, ${ARGUMENT_OVERHEAD} for each argument included: send it in parts`,
-        );
-      }
+      const excess = excessOf(limits, length, this.#commandBytes);
+      if (excess !== null) this.#oversize(excess);
 
       const bulkEnd = at + length;
       if (bulkEnd + 2 > end) {

@@ -4,11 +4,19 @@ import type { Args } from "../../../data/engine/contract.ts";
 
 /** They are all dispatched in one turn. */
 const MAX_COMMANDS = 10_000;
+/** A word of two bytes in the body takes a hundred in memory. */
+const MAX_WORDS = 1_000_000;
 
 const NOT_A_COMMAND = new Failure("ERR a command is an array of strings, numbers and booleans");
 const NOT_A_BATCH = new Failure(`ERR the body must be an array of 1 to ${MAX_COMMANDS} commands`);
+const TOO_MANY_WORDS = new Failure(`ERR a request may have ${MAX_WORDS} arguments: send it in parts`);
 
 const STRING_OR_INTEGER = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g;
+
+function hasTooManyWords(items: readonly unknown[]): boolean {
+  let words = 0;
+  return items.some((item) => (words += Array.isArray(item) ? item.length : 1) > MAX_WORDS);
+}
 
 /** Integers that a double would round become strings. */
 function parse(body: Buffer): unknown {
@@ -16,7 +24,9 @@ function parse(body: Buffer): unknown {
   try {
     const value: unknown = JSON.parse(text);
     const isRounded = (word: unknown): boolean => typeof word === "number" && Math.abs(word) >= 2 ** 53;
-    if (!Array.isArray(value) || !value.flat().some(isRounded)) return value;
+    if (!Array.isArray(value)) return value;
+    if (hasTooManyWords(value)) return TOO_MANY_WORDS;
+    if (!value.flat().some(isRounded)) return value;
     return JSON.parse(text.replace(STRING_OR_INTEGER, (token) => (token[0] === '"' ? token : `"${token}"`)));
   } catch (error) {
     if (error instanceof SyntaxError) return new Failure(`ERR the body is not JSON: ${error.message}`);

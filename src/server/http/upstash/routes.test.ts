@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { memoryLog } from "../../resp/client.testkit.ts";
 import { FakeNode } from "../../resp/fake-node.testkit.ts";
 import { RespServer } from "../../resp/server.ts";
@@ -105,6 +105,20 @@ test("SELECT lasts for its request, so it is refused if no command follows it", 
       ["CLIENT", "INFO"],
     ]),
   ).toEqual([200, [{ result: "OK" }, { result: expect.stringContaining(" db=1 ") }]]);
+});
+
+test("a command has the size limits of the Redis port, and a request has a limit of words", async () => {
+  const { options } = resp;
+  const { maxBulkBytes, maxCommandBytes } = options;
+  onTestFinished(() => void Object.assign(options, { maxBulkBytes, maxCommandBytes }));
+  Object.assign(options, { maxBulkBytes: 100, maxCommandBytes: 1000 });
+  const commands = [["ECHO", "x".repeat(101)], ["MGET", ...Array.from({ length: 20 }, () => "k")], ["PING"]];
+  expect(await ask("/pipeline", commands)).toEqual([
+    200,
+    [error(/argument of 101 bytes/), error(/limit of 1000 bytes/), { result: "PONG" }],
+  ]);
+  expect(await ask("/multi-exec", commands)).toEqual([400, error(/argument of 101 bytes/)]);
+  expect(await ask("/", `["MGET"${",1".repeat(1_000_000)}]`)).toEqual([400, error(/1000000 arguments/)]);
 });
 
 test("tokens have their users' roles", async () => {
