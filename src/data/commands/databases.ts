@@ -32,6 +32,9 @@ const MOVE_FACTS = {
   run: () => OTHER_DATABASE,
 } as const;
 
+const refusalOfMove = ([, index]: CommandCall["args"]): Failure | null =>
+  failureOrNull(parseDatabase(index!));
+
 /** `.move key database key`: MOVE, with the key once for each database. */
 const moveBetween = writeCommand({
   ...MOVE_FACTS,
@@ -63,7 +66,8 @@ export const databaseCommands: readonly CommandSpec[] = [
     arity: 3,
     keyFlags: ["RW access update"],
     forClients: false,
-    validate: ([, index]) => failureOrNull(parseDatabase(index!)),
+    validate: refusalOfMove,
+    run: (args) => refusalOfMove(args) ?? OTHER_DATABASE,
   }),
   moveBetween,
 ];
