@@ -39,6 +39,7 @@ const explanation = z.looseObject({
     .extend({ mode: z.string(), fanout: z.int(), stop: z.string(), k: z.int(), feedback: z.boolean() })
     .optional(),
   ranges: said.optional(),
+  size: said.optional(),
   risk: said.nullable(),
   staleness: said.nullable(),
   leaders: z
