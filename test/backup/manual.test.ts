@@ -23,10 +23,12 @@ import { Folder } from "../../src/server/backup/storage/folder.ts";
 import { choosePoint, withPoint } from "../../src/cli/backup/choose.ts";
 import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../src/core/recovery-leap.ts";
+import { call } from "../../src/data/data.testkit.ts";
 import { linkTo, type Piece } from "../../src/data/engine/backup-pieces.ts";
 import { newCollectionHeader } from "../../src/data/engine/header.ts";
 import { SET } from "../../src/data/types/set/sets.ts";
 import { createNode } from "../../src/create-node.ts";
+import { Node } from "../../src/node/node.ts";
 import { Restores } from "../../src/server/backup/cluster/restores.ts";
 
 const page = readFileSync(new URL("../../docs/operating/backups.md", import.meta.url), "utf8");
@@ -412,6 +414,43 @@ test("every moment of --follow equals a backup taken then, and outlives a droppe
   expect(await cli("backup verify backups-f")).toContain("sound");
   await cli("backup prune backups-f --keep 1");
   expect(filesOf("backups-f/changes")).toHaveLength(1);
+});
+
+test("a backup and its moments have the elements that no waiter has collected", async () => {
+  const readied = vi.spyOn(Node.prototype, "whenReady");
+  const { cli, send, env } = await start();
+  const node = readied.mock.contexts.at(-1) as Node;
+  readied.mockRestore();
+  /** An attempt of a waiter whose node does nothing else. */
+  const attempt = (waiter: string, key: string) =>
+    new Promise((done) =>
+      node.execute(call(".wish-turn", waiter.padEnd(11, "-"), "blpop", key, 0), {}, done),
+    );
+  for (const key of ["early", "taken", "late"]) await attempt(key, key);
+  await send("rpush early a");
+  await send("rpush taken a b");
+  const { run, printed, signal } = fakeProcess({ env });
+  const ended = run(...wordsOf("backup backups-o --follow --resolution 100ms"));
+  onTestFinished(() => signal("SIGTERM"));
+  await printed(/^backup /);
+  const repository = new Repository(new Folder(join(root, "backups-o")));
+  const [first] = await repository.ids();
+  await attempt("taken", "taken");
+  await send("rpush late a b");
+  const pushedAt = Date.now();
+  await expect
+    .poll(async () => (await choosePoint(repository, [], undefined)).time)
+    .toBeGreaterThan(pushedAt);
+  signal("SIGTERM");
+  expect(await ended).toBe(0);
+
+  const restored = async (flags: string): Promise<unknown[]> => {
+    await send("flushall");
+    await cli(`restore backups-o${flags}`);
+    return Promise.all(["early", "taken", "late"].map((key) => send(`lrange ${key} 0 -1`)));
+  };
+  expect(await restored(` --at ${first}`)).toEqual([["a"], ["a", "b"], []]);
+  expect(await restored("")).toEqual([["a"], ["b"], ["a", "b"]]);
 });
 
 test("a test restore notices keys that did not arrive", async () => {

@@ -103,6 +103,7 @@ function* copy(records: RecordWriter, args: Args, context: ShardContext): Work {
   if (elementCount(header) > MAX_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;
   const space = newElementSpace(context.version);
   yield* inPieces(context.loaded[0]?.entries ?? [], ({ id, value }) => records.put(space, id, value));
+  context.shard.offered.noteReplacement(to);
   storeKey(records, context, to, old, withNewCollectionId(header, context.version));
   return 1;
 }

@@ -60,8 +60,10 @@ function expireCommand(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
       const header = findKeyToWrite(records, context, key);
       const refusal = header && dataTypeOf(headerType(header)).whyNoExpiry;
       if (refusal) return refusal;
+      const current = header === undefined ? 0 : expiryInEffect(records, context, key, header);
+      if (!permits(conditions, moment, current)) return 0;
+      context.shard.offered.noteExpiry(key, Math.max(moment, 1));
       if (header === undefined) return 0;
-      if (!permits(conditions, moment, expiryInEffect(records, context, key, header))) return 0;
       if (moment <= context.time) removeKey(records, context, key, header);
       else storeKey(records, context, key, header, withExpiry(header, context.version, moment), unit);
       return 1;
@@ -131,6 +133,7 @@ export const expiringCommands: readonly CommandSpec[] = [
     run(records, args, context) {
       const key = keyArg(args, 0);
       const header = findKeyToWrite(records, context, key);
+      context.shard.offered.noteExpiry(key, 0);
       if (header === undefined || expireAt(header) === 0) return 0;
       storeKey(records, context, key, header, withExpiry(header, context.version, 0));
       return 1;

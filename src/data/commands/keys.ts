@@ -9,7 +9,14 @@ import { allKeys, type CommandFacts, firstTwoKeys, readCommand, writeCommand } f
 import { NO_SUCH_KEY } from "../engine/failures.ts";
 import { expireAt, headerType, typeName, withExpiry } from "../engine/header.ts";
 import { renames } from "../engine/key-events.ts";
-import { findKey, findKeyToReplace, findKeyToWrite, forgetKey, removeKey, storeKey } from "../engine/keys.ts";
+import {
+  findKey,
+  findKeyToReplace,
+  findKeyToWrite,
+  forgetKey,
+  clearFoundKey,
+  storeKey,
+} from "../engine/keys.ts";
 import { transfer } from "../engine/plans.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { inPieces } from "../engine/work.ts";
@@ -33,7 +40,7 @@ function move(records: RecordWriter, args: Args, context: ShardContext, replace:
   if (from === to) return false;
   const old = findKeyToWrite(records, context, to);
   if (old !== undefined && !replace) return false;
-  if (old !== undefined) removeKey(records, context, to, old);
+  clearFoundKey(records, context, to, old);
   forgetKey(records, context, from, header);
   storeKey(records, context, to, undefined, withExpiry(header, context.version, expireAt(header)));
   return true;
@@ -54,9 +61,8 @@ const delCommand = (facts: CommandFacts): CommandSpec =>
       yield* inPieces(args, (arg) => {
         const key = binaryString(arg);
         const header = findKeyToReplace(records, context, key);
-        if (header === undefined) return;
-        removeKey(records, context, key, header);
-        removed++;
+        clearFoundKey(records, context, key, header);
+        if (header !== undefined) removed++;
       });
       return removed;
     },

@@ -108,7 +108,17 @@ export function removeKey(records: RecordWriter, context: ShardContext, key: str
 
 /** Removes the key, if it exists. */
 export function clearKey(records: RecordWriter, context: ShardContext, key: string): void {
-  const old = findKeyToReplace(records, context, key);
+  clearFoundKey(records, context, key, findKeyToReplace(records, context, key));
+}
+
+/** Like `clearKey`, after the look-up. Even an absent key may have elements on offer, which must not return. */
+export function clearFoundKey(
+  records: RecordWriter,
+  context: ShardContext,
+  key: string,
+  old: Header | undefined,
+): void {
+  context.shard.offered.noteReplacement(key);
   if (old !== undefined) removeKey(records, context, key, old);
 }
 
@@ -187,6 +197,7 @@ export function storeKey(
   context.shard.history.noteSet(key, header, givenIn !== null);
   const type = headerType(header);
   if (type === LIST || type === SORTED_SET) context.shard.stockedKeys?.add(key);
+  else context.shard.offered.noteReplacement(key);
 }
 
 /**
@@ -237,7 +248,7 @@ export function storeString(
   givenIn: ExpiryUnit | null = null,
 ): void {
   if (expiry !== 0 && expiry <= context.time) {
-    if (old !== undefined) removeKey(records, context, key, old);
+    clearFoundKey(records, context, key, old);
     return;
   }
   const header = newHeader(STRING, context.version, expiry, value.length);

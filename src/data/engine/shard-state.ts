@@ -10,6 +10,7 @@ import type { CommandContext } from "./contract.ts";
 import { keySpaceOf, expirySpaceOf } from "./header.ts";
 import { History, type HistoryLimits } from "./history.ts";
 import { NodeSessions } from "./node-sessions.ts";
+import { OfferedKeys } from "./offered-keys.ts";
 import { Timeline } from "./timeline.ts";
 import type { RecordReader } from "../../core/records.ts";
 import { OpenTransactions } from "./open-transactions.ts";
@@ -63,6 +64,8 @@ export class ShardState {
    * Null where nobody serves waiters: in trial runs, and before all nodes are upgraded.
    */
   stockedKeys: Set<string> | null = null;
+  /** Not part of the meta. It has no keys where nobody serves waiters. */
+  readonly offered = new OfferedKeys();
   /** Number of the last command. */
   version = 0;
   /**

@@ -45,7 +45,7 @@ export class TrialRecords implements RecordWriter {
   }
 
   /** Makes the changes real. */
-  *writeTo(records: RecordWriter): Task<void> {
+  *writeTo(records: Pick<RecordWriter, "put" | "delete" | "drop">): Task<void> {
     let written = 0;
     for (const [space, changes] of this.#changes) {
       for (const [id, value] of changes) {

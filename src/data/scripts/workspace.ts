@@ -64,6 +64,8 @@ export class Workspace implements RecordWriter {
    * Since `COSTS_VERSION`, a command is also charged for computation and is subject to the command limits.
    */
   readonly #isMetered: boolean;
+  /** How many notes about offered keys the operation had before the script. */
+  readonly #earlierNotes: number;
   #accesses = 0;
   #bufferedBytes = 0;
   #nextPause: number;
@@ -81,6 +83,7 @@ export class Workspace implements RecordWriter {
     this.limits = this.#isMetered ? LIMITS : OLD_LIMITS;
     this.#nextPause = this.limits.accessesPerTurn;
     this.#counts = { keys: shard.keys, collections: shard.collections };
+    this.#earlierNotes = shard.offered.notes.length;
     shard.history.holdBack();
   }
 
@@ -95,6 +98,7 @@ export class Workspace implements RecordWriter {
    */
   discard(): void {
     Object.assign(this.#context.shard, this.#counts);
+    this.#context.shard.offered.notes.length = this.#earlierNotes;
     this.#context.shard.history.release(false);
   }
 

@@ -63,7 +63,7 @@ import { refusesGrowth } from "./eviction/refusal.ts";
 import { CountedRecords } from "./eviction/counted-records.ts";
 import { OFFERS_VERSION } from "../engine/blocking.ts";
 import { Offers } from "../commands/pops/offers.ts";
-import { reviewsOffers, WaiterService } from "./serving-waiters.ts";
+import { keysOfOffers, reviewsOffers, WaiterService } from "./serving-waiters.ts";
 import { declaredKeysOf } from "../engine/scope.ts";
 
 export type RunStep =
@@ -203,7 +203,10 @@ export class ShardMachine {
     invariant(!this.busy, "a batch was started in the middle of another one");
     this.#state.advance(batch.time, batch.clusterVersion ?? 1);
     const servesWaiters = (batch.clusterVersion ?? 1) >= OFFERS_VERSION;
-    this.#state.stockedKeys = servesWaiters ? (this.#state.stockedKeys ?? new Set()) : null;
+    if (servesWaiters !== (this.#state.stockedKeys !== null)) {
+      this.#state.stockedKeys = servesWaiters ? new Set() : null;
+      this.#state.offered.keys = keysOfOffers(servesWaiters ? new Offers(this.#records).all() : []);
+    }
     this.#run = new BatchRun(this.#records, this.#state, this.#applying, batch, observer, () => {
       this.#run = null;
     });
@@ -381,10 +384,10 @@ export class BatchRun {
   }
 
   #serveWaiters(after: Operation): Work<void> | null {
-    const { stockedKeys } = this.#state;
+    const { stockedKeys, offered } = this.#state;
     if (stockedKeys === null) return null;
     const reviews = reviewsOffers(after);
-    if (!reviews && stockedKeys.size === 0) return null;
+    if (!reviews && stockedKeys.size === 0 && offered.notes.length === 0) return null;
     return new WaiterService(this.#records, this.#context, this.#batch).run(reviews);
   }
 
@@ -437,11 +440,15 @@ export class BatchRun {
     return null;
   }
 
-  #taskOf(transaction: Transaction): Task<Reply> {
+  *#taskOf(transaction: Transaction): Task<Reply> {
+    if (transaction.step?.type === "prepare" && this.#state.offered.keys.size > 0) {
+      const recall = new WaiterService(this.#records, this.#context, this.#batch).recallFor(transaction);
+      while (recall.next().done !== true) yield PAUSE;
+    }
     const { seed, maxValueBytes, clusterVersion = 1 } = this.#batch;
     const conditions = { time: this.#state.logTime, seed, maxValueBytes, clusterVersion };
     this.#context.begin(conditions, this.#position);
-    return transact({ records: this.#records, context: this.#context, conditions }, transaction);
+    return yield* transact({ records: this.#records, context: this.#context, conditions }, transaction);
   }
 
   #goOn(operation: Operation, task: Task<Reply>): LoadStep | PauseStep | null {

@@ -197,6 +197,7 @@ export function removeAllKeys(records: RecordWriter, _args: Args, context: Shard
   shard.epoch++;
   shard.noteRemovalOfAll();
   shard.history.noteFlush();
+  shard.offered.noteFlush();
   shard.keys = 0;
   shard.collections = 0;
   return OK;

@@ -1,15 +1,24 @@
-/** P5 to P7 of data/commands/pops/SPEC.md, on one shard. */
+/** P5 to P8 of data/commands/pops/SPEC.md, on one shard. */
 import { expect, test } from "vitest";
 import { groupId, nodeId } from "../../core/ids.ts";
-import { call, type Plain, Shard } from "../data.testkit.ts";
+import { GRACE_MS } from "../commands/pops/line.ts";
+import { call, type Plain, plain, Shard } from "../data.testkit.ts";
 import { NO_CLAIM } from "../engine/holds.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
-import { attemptId } from "../engine/transaction-steps.ts";
+import { attemptId, VERDICT } from "../engine/transaction-steps.ts";
+import { evaluate } from "../scripts/scripts.testkit.ts";
 
 /** Each waiter has an owner of its own. */
 const attempt = (shard: Shard, waiter: string, command: string, name = ".wish-turn"): Plain =>
   shard.run(name, waiter.padEnd(11, "-"), ...command.split(" "));
 const elements = (shard: Shard, key = "l"): Plain => shard.run("lrange", key, 0, -1);
+const PREPARE = {
+  type: "prepare",
+  waits: false,
+  decider: groupId(2),
+  timeoutMs: 1,
+  later: NO_CLAIM,
+} as const;
 
 test("P5: waiters are served in order after the whole transaction, once each, and leave no record", () => {
   const shard = new Shard();
@@ -53,18 +62,86 @@ test.each([
     const id = attemptId(1, nodeId(1), 1);
     attempt(shard, "a", `blpop ${key} 0`);
     shard.run("rpush", key, "x");
-    const prepare = {
-      type: "prepare",
-      id,
-      waits: false,
-      decider: groupId(2),
-      timeoutMs: 1,
-      later: NO_CLAIM,
-    } as const;
+    const prepare = { ...PREPARE, id };
     if (isHeld) shard.order({ kind: "transaction", step: prepare, watched: [], calls: [call("llen", key)] });
     shard.write(closing);
     expect([shard.machine.hasOffers, shard.machine.keys]).toEqual([isHeld, isHeld ? 0 : 1]);
     shard.order({ kind: "transaction", step: { type: "finish", id, commit: true }, watched: [], calls: [] });
     expect([shard.machine.hasOffers, shard.machine.keys]).toEqual([false, 1]);
   }
+});
+
+/** Lets the offers become overdue. */
+function giveUp(shard: Shard): void {
+  shard.time += GRACE_MS;
+  shard.run(".expire");
+}
+
+/** `x` is on offer from `l`, and `y` from `z`. Both keys are absent, and the shard has restarted since. */
+function offering(): Shard {
+  const shard = new Shard();
+  attempt(shard, "a", "blpop l 0");
+  attempt(shard, "b", "bzpopmin z 0");
+  shard.write(call("rpush", "l", "x"), call("zadd", "z", 1, "y"), call("rpush", "other", "o"));
+  shard.write(call("zadd", "scores", 1, "o"), call("set", "text", "o"));
+  return new Shard(shard.records.snapshot(), shard.machine.encodeMeta());
+}
+
+test.each([
+  ["del l z", [], []],
+  ["unlink l; rpush l o", ["o"], ["y"]],
+  [".flush", [], []],
+  ["set l v px 1; sadd z v; srem z v", [], []],
+  ["set l v pxat 1; bitop not z none", [], []],
+  ["rename other l; copy scores z replace", ["o"], ["o"]],
+  ["sort other alpha store l; zunionstore z 1 scores", ["o"], ["o"]],
+  ["sinterstore l none; zunionstore z 1 none", [], []],
+  ["pexpire l 5; expire z -1; persist z", [], []],
+  ["pexpire l 5; persist l; pexpire z 5 xx", ["x"], ["y"]],
+  ["set l v xx; msetnx z v text v; del other", ["x"], ["y"]],
+])("P8: after %s, offers that return leave %j and %j", (commands, list, members) => {
+  const [abandoned, collected] = [offering(), offering()];
+  for (const shard of [abandoned, collected])
+    for (const [name, ...words] of commands.split("; ").map((command) => command.split(" ")))
+      shard.run(name!, ...words);
+  giveUp(abandoned);
+  expect([elements(abandoned), abandoned.run("zrange", "z", 0, -1)]).toEqual([list, members]);
+  expect(abandoned.records.spaces.has("w")).toBe(false);
+  checkRecords(abandoned);
+  expect(attempt(collected, "a", "blpop l 0")).toEqual([["l", "x"]]);
+});
+
+test("P8: a deletion counts if its script or transaction takes effect, and only for earlier offers", () => {
+  const shard = offering();
+  const undone = "redis.call('del', 'z') string.rep('x', 2^30)";
+  shard.order({ kind: "transaction", mode: "rehearsal", watched: [], calls: [call("del", "z")] });
+  expect(evaluate(shard, undone)).toHaveProperty("error");
+  attempt(shard, "c", "blpop l 0");
+  evaluate(shard, "redis.call('del', 'l') redis.call('rpush', 'l', 'later')");
+  giveUp(shard);
+  expect([elements(shard), shard.run("zrange", "z", 0, -1)]).toEqual([["later"], ["y"]]);
+});
+
+test("P8: an element returns with the time to live that its key had, or was given since", () => {
+  const shard = new Shard();
+  const moment = shard.time + 60_000;
+  attempt(shard, "a", "blpop l 0");
+  attempt(shard, "b", "blpop m 0");
+  shard.transaction([call("rpush", "l", "x"), call("pexpireat", "l", moment)]);
+  shard.write(call("rpush", "m", "x"), call("pexpireat", "m", moment));
+  shard.run(".line-leave", "list", "a".padEnd(11, "-"), "l");
+  giveUp(shard);
+  expect([shard.run("pexpiretime", "l"), shard.run("pexpiretime", "m")]).toEqual([moment, moment]);
+  checkRecords(shard);
+});
+
+test.each([
+  ["RENAME or MOVE", call(".export", "l"), 4],
+  ["SWAPDB", call(".list-shard", "l", "", 9), 5],
+])("P7: offers return before %s reads their keys for another shard", (_what, asked, keys) => {
+  const shard = offering();
+  const step = { ...PREPARE, id: attemptId(1, nodeId(1), 1) };
+  const verdict = shard.order({ kind: "transaction", step, watched: [], calls: [asked] });
+  expect(shard.machine.keys).toBe(keys);
+  expect(verdict).toEqual([VERDICT.done, [plain(shard.read(asked))]]);
 });

@@ -8,9 +8,10 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { OperationContext } from "../commands/operation-context.ts";
 import { GRACE_MS, hasLine, Line, ownerOf, type Wish } from "../commands/pops/line.ts";
 import { type Offer, Offers } from "../commands/pops/offers.ts";
-import { type Kind, kindOf, peekOf, popFrom, returnOf } from "../commands/pops/pop.ts";
-import type { BatchHeader, Operation } from "../engine/batch.ts";
-import { headerType } from "../engine/header.ts";
+import { type Kind, kindOf, peekOf, popFrom, returnOffer } from "../commands/pops/pop.ts";
+import type { BatchHeader, Operation, Transaction } from "../engine/batch.ts";
+import { expireAt, headerType } from "../engine/header.ts";
+import { holdsWholeShard } from "../engine/holds.ts";
 import { findKey } from "../engine/keys.ts";
 import { sizeOfReply } from "../engine/meter.ts";
 import type { Words } from "../engine/plans.ts";
@@ -37,6 +38,9 @@ export const reviewsOffers = (operation: Operation): boolean =>
     ? operation.spec.housekeeping && REVIEWING_COMMANDS.has(operation.spec.name)
     : operation.step?.type === "finish";
 
+export const keysOfOffers = (offers: readonly Offer[]): Set<string> =>
+  new Set(offers.map(({ key }) => binaryString(key)));
+
 export class WaiterService {
   readonly #records: RecordWriter;
   readonly #context: OperationContext;
@@ -53,7 +57,8 @@ export class WaiterService {
   *run(reviews: boolean): Work<void> {
     const { shard } = this.#context;
     this.#context.begin(this.#batch, 0);
-    if (reviews) yield* this.#review();
+    if (shard.offered.notes.length > 0) this.#updateExpiries();
+    if (reviews) yield* this.#review((key) => !this.#isOpen(key));
     for (const key of shard.stockedKeys!) {
       const kind = this.#kindAt(key);
       if (kind !== null && hasLine(this.#records, kind, key) && this.#isOpen(key) && !this.#isHeld(key))
@@ -63,11 +68,37 @@ export class WaiterService {
     shard.stockedKeys!.clear();
   }
 
+  /** Returns the offers of the keys that the transaction is about to copy to another shard. */
+  *recallFor({ calls }: Transaction): Work<void> {
+    const takesAll = calls.some(holdsWholeShard);
+    const exported = new Set(
+      calls.filter(({ spec }) => spec.name === ".export").map(({ args }) => binaryString(args[0]!)),
+    );
+    if (!takesAll && exported.size === 0) return;
+    this.#context.begin(this.#batch, 0);
+    yield* this.#review((key) => takesAll || exported.has(key));
+  }
+
+  /** Lets offered elements end with their keys. They can still be collected, as they were popped before. */
+  #updateExpiries(): void {
+    const context = this.#context;
+    const expiries = new Map<string, number>();
+    for (const { key, expiry } of context.shard.offered.notes.splice(0))
+      if (!context.isDue(expiries.get(key) ?? 0)) expiries.set(key, expiry);
+    const offers = new Offers(this.#records);
+    for (const offer of offers.all()) {
+      const expiry = expiries.get(binaryString(offer.key)) ?? offer.expiry;
+      if (expiry !== offer.expiry && !context.isDue(offer.expiry)) offers.set({ ...offer, expiry });
+    }
+    offers.save(this.#records);
+  }
+
   *#serve(kind: Kind, name: string): Work<void> {
     const { shard, time } = this.#context;
     const key = binaryBytes(name);
     const line = new Line(this.#records, kind, key, time);
     const offers = new Offers(this.#records);
+    const expiry = expireAt(findKey(this.#records, this.#context, name)!);
     let isStocked = true;
     for (let first = line.first(); first !== undefined && isStocked; first = line.first()) {
       const { waiter, rank, wish, hasLapsed } = first;
@@ -77,7 +108,8 @@ export class WaiterService {
         if (isServed) {
           const { commands, reply } = popFrom([key], wish.end, wish.count).take(key, []);
           const taken = reply([yield* this.#execute(commands[0]!)]);
-          offers.add({ waiter, key, wish, rank, deadline: time + GRACE_MS, taken });
+          offers.set({ waiter, key, wish, rank, deadline: time + GRACE_MS, expiry, taken });
+          shard.offered.keys.add(name);
           this.#context.noteExpiry(time + GRACE_MS);
           isStocked = this.#kindAt(name) !== null;
         }
@@ -99,20 +131,20 @@ export class WaiterService {
   }
 
   /** Returns the offers that are overdue, and those whose keys are about to move. */
-  *#review(): Work<void> {
-    const { time } = this.#context;
+  *#review(moves: (key: string) => boolean): Work<void> {
+    const { shard, time } = this.#context;
+    if (shard.offered.keys.size === 0) return;
     const offers = new Offers(this.#records);
-    if (offers.size === 0) return;
     // The log time may have been set back since.
     const isOverdue = ({ deadline }: Offer): boolean =>
       deadline <= time || deadline > time + GRACE_MS + MAX_LEAD_MS;
-    // The last one returns first, so that the elements are in their old order.
-    const all = offers.all().sort((a, b) => b.rank - a.rank);
+    const all = offers.lastFirst();
+    shard.offered.keys = keysOfOffers(all);
     const silent = new Set(all.filter(isOverdue).map(ownerAndKeyOf));
     for (const offer of all) {
       const name = binaryString(offer.key);
       const isAbandoned = silent.has(ownerAndKeyOf(offer));
-      if ((isAbandoned || !this.#isOpen(name)) && !this.#isHeld(name)) {
+      if ((isAbandoned || moves(name)) && !this.#isHeld(name)) {
         offers.delete(offer.waiter);
         yield* this.#takeBack(offer, isAbandoned);
       } else this.#context.noteExpiry(isOverdue(offer) ? time + RETRY_MS : offer.deadline);
@@ -126,8 +158,7 @@ export class WaiterService {
     const { shard, time } = this.#context;
     const name = binaryString(key);
     this.#beginStep();
-    // This fails only if the key has been replaced by another type, which would have removed the elements too.
-    yield* this.#execute(returnOf(offer));
+    yield* returnOffer(offer, commandNamed, this.#records, this.#context);
     const line = new Line(this.#records, kindOf(wish.end), key, time);
     if (isAbandoned) {
       // If their process is alive after all, they hear of it and join again.

@@ -20,6 +20,7 @@ import { spanOfKey } from "../../data/merging/address.ts";
 import { ITEMS } from "../../data/merging/items.ts";
 import { keysOf, stateOf } from "./cluster/cut.ts";
 import { joinedChunks } from "./cluster/leaderless-chunks.ts";
+import { withOffersReturned } from "./cluster/returned-offers.ts";
 import { type Chunks, type Ranges, snapshotChunks } from "./cluster/snapshot-chunks.ts";
 import type { Amount } from "../../core/amount.ts";
 
@@ -134,8 +135,10 @@ class Replay {
     for (const [at, { group, chunks }] of origins.entries()) {
       const shard = new RebuiltShard(level, group);
       this.#shards.set(group, shard);
-      for await (const chunk of getAll(chunks)) await shard.apply(decodeChanges(chunk));
+      // The first chunk has the meta, which the keys need. The others may replace records of the keys.
+      for await (const chunk of getAll(chunks.slice(0, 1))) await shard.apply(decodeChanges(chunk));
       await load(shard, shards[at]!, spec.conflicts !== null, getAll);
+      for await (const chunk of getAll(chunks.slice(1))) await shard.apply(decodeChanges(chunk));
     }
   }
 
@@ -148,7 +151,7 @@ class Replay {
       const state = states[at]!;
       const chunks: Chunks =
         spec.conflicts === null
-          ? snapshotChunks(ranges, keysOf(state, states))
+          ? snapshotChunks(await withOffersReturned(ranges, state), keysOf(state, states))
           : joinedChunks([{ items: snapshotChunks(ranges, { type: "items" }), knows: EMPTY_CONTEXT }]);
       const hashes: string[] = [];
       for await (const chunk of chunks) {

@@ -4,7 +4,7 @@ import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { allKeys, readCommand, writeCommand } from "../../engine/define.ts";
-import { isWork, type Work } from "../../engine/work.ts";
+import type { Work } from "../../engine/work.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { openList } from "../../types/list/list.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
@@ -12,7 +12,7 @@ import { openSortedSet } from "../../types/sorted-set/sorted-set.ts";
 import { answering } from "../../engine/plans.ts";
 import { ENDS, Line, SINGLE_FILE_MS, type Wish } from "./line.ts";
 import { type Offer, Offers } from "./offers.ts";
-import { returnOf } from "./pop.ts";
+import { returnOffer } from "./pop.ts";
 
 /**
  * Replies of `.turn`: no element for this waiter; an element, but other waiters go first; the waiter may pop;
@@ -119,10 +119,7 @@ export const lineCommands = (named: (name: string) => CommandSpec): readonly Com
       for (const key of keys) {
         const offer = takeOffer(records, waiter!, key);
         if (offer !== undefined) {
-          const [name, ...args] = returnOf(offer);
-          context.shard.history.command = named(name).id;
-          const result = named(name).run(records, args, context);
-          if (isWork(result)) yield* result;
+          yield* returnOffer(offer, named, records, context);
           context.shard.stockedKeys?.add(binaryString(key));
         }
         const { line, size } = open(records, [kind!, waiter!, key], context);

@@ -15,9 +15,14 @@ export interface Offer {
   readonly rank: number;
   /** The log time at which the elements return to their key. */
   readonly deadline: number;
+  /** When the elements end with their key, if they are not collected; 0: never. */
+  readonly expiry: number;
   /** The reply of the waiter's command. */
   readonly taken: Reply;
 }
+
+/** Where the offers are stored. */
+export const OFFER_RECORDS = { space: LINES_SPACE, prefix: "f" } as const;
 
 /** The offers of a shard, at most one for each waiter. An instance is valid for one command. */
 export class Offers {
@@ -25,8 +30,8 @@ export class Offers {
   readonly #tree: Tree;
 
   constructor(records: RecordReader) {
-    this.#draft = new Draft(records, LINES_SPACE, Infinity);
-    this.#tree = new Tree(this.#draft, "f");
+    this.#draft = new Draft(records, OFFER_RECORDS.space, Infinity);
+    this.#tree = new Tree(this.#draft, OFFER_RECORDS.prefix);
   }
 
   get size(): number {
@@ -51,12 +56,19 @@ export class Offers {
     });
   }
 
-  add({ waiter, key, wish, rank, deadline, taken }: Offer): void {
+  /** In the order in which they have to return, so that the elements of a list keep theirs. */
+  lastFirst(): Offer[] {
+    return this.all().sort((a, b) => b.rank - a.rank);
+  }
+
+  /** Replaces the waiter's offer, if it has one. */
+  set({ waiter, key, wish, rank, deadline, expiry, taken }: Offer): void {
     const writer = new ByteWriter(192);
     writer.bytes(key);
     writeWish(writer, wish);
     writer.varint(rank);
     writer.varint(deadline);
+    writer.varint(expiry);
     encodeReply(writer, taken);
     this.#tree.set(waiter, writer.finish());
   }
@@ -79,6 +91,7 @@ function decodeOffer(waiter: Uint8Array, value: Uint8Array): Offer {
     wish: readWish(reader),
     rank: reader.varint(),
     deadline: reader.varint(),
+    expiry: reader.varint(),
     taken: decodeReply(reader),
   };
 }

@@ -1,11 +1,16 @@
 /** Defines multi-key pops on lists and sorted sets in terms of single-key commands. */
 import { entriesOf } from "../../../api/types/sorted-set/calls.ts";
-import { binaryBytes } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
 import { countArg, optionName } from "../../engine/arguments.ts";
 import type { NamedCall } from "../../engine/blocking.ts";
-import type { Args } from "../../engine/contract.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
+import { withExpiry } from "../../engine/header.ts";
+import { findKey, storeKey } from "../../engine/keys.ts";
+import type { ShardContext } from "../../engine/shard-state.ts";
+import { isWork, type Work } from "../../engine/work.ts";
 import { moveApart, parseWay } from "../../types/list/ends.ts";
 import type { Acts, Plan, Words } from "../../engine/plans.ts";
 import type { Wish } from "./line.ts";
@@ -49,10 +54,22 @@ export function peekOf(key: Uint8Array, end: End, count: number): Words {
   return [kindOf(end) === "list" ? "lrange" : "zrange", key, ...range.map((at) => binaryBytes(String(at)))];
 }
 
-/** The write that returns the elements of an offer to their key. */
-export function returnOf({ key, wish, taken }: Offer): Words {
+/** Returns the elements of an offer to their key, unless that has been deleted, replaced or has expired. */
+export function* returnOffer(
+  { key, wish, expiry, taken }: Offer,
+  named: (name: string) => CommandSpec,
+  records: RecordWriter,
+  context: ShardContext,
+): Work<void> {
+  if (context.isDue(expiry)) return;
+  const needsExpiry = expiry !== 0 && findKey(records, context, binaryString(key)) === undefined;
   const { name, args } = popFrom([key], wish.end, wish.count).putBack(taken)!;
-  return [name, ...args];
+  context.shard.history.command = named(name).id;
+  const pushed = named(name).run(records, args, context);
+  if (isWork(pushed)) yield* pushed;
+  const header = needsExpiry ? findKey(records, context, binaryString(key)) : undefined;
+  if (header !== undefined)
+    storeKey(records, context, binaryString(key), header, withExpiry(header, context.version, expiry));
 }
 
 /** Without a count the reply is flat: the key, and the element or the member and its score. */

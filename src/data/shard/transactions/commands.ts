@@ -146,6 +146,7 @@ function* importKey(records: RecordWriter, args: Args, context: ShardContext): W
   const header = withNewCollectionId(source, context.version);
   const space = elementSpace(header);
   yield* inPieces(elements, ({ id, value }) => records.put(space, id, copyOf(value)));
+  context.shard.offered.noteReplacement(key);
   storeKey(records, context, key, old, header);
   return OK;
 }

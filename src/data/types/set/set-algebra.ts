@@ -18,7 +18,7 @@ import {
 } from "../../engine/elements.ts";
 import { COLLECTION_TOO_LARGE, SYNTAX_ERROR } from "../../engine/failures.ts";
 import { elementCount, type Header, newCollectionHeader, newElementSpace } from "../../engine/header.ts";
-import { EMPTY, findKeyToWrite, removeKey, storeKey } from "../../engine/keys.ts";
+import { EMPTY, findKeyToWrite, clearFoundKey, storeKey } from "../../engine/keys.ts";
 import { type Acts, answering, type Plan, type Words } from "../../engine/plans.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import {
@@ -233,7 +233,7 @@ function* replaceBySet(
 ): Work {
   const old = findKeyToWrite(records, context, key);
   if (members.length === 0) {
-    if (old !== undefined) removeKey(records, context, key, old);
+    clearFoundKey(records, context, key, old);
     return 0;
   }
   const space = newElementSpace(context.version);

@@ -216,6 +216,7 @@ export function* replaceBySortedSet(
     clearKey(records, context, idOf(key));
     return 0;
   }
+  context.shard.offered.noteReplacement(idOf(key));
   const set = new SortedSet(records, context, undefined);
   yield* inPieces(entries, ({ member, score }) => set.put(member, score));
   yield* set.save(records, context, key);

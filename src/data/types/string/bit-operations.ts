@@ -6,7 +6,7 @@ import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { allKeys, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
-import { EMPTY, findKeyToReplace, removeKey, storeString } from "../../engine/keys.ts";
+import { EMPTY, findKeyToReplace, clearFoundKey, storeString } from "../../engine/keys.ts";
 import { answering } from "../../engine/plans.ts";
 import { REDIS_8_VERSION } from "../../engine/redis-8.ts";
 import {
@@ -142,7 +142,7 @@ export const bitopCommand: CommandSpec = writeCommand({
     const key = keyArg(args, 1);
     const old = findKeyToReplace(records, context, key);
     if (result.length > 0) storeString(records, context, key, old, result, 0);
-    else if (old !== undefined) removeKey(records, context, key, old);
+    else clearFoundKey(records, context, key, old);
     return result.length;
   },
 });

@@ -6,8 +6,10 @@ import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { EMPTY } from "../../../data/engine/keys.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { ShardSnapshot } from "../../../node/backup/access.ts";
+import { stateOf } from "./cut.ts";
 import { Journal, newBudget } from "./journal.ts";
 import { PeerCalls } from "./peer-calls.ts";
+import { changesToReopenOffers, withOffersReturned } from "./returned-offers.ts";
 import { accessOf, stored } from "./shards.ts";
 import {
   type Chunks,
@@ -70,7 +72,12 @@ async function* chunksOf(group: GroupId, { source, meta }: Held, wanted: Wanted)
   if (source instanceof Journal) return yield* encodeChanges(group, source.take());
   invariant(wanted.type !== "changes", "changes are read from a journal");
   const ranges: Ranges = (request) => stored((done) => source.range(request, done));
-  yield* wanted.type === "origin" ? hiddenChunks(ranges, group, wanted) : snapshotChunks(ranges, wanted);
+  if (wanted.type === "origin") {
+    yield* hiddenChunks(ranges, group, wanted);
+    yield* encodeChanges(group, await changesToReopenOffers(ranges, stateOf(meta)));
+  } else if (wanted.type === "keys")
+    yield* snapshotChunks(await withOffersReturned(ranges, stateOf(meta)), wanted);
+  else yield* snapshotChunks(ranges, wanted);
 }
 
 export class Holder {

@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Change } from "../changes.ts";
 import { Interruption } from "../errors.ts";
+import { OFFER_RECORDS } from "../../../data/commands/pops/offers.ts";
 import { isElementSpace, isKeySpace } from "../../../data/engine/header.ts";
 import { ITEMS } from "../../../data/merging/items.ts";
 import type { ReplicaRecords } from "../../../node/backup/access.ts";
@@ -44,7 +45,8 @@ export class Journal {
     this.#budget = budget;
     // Indexes are derived from these records. Dropped spaces need no entry: no header refers to them again.
     this.#untap = records.tap((space, id, value) => {
-      if (!isKeySpace(space) && !isElementSpace(space) && space !== ITEMS) return;
+      const isOffer = space === OFFER_RECORDS.space && id.startsWith(OFFER_RECORDS.prefix);
+      if (!isKeySpace(space) && !isElementSpace(space) && space !== ITEMS && !isOffer) return;
       budget.bytes -= this.#open.set(space, id, value);
       if (budget.bytes < 0) this.release(`more than ${MAX_MIB} MiB of them were waiting at one node`);
     });

@@ -42,10 +42,14 @@ const PAGE_BYTES = 256 * 1024;
 /** Each collection takes a trip to the store's threads. */
 const COLLECTIONS_AT_ONCE = 16;
 
-const page = (ranges: Ranges, space: string, from: string, limit = PAGE_RECORDS): Promise<LoadedRange> =>
-  ranges({ space, from, limit, bytes: PAGE_BYTES });
+export const page = (
+  ranges: Ranges,
+  space: string,
+  from: string,
+  limit = PAGE_RECORDS,
+): Promise<LoadedRange> => ranges({ space, from, limit, bytes: PAGE_BYTES });
 
-async function* pages(
+export async function* pages(
   ranges: Ranges,
   space: string,
   first?: LoadedRange,
