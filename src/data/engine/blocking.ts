@@ -52,5 +52,5 @@ export interface Blocking {
    * Releases what the last reply acquired: a wait-queue entry on timeout, or a grant whose caller has
    * disconnected.
    */
-  undo?(reply: Reply): NamedCall | null;
+  undo?(reply: Reply, clusterVersion: number): NamedCall | null;
 }

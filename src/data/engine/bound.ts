@@ -16,7 +16,7 @@ const ADD_LITTLE: ReadonlySet<string> = new Set(
   [
     "getex persist rename renamenx smove move .move .swap-shards eval evalsha fcall .script",
     "hexpire hpexpire hexpireat hpexpireat hpersist hgetex",
-    ".xgroup-setid .xgroup-destroy .xgroup-delconsumer",
+    "xnack .xgroup-setid .xgroup-destroy .xgroup-delconsumer",
     "queue.progress queue.retry queue.pause queue.limit",
     "directory.release directory.report directory.drain directory.resume",
     // Data that exists already must arrive whole.

@@ -18,10 +18,12 @@ const ONLY_ASK: ReadonlySet<string> = new Set(
 /** The internal reads with which the typed client and HTTP fetch a value. */
 const FETCH: ReadonlySet<string> = new Set([".entry", ".versioned"]);
 
-/** Records the hits, misses and uses of a command that has just run, if it is a client's read. */
-export function countRead(spec: CommandSpec, args: Args, context: ShardContext): void {
+/**
+ * Records the hits, misses and uses of a command that has just run, if it is a client's read. A trial run names
+ * the real shard, because its context has a copy.
+ */
+export function countRead(spec: CommandSpec, args: Args, context: ShardContext, shard = context.shard): void {
   if (spec.access !== "read" || (spec.name.startsWith(".") && !FETCH.has(spec.name))) return;
-  const { shard } = context;
   const keys = spec.keys(args);
   // A command may look a key up more than once.
   const misses = Math.min(context.misses, keys.length);

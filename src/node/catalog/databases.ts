@@ -10,9 +10,13 @@ import { type Catalog, clusterVersion, keyspaceNamed } from "./state.ts";
 /** An older node would route keys with the prefix `_db1:` to the database. */
 export const DATABASES_VERSION = 5;
 
-/** A database with the settings that `default` has now. */
+/**
+ * A database with the settings that `default` has now. It gets no size limit, so that a cache in database 0
+ * does not make another database evict its keys.
+ */
 export function databaseLike(home: KeyspaceSpec, database: number): KeyspaceDeclaration {
-  const { replication, replicas, shards, placement, limits, ack, minInSync, answer, order } = home;
+  const { replication, replicas, shards, placement, ack, minInSync, answer, order } = home;
+  const { maxBytes: _maxBytes, eviction: _eviction, ...limits } = home.limits;
   return {
     name: keyspaceOfDatabase(database),
     replication,

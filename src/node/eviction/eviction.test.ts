@@ -3,7 +3,13 @@ import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { Double } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
+import { Shard } from "../../data/data.testkit.ts";
+import { Scheduler } from "../../sim/scheduler.ts";
+import { SimulatedClock } from "../../sim/simulated-clock.ts";
 import { type Asked, Story } from "../../sim/stories.testkit.ts";
+import { commandCall } from "../../sim/workloads/workload.ts";
+import { block } from "../requests/blocked-calls.testkit.ts";
+import { Evictor } from "./evictor.ts";
 import { Victims } from "./victims.ts";
 
 const VALUE = "x".repeat(1000);
@@ -69,6 +75,63 @@ test("keys that are read at a follower survive, also a failover, and the replica
     story.do(name, `mget ${keys}`, { consistency: "stale" }),
   );
   expect(seen).toEqual([seen[0], seen[0], seen[0]]);
+});
+
+test("a key that is read in a transaction over several shards counts as used", () => {
+  const story = cache({});
+  story.do("n1", "set c:hot 1");
+  const calls = [commandCall("get", "c:hot"), commandCall("incr", "plain")];
+  for (let round = 0; round < 6; round++) {
+    story.answers(fill(story, "n1", round * 30, 30));
+    story.host("n1").node!.transaction(calls, [], {}, () => undefined);
+    story.pass(100);
+  }
+  expect(story.do("n1", "mget c:hot c:0 plain")).toEqual(["1", null, "6"]);
+  expect(story.host("n1").node!.metrics().counters["keyspace_hits_total"]).toBeGreaterThanOrEqual(6);
+});
+
+test.each([
+  ["rpush c:l x y", "blpop c:l 0", "lrange c:l 0 -1"],
+  ["zadd c:l 1 x 2 y", "bzpopmin c:l 0", "zrange c:l 0 -1"],
+])("after %s, a full keyspace takes back what a waiter took as it left", (push, pop, read) => {
+  const story = cache({ limits: { maxBytes: 1000 } });
+  const outcomes = new Set<string>();
+  for (let delay = 0; delay < 16; delay++) {
+    story.do("n1", "del c:l c:filler");
+    const waiter = block(story, "n2", pop);
+    story.ask("n1", push);
+    story.ask("n1", `set c:filler ${VALUE}`);
+    story.pass(delay);
+    const leaves = waiter.answers.length === 0;
+    if (leaves) waiter.cancel();
+    story.pass(100);
+    outcomes.add(`${leaves} ${String(story.do("n1", read))}`);
+  }
+  expect(outcomes).toEqual(new Set(["true x,y", "false y"]));
+});
+
+test("a shard that found only held keys evicts them later, also if it had room meanwhile", () => {
+  const scheduler = new Scheduler();
+  const shard = new Shard();
+  const evictor = new Evictor(
+    {
+      clock: new SimulatedClock(scheduler),
+      isLeader: () => true,
+      wantedBound: () => null,
+      propose: (call, done) => done(shard.write(call)[0]!),
+      ask: (call, done) => done(shard.read(call)),
+    },
+    () => shard.machine,
+  );
+  shard.run(".bound", 1, 500, "volatile-lru");
+  shard.run("set", "volatile", 1, "ex", 100);
+  // The verdict of a search during which a transaction held the key.
+  shard.run(".evict-none", shard.machine.commandNumber);
+  evictor.onLead();
+  shard.run("set", "lasting", VALUE);
+  evictor.tend();
+  scheduler.run(10);
+  expect(shard.run("exists", "volatile")).toBe(0);
 });
 
 test("a limit counts older data, follows resharding, and refuses across shards as a whole", () => {

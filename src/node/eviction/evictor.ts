@@ -44,7 +44,7 @@ export class Evictor {
   #policy: EvictionPolicy | null = null;
   #isWorking = false;
   #isClosed = false;
-  /** Search although the shard counts as having nothing to evict. */
+  /** The next excess starts a search, even if the shard counts as having nothing to evict. */
   #searchesAgain = false;
   /** The keys that this follower has served since its last report. */
   readonly #served = new Set<string>();
@@ -70,8 +70,7 @@ export class Evictor {
     if (wanted !== null && isNews(wanted, bound))
       this.#order(".bound", [wanted.catalogVersion, wanted.limit, wanted.policy]);
     else if (bound?.size?.isComplete === false) this.#order(".measure", []);
-    else if (bound === null || bound.excess <= 0 || bound.policy === "noeviction")
-      this.#searchesAgain = false;
+    else if (bound === null || bound.excess <= 0 || bound.policy === "noeviction") return;
     else if (bound.evicts || this.#searchesAgain) this.#makeRoom(bound);
   }
 

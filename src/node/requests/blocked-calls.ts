@@ -4,6 +4,7 @@ import { KeyWaits, SOON, type WaitEnd } from "../../core/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import { type Blocking, type NamedCall, OFFERS_VERSION } from "../../data/engine/blocking.ts";
+import { PUSHES } from "../../data/commands/pops/pop.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { waiterNames } from "../../api/types/list/turns.ts";
@@ -20,8 +21,6 @@ type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces" | "clusterVersi
 
 /** How long after a wait ends the node still tries to learn what an attempt took, or to return it. */
 const OVERTIME_MS = 30_000;
-
-const PUSHES: ReadonlySet<string> = new Set(["lpush", "rpush", "zadd"]);
 
 const NO_ENVELOPE = failureReply(
   "contradiction",
@@ -101,7 +100,8 @@ export class BlockedCalls {
     const database = databaseOf(keysOf(call)[0]!);
     const callOf = ({ name, args }: NamedCall): CommandCall =>
       callIn(database, { spec: commandNamed(name), args });
-    const offered = (this.#node.clusterVersion ?? 1) >= OFFERS_VERSION ? blocking.offered : undefined;
+    const version = (): number => this.#node.clusterVersion ?? 1;
+    const offered = version() >= OFFERS_VERSION ? blocking.offered : undefined;
     const first = offered?.attempt ?? blocking.attempt;
     let attempt = first === undefined ? call : callOf(first);
     const keys = blocking.keys ?? call.spec.keys(call.args).map((at) => call.args[at]!);
@@ -147,7 +147,7 @@ export class BlockedCalls {
       // What succeeds at once has not waited, and is answered like any command.
       const left = end === "cancelled" || (cancelled && attempts > 1);
       const won = end === "done" && failure === null;
-      const undo = last === undefined || (won && !left) ? null : (blocking.undo?.(last) ?? null);
+      const undo = last === undefined || (won && !left) ? null : (blocking.undo?.(last, version()) ?? null);
       const answer = (): Reply => (blocking.answer === undefined ? last! : blocking.answer(last!));
       let reply: Reply;
       if (cutOff !== null && end === "cancelled" && (failure === null || isDefinite(failure))) reply = cutOff;

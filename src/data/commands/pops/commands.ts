@@ -9,14 +9,14 @@ import { admitsArguments, failureOrNull } from "../../engine/arguments.ts";
 import { type Blocking, OFFERS_VERSION } from "../../engine/blocking.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { writeCommand } from "../../engine/define.ts";
+import { secondKey, writeCommand } from "../../engine/define.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { parseDouble } from "../../types/sorted-set/scores.ts";
 import type { Plan } from "../../engine/plans.ts";
 import { type Form, FORMS } from "./forms.ts";
 import { lineCommands } from "./line-commands.ts";
 import { atOnce, carryOut, inTurn, type Otherwise } from "./plans.ts";
-import type { Pop } from "./pop.ts";
+import { type Pop, PUSHES } from "./pop.ts";
 import { notYetOf, type TurnReply } from "../../../api/types/list/turns.ts";
 
 /** Bounded because each attempt writes a wait-queue entry for every key. */
@@ -63,10 +63,13 @@ function blockingOf(form: Form, args: Args, newWaiter: () => string): Blocking |
     repeatable: false,
     notYet: notYetOf,
     answer: (reply) => (notYetOf(reply) === null ? (reply as TurnReply)[0] : NULL_ARRAY),
-    undo: (reply) =>
-      notYetOf(reply) === null
-        ? pop.putBack((reply as TurnReply)[0])
-        : { name: ".line-leave", args: [binaryBytes(pop.kind), waiter, ...pop.sources] },
+    undo(reply, clusterVersion) {
+      if (notYetOf(reply) !== null)
+        return { name: ".line-leave", args: [binaryBytes(pop.kind), waiter, ...pop.sources] };
+      const push = pop.putBack((reply as TurnReply)[0]);
+      if (push === null || clusterVersion < OFFERS_VERSION) return push;
+      return { name: ".put-back", args: [binaryBytes(push.name), ...push.args] };
+    },
   };
 }
 
@@ -75,6 +78,24 @@ function formIn(args: Args): Form | undefined {
   const named = binaryString(args[1]!);
   return FORMS.find(({ name, arity }) => name === named && admitsArguments(arity, args.length - 2));
 }
+
+/** `.put-back push key argument ...` returns what a waiter took before it left. A full shard takes it too. */
+const putBackCommand = (named: (name: string) => CommandSpec): CommandSpec =>
+  writeCommand({
+    id: 817,
+    name: ".put-back",
+    cost: { work: "arguments", written: "arguments", reply: "small" },
+    arity: -4,
+    keys: secondKey,
+    frees: true,
+    peerVersion: OFFERS_VERSION,
+    run(records, [name, ...args], context) {
+      if (!PUSHES.has(binaryString(name!))) return NO_POP;
+      const push = named(binaryString(name!));
+      context.shard.history.command = push.id;
+      return push.run(records, args, context);
+    },
+  });
 
 export function firstPopCommands(named: (name: string) => CommandSpec): readonly CommandSpec[] {
   const planned = (popOf: Form["parse"], planOf: (pop: Pop, args: Args, apart: boolean) => Plan) => ({
@@ -120,5 +141,6 @@ export function firstPopCommands(named: (name: string) => CommandSpec): readonly
     attempt(241, ".in-turn", "join"),
     attempt(870, ".wish-turn", "wish"),
     attempt(871, ".last-turn", "leave"),
+    putBackCommand(named),
   ];
 }

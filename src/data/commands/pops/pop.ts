@@ -40,6 +40,8 @@ const ENDS = {
   max: { kind: "zset", pop: "zpopmax", push: "zadd" },
 } as const;
 
+export const PUSHES: ReadonlySet<string> = new Set(Object.values(ENDS).map(({ push }) => push));
+
 const BAD_KEY_COUNT = new Failure("ERR numkeys should be greater than 0");
 const BAD_COUNT = new Failure("ERR count should be greater than 0");
 

@@ -11,6 +11,7 @@ import { OUT_OF_MEMORY } from "../../engine/bound.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { failureReply, textOfKey } from "../../engine/failures.ts";
 import { isAbsentVersion, isUnchanged, keyVersion } from "../../engine/keys.ts";
+import { countRead } from "../../engine/key-counts.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { TrialRecords } from "../../engine/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../../engine/work.ts";
@@ -100,6 +101,7 @@ export function* perform(
     const wanted = meter.ranges(spec, records, args, context);
     if (wanted.length > 0) context.loaded = yield* load(wanted, trial);
     context.shard.history.command = spec.id;
+    context.misses = 0;
     let result = meter.run(spec, records, args, context);
     while (isWork(result)) {
       const piece = result.next();
@@ -108,6 +110,8 @@ export function* perform(
     }
     if (stops && result instanceof Failure) return result;
     if (isPrepared && meter.refusal !== null) return meter.refusal;
+    // The commit of a prepared transaction repeats only its writes.
+    if (keeps || (isPrepared && spec.access === "read")) countRead(spec, args, context, site.context.shard);
     replies.push(result);
   }
   return replies;

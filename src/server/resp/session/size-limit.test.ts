@@ -71,6 +71,13 @@ test("each database has a limit of its own", async () => {
   expect([replies[1], replies[3], replies[5]]).toEqual(["+OK", ["maxmemory", "1"], ["maxmemory", "0"]]);
 });
 
+test("a new database does not inherit the limit of database 0", async () => {
+  await call("CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru");
+  const texts = ["SELECT 2", "SET session 1", "CONFIG GET maxmemory maxmemory-policy", "SELECT 0"];
+  const replies = await Promise.all(texts.map(call));
+  expect(replies[2]).toEqual(["maxmemory", "0", "maxmemory-policy", "noeviction"]);
+});
+
 test("a full keyspace answers as Redis does", async () => {
   await call("SET a 1");
   await call("CONFIG SET maxmemory 1");
