@@ -4,30 +4,59 @@ import type { Args } from "../../../data/engine/contract.ts";
 
 /** They are all dispatched in one turn. */
 const MAX_COMMANDS = 10_000;
-/** A word of two bytes in the body takes a hundred in memory. */
-const MAX_WORDS = 1_000_000;
+/** A value of two bytes in the body takes a hundred in memory. */
+const MAX_VALUES = 1_000_000;
 
 const NOT_A_COMMAND = new Failure("ERR a command is an array of strings, numbers and booleans");
 const NOT_A_BATCH = new Failure(`ERR the body must be an array of 1 to ${MAX_COMMANDS} commands`);
-const TOO_MANY_WORDS = new Failure(`ERR a request may have ${MAX_WORDS} arguments: send it in parts`);
+const TOO_MANY_VALUES = new Failure(`ERR a request may have ${MAX_VALUES} arguments: send it in parts`);
 
-const STRING_OR_INTEGER = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g;
+const QUOTE = 0x22;
+const BACKSLASH = 0x5c;
+const COMMA = 0x2c;
+const BRACKET = 0x5b;
+const BRACE = 0x7b;
 
-function hasTooManyWords(items: readonly unknown[]): boolean {
-  let words = 0;
-  return items.some((item) => (words += Array.isArray(item) ? item.length : 1) > MAX_WORDS);
+/** Digits, signs, the point and the exponent's letter. */
+const inNumber = (byte: number): boolean =>
+  (byte >= 0x30 && byte <= 0x39) || byte === 0x2d || byte === 0x2b || byte === 0x2e || (byte | 0x20) === 0x65;
+
+/** Every integer with fewer digits fits a double. */
+const LONG_INTEGER_DIGITS = 16;
+const INTEGER = /^-?[1-9]\d*$/;
+
+/**
+ * The body's text, in which integers that a double could round are strings. Values are counted here, because
+ * `JSON.parse` of millions would block the node for seconds.
+ */
+function prepare(body: Buffer): string | Failure {
+  let text = "";
+  let copied = 0;
+  let values = 0;
+  for (let at = 0; at < body.length; at++) {
+    const byte = body[at]!;
+    if (byte === QUOTE) {
+      for (at++; at < body.length && body[at] !== QUOTE; at++) if (body[at] === BACKSLASH) at++;
+    } else if (byte === COMMA || byte === BRACKET || byte === BRACE) {
+      if (++values > MAX_VALUES) return TOO_MANY_VALUES;
+    } else if (inNumber(byte)) {
+      const start = at;
+      while (at + 1 < body.length && inNumber(body[at + 1]!)) at++;
+      if (at + 1 - start < LONG_INTEGER_DIGITS) continue;
+      const number = body.toString("latin1", start, at + 1);
+      if (!INTEGER.test(number)) continue;
+      text += `${body.toString("utf8", copied, start)}"${number}"`;
+      copied = at + 1;
+    }
+  }
+  return text + body.toString("utf8", copied);
 }
 
-/** Integers that a double would round become strings. */
 function parse(body: Buffer): unknown {
-  const text = body.toString();
+  const text = prepare(body);
+  if (text instanceof Failure) return text;
   try {
-    const value: unknown = JSON.parse(text);
-    const isRounded = (word: unknown): boolean => typeof word === "number" && Math.abs(word) >= 2 ** 53;
-    if (!Array.isArray(value)) return value;
-    if (hasTooManyWords(value)) return TOO_MANY_WORDS;
-    if (!value.flat().some(isRounded)) return value;
-    return JSON.parse(text.replace(STRING_OR_INTEGER, (token) => (token[0] === '"' ? token : `"${token}"`)));
+    return JSON.parse(text);
   } catch (error) {
     if (error instanceof SyntaxError) return new Failure(`ERR the body is not JSON: ${error.message}`);
     throw error;
