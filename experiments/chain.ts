@@ -71,12 +71,13 @@ function page(rows: readonly (readonly string[])[]): string {
 
 <!-- Written by \`npm run experiments chain\`. The text is in experiments/chain.ts. -->
 
-\`npm run experiments chain\` regenerates this page, in one to three minutes on two slow, shared cores.
+This experiment measures how many reads a \`chain\` shard answers, by its length and its share of writes.
+\`npm run experiments chain\` regenerates this page, in one to three minutes on two cores.
 
 In chain replication (van Renesse and Schneider, OSDI 2004) the tail answers all reads. Terrace and Freedman ("Object Storage on CRAQ", USENIX ATC 2009) let every
-member answer them, which asks the tail while it knows of an unfinished write to what is read. Their abstract says that the throughput of reads then grows linearly with the length of the
-chain. Here **our own machine** (\`src/protocols/chain\`) runs both ways, on members whose processors are the bottleneck. The numbers of the paper's figures are not beside ours: they
-depend on its machines, and its text was not at hand.
+member answer them. A member asks the tail only while it knows of an unfinished write to the key. The paper's abstract says that the throughput of reads then grows linearly with the length of the
+chain. Here Kvorum's own implementation (\`src/protocols/chain\`) runs both ways, on members whose processors are the bottleneck. The paper's figures are not compared: they
+depend on its machines, and its full text was not available.
 
 ![Reads of a chain against the share of writes](chain.svg)
 
@@ -84,12 +85,12 @@ Thousand linearizable reads a second, of all members together, by the share of w
 
 ${table(["", ...SHARES.map((share) => percent(share, 0))], rows)}
 
-- **Without writes** the tail alone answers as much as one processor can, however long the chain is; all members together answer that many times over, as published.
+- **Without writes** the tail alone answers as much as one processor can, however long the chain is; with all members answering, that is multiplied by their number, as published.
 - **Reads of what is being written** ask the tail whenever a write is unfinished. Questions are small, and reads that come while one is under way share the next, so even with many writes the
-  chain answers more than its tail alone would. But a question waits behind what the tail has to do, and it has as many readers of its own.
-- **Reads of other keys** ask nobody (\`src/node/replication/log/unapplied-writes.ts\`). They lose only the time that all members spend on writes; with many writes the head, which also orders them, is the limit.
+  chain answers more than its tail alone would. But a question waits behind the tail's other work, and the tail has as many readers as any member.
+- **Reads of other keys** need no message (\`src/node/replication/log/unapplied-writes.ts\`). They lose only the time that all members spend on writes; with many writes the head, which also orders them, is the limit.
 
 Each read, and each write at each member, takes 0.05 ms of a processor, and any other message 0.01 ms; a message is on its way for 0.1 ms, and a sync takes as long. 256 clients for each member always have a
-request under way, a write with the given probability. Measured are ${DURATION_MS / 1000} virtual seconds.
+request under way, a write with the given probability. Each run lasts ${DURATION_MS / 1000} virtual seconds.
 `;
 }

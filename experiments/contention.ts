@@ -90,7 +90,8 @@ const page = (costs: string, gaps: string): string => `# What contention costs w
 
 <!-- Written by \`npm run experiments contention\`. The text is in experiments/contention.ts. -->
 
-In a [\`paxos\` keyspace](../concepts/paxos-registers.md) every replica proposes, and proposers of one key rob each other of their ballots. Here three whole nodes run in
+In a [\`paxos\` keyspace](../concepts/paxos-registers.md) every replica proposes, and proposers of one key invalidate each other's ballots.
+This experiment measures what that costs, and \`npm run experiments contention\` repeats it. Three whole nodes run in
 virtual time, and each client sends its next \`INCR\` when it has the last answer. A message takes 0.4 to 0.6 ms, and so does a sync. Processors take no
 time, so the figures show waiting, not capacity. Each run lasts ${DURATION_MS / 1000} virtual second, and checks that every increment has counted once.
 

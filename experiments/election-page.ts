@@ -34,8 +34,8 @@ export function electionPage(
 
 <!-- Written by \`npm run experiments\`. The text is in experiments/election-page.ts. -->
 
-The election experiment of the Raft paper (Ongaro and Ousterhout 2014, section 9.3, figure 16; Ongaro's thesis, section 9.4), repeated
-with **our own Raft** (\`src/protocols/raft\`, as it runs in production) on the simulator's virtual clock, beside the numbers that were
+This page repeats the election experiment of the Raft paper (Ongaro and Ousterhout 2014, section 9.3, figure 16; Ongaro's thesis, section 9.4)
+with Kvorum's Raft (\`src/protocols/raft\`, as it runs in production) on the simulator's virtual clock, beside the numbers that were
 published. The thesis' simulated wide area is repeated too.
 
 \`\`\`sh

@@ -19,9 +19,8 @@ export function epidemicPage(seed: string, measured: readonly MeasuredEpidemic[]
 
 <!-- Written by \`npm run experiments\`. The text is in experiments/epidemic-page.ts. -->
 
-The tables of Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (PODC 1987, section 1.4), repeated with **our own
-machine of rumor mongering** (\`src/protocols/gossip/rumor.ts\`, the code that is meant for production, not a model beside it), beside the numbers
-that were published. 1,000 sites, one contact a cycle.
+This page repeats the tables of Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (PODC 1987, section 1.4) with the production
+code of Kvorum's rumor mongering (\`src/protocols/gossip/rumor.ts\`), beside the published numbers. 1,000 sites, one contact a cycle.
 
 \`\`\`sh
 npm run experiments epidemics     # two to six minutes; writes this page and its plot

@@ -140,7 +140,8 @@ function merklePage(
 <!-- Written by \`npm run experiments\`. The text is in experiments/merkle.ts. -->
 
 Two replicas compare their Merkle trees (\`src/core/merkle/tree.ts\`, \`comparison.ts\`), as bytes (\`codec.ts\`), and find the
-buckets in which they differ. Nothing is drawn: every number below is the same on every machine.
+buckets in which they differ. Nothing is random, so every number below is the same on every machine.
+\`npm run experiments merkle\` regenerates this page.
 
 ## By size and by difference
 
@@ -162,11 +163,11 @@ ${table(
   bySize,
 )}
 
-The side that asks goes one step at a time: a question names up to 64 nodes, the answer has the hashes below them, so the messages are the ways
-of the network one after the other. "Keys in found buckets" are the keys whose versions have to be exchanged
+The side that asks goes one step at a time: a question names up to 64 nodes, the answer has the hashes below them, so the messages cross
+the network one after the other. "Keys in found buckets" are the keys whose versions have to be exchanged
 afterwards. "Without a tree" is one 64-bit hash for every key, and no keys.
 
-The cost follows the difference: a set a hundred times as large costs four messages more, two levels, and two that are the same cost two.
+The cost follows the difference: a set a hundred times as large costs two more levels, or four messages, and comparing equal sets costs two messages.
 Many differences share the nodes near the root, so each costs less.
 
 ## By fanout

@@ -158,7 +158,7 @@ function page(between: readonly Row[], clients: readonly Row[], evenness: readon
 
 <!-- Written by \`npm run experiments mesh\`. The text is in experiments/mesh.ts. -->
 
-What the options of [meshes.md](../operating/meshes.md) cost, in virtual time. \`npm run experiments mesh\` regenerates this page. A message takes 0.2 to 0.5 ms for each hop. There are as many
+This experiment measures what the options of [Meshes and zones](../operating/meshes.md) cost, in virtual time. \`npm run experiments mesh\` regenerates this page. A message takes 0.2 to 0.5 ms for each hop. There are as many
 shards as nodes, with three replicas each, placed by a ring. Cells with brackets are mean (maximum).
 
 ## Between nodes

@@ -78,6 +78,7 @@ function page(rows: readonly (readonly string[])[], refused: number): string {
 
 <!-- Written by \`npm run experiments quarantine\`. The text is in experiments/quarantine.ts. -->
 
+This experiment counts the nodes that one harmful request, the *killer*, brings down.
 ${NODES} simulated nodes hold a Raft keyspace with three replicas a shard. One typed client makes one call with a planted killer, and retries it for ${OUTBREAK_SECONDS} s. A dead node is restarted after ${RESTART_SECONDS} s.
 The client connects to any node (\`full\`), to ${SUBSET_SIZE} of them (\`subset\`), or to ${SUBSET_SIZE} of the ${NODES / PROXY_EVERY} that are proxies and hold no data (\`proxy\`). [Quarantine](../operating/quarantine.md) is off or on.
 
@@ -93,7 +94,7 @@ Afterwards the request was answered \`quarantined\` in ${refused} of the ${rows.
 
 - **The mesh bounds a killer that strikes where it comes in.** With proxies its victims hold no data.
 - **No mesh protects replicas.** A request is forwarded to them from anywhere, and without quarantine they die again after each restart.
-- **An abort leaves no last words.** It stops at two victims where a node had forwarded it, and so is a witness of the first. Otherwise it goes on until victims restart and report their notes.
+- **A process that aborts cannot warn the others.** The request stops at two victims if a node had forwarded it, because that node has seen the first crash. Otherwise it goes on until victims restart and report their notes.
 
 One seed, and no other load. Computing takes no virtual time, so a loop ends its node at once; without quarantine that stands for a supervisor that kills a hung process.
 \`npm run experiments quarantine\` regenerates this page.

@@ -126,7 +126,7 @@ export function measureRegions(say: (line: string) => void): {
 
 <!-- Written by \`npm run experiments regions\`. The text is in experiments/regions.ts. -->
 
-What [a client's zone](../operating/meshes.md#the-closest-node) saves. \`npm run experiments regions\` regenerates this page.
+This experiment measures how much latency [a client's zone](../operating/meshes.md#the-closest-node) saves. \`npm run experiments regions\` regenerates this page.
 
 Whole nodes and typed clients in virtual time: three nodes in the east; two, a proxy and the clients in the west. A round trip takes ${2 * ONE_WAY_MS} ms between the regions and ${2 * NEAR_MS} ms within one. Each keyspace has eight
 shards with three replicas, at least one in each region. Leaders stay spread over both (\`placement.leadersFollowWrites\` is off).

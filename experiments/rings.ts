@@ -181,7 +181,8 @@ function ringsPage(balance: readonly Row[], movement: readonly Row[], hops: read
 
 <!-- Written by \`npm run experiments rings\`. The text is in experiments/rings.ts. -->
 
-\`npm run experiments rings\` regenerates this page, in a minute or two on two slow, shared cores. The placements of \`src/core/placement\`. All hashes come from seeds that are numbered from 1: every digit is the same on every machine.
+This experiment measures how evenly the hashed placements of \`src/core/placement\` spread keys, and how many move
+when a node joins. \`npm run experiments rings\` regenerates this page, in a minute or two on two cores. All hashes come from seeds that are numbered from 1: every digit is the same on every machine.
 
 ## Balance
 

@@ -187,10 +187,11 @@ function page(rows: readonly (readonly string[])[]): string {
 
 <!-- Written by \`npm run experiments staleness\`. The text is in experiments/staleness.ts. -->
 
-\`npm run experiments staleness\` regenerates this page, in one to three minutes on two slow, shared cores.
+This experiment checks Kvorum's estimate of how long a \`quorum\` read can miss a write against published figures.
+\`npm run experiments staleness\` regenerates this page, in one to three minutes on two cores.
 
-Bailis, Venkataraman, Franklin, Hellerstein and Stoica, "Probabilistically Bounded Staleness for Practical Partial Quorums" (PVLDB 5(8), 2012),
-with **our own estimate** (\`src/protocols/quorum/staleness.ts\`): N=3, the latencies of LinkedIn with disks (LNKD-DISK) and without
+The figures are those of Bailis, Venkataraman, Franklin, Hellerstein and Stoica, "Probabilistically Bounded Staleness for Practical Partial Quorums" (PVLDB 5(8), 2012),
+repeated with Kvorum's estimate (\`src/protocols/quorum/staleness.ts\`): N=3, the latencies of LinkedIn with disks (LNKD-DISK) and without
 (LNKD-SSD) and of Yammer (YMMR), as the paper fits them. ${TRIALS.toLocaleString("en")} trials a row; the seed \`${SEED}\` decides every digit.
 The numbers of the table and the fits are checked against the paper's source, which its authors keep public
 (github.com/pbailis/pbs-vldb-historical-paper-material, \`writeup/ernst.tex\`); there they are the tables \`lat-stale\` and \`fits\`. Their numbers in print: not verified.

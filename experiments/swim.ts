@@ -107,9 +107,10 @@ function page(detection: Rows, slow: Rows, declared: Rows, loads: Rows): string 
 
 <!-- Written by \`npm run experiments swim\`. The text is in experiments/swim.ts. -->
 
-\`npm run experiments swim\` regenerates this page, in about two minutes on two slow, shared cores.
+This experiment measures the failure detector behind \`kvorum members\`.
+\`npm run experiments swim\` regenerates this page, in about two minutes on two cores.
 
-**Our own SWIM** (\`src/protocols/swim\`) on the simulator's virtual clock, beside what Das, Gupta and Motivala derive for it ("SWIM: Scalable
+Kvorum's SWIM (\`src/protocols/swim\`) runs on the simulator's virtual clock, beside what Das, Gupta and Motivala derive for it ("SWIM: Scalable
 Weakly-consistent Infection-style Process Group Membership Protocol", DSN 2002), and with and without Lifeguard (Dadgar, Phillips and Currey, "Lifeguard: Local Health
 Awareness for More Accurate Failure Detection", arXiv:1707.00788, 2017). Messages take 1 ms and none is lost; the period is a second; every option is the
 default. "SWIM" alone means that ${off} are off. All randomness comes from the seed \`${SEED}\`: every digit is the same on every machine.

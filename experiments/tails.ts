@@ -84,6 +84,7 @@ function page(measured: readonly Measured[]): string {
 
 <!-- Written by \`npm run experiments tails\`. The text is in experiments/tails.ts. -->
 
+This experiment compares the latency of writes under \`raft\` and \`active\` while one replica is slow.
 \`npm run experiments tails\` regenerates this page. \`node bench/tails.mjs\` measures the same on real processes.
 
 Milliseconds for a write, p50 / p99 / p99.9, with \`raft\` and with each \`--answer\` and \`--order\` of [active replication](../concepts/active-replication.md). The *leader* of an active shard is the first member of its view, which is the sequencer if there is one.

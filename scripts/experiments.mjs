@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ensureInstalled, ROOT } from "./ensure.mjs";
 import { loadSource } from "./load-source.mjs";
+import { wrapMarkdown } from "./wrap-markdown.mjs";
 
 const EXPERIMENTS = {
   chain: "measureChain",
@@ -37,7 +38,7 @@ for (const [name, measure] of Object.entries(EXPERIMENTS)) {
   const module = await loadSource(`experiments/${name}.ts`);
   const start = performance.now();
   const { page, plot } = module[measure]((line) => console.log(line));
-  writeFileSync(join(folder, `${name}.md`), page);
+  writeFileSync(join(folder, `${name}.md`), wrapMarkdown(page));
   writeFileSync(join(folder, `${name}.svg`), plot);
   const seconds = Math.round((performance.now() - start) / 1000);
   console.log(`written in ${seconds} s: ${join(folder, `${name}.md`)} and ${name}.svg`);
