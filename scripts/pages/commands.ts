@@ -62,49 +62,74 @@ const mib = (bytes: number): string => `${bytes / 2 ** 20} MiB`;
 
 const INTRODUCTION = `# Commands
 
-The commands that read and write keys. [redis.md](../guides/redis.md) has those of connections, scans and the server.
-\`npm run errors\` writes this page from the descriptors in \`src/data\`.
+This page lists the commands that read and write keys, with their syntax and cost.
+[Redis clients](../guides/redis.md#commands) lists those for connections, scans and the server. A node also
+describes each command itself:
+
+\`\`\`sh
+redis-cli -p 7410 COMMAND DOCS SET
+\`\`\`
+
+<!-- Written by \`npm run errors\` from scripts/pages/commands.ts and the descriptors in src/data. -->
 
 | flag | meaning |
 |---|---|
-| read, write | the role that it needs in the keyspaces of its keys |
-| per shard | with keys in several shards, each shard does its part on its own; between \`MULTI\` and \`EXEC\` it is atomic |
-| frees | taken also when the disk is nearly full |
-| lasting | never acknowledged in a way that can be lost, whatever \`ack\` or \`answer\` says |
-| guard | if it fails between \`MULTI\` and \`EXEC\`, nothing of the transaction happens |
+| read, write | it needs this role in the keyspaces of its keys |
+| per shard | it is atomic across shards only inside \`MULTI\` |
+| frees | it is accepted even when the disk is nearly full |
+| lasting | a failover never loses it, whatever \`ack\` or \`answer\` says |
+| guard | if it fails inside \`MULTI\`, the whole transaction has no effect |
 
 ## Costs
 
-Every command states how its work, its writes and its reply grow. Long work is done in pieces: its own shard waits, and
-the node serves all others. A command that would exceed a limit is refused (\`too-large\`) before it writes anything.
+The tables of commands show how the work, the writes and the reply of each command grow. A long command runs
+in pieces: its own shard waits, and the node serves all other shards in between.
 
-| | cost | meaning |
-|---|---|---|
-| work | constant, arguments | a few records; as many for each argument |
-| | page | as many records as its type allows in one call |
-| | linear | grows with a value or a collection, of any size |
-| | operands | grows with all its keys together, or with their product |
-| | script | has [limits of its own](../guides/scripts.md#limits), towards which its commands' work counts |
-| writes | nothing, arguments | at most about its arguments |
-| | value, collection | up to a whole value or collection, however short the command is |
-| reply | small, value, values | numbers and names; one stored value; many |
+| work | grows with |
+|---|---|
+| constant | nothing; it touches a few records |
+| arguments | the number of arguments, by a few records each |
+| page | the records that its type allows in one call |
+| linear | a value or a collection, of any size |
+| operands | all its keys together, or their product |
+| script | the script and its commands, within [its own limits](../guides/scripts.md#limits) |
 
-| limit | of | at most |
-|---|---|---|
-| work | a command with \`arguments\` or \`operands\`; a transaction | ${count(MAX_WORK)} steps: one for each record and each 4 KiB of it, or for about a microsecond of computing |
-| | combining keys of several shards | ${count(MAX_UNPAUSED_WORK)} steps |
-| operands | sets that a command reads whole | ${mib(MAX_LOADED_BYTES)} together |
-| reply | a command; a transaction | ${mib(MAX_REPLY_BYTES)}, with ${ELEMENT_BYTES} bytes for each element; ${mib(MAX_OPERATION_BYTES)} from another node or to the typed client |
-| | a transaction | ${count(MAX_REPLY_ELEMENTS)} elements |
-| | a range or a sample ("too many elements") | ${count(MAX_ELEMENTS)} elements; of a list, sorted set or stream also 64 MiB |
-| writes | the commands with \`value\` or \`collection\` in a transaction | ${mib(MAX_WRITTEN_BYTES)} |
-| such writes and replies | requests that arrive together at a shard | ${mib(MAX_ENTRY_BYTES)}; further ones are \`overloaded\`, and may be repeated |
-| pattern | \`KEYS\`, \`MATCH\`, \`PSUBSCRIBE\`, … | ${MAX_PATTERN_BYTES / 1024} KiB, and ${MAX_SEARCHED_TOKENS} characters between two stars |
-| | a long channel name, times the patterns that clients listen to | ${mib(MAX_MATCHED_BYTES)} |
+| writes | size |
+|---|---|
+| nothing | no data |
+| arguments | about that of its arguments, at most |
+| value, collection | up to a whole value or collection, however short the command is |
 
-Once a transaction has passed a limit, its further commands of that kind are refused. Between \`MULTI\` and
-\`EXEC\` the others are done, as after any error; over several shards \`EXEC\` may fail as a whole instead. In the typed
-client nothing is done.`;
+| reply | contains |
+|---|---|
+| small | numbers and names |
+| value | one stored value |
+| values | many stored values |
+
+Work is counted in *steps*: one for each record and for each 4 KiB of it, or for about a microsecond of
+computing. A command that would exceed one of these limits is refused with \`too-large\` before it writes
+anything.
+
+| what | limit |
+|---|---|
+| work of a transaction, or of a command with the work \`arguments\` or \`operands\` | ${count(MAX_WORK)} steps |
+| work of combining keys of several shards | ${count(MAX_UNPAUSED_WORK)} steps |
+| sets that one command reads whole | ${mib(MAX_LOADED_BYTES)} together |
+| reply of a command or a transaction | ${mib(MAX_REPLY_BYTES)}, counting ${ELEMENT_BYTES} bytes for each element |
+| reply from another node, or to the typed client | ${mib(MAX_OPERATION_BYTES)} |
+| reply of a transaction | ${count(MAX_REPLY_ELEMENTS)} elements |
+| a range or a sample ("too many elements") | ${count(MAX_ELEMENTS)} elements |
+| a range of a list, sorted set or stream | 64 MiB |
+| writes of a transaction's commands that write a \`value\` or \`collection\` | ${mib(MAX_WRITTEN_BYTES)} |
+| a pattern of \`KEYS\`, \`MATCH\`, \`PSUBSCRIBE\`, … | ${MAX_PATTERN_BYTES / 1024} KiB, and ${MAX_SEARCHED_TOKENS} characters between two stars |
+| a long channel name's length, times the number of subscribed patterns | ${mib(MAX_MATCHED_BYTES)} |
+
+Requests that arrive at a shard together also share a limit of ${mib(MAX_ENTRY_BYTES)} for such writes and replies.
+Further requests get \`overloaded\`, and can be repeated.
+
+Once a transaction has passed a limit, its further commands of that kind are refused. Inside \`MULTI\`, the
+other commands still take effect, as after any error, although an \`EXEC\` over several shards may fail as a
+whole instead. A transaction of the typed client has no effect at all.`;
 
 function rowsOf(spec: CommandSpec): readonly string[] {
   const { name, syntax, doc, access, acrossShards, subcommands } = spec;

@@ -11,7 +11,7 @@ test("docs/reference/configuration.md is what the table of options says: `npm ru
   expect(page).toBe(configurationPage());
 });
 
-test("every option is described in sentences that fit into a row", () => {
+test("every option is described in sentences, without line breaks", () => {
   for (const { info } of OPTION_LEAVES) expect(info.description).toMatch(/^[A-Z][^\n|]*\.$/);
 });
 

@@ -5,23 +5,34 @@ const INTRODUCTION = `# Errors
 
 <!-- Written by \`npm run errors\` from src/core/errors.ts. -->
 
-Every error has a code, and says whether it is **definite**:
+This page lists the error codes, with the usual cause of each and what to do about it. Over HTTP, an error
+looks like this:
 
-- **Definite**: the operation had no effect and never will. It is safe to repeat it, or to tell the user that it failed.
-- **Indefinite**: it may have taken effect, or may still do so. Read the key to find out, or repeat the request with the same idempotency key. An
-  application should not report such an outcome as a failure.
+\`\`\`console
+$ curl http://localhost:7411/v1/keyspaces/missing/keys/k
+{"error":{"code":"unknown-keyspace","message":"…","hint":"…","definite":true}}
+\`\`\`
 
-| interface | how it reports errors |
-|---|---|
-| typed client | throws \`KvorumError\` with \`code\`, \`message\`, \`definite\` and \`hint\` |
-| HTTP | the status below, and \`{ "error": { "code", "message", "hint", "definite" } }\`; a 429 or 503 has \`Retry-After\` |
-| Redis protocol | the code in upper case without hyphens, or Redis' own prefix where it has one: \`TIMEOUT\`, \`NOQUORUM\`, \`WRONGTYPE\`, \`CROSSSLOT\`, \`CLUSTERDOWN\` (\`no-leader\`), \`NOAUTH\`, \`NOPERM\`, otherwise \`ERR\`. The text says whether the command was done |
+Every error says whether it is **definite**:
 
-The tables give each code's usual cause and what to do about it. An error with another cause has a message of its
-own, and a \`hint\` that fits it; the hint is empty where the message says it all. Programs should go by the code.
+- **Definite**: the operation had no effect and never will. You can repeat it, or report that it failed.
+- **Indefinite**: the operation may have taken effect, or may still do so. Read the key to find out, or repeat
+  the request with the same idempotency key. Do not report such an outcome as a failure.
 
-What a command itself refuses, such as a wrong type or a malformed number, has Redis' wording in the Redis protocol, and one of the codes \`wrong-type\`, \`too-large\` and
-\`bad-request\` elsewhere. That is always definite.
+Each interface reports errors in its own form:
+
+- **The typed client** throws a \`KvorumError\` with \`code\`, \`message\`, \`definite\` and \`hint\`.
+- **HTTP** sends the status in the table below, and the same four fields. A 429 or 503 has \`Retry-After\`.
+- **The Redis protocol** begins an error with its code, in upper case and without hyphens, such as \`TIMEOUT\`
+  or \`NOQUORUM\`. Where Redis has a prefix of its own, that is used instead: \`WRONGTYPE\`, \`CROSSSLOT\`,
+  \`CLUSTERDOWN\` (\`no-leader\`), \`NOAUTH\`, \`NOPERM\`, \`OOM\` or \`ERR\`. The text says whether the command was done.
+
+Programs should rely on the code, not on the text. An error with another cause than the usual one has its own
+message, and a \`hint\` that fits it. The hint is empty if it would add nothing.
+
+A command can also refuse its input, such as a key of the wrong type or a malformed number. That is always
+definite. Redis clients get the wording of Redis, and other clients get \`wrong-type\`, \`too-large\` or
+\`bad-request\`. A keyspace at its [size limit](../guides/caching.md) also answers \`too-large\`.
 `;
 
 const HTTP_INTRODUCTION = `
