@@ -9,6 +9,7 @@
  */
 import type { LoadedRange } from "../../../core/records.ts";
 import { fieldCount, fieldOrderOffset, type Header } from "../../engine/header.ts";
+import { allocate } from "../../engine/slab.ts";
 import { readU32, writeU32 } from "../../../core/big-endian.ts";
 
 type Entries = LoadedRange["entries"];
@@ -35,16 +36,22 @@ export function withFields(header: Header, added: readonly string[], removed: re
   const from = fieldOrderOffset(header);
   if (fieldCount(header) > MAX_ORDERED_FIELDS) return header.length === from ? header : header.slice(0, from);
   if (added.length + removed.length === 0) return header;
-  const order = orderOf(header);
+  const changed = allocate(header.length + 4 * added.length);
+  changed.set(header);
+  let end = header.length;
   for (const field of removed) {
-    const at = order.indexOf(nameHash(field));
-    if (at >= 0) order.splice(at, 1);
+    const hash = nameHash(field);
+    let at = from;
+    while (at < end && readU32(changed, at) !== hash) at += 4;
+    if (at === end) continue;
+    changed.copyWithin(at, at + 4, end);
+    end -= 4;
   }
-  order.push(...added.map(nameHash));
-  const changed = new Uint8Array(from + 4 * order.length);
-  changed.set(header.subarray(0, from));
-  order.forEach((hash, i) => writeU32(changed, from + 4 * i, hash));
-  return changed;
+  for (const field of added) {
+    writeU32(changed, end, nameHash(field));
+    end += 4;
+  }
+  return end === changed.length ? changed : changed.slice(0, end);
 }
 
 /**
