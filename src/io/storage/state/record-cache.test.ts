@@ -20,6 +20,19 @@ test("keys that were flushed are read without the store, and so is what else was
   expect(node.disk.counts.gets).toBe(gets + 1);
 });
 
+test("a large new collection that is looked into is cached by its first flush, and a small one is not", () => {
+  const node = new TestNode(1, {}, () => false);
+  const records = node.state.openGroup(G1);
+  apply(records, ...many("large", 300), ...many("small", 10));
+  for (const space of ["large", "small"]) records.get(space, "absent");
+  node.flush();
+  const { gets } = node.disk.counts;
+  expect(text(records.get("large", "7"))).toBe("old");
+  expect(node.disk.counts.gets).toBe(gets);
+  expect(text(records.get("small", "7"))).toBe("old");
+  expect(node.disk.counts.gets).toBe(gets + 1);
+});
+
 test("a record may become large, small again, and go", () => {
   const node = new TestNode();
   const records = node.state.openGroup(G1);

@@ -17,6 +17,12 @@ import { bytesOf, loadInGroups, totalBytesOf } from "./group-load.ts";
 /** Must be the same on every node, because the result of applying an entry depends on it. */
 const WHOLE_BYTES = 64 * 1024 * 1024;
 
+/**
+ * A new collection of this size is cached as it is flushed. Reading its first elements back would make LevelDB
+ * compact them; the many small collections are not worth a place.
+ */
+const RECORDS_TO_ADMIT = 256;
+
 const isWholeSpace = ({ whole, from }: RangeRequest): boolean => whole === true && from === "";
 const isHead = ({ head, from }: RangeRequest): boolean => head === true && from === "";
 
@@ -134,7 +140,11 @@ export class ShardRecords implements RecordWriter {
   /** Absence is cached too: applications keep asking for fields that are not set. */
   #getUnindexed(space: string, id: string): Uint8Array | undefined {
     const state = this.#state;
-    if (state.stored.lacks(space)) return undefined;
+    if (state.stored.lacks(space)) {
+      const unflushed = state.overlay.spaces.get(space)?.records.size ?? 0;
+      if (unflushed >= RECORDS_TO_ADMIT) state.cache.admit(space);
+      return undefined;
+    }
     const stored = this.#read(this.#key.make(state.prefix, space, id));
     state.cache.add(space, id, stored ?? null);
     if (stored === undefined) state.stored.onNeed(space, this.#host);
