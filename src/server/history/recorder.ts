@@ -2,6 +2,7 @@
 import type { Node } from "../../node/node.ts";
 import { inPeriods } from "../../io/world/in-periods.ts";
 import type { LoopLag } from "../../io/world/loop-lag.ts";
+import { processMemory } from "../../io/world/process-memory.ts";
 import { Archive, type Window } from "./archive.ts";
 import { RESOLUTIONS } from "./series.ts";
 
@@ -13,14 +14,9 @@ export function recordHistory(node: Pick<Node, "takeVitals" | "inquiries">, loop
   node.inquiries.serve(HISTORY_INQUIRY, (window: Window) => archive.read(window));
   node.takeVitals();
   let before = readClocks();
-  let memory = process.memoryUsage();
   return inPeriods(step, () => {
     const now = readClocks();
-    try {
-      memory = process.memoryUsage();
-    } catch {
-      // This opens a file in /proc. A node that is out of descriptors keeps the last reading.
-    }
+    const memory = processMemory();
     // The middle of the step that has just ended, as timers fire a little early or late.
     archive.add(Date.now() - step / 2, {
       ...node.takeVitals(),

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { memoryLog, type RunningServer, startServer, type TestClient, type Wire } from "../client.testkit.ts";
 import { FakeNode } from "../fake-node.testkit.ts";
 import { Shared } from "../shared.ts";
@@ -189,4 +189,14 @@ test("MONITOR shows the commands of others, escaped, bounded and without passwor
   expect(await monitor.call("RESET")).toBe("+RESET");
   await client.call("GET", "k");
   expect(await monitor.call("PING")).toBe("+PONG");
+});
+
+test("a process without file descriptors reports its last reading of memory", async () => {
+  const resident = async (): Promise<string> => /used_memory_rss:[1-9]\d*/.exec(await info("memory"))![0];
+  const before = await resident();
+  const usage = vi.spyOn(process, "memoryUsage").mockImplementation(() => {
+    throw new Error("EMFILE");
+  });
+  onTestFinished(() => usage.mockRestore());
+  expect(await resident()).toBe(before);
 });

@@ -1,5 +1,6 @@
 /** The node's figures in INFO that CONFIG RESETSTAT starts anew: the peak of its memory, and its keys' fates. */
 import { totalmem } from "node:os";
+import { processMemory } from "../../../io/world/process-memory.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 
 /** INFO's names for the node's metrics. */
@@ -24,7 +25,7 @@ export class Usage {
 
   /** The peak is the most that any call has seen. */
   sampleMemory(): { readonly used: number; readonly peak: number; readonly rss: number } {
-    const { heapUsed, external, rss } = process.memoryUsage();
+    const { heapUsed, external, rss } = processMemory();
     this.#peak = Math.max(this.#peak, heapUsed + external);
     return { used: heapUsed + external, peak: this.#peak, rss };
   }

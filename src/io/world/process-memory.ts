@@ -1,0 +1,13 @@
+/** The memory that this process uses. */
+
+let last: NodeJS.MemoryUsage = { rss: 0, heapTotal: 0, heapUsed: 0, external: 0, arrayBuffers: 0 };
+
+/** Never throws: a process that is out of file descriptors gets its last reading. */
+export function processMemory(): NodeJS.MemoryUsage {
+  try {
+    last = process.memoryUsage();
+  } catch {
+    // On Linux it opens a file in /proc.
+  }
+  return last;
+}
