@@ -136,6 +136,8 @@ export class History {
   #onlyRun = 0;
   #command = 0;
   #run = 0;
+  /** The run of the latest part of a command. */
+  #partRun = 0;
   #flushed = false;
   /** The current operation changed more than fits, so the whole history will be dropped with it. */
   #overflows = false;
@@ -165,6 +167,13 @@ export class History {
   set command(id: number) {
     this.#command = id;
     this.#run++;
+  }
+
+  /** Begins a part of the command `id`. `continues`: it shares the run of the part before it. */
+  beginPart(id: number, continues: boolean): void {
+    this.command = id;
+    if (continues) this.#run = this.#partRun;
+    else this.#partRun = this.#run;
   }
 
   /** Every event after this revision is here. */

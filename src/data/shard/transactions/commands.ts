@@ -35,6 +35,9 @@ const NO_READ = new Failure("ERR only a read of one key can be asked for with it
 const NO_PART = new Failure("ERR that is no part of a command");
 const TOO_LARGE_TO_MOVE = tooLarge("collection", " to be brought to another shard");
 
+/** As a part, each of these follows a DEL of its key. The two replace a collection, which is one event. */
+const REFILLS: ReadonlySet<string> = new Set(["rpush", "sadd", "zadd"]);
+
 /**
  * `.versioned key command [argument ...]` returns the key's version and the command's reply, plus a third
  * element while transactions take turns at the key.
@@ -96,7 +99,7 @@ export function partCommand(find: FindCommand): CommandSpec {
     run(records, args, context) {
       const part = inner(args);
       if (part === null) return NO_PART;
-      context.shard.history.command = part.whole.id;
+      context.shard.history.beginPart(part.whole.id, REFILLS.has(part.spec.name));
       return part.spec.run(records, part.args, context);
     },
   });

@@ -132,6 +132,19 @@ test("watchers hear of a commit that comes after they have passed its prepare", 
   expect(history.after(revision, "", 1000).events).toMatchObject([{ changes: [{ key: "a" }] }]);
 });
 
+test.each([
+  ["sort", "rpush", "x"],
+  ["sunionstore", "sadd", "x"],
+  ["zunionstore", "zadd", "1 x"],
+])("watchers hear of one change for the parts by which %s replaces a collection", (whole, add, element) => {
+  const shard = new Shard();
+  const [clear, fill] = [`.part a ${whole} del`, `.part a ${whole} ${add} ${element}`];
+  take(shard, prepare(1), clear, fill, clear, fill, clear, clear, fill);
+  take(shard, finish(1, true));
+  const [event] = shard.machine.history.after(0, "", 1000, true).events;
+  expect(event!.changes.map(({ kind }) => kind)).toEqual(["set", "set", "delete", "set"]);
+});
+
 test("a versioned read reaches no other key, and writes nothing", () => {
   const shard = new Shard();
   shard.run("set", "a", 1);
