@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { bytes, Shard, type Plain } from "../../data.testkit.ts";
+import { bytes, call, plain, Shard, type Plain } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { tries } from "../../../../test/extent.ts";
 
@@ -330,5 +330,23 @@ describe("LCS", () => {
     expect(shard.run("lcs", "a", "b")).toEqual({
       error: "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
     });
+  });
+});
+
+// The value of a short record is read as a copy, and that of a long one as a view.
+describe.each([3, 300])("in a string of %i bytes", (length) => {
+  const old = "a".repeat(length);
+  test.each([
+    ["setbit k 6 1", `c${old.slice(1)}`],
+    ["setrange k 0 c", `c${old.slice(1)}`],
+    ["bitfield k set u8 0 98 incrby u8 0 1", `c${old.slice(1)}`],
+    ["bitop xor k k k", "\0".repeat(length)],
+    ["append k c", `${old}c`],
+  ])("%s stores its change, and leaves an earlier reply as it was", (line, changed) => {
+    const shard = new Shard();
+    shard.run("set", "k", old);
+    const earlier = shard.read(call("get", "k"));
+    shard.run(...(line.split(" ") as [string, ...string[]]));
+    expect([plain(earlier), shard.run("get", "k")]).toEqual([old, changed]);
   });
 });
