@@ -26,7 +26,7 @@ const TREE = `${RESERVED_IDS}t`;
 const BY_FIELD = `${RESERVED_IDS}d`;
 const TIME_BYTES = 8;
 
-export interface Deadline {
+interface Deadline {
   readonly field: string;
   readonly at: number;
   /** As in the index of keys that expire. */
