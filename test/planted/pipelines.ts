@@ -79,7 +79,7 @@ function connectionHostOf(node: KvorumNode, defer: (work: () => void) => void): 
     writer: new ReplyWriter(),
     startedAt: 0,
     port: 0,
-    commandsPerSecond: 0,
+    rates: { commands: 0, bytesIn: 0, bytesOut: 0 },
     scheduleFlush: (connection) => defer(() => connection.flush()),
     relieve: () => undefined,
     attach: () => undefined,

@@ -27,7 +27,7 @@ import {
   withCount,
 } from "./header.ts";
 import { reachedSince } from "./rewinds.ts";
-import type { ShardContext } from "./shard-state.ts";
+import type { ShardContext, ShardState } from "./shard-state.ts";
 
 const LIST = TYPES.list.code;
 const SORTED_SET = TYPES.zset.code;
@@ -170,9 +170,14 @@ export function removeKeyQuietly(
   forgetKeyQuietly(records, context, key, header);
 }
 
+function unlistExpiry(records: RecordWriter, shard: ShardState, expiry: number, key: string): void {
+  records.delete(shard.expirySpace, expiryId(expiry, key));
+  shard.expiring.note(expiry, key, -1);
+}
+
 function forgetKeyQuietly(records: RecordWriter, { shard }: ShardContext, key: string, header: Header): void {
   const expiry = expireAt(header);
-  if (expiry !== 0) records.delete(shard.expirySpace, expiryId(expiry, key));
+  if (expiry !== 0) unlistExpiry(records, shard, expiry, key);
   if (isCollection(header)) shard.collections--;
   reindex(records, shard.epoch, key, header, undefined);
   reindexDeadline(records, shard.epoch, key, firstDeadline(header), 0);
@@ -215,10 +220,11 @@ export function storeKeyQuietly(
   const newExpiry = expireAt(header);
   const oldExpiry = old === undefined ? 0 : expireAt(old);
   if (newExpiry !== oldExpiry) {
-    if (oldExpiry !== 0) records.delete(shard.expirySpace, expiryId(oldExpiry, key));
+    if (oldExpiry !== 0) unlistExpiry(records, shard, oldExpiry, key);
     if (newExpiry !== 0) {
       const origin = shard.originOf(givenIn?.absolute === false ? context.time : null);
       records.put(shard.expirySpace, expiryId(newExpiry, key), origin);
+      shard.expiring.note(newExpiry, key, 1);
       context.noteExpiry(newExpiry);
     }
   }

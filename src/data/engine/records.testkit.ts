@@ -23,7 +23,8 @@ import {
 import { sizeOfRecord } from "./shard-size.ts";
 import { decodeShardState } from "./shard-state.ts";
 
-export function checkRecords({ records, machine }: Shard): void {
+export function checkRecords(shard: Shard): void {
+  const { records, machine } = shard;
   const state = decodeShardState(machine.encodeMeta(), records);
   const headers = [...(records.spaces.get(state.keySpace) ?? [])];
   const collections = headers.filter(([, header]) => isCollection(header));
@@ -32,6 +33,8 @@ export function checkRecords({ records, machine }: Shard): void {
   const expiring = headers.filter(([, header]) => expireAt(header) !== 0);
   const index = [...(records.spaces.get(state.expirySpace)?.keys() ?? [])];
   expect(index.sort()).toEqual(expiring.map(([key, header]) => expiryId(expireAt(header), key)).sort());
+  const [expiries, , isComplete] = shard.run(".expiring") as readonly number[];
+  if (isComplete === 1) expect(expiries).toBe(index.length);
   const expiringHashes = headers.filter(([, header]) => hasDeadlines(header));
   // A rewind lists hashes under further times.
   const listedHashes = [...(records.spaces.get(fieldExpirySpaceOf(state.epoch))?.keys() ?? [])];

@@ -4,6 +4,7 @@
  */
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { Bound } from "./bound.ts";
+import { ExpiringKeys } from "./expiring-keys.ts";
 import { KeyCounts } from "./key-counts.ts";
 import { KeyUses } from "./key-uses.ts";
 import type { CommandContext } from "./contract.ts";
@@ -90,7 +91,8 @@ export class ShardState {
   prefixes: Prefixes | null = null;
   /** Null if the keyspace has never had a size limit or an eviction policy. */
   bound: Bound | null = null;
-  /** Neither is part of the meta. */
+  /** These three are not part of the meta. */
+  expiring = new ExpiringKeys();
   readonly uses = new KeyUses();
   counts = new KeyCounts();
   /** Hears of reads outside the log, which only this replica sees, if eviction depends on them. */
@@ -294,6 +296,7 @@ export function decodeShardState(
   state.epoch = reader.u32();
   state.keys = reader.varint();
   state.collections = reader.varint();
+  if (state.keys > 0) state.expiring.unread = "";
   for (let left = reader.varint(); left > 0; left--) {
     state.garbage.push({ epoch: reader.u32(), collections: reader.varint(), from: reader.binary() });
   }

@@ -10,7 +10,7 @@ import { elementSpace, headerType, newElementSpace } from "../engine/header.ts";
 import { countRead } from "../engine/key-counts.ts";
 import { HASH } from "../types/hash/hashes.ts";
 import { OperationContext } from "../commands/operation-context.ts";
-import type { ShardContext } from "../engine/shard-state.ts";
+import type { ShardContext, ShardState } from "../engine/shard-state.ts";
 import { TrialRecords } from "../engine/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../engine/work.ts";
 import { guessFields, noteFields } from "./field-names.ts";
@@ -57,7 +57,7 @@ export class Workspace implements RecordWriter {
   readonly #earlier: EarlierRecords;
   readonly #trial: TrialRecords;
   readonly #context: OperationContext;
-  readonly #counts: { readonly keys: number; readonly collections: number };
+  readonly #counts: Pick<ShardState, "keys" | "collections" | "expiring">;
   /** Spaces that were loaded as a whole, as they were before the script. */
   #loaded: Map<string, LoadedRange> | undefined;
   /**
@@ -82,7 +82,7 @@ export class Workspace implements RecordWriter {
     this.#isMetered = context.meter.inForce;
     this.limits = this.#isMetered ? LIMITS : OLD_LIMITS;
     this.#nextPause = this.limits.accessesPerTurn;
-    this.#counts = { keys: shard.keys, collections: shard.collections };
+    this.#counts = { keys: shard.keys, collections: shard.collections, expiring: shard.expiring.copy() };
     this.#earlierNotes = shard.offered.notes.length;
     shard.history.holdBack();
   }

@@ -18,6 +18,7 @@ import {
   keySpaceOf,
   splitExpiryId,
 } from "../engine/header.ts";
+import { ExpiringKeys } from "../engine/expiring-keys.ts";
 import { expireKey } from "../engine/keys.ts";
 import { BEING_HANDED_OVER } from "../engine/prefixes.ts";
 import { expireRemembered, forgetRemembered, rangesOfRemembered } from "../engine/remembered.ts";
@@ -199,6 +200,7 @@ export function removeAllKeys(records: RecordWriter, _args: Args, context: Shard
   shard.history.noteFlush();
   shard.offered.noteFlush();
   shard.keys = 0;
+  shard.expiring = new ExpiringKeys();
   shard.collections = 0;
   return OK;
 }

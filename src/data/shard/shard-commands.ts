@@ -5,6 +5,7 @@ import { countArg, failureOrNull, keyArg } from "../engine/arguments.ts";
 import { because, CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import type { CommandSpec } from "../engine/contract.ts";
 import { noKeys, readCommand, writeCommand } from "../engine/define.ts";
+import { NOTHING_TO_LOAD } from "../engine/elements.ts";
 import { hasDeadlines, splitExpiryId, stringValue, typeName } from "../engine/header.ts";
 import { expiryInEffect, findKey, isString, keyVersion } from "../engine/keys.ts";
 import { closeSession, openSession, rangesOfOpening } from "../engine/remembered.ts";
@@ -14,6 +15,11 @@ import type { ShardContext } from "../engine/shard-state.ts";
 
 /** More keys are expired at once only briefly: `.expire` frees them as fast as it can. */
 const MAX_DUE_COUNTED = 1000;
+
+const EXPIRIES_PER_PAGE = 2000;
+
+/** The reply of `.expiring`. The mean time to live is in milliseconds. */
+export type ExpiringReport = readonly [count: number, meanTtl: number, isComplete: 0 | 1];
 
 export const rangesOfCount = (_records: unknown, _args: unknown, { shard }: ShardContext): RangeRequest[] => [
   { space: shard.expirySpace, from: "", limit: MAX_DUE_COUNTED },
@@ -77,6 +83,24 @@ export const shardCommands: readonly CommandSpec[] = [
     forClients: true,
     ranges: rangesOfCount,
     run: countKeys,
+  }),
+  /** For INFO, from the replica that is asked. Until the count is complete, each call adds a page to it. */
+  readCommand({
+    id: 818,
+    name: ".expiring",
+    cost: { work: "page", written: "nothing", reply: "small" },
+    arity: 1,
+    keys: noKeys,
+    peerVersion: 5,
+    ranges: (_records, _args, { shard: { expiring, expirySpace } }) =>
+      expiring.unread === null
+        ? NOTHING_TO_LOAD
+        : [{ space: expirySpace, from: expiring.unread, limit: EXPIRIES_PER_PAGE }],
+    run(_records, _args, { shard: { expiring }, loaded, clock }): ExpiringReport {
+      if (loaded[0] !== undefined) expiring.catchUp(loaded[0]);
+      const meanTtl = Math.max(0, Math.round(expiring.meanExpiry - clock));
+      return [expiring.count, meanTtl, expiring.unread === null ? 1 : 0];
+    },
   }),
   /** Answers the token of a new session (api/envelope.ts). */
   writeCommand({

@@ -81,6 +81,8 @@ export interface RespStats {
   bufferedBytes: number;
 }
 
+export type Traffic = Readonly<Pick<RespStats, "commands" | "bytesIn" | "bytesOut">>;
+
 export function newStats(): RespStats {
   return {
     connections: 0,

@@ -27,7 +27,7 @@ import { CommandTable } from "./command-table.ts";
 import { inPeriods } from "../../io/world/in-periods.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { CursorTable } from "./cursors.ts";
-import { newStats, type RespOptions, type RespStats } from "./options.ts";
+import { newStats, type RespOptions, type RespStats, type Traffic } from "./options.ts";
 import type { Command, DataCommand, EndpointInfo } from "./session.ts";
 import { SESSION_COMMANDS } from "./session/index.ts";
 import { Shared } from "./shared.ts";
@@ -117,8 +117,8 @@ export class RespServer implements ConnectionHost {
   /** The timeout that `#idleSweeper` was started for; 0 if there is no sweeper. */
   #idleTimeout = 0;
   #idleSweeper: { stop(): void } | undefined;
-  /** Counts of commands, one per interval, newest last. */
-  #samples: number[] = [0];
+  /** One per interval, newest last. */
+  readonly #samples: Traffic[] = [newStats()];
   #onEmpty: (() => void) | null = null;
 
   constructor(settings: RespServerSettings) {
@@ -159,10 +159,13 @@ export class RespServer implements ConnectionHost {
     return (this.#server.address() as AddressInfo | null)?.port ?? this.#port;
   }
 
-  get commandsPerSecond(): number {
-    const spans = this.#samples.length - 1;
-    if (spans === 0) return 0;
-    return Math.round(((this.#samples[spans]! - this.#samples[0]!) * 1000) / (spans * RATE_INTERVAL_MS));
+  get rates(): Traffic {
+    const [oldest, newest] = [this.#samples[0]!, this.#samples.at(-1)!];
+    const seconds = (Math.max(1, this.#samples.length - 1) * RATE_INTERVAL_MS) / 1000;
+    // CONFIG RESETSTAT may have come in between.
+    const rateOf = (counter: keyof Traffic): number =>
+      Math.max(0, newest[counter] - oldest[counter]) / seconds;
+    return { commands: rateOf("commands"), bytesIn: rateOf("bytesIn"), bytesOut: rateOf("bytesOut") };
   }
 
   /** If the address cannot be bound, `done` gets an error that says what to do. */
@@ -348,8 +351,8 @@ export class RespServer implements ConnectionHost {
 
   #sample(): void {
     // An idle node spends nothing on finding the peak of its memory.
-    if (this.stats.commands !== this.#samples.at(-1)) this.shared.usage.sampleMemory();
-    this.#samples.push(this.stats.commands);
+    if (this.stats.commands !== this.#samples.at(-1)!.commands) this.shared.usage.sampleMemory();
+    this.#samples.push({ ...this.stats });
     if (this.#samples.length > RATE_SAMPLES) this.#samples.shift();
   }
 

@@ -18,7 +18,7 @@ import type { Role } from "../../api/users.ts";
 import type { Access } from "../security/access.ts";
 import type { Principal, Security } from "../security/security.ts";
 import type { CursorTable } from "./cursors.ts";
-import type { RespOptions, RespStats } from "./options.ts";
+import type { RespOptions, RespStats, Traffic } from "./options.ts";
 import type { Shared } from "./shared.ts";
 import type { KeptLocks } from "./kept-locks.ts";
 import type { Subscriber } from "./subscriber.ts";
@@ -130,8 +130,8 @@ export interface ServerContext {
   /** Wall-clock milliseconds since 1970. */
   readonly startedAt: number;
   readonly port: number;
-  /** Commands a second, measured over the last few seconds. */
-  readonly commandsPerSecond: number;
+  /** Per second, measured over the last few seconds. */
+  readonly rates: Traffic;
 }
 
 /** A command's description in COMMAND, COMMAND DOCS and HELP. */

@@ -5,6 +5,7 @@ import { Monitoring } from "./monitoring/monitoring.ts";
 import { Notifications } from "./notifications/notifications.ts";
 import { DEFAULT_OPTIONS, type RespOptions } from "./options.ts";
 import { TrackingTable } from "./tracking/table.ts";
+import { ExpiryCounts } from "./monitoring/expiry-counts.ts";
 import { Usage } from "./monitoring/usage.ts";
 import { Monitors } from "./monitoring/monitors.ts";
 import { Failovers } from "./failovers.ts";
@@ -20,6 +21,7 @@ export class Shared {
   readonly monitors = new Monitors();
   readonly notifications: Notifications;
   readonly usage: Usage;
+  readonly expiryCounts: ExpiryCounts;
   readonly tracking: TrackingTable;
   /** Settings of Redis that mean nothing here, as CONFIG SET left them. */
   readonly accepted = new Map<string, string>();
@@ -32,6 +34,7 @@ export class Shared {
   ) {
     this.notifications = new Notifications(node, log);
     this.usage = new Usage(node);
+    this.expiryCounts = new ExpiryCounts(node);
     this.options = { ...DEFAULT_OPTIONS, ...options };
     this.failovers = new Failovers(node, this.options.sentinelName);
     this.load = { underWay: 0, limit: this.options.maxCommandsUnderWay };

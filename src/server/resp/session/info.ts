@@ -1,17 +1,12 @@
 /** INFO: Redis' sections with this node's real numbers where they exist, and one of our own. */
-import { Failure, type Reply } from "../../../core/reply.ts";
 import type { OrderedCommand, ServerContext, Session } from "../session.ts";
 import { textOf } from "../failures.ts";
 import { bulk } from "../values.ts";
-import { type Portion, portionsOf } from "./portions.ts";
+import { describeDatabases } from "./info-keyspace.ts";
 import { systemMemory } from "../monitoring/usage.ts";
 import { askSize, type Occupancy, sizeLimitOf } from "./size-limit.ts";
-import { onShard } from "./shards.ts";
-import { onEach } from "../../../node/calls/on-each.ts";
 import { describeSystem } from "../../../io/world/platform/system.ts";
 import { REDIS_VERSION } from "./version.ts";
-import { databaseOfKeyspace } from "../../../core/databases.ts";
-import { ALL_DATABASES } from "../databases.ts";
 
 type Fields = readonly (readonly [string, string | number])[];
 
@@ -38,8 +33,6 @@ const ALL = new Set(["all", "everything"]);
 /** As in Redis, only told to those who ask for them, or for everything. */
 const ON_DEMAND = new Set(["commandstats", "latencystats"]);
 const PERCENTILES = [50, 99, 99.9];
-/** Counting must not hold up the INFO that many clients wait for at connect. */
-const COUNT_TIMEOUT_MS = 200;
 
 export const INFO: OrderedCommand = {
   kind: "ordered",
@@ -67,11 +60,7 @@ export const INFO: OrderedCommand = {
         finish();
         return;
       }
-      estimateKeys(session, (counts) => {
-        const fields = counts.flatMap(
-          (keys, database): Fields =>
-            keys > 0 ? [[`db${database}`, `keys=${keys},expires=0,avg_ttl=0`]] : [],
-        );
+      describeDatabases(session, (fields) => {
         texts.push(section(KEYSPACE, fields));
         finish();
       });
@@ -93,31 +82,8 @@ export function sectionsForScripts(
 }
 
 function section(name: string, fields: Fields): string {
-  const title = name[0]!.toUpperCase() + name.slice(1);
+  const title = name === "cpu" ? "CPU" : name[0]!.toUpperCase() + name.slice(1);
   return `# ${title}\r\n${fields.map(([field, value]) => `${field}:${value}\r\n`).join("")}`;
-}
-
-/**
- * Estimates key counts by database. A shard that does not answer promptly is skipped, and a partial shard counts
- * proportionally.
- */
-function estimateKeys(session: Session, done: (keys: readonly number[]) => void): void {
-  const { node } = session.server;
-  const portions = portionsOf(session, ALL_DATABASES);
-  if (portions instanceof Failure) {
-    done([]);
-    return;
-  }
-  const ask = ({ group }: Portion, counted: (reply: Reply) => void): void =>
-    onShard(node, group, ".dbsize", [], { consistency: "stale", timeout: COUNT_TIMEOUT_MS }, counted);
-  onEach(portions, ask, (counts) => {
-    const sums = ALL_DATABASES.map(() => 0);
-    portions.forEach(({ keyspace, share }, i) => {
-      const count = counts[i];
-      if (typeof count === "number") sums[databaseOfKeyspace(keyspace)]! += Math.round(count * share);
-    });
-    done(sums);
-  });
 }
 
 function serverSection(server: ServerContext, { cluster }: Session): Fields {
@@ -142,12 +108,15 @@ function serverSection(server: ServerContext, { cluster }: Session): Fields {
 }
 
 function clientsSection({ clients, stats, options, cursors }: ServerContext): Fields {
+  const all = [...clients.values()];
   return [
     ["connected_clients", stats.connections],
     ["cluster_connections", 0],
     ["maxclients", options.maxConnections],
-    ["blocked_clients", [...clients.values()].filter(({ isBlocked }) => isBlocked).length],
-    ["tracking_clients", [...clients.values()].filter(({ tracker }) => tracker !== null).length],
+    ["blocked_clients", all.filter(({ isBlocked }) => isBlocked).length],
+    ["tracking_clients", all.filter(({ tracker }) => tracker !== null).length],
+    ["pubsub_clients", all.filter(({ subscriber }) => subscriber.count > 0).length],
+    ["watching_clients", all.filter(({ watching }) => watching > 0).length],
     ["client_buffered_bytes", stats.bufferedBytes],
     ["slow_clients_closed", stats.slowClientsClosed],
     ["idle_clients_closed", stats.idleClientsClosed],
@@ -199,6 +168,8 @@ function persistenceSection(server: ServerContext): Fields {
     ["async_loading", 0],
     ["rdb_changes_since_last_save", 0],
     ["rdb_bgsave_in_progress", 0],
+    // As LASTSAVE: every acknowledged write is durable.
+    ["rdb_last_save_time", Math.floor(Date.now() / 1000)],
     ["rdb_last_bgsave_status", "ok"],
     ["aof_enabled", 1],
     ["aof_rewrite_in_progress", 0],
@@ -207,7 +178,7 @@ function persistenceSection(server: ServerContext): Fields {
   ];
 }
 
-function statsSection({ node, clients, shared, stats, commandsPerSecond }: ServerContext): Fields {
+function statsSection({ node, clients, shared, stats, rates }: ServerContext): Fields {
   const { channels, patterns } = node.channels.describe();
   const prefixes = new Set([...clients.values()].flatMap(({ tracker }) => tracker?.settings.prefixes ?? []));
   return [
@@ -216,9 +187,11 @@ function statsSection({ node, clients, shared, stats, commandsPerSecond }: Serve
     ["tracking_total_keys", shared.tracking.keys],
     ["tracking_total_items", shared.tracking.items],
     ["tracking_total_prefixes", prefixes.size],
-    ["instantaneous_ops_per_sec", commandsPerSecond],
+    ["instantaneous_ops_per_sec", Math.round(rates.commands)],
     ["total_net_input_bytes", stats.bytesIn],
     ["total_net_output_bytes", stats.bytesOut],
+    ["instantaneous_input_kbps", (rates.bytesIn / 1024).toFixed(2)],
+    ["instantaneous_output_kbps", (rates.bytesOut / 1024).toFixed(2)],
     ["rejected_connections", stats.rejectedConnections],
     ["total_error_replies", stats.errors],
     ["redirects", stats.redirects],

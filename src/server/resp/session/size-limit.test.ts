@@ -121,4 +121,18 @@ test("INFO has what dashboards read", async () => {
   expect(Number(fields["used_memory_peak"])).toBeGreaterThanOrEqual(Number(fields["used_memory"]));
   expect(Number(fields["total_system_memory"])).toBeGreaterThan(Number(fields["used_memory"]));
   expect(fields["used_memory_peak_human"]).toMatch(/^\d+\.\d\d[MG]$/);
+  await call("WATCH h");
+  expect([await call("INFO cpu"), await info()]).toMatchObject([
+    expect.stringMatching(/^# CPU/),
+    { watching_clients: "1" },
+  ]);
+  await call("UNWATCH");
+});
+
+test("INFO counts the keys with a time to live in each database", async () => {
+  for (const text of ["SET a 1", "SET b 1 EX 10000", "SET c 1 EX 30000", "SELECT 1", "SET d 1", "SELECT 0"])
+    await call(text);
+  const { db0, db1 } = await info();
+  expect(db0).toMatch(/^keys=3,expires=2,avg_ttl=(199\d{5}|20000000)$/);
+  expect(db1).toBe("keys=1,expires=0,avg_ttl=0");
 });
