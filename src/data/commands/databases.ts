@@ -67,7 +67,7 @@ export const databaseCommands: readonly CommandSpec[] = [
     keyFlags: ["RW access update"],
     forClients: false,
     validate: refusalOfMove,
-    run: (args) => refusalOfMove(args) ?? OTHER_DATABASE,
+    run: (_records, args) => refusalOfMove(args) ?? OTHER_DATABASE,
   }),
   moveBetween,
 ];
