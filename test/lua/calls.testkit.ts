@@ -164,6 +164,19 @@ function json(dice: Dice, depth = 2): string {
   );
 }
 
+/** Fields come from a constructor or from JSON, more are assigned, and then one is cleared. */
+function encodedFields(dice: Dice): string {
+  const name = (): string => `${dice.word("a id name ts " + "long_".repeat(9))}${dice.below(40)}`;
+  const names = (): string[] => Array.from({ length: dice.below(20) }, name);
+  const start =
+    dice.below(2) === 0
+      ? `{${names().map((key) => `${key} = 1`)}}`
+      : `cjson.decode('{${names().map((key) => `"${key}":1`)}}')`;
+  const added = names().map((key) => `t.${key} = 2`);
+  const cleared = `local key = "${name()}" if t[key] then t[key] = nil end`;
+  return `local t = ${start} ${added.join(" ")} ${cleared} return cjson.encode(t), cmsgpack.pack(t)`;
+}
+
 const jsonCall = (library: string): Generator =>
   either(
     calling(library, "encode", data),
@@ -196,6 +209,7 @@ export const OF_REDIS: Readonly<Record<string, Generator>> = {
     (dice) =>
       `local log, json = ..., cjson.new() log(pcall(function() ${setting(dice)} end)) ${jsonCall("json.")(dice)}`,
   ),
+  "the order of encoded fields": encodedFields,
   cmsgpack: either(
     calling("cmsgpack.", "pack", data),
     calling("cmsgpack.", "unpack", packed),

@@ -11,7 +11,12 @@ import {
   type Value,
 } from "./index.ts";
 
-export const AMPLE: RunOptions = { globals: createGlobals({ coroutine }), steps: 1e9, memoryBytes: 3e8 };
+export const AMPLE: RunOptions = {
+  globals: createGlobals({ coroutine }),
+  steps: 1e9,
+  memoryBytes: 3e8,
+  encodesInHashOrder: true,
+};
 
 export function evaluate(source: string, options: Partial<RunOptions> = {}): readonly Value[] {
   const chunk = compile(source, "test");

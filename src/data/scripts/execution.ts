@@ -221,6 +221,7 @@ export class Execution implements Caller {
       memoryBytes: limits.memoryBytes,
       seed: conditions.seed,
       defersCopies: this.#isUpgraded,
+      encodesInHashOrder: this.#isUpgraded,
     };
   }
 

@@ -125,3 +125,9 @@ test("scripts see the version 7.4.0, and the one that older nodes have until all
   expect(evaluate(new Shard(), "return redis.REDIS_VERSION_NUM")).toBe(0x07_04_00);
   expect(evaluate(oldShard(), "return redis.REDIS_VERSION_NUM")).toBe(0x07_00_0f);
 });
+
+test("cjson writes fields in Redis' order, and as older nodes do until all are upgraded", () => {
+  const script = "return cjson.encode({z=1,a=2,m=3,b=4})";
+  expect(evaluate(new Shard(), script)).toBe('{"a":2,"b":4,"m":3,"z":1}');
+  expect(evaluate(oldShard(), script)).toBe('{"z":1,"a":2,"m":3,"b":4}');
+});

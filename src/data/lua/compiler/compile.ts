@@ -15,6 +15,7 @@ import {
   lessOrEqual,
   loopNumber,
   modulo,
+  reserve,
 } from "../runtime/operators.ts";
 import { waits } from "../runtime/routines.ts";
 import { allocate, charge, LuaError, vm } from "../runtime/state.ts";
@@ -51,6 +52,7 @@ const RUNTIME = {
   modulo,
   NOTHING,
   pow,
+  reserve,
   tailCall,
   vm,
   waits,

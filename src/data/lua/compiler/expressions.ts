@@ -221,7 +221,7 @@ export class Expressions {
       return `construct(${arrayOf(this.list(fields.map(({ value }) => value)))})`;
     }
     const list = listed > 0 ? out.compute("[]") : undefined;
-    const keyed = listed < fields.length ? out.compute("construct([])") : NIL.code;
+    const keyed = listed < fields.length ? out.compute(`reserve(${fields.length - listed})`) : NIL.code;
     const { top } = out;
     for (const field of fields) {
       const { key, value, line } = field;

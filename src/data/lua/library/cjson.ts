@@ -68,7 +68,7 @@ function encode(out: TextBuilder, value: Value, settings: Settings, depth: numbe
   if (!isTable(value)) return encodeScalar(out, value, settings);
   if (depth > settings.encodeDepth) fail(`Cannot serialise, excessive nesting (${depth})`);
   checkStack(depth * JSON_LEVEL_WORDS);
-  const pairs = value.pairs();
+  const pairs = value.pairsToEncode();
   allocate(8 * pairs.length);
   if (pairs.length === 0) return out.add("{}");
   const length = arrayLength(value, pairs, settings);

@@ -57,7 +57,7 @@ function pack(out: TextBuilder, value: Value, depth: number): void {
 }
 
 function packTable(out: TextBuilder, table: LuaTable, depth: number): void {
-  const pairs = table.pairs();
+  const pairs = table.pairsToEncode();
   allocate(8 * pairs.length);
   const count = pairs.length / 2;
   const isArray = count === table.length && !table.array.includes(undefined);

@@ -83,6 +83,13 @@ export function construct(list: Value[], fields?: LuaTable): LuaTable {
   return table;
 }
 
+/** The table to which a constructor assigns its `count` keyed fields. */
+export function reserve(count: number): LuaTable {
+  const table = new LuaTable();
+  table.reserved = count;
+  return table;
+}
+
 /** The `arg` of a function that takes `...` and does not use it. */
 export function argTable(args: readonly Value[]): LuaTable {
   const table = new LuaTable([...args]);

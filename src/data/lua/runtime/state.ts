@@ -57,6 +57,8 @@ export interface RunOptions {
   readonly seed?: number;
   /** A long result of `..` is charged when it is first read, and so not at all if it is only appended to. */
   readonly defersCopies?: boolean;
+  /** `cjson` and `cmsgpack` write string keys in Redis' order, instead of the order of insertion. */
+  readonly encodesInHashOrder?: boolean;
 }
 
 export interface State {

@@ -1,5 +1,6 @@
 /** Lua values and tables. */
-import { allocate, charge, LuaError, payForReading, type Site, SLOT_BYTES } from "./state.ts";
+import { hashOrder } from "./hash-order.ts";
+import { allocate, charge, LuaError, payForReading, type Site, SLOT_BYTES, vm } from "./state.ts";
 
 /** Strings have one character for each byte; `null` is `cjson.null`. */
 export type Value = undefined | null | boolean | number | string | LuaTable | LuaFunction;
@@ -28,6 +29,8 @@ const NO_ENTRIES: Value[] = [];
 export class LuaTable {
   metatable: LuaTable | undefined = undefined;
   readOnly = false;
+  /** The number of fields in the table's constructor. Lua makes room for them, which affects `hashOrder`. */
+  reserved = 0;
   /** The values of 1 to `length`. The last is never nil, and `length + 1` is never among the entries. */
   readonly array: Value[];
   /** Keys and values in turn. A cleared key stays until an insertion, as a traversal may stand on it. */
@@ -118,6 +121,21 @@ export class LuaTable {
     for (let i = 0; i < array.length; i++) if (array[i] !== undefined) all.push(i + 1, array[i]);
     for (let at = 0; at < entries.length; at += 2) {
       if (entries[at + 1] !== undefined) all.push(entries[at], entries[at + 1]);
+    }
+    return all;
+  }
+
+  /** Like `pairs`, but in Redis' order if the run asks for that and all keys are strings. */
+  pairsToEncode(): Value[] {
+    const { entries } = this;
+    if (vm.options?.encodesInHashOrder !== true || this.array.length > 0) return this.pairs();
+    // Cleared keys count, as they keep their slots in Lua.
+    const keys = entries.filter((_, at) => at % 2 === 0);
+    if (!keys.every((key) => typeof key === "string")) return this.pairs();
+    charge(keys.reduce((steps, key) => steps + 12 + (key.length >> 2), 4 + this.reserved));
+    const all: Value[] = [];
+    for (const i of hashOrder(keys, this.reserved)) {
+      if (entries[2 * i + 1] !== undefined) all.push(keys[i], entries[2 * i + 1]);
     }
     return all;
   }
