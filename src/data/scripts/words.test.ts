@@ -1,8 +1,27 @@
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { binaryString } from "../../core/bytes.ts";
-import { argumentOf } from "./words.ts";
+import { argumentOf, commandName } from "./words.ts";
 
 test("words that share a slot keep their own bytes", () => {
   const words = ["job:1:a", "jab:1:a", "job:1:a", "job:1:a", "", "\xff", "x".repeat(49), "y".repeat(2000)];
   expect(words.map(argumentOf).map(binaryString)).toEqual(words);
+});
+
+test.each([argumentOf, commandName])("%o does not keep alive the text that a word was cut from", (keep) => {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc") as () => void;
+  const heapBytes = (): number => {
+    collect();
+    return process.memoryUsage().heapUsed;
+  };
+  const before = heapBytes();
+  for (let i = 100; i < 200; i++)
+    keep(
+      Buffer.alloc(500_000, `${i}`)
+        .toString("latin1")
+        .slice(0, 13 + (i % 20)),
+    );
+  expect(heapBytes() - before).toBeLessThan(5_000_000);
 });

@@ -2,12 +2,14 @@
  * Turns the words of `redis.call` into arguments. Scripts name the same keys, fields and options again and
  * again, so the bytes of a short word are kept until another word takes its slot.
  */
-import { ON_HEAP_BYTES } from "../../core/bytes.ts";
+import { binaryString, ON_HEAP_BYTES } from "../../core/bytes.ts";
 import { Slabs } from "../../core/slabs.ts";
 
 const SLOTS = 1024;
 const MAX_KEPT_BYTES = 48;
 const MAX_NAME_BYTES = 32;
+/** V8 copies a shorter substring. A longer one keeps all of its source alive. */
+const MIN_SHARED_LENGTH = 13;
 
 const slabs = new Slabs(16 * 1024);
 const names = new Map<string, string>();
@@ -18,9 +20,10 @@ const kept = Array.from({ length: SLOTS }, (): Uint8Array => new Uint8Array(0));
 export function commandName(word: string): string {
   const known = names.get(word);
   if (known !== undefined) return known;
-  const name = word.slice(0, MAX_NAME_BYTES).toLowerCase();
+  const start = binaryString(bytesOf(word.slice(0, MAX_NAME_BYTES)));
+  const name = start.toLowerCase();
   if (names.size === SLOTS) names.clear();
-  if (word.length <= MAX_NAME_BYTES) names.set(word, name);
+  names.set(start, name);
   return name;
 }
 
@@ -31,8 +34,9 @@ export function argumentOf(word: string): Uint8Array {
   const ends = word.charCodeAt(0) + 7 * word.charCodeAt(length >> 1) + 29 * word.charCodeAt(length - 1);
   const slot = (ends + 83 * length) & (SLOTS - 1);
   if (words[slot] === word) return kept[slot]!;
-  words[slot] = word;
-  return (kept[slot] = bytesOf(word));
+  const bytes = bytesOf(word);
+  words[slot] = length < MIN_SHARED_LENGTH ? word : binaryString(bytes);
+  return (kept[slot] = bytes);
 }
 
 function bytesOf(word: string): Uint8Array {
