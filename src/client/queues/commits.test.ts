@@ -56,3 +56,24 @@ test.each([4, PEER_VERSION])(
     return passing(story.cluster, tell());
   },
 );
+
+test("a commit that needs a shard which is down does not fail those that came with it", () => {
+  const story = new ClientStory({ defaultShards: 1, peerVersion: PEER_VERSION });
+  async function tell(): Promise<void> {
+    const all = { ...keyspaces, lonely: counter({ replicas: 1, shards: 1 }) };
+    const { db } = await story.open({ keyspaces: all, ensure: true, timeout: 60_000 });
+    await db.lonely.increment("n");
+    await db.jobs.enqueueMany([{ data: 0 }, { data: 1 }]);
+    const consumer = db.jobs.consume({ concurrency: 2, onError() {} });
+    const [first, second] = [(await consumer.next()).value!, (await consumer.next()).value!];
+    story.leaderOf("lonely:n").crash();
+    await story.sleep(3000);
+    const outcomes = await Promise.allSettled([
+      first.commit((tx) => void tx.lonely.increment("n")),
+      second.commit((tx) => void tx.sums.increment("n")),
+    ]);
+    expect(outcomes.map(({ status }) => status)).toEqual(["rejected", "fulfilled"]);
+    expect(await db.sums.get("n")).toBe(1);
+  }
+  return passing(story.cluster, tell());
+});

@@ -1,6 +1,6 @@
 /**
  * Sends the commits of a consumer's jobs that come in one event loop turn as one transaction, so that they
- * share its rounds between shards. If that is refused, each is sent alone, and gets its own outcome.
+ * share its rounds between shards. If that fails, each is sent alone, and gets its own outcome.
  */
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
@@ -23,8 +23,8 @@ interface Group {
   readonly written: Set<string>;
   calls: number;
   bytes: number;
-  /** Null once it is committed, or the error that says that it was not. */
-  readonly refusal: Promise<KvorumError | null>;
+  /** Null once it is committed. */
+  readonly failure: Promise<KvorumError | null>;
   readonly leave: () => void;
 }
 
@@ -44,11 +44,14 @@ export class Commits {
     const deadline = clock.now() + timeout;
     const group = signal === undefined && timeout >= MIN_TIMEOUT_MS ? this.#join(commit) : null;
     if (group === null) return sendCommit(this.#caller, commit);
-    const refusal = await group.refusal;
-    if (refusal === null) return null;
+    const failure = await group.failure;
+    if (failure === null) return null;
     const left: Millis = deadline - clock.now();
-    if (group.commits.length === 1 || left < 1) throw refusal;
-    return sendCommit(this.#caller, { ...commit, bounds: { timeout: left } });
+    if (group.commits.length === 1 || left < 1) throw failure;
+    // The job's acknowledgement lets at most one of the two commit, but a refusal may mean that the group did.
+    return sendCommit(this.#caller, { ...commit, bounds: { timeout: left } }).catch((error: unknown) => {
+      throw failure.definite ? error : failure;
+    });
   }
 
   /** Null: the commit has to go alone. */
@@ -73,10 +76,10 @@ export class Commits {
 
   #begin(): Group {
     const commits: Commit[] = [];
-    const { promise: refusal, resolve } = deferred<KvorumError | null>();
+    const { promise: failure, resolve } = deferred<KvorumError | null>();
     const leave = (): void => resolve(this.#sendAll(commits));
     this.#caller.driver.defer(() => this.#flush());
-    return { commits, written: new Set(), calls: 0, bytes: 0, refusal, leave };
+    return { commits, written: new Set(), calls: 0, bytes: 0, failure, leave };
   }
 
   #flush(): void {
@@ -101,17 +104,19 @@ export class Commits {
   }
 
   async #sendAll(commits: readonly Commit[]): Promise<KvorumError | null> {
+    const timeout = Math.min(...commits.map(({ bounds }) => bounds.timeout!));
     try {
       await sendCommit(this.#caller, {
         ...commits[0]!,
         keys: commits.flatMap(({ keys }) => keys),
         watched: commits.flatMap(({ watched }) => watched),
         calls: this.#callsOf(commits),
-        bounds: { timeout: Math.min(...commits.map(({ bounds }) => bounds.timeout!)) },
+        // One commit may need a shard that is down, and the others then need time to go alone.
+        bounds: { timeout: commits.length > 1 ? timeout / 2 : timeout },
       });
       return null;
     } catch (error) {
-      if (error instanceof KvorumError && error.definite) return error;
+      if (error instanceof KvorumError) return error;
       throw error;
     }
   }
