@@ -15,15 +15,15 @@ const ONLY_ASK: ReadonlySet<string> = new Set(
   "exists type ttl pttl expiretime pexpiretime object".split(" "),
 );
 
-/** The internal reads with which the typed client and HTTP fetch a value. */
-const FETCH: ReadonlySet<string> = new Set([".entry", ".versioned"]);
+/** The writes that fetch a value, and the internal reads with which the typed client and HTTP do. */
+const ALSO_READ: ReadonlySet<string> = new Set(["getex", "getdel", "getset", ".entry", ".versioned"]);
 
 /**
  * Records the hits, misses and uses of a command that has just run, if it is a client's read. A trial run names
  * the real shard, because its context has a copy.
  */
 export function countRead(spec: CommandSpec, args: Args, context: ShardContext, shard = context.shard): void {
-  if (spec.access !== "read" || (spec.name.startsWith(".") && !FETCH.has(spec.name))) return;
+  if ((spec.access !== "read" || spec.name.startsWith(".")) && !ALSO_READ.has(spec.name)) return;
   const keys = spec.keys(args);
   // A command may look a key up more than once.
   const misses = Math.min(context.misses, keys.length);

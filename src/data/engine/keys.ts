@@ -47,8 +47,9 @@ export function findKeyToWrite(
   key: string,
 ): Header | undefined {
   const header = records.get(context.shard.keySpace, key);
-  if (header === undefined || !context.isDue(endOfKey(header))) return header;
-  removeKey(records, context, key, header);
+  if (header !== undefined && !context.isDue(endOfKey(header))) return header;
+  if (header !== undefined) removeKey(records, context, key, header);
+  context.misses++;
   return undefined;
 }
 

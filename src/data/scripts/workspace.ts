@@ -165,6 +165,7 @@ export class Workspace implements RecordWriter {
       context.loaded = loaded;
     }
     context.shard.history.command = spec.id;
+    context.misses = 0;
     const result = meter === null ? spec.run(this, args, context) : meter.run(spec, this, args, context);
     this.#countAtLeast(start + context.meter.work);
     countRead(spec, args, context);

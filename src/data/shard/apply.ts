@@ -488,6 +488,7 @@ export class BatchRun {
       const requests = this.#prepare(call);
       if (requests.length > 0) return { type: "load", requests };
       this.#state.history.command = call.spec.id;
+      this.#context.misses = 0;
       const result = this.#context.meter.run(call.spec, this.#records, call.args, this.#context);
       if (!isWork(result)) {
         countRead(call.spec, call.args, this.#context);

@@ -2,8 +2,10 @@ import { describe, expect, test } from "vitest";
 import { binaryString } from "../../../core/bytes.ts";
 import { call, plain, Shard, type Word } from "../../data.testkit.ts";
 import { OUT_OF_MEMORY } from "../../engine/bound.ts";
+import { KeyCounts } from "../../engine/key-counts.ts";
 import { SeededRandom } from "../../engine/random.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
+import { ShardMachine } from "../apply.ts";
 import type { CandidatePage } from "./candidates.ts";
 
 const OOM = { error: OUT_OF_MEMORY.message };
@@ -180,6 +182,16 @@ describe("eviction", () => {
     const left = plain(shard.read(call("mget", "rewritten", "held", "old", "needless")));
     expect([left, shard.run("exists", "ledger")]).toEqual([["2", "1", null, "1"], 1]);
     checkRecords(shard);
+  });
+
+  test("hits and misses count once for each key, also in the log", () => {
+    const counts = new KeyCounts();
+    const shard = new Shard();
+    Object.assign(shard, { machine: new ShardMachine(shard.records, { counts }) });
+    shard.write(call("sadd", "s", "m"), call("set", "a", 1));
+    shard.write(call("sunion", "s", "none"), call("getex", "a"), call("getdel", "none"));
+    evaluate(shard, "redis.call('sunion', 's', 'none')");
+    expect(counts).toMatchObject({ hits: 3, misses: 3 });
   });
 
   test("TOUCH resets the idle time, also without a limit", () => {
