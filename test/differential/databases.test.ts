@@ -109,6 +109,13 @@ describe.skipIf(lacks("redis-server")).each([1, 3])("databases of %i shards", (d
     await waiter.close();
   });
 
+  test("what is read in a new database stays cached", async () => {
+    const cache = await connect();
+    await cache.pipeline(...commandsOf("HELLO 3; CLIENT TRACKING ON; SELECT 9; SET a 1"));
+    expect([await cache.call("GET", "a"), await cache.call("PING")]).toEqual(["1", "+PONG"]);
+    await cache.close();
+  });
+
   test("notifications and invalidations come from every database", async () => {
     await run("FLUSHALL; SELECT 1; SET a 1; CONFIG SET notify-keyspace-events Eg");
     const [listener, cache] = await Promise.all([connect(), connect()]);

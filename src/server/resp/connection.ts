@@ -383,6 +383,8 @@ export class Connection implements MultiClient {
     openDatabases(node, missing, (failure) =>
       resume(() => {
         this.#inputBytes -= bytes;
+        // Until tracking watches a new database, every key that is read there is invalidated at once.
+        if (missing.creates) this.server.shared.tracking.follow();
         const refusal = failure ?? this.forbidden(command, args, this.#multi.database);
         if (refusal !== null) this.#multi.refuse(refusal);
         else if (command.kind !== "data" || missing.creates || hasDatabase(node, missing.databases[0]!))

@@ -77,7 +77,8 @@ export class Feed {
       {},
       {
         onStart: () => {
-          this.#shards.get(group)!.started = true;
+          // This gap covers all earlier changes of leader, such as the first election of a new shard.
+          Object.assign(this.#shards.get(group)!, { started: true, leader: this.#node.leaderOf(group) });
           this.#gap();
         },
         onEvents: (events) => {
