@@ -499,6 +499,7 @@ async function describeText(
     ["survives", promise.survives.text],
     ["shards", String(info.shards)],
     ["limits", `values ${bytes(info.limits.maxValueBytes)}, keys ${bytes(info.limits.maxKeyBytes)}`],
+    ...(promise.size ? [["size", promise.size.text]] : []),
   ];
   const lines = facts
     .map(([name, text]) => {
