@@ -260,14 +260,18 @@ describe("keys of all shards", () => {
   });
 
   test("HSCAN and SSCAN walk one collection", async () => {
-    const elements = Array.from({ length: 100 }, (_, i) => `e${i}`).sort();
+    const elements = Array.from({ length: 129 }, (_, i) => `e${i}`).sort();
     await call("SADD", "s", ...elements);
     await call("HSET", "h", ...elements.flatMap((element) => [element, "v"]));
     const sets = await scanAll(["SSCAN", "s"], ["COUNT", 9]);
     expect(sets.found).toEqual(elements);
-    expect(sets.steps).toBe(12);
+    expect(sets.steps).toBe(15);
     expect((await scanAll(["HSCAN", "h"], [])).found.filter((each) => each !== "v")).toEqual(elements);
     expect((await scanAll(["SSCAN", "s"], ["MATCH", "e9*"])).found).toHaveLength(11);
+    const matched = await scanAll(["SSCAN", "s"], ["MATCH", "e1*", "COUNT", 2]);
+    expect(matched.found).toEqual(elements.filter((element) => element.startsWith("e1")));
+    await call("SREM", "s", "e0");
+    expect(await call("SSCAN", "s", "0", "COUNT", 9)).toEqual(["0", elements.slice(1)]);
     expect(await call("HSCAN", "none", "0")).toEqual(["0", []]);
     expect(await call("HSCAN", "s", "0")).toMatch(/^-WRONGTYPE /);
   });

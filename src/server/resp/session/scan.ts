@@ -3,7 +3,7 @@
  * scanned one after another, each in key order. A cursor is valid only on the node that issued it
  * (`cursors.ts`).
  */
-import { binaryString } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { parseScanOptions } from "../../../data/engine/scan-options.ts";
@@ -22,6 +22,8 @@ type Done = (reply: Reply) => void;
 const NOTHING = new Uint8Array(0);
 const INVALID_CURSOR = new Failure("ERR invalid cursor");
 const MAX_CURSOR = 2n ** 64n;
+/** Redis returns a collection of up to this size in one step, whatever COUNT says, and clients rely on it. */
+const SMALL_COLLECTION = 128;
 
 export const SCAN_COMMANDS: readonly OrderedCommand[] = [
   withCurrentKeyspaces({
@@ -134,20 +136,30 @@ function elementStep(name: string, { server: { cursors } }: Session, args: Args)
   const scope = `${name} ${binaryString(key)}`;
   const position = cursor === 0 ? { from: NOTHING } : cursors.find(cursor, scope);
   if (position === undefined) return unknownCursor(cursor);
+  const width = name === "sscan" ? 1 : 2;
+  const count = cursor === 0 ? Math.max(options.count, SMALL_COLLECTION) : options.count;
   return {
     call: {
       spec: commandNamed(`.${name}`),
-      args: [key, position.from, bulk(String(options.count)), patternOf(options.match)],
+      args: [key, position.from, bulk(String(count)), patternOf(options.match)],
     },
     answer(reply) {
-      const page = pageOf(reply);
-      if (page instanceof Failure) return page;
+      const read = pageOf(reply);
+      if (read instanceof Failure) return read;
+      const page = read.next === null ? read : firstOf(read, options.count, width);
       const next = page.next === null ? 0 : cursors.save({ scope, group: 0, from: page.next }, cursor);
-      const found = onlyMatching(page, options.match, name === "sscan" ? 1 : 2);
+      const found = onlyMatching(page, options.match, width);
       if (!options.noValues) return stepReply(next, found);
       return stepReply(next, { ...found, elements: found.elements.filter((_, at) => at % 2 === 0) });
     },
   };
+}
+
+/** The first `count` elements of a page, each of which takes `width` items. */
+function firstOf(page: Page, count: number, width: number): Page {
+  if (page.elements.length <= count * width) return page;
+  const last = page.elements[(count - 1) * width] as Uint8Array;
+  return { next: binaryBytes(`${binaryString(last)}\0`), elements: page.elements.slice(0, count * width) };
 }
 
 const stepReply = (cursor: number, page: Page): Reply => [bulk(String(cursor)), page.elements];
