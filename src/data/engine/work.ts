@@ -15,6 +15,8 @@ export interface LoadStep {
 /** There is more to do, in a later turn of the event loop: others may be served meanwhile. */
 export interface PauseStep {
   readonly type: "pause";
+  /** From here on the work holds much memory, so the host may make it wait for other such work. */
+  readonly isLarge?: true;
 }
 
 export const PAUSE: PauseStep = { type: "pause" };

@@ -36,6 +36,7 @@ import { isTask, type LoadStep, PAUSE, type PauseStep, type Task } from "../engi
 import { luaString, messageOf, type Protocol, toReply } from "./conversions.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import {
+  LARGE_SCRIPT_BYTES,
   MAX_DIRECT_STEPS,
   MAX_RECORDED_STEPS,
   MAX_REPLAYED_STEPS,
@@ -244,8 +245,10 @@ export class Execution implements Caller {
     const result: { reply: Reply } = { reply: null };
     const main = this.#main(this.#invocation.program.resumable(), result);
     const pass = new ResumableRun(this.#beginPass(), PIECES, main);
-    for (;;) {
-      yield PAUSE;
+    for (let wasLarge = false; ;) {
+      const isLarge = pass.allocatedBytes + this.#dispatcher.records.bufferedBytes > LARGE_SCRIPT_BYTES;
+      yield isLarge && !wasLarge ? { ...PAUSE, isLarge } : PAUSE;
+      wasLarge ||= isLarge;
       running.caller = this;
       if (this.#keys !== undefined) this.#defineArguments();
       try {

@@ -47,6 +47,8 @@ export const MAX_RECORDED_STEPS = 5_000_000;
 export const MAX_REPLAYED_STEPS = 50_000_000;
 /** Limit on the writes that wait for the script's end. No script within `OLD_LIMITS` reaches it. */
 export const MAX_BUFFERED_BYTES = 256 * MIB;
+/** A node runs one script at a time that has allocated and written more. This affects no result. */
+export const LARGE_SCRIPT_BYTES = 16 * MIB;
 export const BUFFERED_RECORD_BYTES = 128;
 /** Limit on the reply and on all published messages. */
 export const MAX_OUTPUT_BYTES = 16 * MIB;

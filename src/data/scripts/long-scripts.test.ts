@@ -115,6 +115,19 @@ test("long scripts of two shards take turns, and keep their own arguments", () =
   ]);
 });
 
+test.each([
+  [LONG, 0],
+  [`local a, b = ('x'):rep(2e7), ('y'):rep(2e7) ${LONG}`, 1],
+  ["for i = 1, 40 do redis.call('setrange', i, 1e6, 'x') end", 1],
+])("a script tells its host once that it holds much memory: %s", (script, times) => {
+  const operations = [{ kind: "command", ...placed(["eval", script, 0]) } as const];
+  const batch = { time: 1, seed: 1, maxValueBytes: 2e6, clusterVersion: 5, operations };
+  const run = new Shard().machine.start(batch);
+  let told = 0;
+  for (let step = run.next(); step.type === "pause"; step = run.next()) if (step.isLarge === true) told++;
+  expect(told).toBe(times);
+});
+
 test("a transaction that is all or nothing has the new limits too", () => {
   const calls = [placed(["eval", `${LONG} ${LONG} return 1`, 0]), call("incr", "n")];
   const replies = new Shard().order({ kind: "transaction", mode: "atomic", watched: [], calls });

@@ -142,6 +142,10 @@ export class Workspace implements RecordWriter {
     return this.#context.shard.bound?.refusesGrowth === true;
   }
 
+  get bufferedBytes(): number {
+    return this.#bufferedBytes;
+  }
+
   get accesses(): number {
     return this.#accesses;
   }

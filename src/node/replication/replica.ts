@@ -12,6 +12,7 @@ import type { Elections } from "./log/elections.ts";
 import type { MergingReplica } from "./merging/merging-replica.ts";
 import type { AdminOutcome, OrderedReplica } from "./log/ordered-replica.ts";
 import type { PaxosReplica } from "./per-key/paxos-replica.ts";
+import type { LargeWork } from "./hosting/large-work.ts";
 import type { Persister } from "./hosting/persister.ts";
 import type { ActiveGroupCounter } from "./hosting/active-groups.ts";
 import type { Pulse } from "./hosting/pulse.ts";
@@ -31,6 +32,7 @@ export interface ReplicaHost {
   readonly pulses: ReadonlyMap<string, Pulse>;
   readonly activeGroups: ActiveGroupCounter;
   readonly elections: Elections;
+  readonly largeWork: LargeWork;
   /** The event-loop lag of this node and its peers, by which answers are delayed. */
   lateness(): Millis;
   /** The round trip to allow for, to the farthest of these nodes; 0 if all are near. */

@@ -31,6 +31,7 @@ import type { NodeContext } from "../context.ts";
 import type { TurnLoop } from "../loop.ts";
 import type { Persister } from "../replication/hosting/persister.ts";
 import { BytePace } from "../replication/log/byte-pace.ts";
+import { LargeWork } from "../replication/hosting/large-work.ts";
 import type { Elections } from "../replication/log/elections.ts";
 import type { OpenStorage } from "../storage/open-storage.ts";
 import type { RunningHost } from "./host.ts";
@@ -81,6 +82,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
     pulses: sharedPulses(clock),
     activeGroups: new ActiveGroupCounter(clock, options.raft.sleepAfter ?? DEFAULT_RAFT_OPTIONS.sleepAfter),
     elections: parts.elections,
+    largeWork: new LargeWork(),
     lateness: () => parts.loads.lateness(clock.now()),
     roundTrip: (nodes) => parts.roundTrips.to(nodes),
     farthestRoundTrip: () => parts.roundTrips.farthest,

@@ -32,6 +32,11 @@ export class ResumableRun {
     this.#stack = new CallStack(main);
   }
 
+  /** Up to the end of the last piece. */
+  get allocatedBytes(): number {
+    return this.#saved === undefined ? 0 : this.#options.memoryBytes - this.#saved.bytes;
+  }
+
   /** Runs one piece, and returns whether `main` has returned. A run that has thrown is over. */
   resume(): boolean {
     open(this.#options);

@@ -126,7 +126,7 @@ function* load(wanted: readonly RangeRequest[], trial: TrialRecords | null): Tas
 function* onTrial<T>(task: Task<T>, trial: TrialRecords | null): Task<T> {
   let step = task.next();
   while (step.done !== true)
-    step = task.next(step.value.type === "load" ? yield* load(step.value.requests, trial) : yield PAUSE);
+    step = task.next(step.value.type === "load" ? yield* load(step.value.requests, trial) : yield step.value);
   return step.value;
 }
 

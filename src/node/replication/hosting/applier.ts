@@ -12,7 +12,7 @@ import type { AttemptId } from "../../../data/engine/transaction-steps.ts";
 export type RunStep =
   | { readonly type: "load"; readonly requests: readonly RangeRequest[] }
   /** To be continued in a later turn of the event loop. */
-  | { readonly type: "pause" }
+  | { readonly type: "pause"; readonly isLarge?: true }
   /** One reply per operation of the command. */
   | { readonly type: "done"; readonly replies: readonly Reply[] };
 

@@ -8,7 +8,11 @@ const TURN_MS = 5;
 
 /** Runs as far as it gets in this turn: through pauses, and through loads of what is in memory. */
 export function forOneTurn<
-  Step extends { readonly type: string; readonly requests?: readonly RangeRequest[] },
+  Step extends {
+    readonly type: string;
+    readonly requests?: readonly RangeRequest[];
+    readonly isLarge?: true;
+  },
 >(
   replica: HostedReplica,
   run: { next(loaded?: readonly LoadedRange[]): Step },
@@ -20,7 +24,7 @@ export function forOneTurn<
   const until = clock.now() + TURN_MS;
   do {
     const cached = step.requests && replica.records.cached(step.requests);
-    if (step.type !== "pause" && cached === undefined) break;
+    if (step.type === "pause" ? step.isLarge === true : cached === undefined) break;
     step = run.next(cached);
   } while (step.type !== "done" && clock.now() < until);
   return step;

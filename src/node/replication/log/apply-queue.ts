@@ -10,6 +10,8 @@ import type { Proposals } from "./proposals.ts";
 import { forOneTurn, prepareNext } from "../hosting/one-turn.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 
+const LARGE_WORK_POLL_MS = 10;
+
 type Entry = Committed<OrderedVocabulary>;
 export type CommandEntry = Extract<Entry, { readonly kind: "command" }>;
 
@@ -38,6 +40,8 @@ export class ApplyQueue {
    * done.
    */
   #suspended = false;
+  /** The suspended command has asked `LargeWork` for admission. */
+  #isLarge = false;
   /** The callback waiting for the applied index to be exactly `index`. */
   #awaited: { readonly index: LogIndex; readonly reached: (exactly: boolean) => void } | null = null;
 
@@ -119,16 +123,29 @@ export class ApplyQueue {
     const replica = this.#replica;
     const step = forOneTurn(replica, run, loaded);
     if (step.type === "done") {
-      this.#suspended = false;
+      if (this.#isLarge) replica.host.largeWork.finished(replica);
+      this.#suspended = this.#isLarge = false;
       this.#finish(entry.index);
       this.#onApplied(entry, step.replies);
       return;
     }
     this.slowEntry = { index: entry.index, at: replica.host.clock.now() };
-    prepareNext(replica, step, (ranges) => {
+    const goOn = (ranges?: readonly LoadedRange[]): void => {
       replica.guard(() => this.#run(entry, run, ranges));
       replica.onProgress();
-    });
+    };
+    const isLarge = step.type === "pause" && step.isLarge === true;
+    prepareNext(replica, step, isLarge ? () => this.#whenAdmitted(entry, goOn) : goOn);
+  }
+
+  /** The wait counts as progress, so that the entry is not taken for a stalled one. */
+  #whenAdmitted(entry: CommandEntry, goOn: () => void): void {
+    const { clock, largeWork } = this.#replica.host;
+    if (this.#replica.isStopped) return;
+    this.#isLarge = true;
+    this.slowEntry = { index: entry.index, at: clock.now() };
+    if (largeWork.admits(this.#replica)) goOn();
+    else clock.setTimer(LARGE_WORK_POLL_MS, () => this.#whenAdmitted(entry, goOn));
   }
 
   #finish(index: LogIndex): void {
