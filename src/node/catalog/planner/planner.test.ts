@@ -237,6 +237,13 @@ describe("steps", () => {
     ]);
   });
 
+  test("a plan does not outlast the emptying of a retired shard", () => {
+    const cluster = new PaperCluster(plainNodes(3)).create({ name: "a", shards: 4, placement: "range" });
+    const before = cluster.catalog;
+    expect(cluster.alter("a", { shards: 2 }).ok).toBe(true);
+    expect(askForSamePlan(before, cluster.catalog)).toBe(false);
+  });
+
   test("a dry run names the moves that then happen", () => {
     const cluster = new PaperCluster(plainNodes(5)).create({ name: "a", shards: 10 });
     const answer = dryRun(cluster.catalog, { type: "node-remove", name: "n2" });

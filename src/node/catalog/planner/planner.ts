@@ -51,10 +51,17 @@ const wishesOf = ({ replicas, survives, leaderRegion, regions, readReplicas }: K
   JSON.stringify([replicas, survives, leaderRegion, regions, readReplicas]);
 
 const inputsOf = (keyspace: CatalogKeyspace): string =>
-  [wishesOf(keyspace), keyspace.replication, keyspace.placement, staysPut(keyspace), keyspace.groups].join();
+  JSON.stringify([
+    wishesOf(keyspace),
+    keyspace.replication,
+    keyspace.placement,
+    staysPut(keyspace),
+    keyspace.groups,
+    emptiedGroupsOf(keyspace),
+  ]);
 
 export function plan(catalog: Planned): Targets {
-  const board = new Board(catalog, emptiedGroups(catalog));
+  const board = new Board(catalog, new Set(catalog.keyspaces.flatMap(emptiedGroupsOf)));
   const specs = new Map(catalog.keyspaces.map((keyspace) => [keyspace.name, keyspace]));
   const groups = catalog.groups.filter((group) => !staysPut(specs.get(group.keyspace)!));
   const shards = groups.map((group) => board.shardOf(specs.get(group.keyspace)!, group));
@@ -74,12 +81,9 @@ export function plan(catalog: Planned): Targets {
 }
 
 /** The retired shards that resharding has emptied. */
-function emptiedGroups({ keyspaces }: Planned): ReadonlySet<GroupId> {
-  const emptied = keyspaces.flatMap(({ shards, groups, layout }) => {
-    const holding = new Set(layout?.ranges.map(({ shard }) => shard));
-    return groups.filter((_, shard) => shard >= shards && !holding.has(shard));
-  });
-  return new Set(emptied);
+function emptiedGroupsOf({ shards, groups, layout }: CatalogKeyspace): readonly GroupId[] {
+  const holding = new Set(layout?.ranges.map(({ shard }) => shard));
+  return groups.filter((_, shard) => shard >= shards && !holding.has(shard));
 }
 
 /**
