@@ -145,3 +145,21 @@ test.each([
   expect(shard.machine.keys).toBe(keys);
   expect(verdict).toEqual([VERDICT.done, [plain(shard.read(asked))]]);
 });
+
+test.each([
+  ["rename", ["x"]],
+  ["renamenx", ["x"]],
+  [".move", ["x"]],
+  ["sort", []],
+])("P8: after %s has removed its key in a later round, an offer that returns leaves %j", (whole, list) => {
+  const shard = offering();
+  const id = attemptId(1, nodeId(1), 1);
+  const round = { kind: "transaction", watched: [] } as const;
+  shard.order({ ...round, step: { ...PREPARE, id }, calls: [call("rpush", "l", "moved")] });
+  for (const later of [call(".export", "l"), call(".part", "l", whole, "del")])
+    shard.order({ ...round, step: { type: "extend", id }, calls: [later] });
+  shard.order({ ...round, step: { type: "finish", id, commit: true }, calls: [] });
+  giveUp(shard);
+  expect(elements(shard)).toEqual(list);
+  checkRecords(shard);
+});

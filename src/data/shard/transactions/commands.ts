@@ -3,7 +3,7 @@ import { tooLarge } from "../../../api/too-large.ts";
 import { binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { readList } from "../../../core/fields.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { Failure, OK } from "../../../core/reply.ts";
+import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
 import { hasLine } from "../../commands/pops/line.ts";
 import { admitsArguments, failureOrNull, keyArg } from "../../engine/arguments.ts";
@@ -37,6 +37,8 @@ const TOO_LARGE_TO_MOVE = tooLarge("collection", " to be brought to another shar
 
 /** As a part, each of these follows a DEL of its key. The two replace a collection, which is one event. */
 const REFILLS: ReadonlySet<string> = new Set(["rpush", "sadd", "zadd"]);
+/** As a part of one of these, a DEL removes the source of a key that moves. */
+const MOVES: ReadonlySet<string> = new Set(["rename", "renamenx", ".move"]);
 
 /**
  * `.versioned key command [argument ...]` returns the key's version and the command's reply, plus a third
@@ -100,9 +102,22 @@ export function partCommand(find: FindCommand): CommandSpec {
       const part = inner(args);
       if (part === null) return NO_PART;
       context.shard.history.beginPart(part.whole.id, REFILLS.has(part.spec.name));
-      return part.spec.run(records, part.args, context);
+      const run = (): Reply | Work => part.spec.run(records, part.args, context);
+      return MOVES.has(part.whole.name) && part.spec.name === "del" ? sparingOffers(context, run) : run();
     },
   });
+}
+
+/**
+ * Offers cannot return while their key is held, so an export in a later round of a transaction lacks their
+ * elements. They must still be able to return under the old name (data/commands/pops/SPEC.md).
+ */
+function* sparingOffers({ shard: { offered } }: ShardContext, remove: () => Reply | Work): Work {
+  const noted = offered.notes.length;
+  const result = remove();
+  const reply = isWork(result) ? yield* result : result;
+  offered.notes.length = noted;
+  return reply;
 }
 
 function refuseExport(collection: Header): Failure | null {
