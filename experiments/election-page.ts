@@ -34,51 +34,70 @@ export function electionPage(
 
 <!-- Written by \`npm run experiments\`. The text is in experiments/election-page.ts. -->
 
-This page repeats the election experiment of the Raft paper (Ongaro and Ousterhout 2014, section 9.3, figure 16; Ongaro's thesis, section 9.4)
-with Kvorum's Raft (\`src/protocols/raft\`, as it runs in production) on the simulator's virtual clock, beside the numbers that were
-published. The thesis' simulated wide area is repeated too.
+This experiment measures how long a Raft group has no leader after its leader crashes. It repeats the election
+experiment of the Raft paper (Ongaro and Ousterhout 2014, section 9.3, figure 16) and the simulated wide-area
+network of Ongaro's thesis (section 9.4). Kvorum's production Raft code (\`src/protocols/raft\`) runs on the
+simulator's virtual clock.
 
 \`\`\`sh
 npm run experiments elections     # one to six minutes; writes this page and its plot
 \`\`\`
 
-Time is virtual and all randomness comes from the seed \`${seed}\`: every digit below is the same on every machine, however slow.
+All randomness comes from the seed \`${seed}\`, so the results are the same on every machine.
+
+The table compares the measured times with the published ones. A setting such as "150-155 ms" is the range
+from which servers draw their election timeouts on a local network.
 
 ${comparison(settings)}
 
-Near enough: 5% for means and medians, 15% for tails. "Worst" is the longest of each 1,000 trials, and of several thousands the middle one.
+"Near enough" means within 5% for means and medians, and within 15% for tails. "Worst" is the longest time in
+a batch of 1,000 trials. If a setting has several batches, the table gives the median of their longest times.
 
 ![Cumulative plots of the time without a leader](elections.svg)
 
 ## What is measured
 
-Five servers. One leads; its log has three entries more, of which each reaches one follower less, so that the four followers' logs differ in
-length. What a majority has is committed: two of the four cannot be elected. Then the leader sends a heartbeat which arrives
-everywhere at the same moment, so that all election timers start together, the worst case for split votes, and it crashes at a random
-moment of its heartbeat interval, which is half of the minimum of the election timeout. **The clock runs from the crash until the
-last of the other three has received the new leader's first message**, as in the thesis. Clients have not noticed anything by then.
-A leader that is deposed before all have heard it does not count.
+A trial on the local network has five servers and takes these steps:
 
-The wide area is measured as the thesis' simulator did: all logs equal, the clock starts when all election timers do, and it stops when
-a candidate has a majority of the votes. Its latencies are published (30 to 40 ms, one way) and its disk takes no time.
+1. The leader appends three entries, and each entry reaches one follower fewer than the one before. The four
+   followers' logs therefore differ in length. Two followers lack a committed entry and cannot be elected.
+2. The leader sends a heartbeat that reaches all followers at the same moment. Their election timers start
+   together, which is the worst case for split votes.
+3. The leader crashes at a random moment of its heartbeat interval. That interval is half the minimum election
+   timeout.
+4. The surviving servers elect a new leader.
 
-Pre-vote is off here, as the paper's Raft has none. Everything else is our default.
+**The measured time runs from the crash until the other three survivors have all received the new leader's
+first message**, as in the thesis. It does not include the time that clients need to notice the change. A
+leader that is deposed before all three have heard from it does not count.
+
+A wide-area trial follows the thesis' simulator. All logs are equal. The measured time starts when the
+election timers start, and ends when a candidate has a majority of the votes. A message takes the published 30
+to 40 ms one way, and the disk takes no time.
+
+Pre-vote is off, because the paper's Raft does not have it. All other options have Kvorum's defaults.
 
 ## All settings
 
+This table shows the time without a leader for every setting, including those without a published number.
+
 ${everything(settings)}
 
-"150-150 ms" is what the paper calls the absence of randomness: nobody is ever elected, and the trials were given up.
+With "150-150 ms" the timeouts have no randomness. No leader is ever elected, so these trials end at the time
+limit.
 
-## The one number that had to be found: 3 ms
+## The one fitted parameter: 3 ms per message
 
-The paper says that a broadcast, a round trip and a disk write together, took about 15 ms; it does not say how these
-divide, how much they vary, or which of the writes of an election wait for one another. What decides how often votes split is only the time from a
-candidate's timeout until the others have its request. We take a fixed time for a message and its handling, disk included, and choose
-it such that one published number comes out: the median of 287 ms for 150-155 ms. That gives 3 ms. Everything else in the tables follows, without
-any further choice.
+The paper says that a broadcast (a round trip and a disk write) took about 15 ms. It does not say how that
+time is divided, how much it varies, or which disk writes of an election wait for one another.
 
-It also agrees with what can be read from the thesis' own figure of the 150-155 ms trials, whose steps are rounds of timeouts:
+The frequency of split votes depends only on the time from a candidate's timeout until the other servers have
+its request. The experiment therefore uses one fixed time for a message and its handling, including the disk.
+That time is 3 ms, because this value reproduces the published median of 287 ms for 150-155 ms. No other
+parameter is fitted.
+
+The value also agrees with the thesis' plot of the 150-155 ms trials, in which each step is one round of
+timeouts:
 
 ${labelledTable(
   ["150-155 ms", "thesis' figure", "measured"],
@@ -89,41 +108,53 @@ ${labelledTable(
   ],
 )}
 
-The fastest trial alone rules out 15 ms for each request and answer: the leader crashes 75 ms at most after its heartbeat, timeouts are 150 ms at least, and
-10 ms are left for request, vote and the first message of the new leader.
+The fastest trial alone rules out 15 ms for each request and its answer. The leader crashes at most 75 ms
+after its heartbeat, and a timeout lasts at least 150 ms. That leaves 10 ms for the request, the vote and the
+new leader's first message.
 
-## What each assumption is worth
+## How the assumptions affect the results
 
-One thing changed at a time, ${"1,000"} trials each; trials of the local network are given up after ${VARIANT_LIMIT_MS} ms here.
+Each row changes one assumption, and each cell comes from ${"1,000"} trials. Trials on the local network end
+after at most ${VARIANT_LIMIT_MS} ms.
 
 ${variation(variants)}
 
-- **Check-quorum** concerns leaders that lost their followers. Here the leader is dead: the same trials, to the digit.
-- **Pre-vote** costs a round trip in every election: two messages, 70 ms in the wide area. In the local network it gains more than it
-  costs, because servers whose log is too short are told so before they begin a term and split the votes of those who could win.
-- **Logs**: servers that cannot be elected still begin terms. The thesis (9.5) found that this hardly matters in the wide area. Here it costs a
-  quarter, and the reason is a difference in what is compared: its text judges the shapes of the curves, ours are means, and the first to
-  time out cannot be elected in two of four cases.
-- **How much messages vary** decides the narrowest range: 150-151 ms. When nothing varies, only the timeouts can break a tie, and one
-  millisecond does that badly. The thesis' figure has 40% of these trials over after about a second, which a spread of 2 to 4 ms gives as well; the
-  same spread would also elect leaders at 150-150 ms within seconds, which the paper did not see. So no one spread explains both; we
-  keep none.
-- **15 ms taken literally** contradicts the paper's other numbers, however it is divided: all of it in the network, or a sync before each request
-  and answer, and 12-24 ms could not have had a mean of 35 ms, nor 150-155 ms a median of 287 ms.
-- **The vote before the request**: our candidates make their own vote durable before they ask (SPEC.md, O1); the thesis (9.3) mentions
-  that the two can overlap. With a slow disk that is worth a sync per election, and many split votes at narrow ranges. With our defaults, 300 to
-  600 ms, a sync is small beside the range: the last line shows what 5 ms cost in the wide area.
-- **Timers**: our hosts never set one shorter than a millisecond (rule H6 of \`src/core/machine.ts\`). Ranges of a few milliseconds are
-  blurred by that, and 150-151 ms has no randomness left at all. Here timers are exact to a microsecond; our default range is 300 ms wide.
-- **After a vote is lost** for certain, all other servers having refused, our candidates go back to being followers and wait a full timeout from
-  that moment, where the paper's go on with the timeout they have. That adds two messages' time, 6 ms in 150, to some of the split votes.
+- **Check-quorum** affects only a leader that has lost its followers. The leader is dead in these trials, so
+  the results are identical.
+- **Pre-vote** adds a round trip (two messages) to every election, which takes 70 ms in the wide area. On the
+  local network it saves more time than it costs. A server whose log is too short learns this before it starts
+  a term, so it does not split the votes of the servers that can win.
+- **Unequal logs** slow an election, because servers that cannot be elected still start terms. The thesis
+  (section 9.5) finds that this hardly matters in the wide area, whereas here it adds a quarter. The
+  comparisons differ: the thesis judges the shapes of the curves, and this table gives means. In two of four
+  cases, the first server to time out cannot be elected.
+- **Variation in message delay** determines the result for the narrowest range, 150-151 ms. With a fixed delay
+  only the timeouts can break a tie, and a range of one millisecond seldom does. In the thesis' plot, 40% of
+  these trials are over after about a second. Delays of 2 to 4 ms reproduce that. However, they also elect
+  leaders within seconds at 150-150 ms, which the paper did not observe. No single spread explains both
+  results, so the experiment uses a fixed delay.
+- **A literal 15 ms** contradicts the paper's other numbers. The time can be spent entirely in the network, or
+  partly in a sync before each request and answer. Neither gives a mean of 35 ms for 12-24 ms, or a median of
+  287 ms for 150-155 ms.
+- **A candidate's own vote** is made durable before Kvorum requests other votes (Raft's SPEC.md, rule O1). The
+  thesis (section 9.3) mentions that the two steps can overlap. With a slow disk, overlapping them saves one
+  sync per election and avoids many split votes at narrow ranges. Kvorum's default range of 300 to 600 ms is
+  much wider than a sync. The last row shows what a sync of 5 ms costs in the wide area.
+- **Timers** in this experiment are exact to a microsecond. Kvorum's hosts never set a timer shorter than a
+  millisecond (rule H6 of \`src/core/machine.ts\`). That rule blurs ranges of a few milliseconds, and removes
+  all randomness from 150-151 ms. The default range is 300 ms wide.
+- **A candidate that all other servers have refused** becomes a follower in Kvorum, and waits a full timeout
+  from that moment. The paper's candidate keeps its running timeout. This adds the time of two messages (6 ms
+  on top of 150 ms) to some split votes.
 
-## Deviations that remain
+## Differences from the published results
 
-- *150-200 ms, worst; 12-24 ms, worst*: the longest of 1,000 trials is a matter of luck. The ranges in the second table, of five times 1,000 trials,
-  include both published numbers.
-- *Wide area, two failed*: three servers are left, and all three must agree, so every tie costs another timeout of about 0.4 s. The means agree
-  within 5%. "99.9% within 3 s" is a bound and rounded to a second; the measured value is below it, by less than one such timeout.
+- **The worst times for 150-200 ms and 12-24 ms** depend heavily on chance, as the longest of 1,000 trials
+  does. The table of all settings gives their ranges over five batches, and these include both published
+  numbers.
+- **In the wide area with two failed servers**, all three survivors must agree. Every tie therefore costs
+  another timeout of about 0.4 s. The means agree within 5%. The published "99.9% within 3 s" is an upper
+  bound, rounded to a second. The measured value is below it by less than one timeout.
 `;
 }
 
