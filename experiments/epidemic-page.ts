@@ -19,57 +19,88 @@ export function epidemicPage(seed: string, measured: readonly MeasuredEpidemic[]
 
 <!-- Written by \`npm run experiments\`. The text is in experiments/epidemic-page.ts. -->
 
-This page repeats the tables of Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (PODC 1987, section 1.4) with the production
-code of Kvorum's rumor mongering (\`src/protocols/gossip/rumor.ts\`), beside the published numbers. 1,000 sites, one contact a cycle.
+This experiment measures how many sites a rumor reaches, how many messages that takes, and how long. It
+repeats the tables of Demers et al., *Epidemic Algorithms for Replicated Database Maintenance* (PODC 1987,
+section 1.4) with Kvorum's production code for rumor mongering (\`src/protocols/gossip/rumor.ts\`). There are
+1,000 sites, and a site makes one contact per cycle.
 
 \`\`\`sh
 npm run experiments epidemics     # two to six minutes; writes this page and its plot
 \`\`\`
 
-All randomness comes from the seed \`${seed}\`: every digit below is the same on every machine.
+All randomness comes from the seed \`${seed}\`, so the results are the same on every machine.
 
-- *Residue*: the share of the sites that have never heard the rumor when nobody spreads it any more.
-- *Traffic*: copies of the rumor sent, for each site. Questions without an answer and feedback carry no rumor and do not count.
-- *t_ave, t_last*: cycles until a site hears it, the mean over the sites that do and the last of them, averaged over the rumors.
+Each table covers one variant of the algorithm:
+
+- With **push**, a site sends the rumors that it is spreading. With **pull**, every site asks another for
+  rumors. **Push-pull** does both.
+- With **feedback**, a cycle counts as wasted only if the recipients already knew the rumor. A **blind** site
+  counts every cycle in which it tells the rumor as wasted.
+- With a **counter**, a site stops spreading the rumor after k wasted cycles in a row. With a **coin**, it
+  stops with probability 1/k after each wasted cycle.
+
+The tables show these quantities:
+
+- The **residue** is the share of sites that have not heard the rumor when it stops spreading. The number
+  after ± is one standard error.
+- The **traffic** is the number of copies of the rumor sent per site. Unanswered requests and feedback carry
+  no rumor and do not count.
+- **t_ave** is the mean number of cycles until a site hears the rumor, among the sites that hear it.
+  **t_last** is the number of cycles until the last of them hears it. Both are averaged over all rumors.
 
 ${tables.map((table) => `## ${capital(table)}\n\n${comparison(measured.filter(({ setting }) => setting.table === table))}`).join("\n\n")}
 
-"Near enough" is about residue and traffic: 10%, or two standard errors of the residue where so few sites are missed that chance decides (the
-± is one). The time of the last site is within 10% everywhere. Push-pull has no table in the paper: it is here because we have it.
+"Near enough" means that residue and traffic are within 10% of the published values. Where so few sites are
+missed that chance dominates, the residue may instead be within two standard errors. In every row, t_last is
+within 10%. The paper has no table for push-pull, which is included because Kvorum implements it.
 
 ![Residue against traffic](epidemics.svg)
 
-Every push comes to lie near residue = e^-traffic (the line): as the paper explains, copies are thrown at random sites, and who is missed
-is missed by all of them. It is traffic that buys residue; counters or coins, feedback or not, only say how it is spent. Pull is better than the line:
-a site that has not heard goes on asking.
+All push variants lie near the line residue = e^-traffic. The paper explains why: copies go to random sites,
+and a site stays uninformed only if every copy misses it. The residue therefore depends on the amount of
+traffic. Counters, coins and feedback only determine how that traffic is spent. Pull does better than the
+line, because a site that has not heard the rumor keeps asking.
 
 ## What is measured
 
-All sites begin a cycle at the same moment. Those whose timer is due contact one other site each, uniformly among all others; what they send
-arrives in that cycle, with the answers and the feedback. The new rumor begins at a random site before the first cycle. ${AT_ONCE} rumors
-go round at once, since production has many: a contact carries all that are hot, and each has its own state, counter and coin. They share the contacts and
-so are not independent of each other; the standard errors are therefore taken between runs.
+All sites begin a cycle at the same moment. Each site whose timer is due contacts one other site, chosen
+uniformly at random. Messages, answers and feedback all arrive within that cycle. A new rumor starts at a
+random site before the first cycle.
 
-Two rules are the paper's own, and decide the digits (SPEC.md, R4 and R5):
+Each run spreads ${AT_ONCE} rumors at once, because a production cluster also has many. A contact carries all
+rumors that are still being spread, and each rumor has its own state, counter and coin. Rumors that share
+contacts are not independent, so the standard errors are computed between runs.
 
-- **A contact is judged on the state at the start of the cycle.** Two sites that tell the same third one in the same cycle have both been
-  useful, and a site that hears of it tells it from the next cycle on.
-- **A useful contact sets the counter to 0.** For pull, as the paper's footnote has it: if any of those who asked in one cycle needed the
-  rumor, the count starts anew, and if none did, it grows by one.
+The exact results depend on two rules from the paper (R4 and R5 in the gossip protocol's SPEC.md):
 
-## Deviations that remain
+- **A contact is judged by the state at the start of the cycle.** If two sites tell the same uninformed site
+  in one cycle, both contacts are useful. A site that hears a rumor starts to spread it in the next cycle.
+- **A useful contact resets the counter to 0.** Pull follows the paper's footnote. The counter is reset if any
+  site that asked during the cycle needed the rumor, and grows by one if none did.
 
-- *t_ave of the two push tables* is one to three cycles lower than published (higher for the coin at k=1, where 4% of the sites hear anything).
-  It is no offset of the clock: t_last agrees with the same clock, and so does t_ave of the pull table. Ours is what theory expects: the
-  number of infective sites about doubles in each cycle, so that half of 1,000 know after log2 1000 = 10 cycles, and
-  we measure ${counter.average.toFixed(1)} at k=1. In the first cycles nearly all contacts are useful, so k can hardly matter to the
-  average; in the paper it grows with k from 11.0 to 12.8. What was averaged there, the paper does not say.
-- *Push, feedback, counter, k=3 and k=5*, beyond 10%: we take it for chance. Rumors that go round together share their contacts, so 300 of them are only 12
-  samples. Other seeds gave .0108 to .0116 at k=3 and .00125 to .0015 at k=5 (100 to 600 rumors each); e^-traffic, which varies less, is
-  .0107 and .00125. More rumors in epidemic-settings.ts would decide it, for some minutes more.
-- *Push, blind, coin, k=5*: the published residue, .008, has one digit. For a blind coin, each site that hears it tells it k times on average, so
-  traffic is k(1 - residue), 4.96 at k=5, and e^-4.96 is .0070. The published traffic of 4.9 gives .0074, which rounds to .007 as well.
-- *Pull, k=3*: a residue of 4 in a million is one site missed in 250 rumors. The number rests on few events, as the published one must have.
+## Differences from the published results
+
+**In the two push tables, t_ave is one to three cycles lower than published.** The exception is the coin at
+k=1, where t_ave is higher and only 4% of the sites hear the rumor. An offset of the clock is not the cause,
+because t_last agrees, and so does t_ave for pull.
+
+The measured values match the theory. The number of infective sites roughly doubles in each cycle, so half of
+1,000 sites know the rumor after log2 1000 = 10 cycles. The experiment measures ${counter.average.toFixed(1)}
+at k=1. Nearly all contacts in the first cycles are useful, so k should hardly affect the average. The paper's
+value nevertheless grows with k from 11.0 to 12.8, and the paper does not say what it averaged.
+
+**For push with feedback and a counter, the residue is off by more than 10% at k=3 and k=5.** The likely cause
+is chance. Rumors of one run share their contacts, so 300 rumors are only 12 independent samples. Other seeds,
+with 100 to 600 rumors each, give 0.0108 to 0.0116 at k=3 and 0.00125 to 0.0015 at k=5. The estimate
+e^-traffic varies less, and gives 0.0107 and 0.00125. Raising the number of rumors in \`epidemic-settings.ts\`
+would settle the question, and would take some minutes longer.
+
+**For blind push with a coin at k=5, the published residue of 0.008 has only one significant digit.** Each
+site that hears the rumor tells it k times on average. The traffic is therefore k(1 - residue), which is 4.96
+at k=5, and e^-4.96 is 0.0070. The published traffic of 4.9 gives 0.0074, which also rounds to 0.007.
+
+**For pull at k=3, the residue rests on very few events.** A residue of 4 in a million means that one site is
+missed in 250 rumors. The published number must have the same weakness.
 `;
 }
 
