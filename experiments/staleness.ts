@@ -187,18 +187,43 @@ function page(rows: readonly (readonly string[])[]): string {
 
 <!-- Written by \`npm run experiments staleness\`. The text is in experiments/staleness.ts. -->
 
-This experiment checks Kvorum's estimate of how long a \`quorum\` read can miss a write against published figures.
-\`npm run experiments staleness\` regenerates this page, in one to three minutes on two cores.
+This experiment checks Kvorum's estimate (\`src/protocols/quorum/staleness.ts\`) of how long a \`quorum\` read
+can miss a write. It compares the estimate with the figures of Bailis, Venkataraman, Franklin, Hellerstein and
+Stoica, "Probabilistically Bounded Staleness for Practical Partial Quorums" (PVLDB 5(8), 2012).
+\`npm run experiments staleness\` regenerates this page in one to three minutes on two cores.
 
-The figures are those of Bailis, Venkataraman, Franklin, Hellerstein and Stoica, "Probabilistically Bounded Staleness for Practical Partial Quorums" (PVLDB 5(8), 2012),
-repeated with Kvorum's estimate (\`src/protocols/quorum/staleness.ts\`): N=3, the latencies of LinkedIn with disks (LNKD-DISK) and without
-(LNKD-SSD) and of Yammer (YMMR), as the paper fits them. ${TRIALS.toLocaleString("en")} trials a row; the seed \`${SEED}\` decides every digit.
-The numbers of the table and the fits are checked against the paper's source, which its authors keep public
-(github.com/pbailis/pbs-vldb-historical-paper-material, \`writeup/ernst.tex\`); there they are the tables \`lat-stale\` and \`fits\`. Their numbers in print: not verified.
+## What is measured
+
+A key has N=3 replicas. A write waits for W acknowledgements, and a read waits for R responses. Each trial
+simulates one write and one later read in the paper's WARS model:
+
+1. The trial draws four new delays for each replica: for the write, its acknowledgement, the read request and
+   its response. The coordinator is not one of the replicas.
+2. The write completes when the first W acknowledgements have arrived.
+3. The read starts a time t later, and uses the first R responses.
+4. A response is fresh if the write reached its replica no later than the read request did.
+
+The model has no failures, read repair, hints or anti-entropy. If R + W > N, every read shares a replica with
+every write, so no read is stale.
+
+The delays come from the distributions that the paper fits to three systems: LinkedIn with disks (LNKD-DISK),
+LinkedIn with SSDs (LNKD-SSD), and Yammer (YMMR). The paper's WAN rows are not repeated, because their delays
+differ from replica to replica, which Kvorum's estimate does not model. Each row has
+${TRIALS.toLocaleString("en")} trials, and all randomness comes from the seed \`${SEED}\`.
+
+The published numbers and the distributions are checked against the tables \`lat-stale\` and \`fits\` in the
+paper's public source (github.com/pbailis/pbs-vldb-historical-paper-material, \`writeup/ernst.tex\`). How the
+printed paper numbers these two tables is not verified.
+
+## Results
 
 ![Probability of consistency against t](staleness.svg)
 
-Published / measured, in milliseconds; latencies at 99.9%, and the time t after a write's acknowledgement from which on 99.9% of the reads see it.
+All times are in milliseconds, and a cell with a slash gives the published value and then the measured one.
+"Read" and "write" are latencies at the 99.9th percentile. The time t is how long after a write's
+acknowledgement 99.9% of reads see the write. The table gives t as the paper's search procedure (the *sweep*,
+described below) finds it, and directly from the trials ("t itself"). The last two columns give the share of
+reads that see the write at once and after 10 ms.
 
 ${table(
   [
@@ -216,23 +241,34 @@ ${table(
   rows,
 )}
 
-Near enough: 10% for latencies, 15% for times (the sweep's median). The text beside the published table has, for LNKD-DISK and R=W=1, 43.9% at once and 92.5%
-after 10 ms; for LNKD-SSD 97.5% and 100%; for YMMR 89.3% and 93.9%.
+"Near enough" means that the latencies are within 10% of the published ones, and the sweep's median t is
+within 15%.
 
-## The published times are shorter than their own fits
+The paper's text also gives the last two columns for R=W=1. They are 43.9% and 92.5% for LNKD-DISK, 97.5% and
+100% for LNKD-SSD, and 89.3% and 93.9% for YMMR.
 
-For LNKD-DISK and R=W=1 the fits themselves give more than 45.5 ms: a replica has not got a write after x ms with the probability
-.38 (1.05 / x)^1.51 + .62 exp(-.183 x), which is .001 at x = 54.7; one of the other two has acknowledged it after about 2 ms, so a read of one replica
-has to wait some 52 ms. The column "t itself" is that time, straight from the trials.
+## Why the published times are shorter
 
-The authors' simulator (\`nrw_solver/src/Simulator.java\`, with the script \`sim-graphs/graphsmallps.py\`) shows why. The model is ours: N legs of each kind, drawn anew in every
-trial; done at the W-th smallest W+A; the first R by R+S; fresh if w_t + R + t >= W; no replica is the coordinator. But t is
-found by a **sweep**: for t = 0, one step, two steps … 50,000 trials are drawn anew, and the first t with fewer than 50 stale reads is printed. The steps are
-not in that script for every fit; the published digits show .1 ms (disks), .01 ms (SSD) and 1 ms (Yammer). Every step is another chance
-to stop by luck, so the answer comes early. Latencies need no sweep (a quantile of 1,000,000 trials), and agree without more.
-The two columns of the sweep do not draw it but calculate its distribution from our trials (\`staleness-sweep.ts\`).
+The paper's own distributions imply a longer t than it publishes. For LNKD-DISK with R=W=1, it publishes
+45.5 ms. A replica still lacks a write after x ms with probability
+\`0.38 (1.05 / x)^1.51 + 0.62 exp(-0.183 x)\`, which is 0.001 at x = 54.7. One of the other two replicas
+acknowledges the write after about 2 ms. A read of one replica therefore has to wait about 52 ms. The column
+"t itself" measures this time.
 
-What else was tried on LNKD-DISK, once and not by this script, with 400,000 trials: t for R=1 W=1, R=1 W=2 and R=2 W=1 (published 45.5, 43.3, 13.6):
+The authors' simulator (\`nrw_solver/src/Simulator.java\`, with the script \`sim-graphs/graphsmallps.py\`)
+explains the difference. It uses the same model, but finds t by a **sweep**. The sweep starts at t = 0 and
+raises t in small steps. At each step it draws 50,000 new trials, and it reports the first t with fewer than
+50 stale reads. Every step is another chance to stop by luck, so the sweep tends to stop early.
+
+The script does not give the step for every distribution. The published digits imply 0.1 ms for disks, 0.01 ms
+for SSDs and 1 ms for Yammer. This experiment does not run the sweep. It calculates the distribution of the
+sweep's result from its own trials (\`staleness-sweep.ts\`), and shows the median and the middle 90%.
+Latencies are quantiles of 1,000,000 trials and need no sweep, so they agree directly.
+
+Other interpretations of the model do not explain the difference. The next table gives t for LNKD-DISK under
+three of them. The published values are 45.5, 43.3 and 13.6 ms. This table comes from a separate run of
+400,000 trials, and the script does not regenerate it. With that many trials, t for R=1 W=1 varies by about
+2 ms by chance.
 
 | variant | R=1 W=1 | R=1 W=2 | R=2 W=1 |
 | ---: | ---: | ---: | ---: |
@@ -241,13 +277,17 @@ What else was tried on LNKD-DISK, once and not by this script, with 400,000 tria
 | the first R requests to arrive, not the first R responses (read latency then 4 times as published) | 52.3 | 49.4 | 14.5 |
 | fresh if the write is there when the response is (R+S), not the request | 53.0 | 48.2 | 13.7 |
 
-None gives the published times, and with this many trials t for R=1 W=1 varies by some 2 ms by chance. The sweep does, for all three.
+No variant reproduces the published times, whereas the sweep reproduces all three.
 
-So the bound of 15% holds for every row when t is found as the paper found it. For t itself it holds for all rows but those with a "no" above; LNKD-DISK with R=1 W=1
-lies on its edge or beyond it by the luck of the draw, and R=1 W=2 between 8 and 14%.
-YMMR with R=2 W=1 is the one row whose published time lies outside of what 90% of the sweeps give, and only just (with other draws: 164 to 203 ms). The
-simulator as published draws Yammer's writes with Pareto(3, 3.5) where the paper says 3.35; with that the sweeps give 156 to 192 ms, which is no nearer. The paper's WAN rows are not repeated: their legs differ from replica to replica, which our estimate does not know.
+## How close the agreement is
 
-With R + W > N every read shares a replica with every write: nothing to wait for. The model has no failures, no read repair, no hints and no anti-entropy.
+With the paper's sweep, t is within 15% of the published value in every row. Without the sweep, it is within
+15% except in the rows marked "no". LNKD-DISK with R=1 W=1 lies at that bound or beyond it, depending on the
+random draws. LNKD-DISK with R=1 W=2 differs by 8 to 14%.
+
+Only for YMMR with R=2 W=1 does the published time lie outside the middle 90% of the sweeps, and only
+slightly. Other random draws give a range of 164 to 203 ms. The authors' simulator draws Yammer's writes from
+Pareto(3, 3.5), although the paper gives the shape as 3.35. That does not explain the gap, because the
+simulator's value gives 156 to 192 ms.
 `;
 }
