@@ -107,33 +107,49 @@ function page(detection: Rows, slow: Rows, declared: Rows, loads: Rows): string 
 
 <!-- Written by \`npm run experiments swim\`. The text is in experiments/swim.ts. -->
 
-This experiment measures the failure detector behind \`kvorum members\`.
-\`npm run experiments swim\` regenerates this page, in about two minutes on two cores.
+This experiment measures the failure detector behind \`kvorum members\`: how soon it detects a crash, how
+often it declares a live member dead, and how many messages it sends. \`npm run experiments swim\` regenerates
+this page in about two minutes on two cores.
 
-Kvorum's SWIM (\`src/protocols/swim\`) runs on the simulator's virtual clock, beside what Das, Gupta and Motivala derive for it ("SWIM: Scalable
-Weakly-consistent Infection-style Process Group Membership Protocol", DSN 2002), and with and without Lifeguard (Dadgar, Phillips and Currey, "Lifeguard: Local Health
-Awareness for More Accurate Failure Detection", arXiv:1707.00788, 2017). Messages take 1 ms and none is lost; the period is a second; every option is the
-default. "SWIM" alone means that ${off} are off. All randomness comes from the seed \`${SEED}\`: every digit is the same on every machine.
+Kvorum's SWIM (\`src/protocols/swim\`) runs on the simulator's virtual clock. The results are compared with
+the analysis of Das, Gupta and Motivala ("SWIM: Scalable Weakly-consistent Infection-style Process Group
+Membership Protocol", DSN 2002). The protocol runs with and without the Lifeguard extensions (Dadgar, Phillips
+and Currey, "Lifeguard: Local Health Awareness for More Accurate Failure Detection", arXiv:1707.00788, 2017).
+
+Messages take 1 ms, and none is lost. The protocol period is one second, and all options have their defaults.
+Plain SWIM, labelled "SWIM" in the tables, turns off these options: ${off}. All randomness comes from the seed
+\`${SEED}\`, so the results are the same on every machine.
 
 ![Time to first detection, and messages, against the size of the group](swim.svg)
 
 ## Time to first detection, in periods
 
-Published: 1/(1 - e^-q), q being the share of members that is well. It is the limit for large groups; with n members, of which c crash at
-once, the same reasoning gives 1/(1 - (1 - 1/(n - 1))^(n - c)), the column beside it. Members begin their periods together, as the analysis has
-it, and crash between two of them; the period of the first failing probe counts whole. Plain SWIM.
+The table shows how many periods pass after a crash until a probe of the crashed member fails, under plain
+SWIM. As in the paper's analysis, members begin their periods together and crash between two periods. The
+period of the first failed probe counts in full.
+
+The paper derives a mean of \`1/(1 - e^-q)\` periods, where q is the share of healthy members. That is the
+limit for large groups. For n members of which c crash at once, the same reasoning gives
+\`1/(1 - (1 - 1/(n - 1))^(n - c))\`, shown in the column "for this n". The ratio compares the measured mean
+with that column. In the rows with q = 1, a single member crashes, so q is strictly \`(n - 1)/n\`.
 
 ${labelledTable(["members", "q", "published limit", "for this n", "measured", "ratio", "measured, 99%"], detection)}
 
-The derivation takes targets at random; ours are taken in random round-robin (section 4.3 of the paper), which never picks one member twice
-while another waits. That can only shorten the wait, and shows in the smallest groups.
-Where q is 1, one member crashes, and q is strictly (n - 1)/n.
+The analysis assumes that members choose the targets of their probes at random. Kvorum uses randomized
+round-robin (section 4.3 of the paper), which never probes one member twice while another is waiting for its
+turn. This can only shorten the time to detection, and the effect shows in the smallest groups.
 
 ## False positives while members are slow
 
-${SLOW_MEMBERS} members, of which some are slow for two minutes: no message gets in or out for 16.4 s, then all do within 4 ms, then none again, as in the Lifeguard
-paper's interval experiment (there, from memory and not verified, 128 members; its parameters vary, these are one choice, so no number of its tables stands here). Their clocks
-run on: they see everybody else fall silent. Means of ${"5"} runs of the number of wrong declarations:
+In a group of ${SLOW_MEMBERS} members, some are slow for two minutes. A slow member sends and receives nothing
+for 16.4 s. All its messages then pass within 4 ms, and the pattern repeats. Its clock keeps running, so it
+sees all other members fall silent.
+
+This setup follows the interval experiment of the Lifeguard paper. That paper varies the parameters and this
+page uses one set, so the paper's numbers are not compared. Its group size is recalled as 128 members, which
+is not verified.
+
+The table counts the times that a live member is declared dead, as the mean of ${"5"} runs.
 
 ${labelledTable(
   [
@@ -148,17 +164,21 @@ ${labelledTable(
   slow,
 )}
 
-"About healthy members" counts every healthy member that was told that a healthy one is dead. "Members concerned" are the healthy ones of whom
-anybody, also a slow member, thought so. "All" includes declarations about the slow ones, which are as good as dead for 16 s at a time.
+- **About healthy members** counts each time that a healthy member is told that another healthy member is
+  dead.
+- **Members concerned** counts the healthy members that any member, even a slow one, considered dead.
+- **All** also includes declarations about the slow members, which look dead for 16 s at a time.
 
-What it costs: from a crash until the first has declared it dead, nobody being slow.
+The next table shows what Lifeguard costs. It gives the time from a real crash until the first member declares
+the crashed member dead, in a group without slow members.
 
 ${labelledTable(["", "median", "99%"], declared)}
 
 ## Load
 
-What a member sends a period, all kinds of messages counted, comparisons of lists included: in calm, and as long after a crash. The paper: constant in
-the size of the group. A ping and its answer are two.
+The paper predicts that the load on a member does not depend on the size of the group. The table shows what a
+member sends per period, first in a quiet group and then for an equally long time after a crash. All kinds of
+messages count, including comparisons of membership lists. A ping and its answer count as two messages.
 
 ${labelledTable(["members", "messages", "bytes", "messages after a crash", "bytes after a crash"], loads)}
 `;
