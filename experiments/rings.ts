@@ -181,37 +181,51 @@ function ringsPage(balance: readonly Row[], movement: readonly Row[], hops: read
 
 <!-- Written by \`npm run experiments rings\`. The text is in experiments/rings.ts. -->
 
-This experiment measures how evenly the hashed placements of \`src/core/placement\` spread keys, and how many move
-when a node joins. \`npm run experiments rings\` regenerates this page, in a minute or two on two cores. All hashes come from seeds that are numbered from 1: every digit is the same on every machine.
+This experiment measures how evenly the hashed placements of \`src/core/placement\` spread keys, how many keys
+move when a node joins, and how many hops a lookup takes. \`npm run experiments rings\` regenerates this page
+in a minute or two on two cores. All hashes come from seeds numbered from 1, so the results are the same on
+every machine.
 
 ## Balance
 
-The standard error of a node's share of the circle, as a part of the mean share, beside the published one (Lamping and Veach,
-"A Fast, Minimal Memory, Consistent Hash Algorithm", arXiv:1406.2294, 2014, who give it for the ring of Karger et al. 1997). The four numbers are checked against
-a copy of that paper's table; for how many nodes it is: not verified. ${BALANCE_NODES} nodes; several rings, each with a seed of its own. The least and the most are of all nodes of all rings.
+Each node has a number of points on the ring, and these determine its share of the keys. The experiment builds
+several rings of ${BALANCE_NODES} nodes, each from a different seed. The table gives the standard error of a
+node's share, as a fraction of the mean share. "Least" and "most" are the smallest and largest share of any
+node in any ring, relative to the mean.
+
+The published values are those that Lamping and Veach give for the ring of Karger et al. 1997 ("A Fast,
+Minimal Memory, Consistent Hash Algorithm", arXiv:1406.2294, 2014). The four values are checked against a copy
+of that paper's table. The number of nodes that the paper used is not verified.
 
 ![Standard error against points a node](rings.svg)
 
 ${table(["points a node", "published", "measured", "ratio", "least", "most"], balance)}
 
-The error falls with the square root of the number of points: 1 / sqrt(points), nearly. Rendezvous hashing has none but that of the
-hash itself.
+The standard error is close to 1 / sqrt(points). Rendezvous hashing has no imbalance beyond that of the hash
+function itself.
 
 ## Movement
 
-A node joins ${MOVEMENT_NODES} others: fair would be ${percent(1 / (MOVEMENT_NODES + 1))} of the keys. ${MOVEMENT_KEYS} keys; when a node leaves, the same moves backwards.
+One node joins ${MOVEMENT_NODES} others that hold ${MOVEMENT_KEYS} keys. Ideally,
+${percent(1 / (MOVEMENT_NODES + 1))} of the keys move to the new node, and no other key moves. The table shows
+what each placement moves. When the node leaves, the same keys move back.
 
 ${table(
   ["placement", "moved to the new node", "least to most", "moved between the others", "nodes that gave keys"],
   movement,
 )}
 
-The more points, the more of the others share in the work, and the less it depends on luck.
+With more points per node, more of the existing nodes hand over keys, and the amount that moves depends less
+on chance.
 
 ## Hop by hop
 
-Lookups by nodes that know only their fingers, one point a node. Expected: half of log2 of the nodes (Stoica, Morris, Karger, Kaashoek and Balakrishnan,
-"Chord", SIGCOMM 2001; the number of the section: not verified).
+In this part each node has one point, and knows only its successor and its *fingers*: the first points at or
+after each power-of-two distance along the ring. A lookup passes from node to node until it finds the key's
+owner. Chord predicts a mean of half of log2 n hops for n nodes (Stoica, Morris, Karger, Kaashoek and
+Balakrishnan, "Chord", SIGCOMM 2001; the section is not verified).
+
+The table gives the mean and the largest number of hops, and the mean number of points that a node knows.
 
 ${table(["nodes", "expected hops", "measured", "most", "points known"], hops)}
 `;
