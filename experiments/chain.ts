@@ -71,26 +71,42 @@ function page(rows: readonly (readonly string[])[]): string {
 
 <!-- Written by \`npm run experiments chain\`. The text is in experiments/chain.ts. -->
 
-This experiment measures how many reads a \`chain\` shard answers, by its length and its share of writes.
-\`npm run experiments chain\` regenerates this page, in one to three minutes on two cores.
+This experiment measures how the read throughput of a \`chain\` shard depends on the chain's length and on the
+share of writes. \`npm run experiments chain\` regenerates this page in one to three minutes on two cores.
 
-In chain replication (van Renesse and Schneider, OSDI 2004) the tail answers all reads. Terrace and Freedman ("Object Storage on CRAQ", USENIX ATC 2009) let every
-member answer them. A member asks the tail only while it knows of an unfinished write to the key. The paper's abstract says that the throughput of reads then grows linearly with the length of the
-chain. Here Kvorum's own implementation (\`src/protocols/chain\`) runs both ways, on members whose processors are the bottleneck. The paper's figures are not compared: they
-depend on its machines, and its full text was not available.
+In chain replication (van Renesse and Schneider, OSDI 2004), the tail answers all reads. Terrace and Freedman
+("Object Storage on CRAQ", USENIX ATC 2009) let every member answer reads. A member asks the tail only while
+it knows of an unfinished write to the key. Their abstract says that read throughput then grows linearly with
+the length of the chain. The paper's figures are not compared here, because they depend on its machines and
+its full text was not available.
+
+## What is measured
+
+Kvorum's implementation (\`src/protocols/chain\`) runs in both modes, on members whose processors are the
+bottleneck. When all members answer, clients read either the keys that are being written or other keys.
+
+A read takes 0.05 ms of processor time, and so does a write at each member. Any other message takes 0.01 ms.
+The network delay is 0.1 ms, and a sync also takes 0.1 ms. There are 256 clients per member, and each always
+has one request in flight. Each request is a write with the given probability. A run lasts
+${DURATION_MS / 1000} virtual seconds.
+
+## Results
 
 ![Reads of a chain against the share of writes](chain.svg)
 
-Thousand linearizable reads a second, of all members together, by the share of writes among all requests:
+The table gives the linearizable reads of the whole chain, in thousands per second. Each column is a share of
+writes among all requests.
 
 ${table(["", ...SHARES.map((share) => percent(share, 0))], rows)}
 
-- **Without writes** the tail alone answers as much as one processor can, however long the chain is; with all members answering, that is multiplied by their number, as published.
-- **Reads of what is being written** ask the tail whenever a write is unfinished. Questions are small, and reads that come while one is under way share the next, so even with many writes the
-  chain answers more than its tail alone would. But a question waits behind the tail's other work, and the tail has as many readers as any member.
-- **Reads of other keys** need no message (\`src/node/replication/log/unapplied-writes.ts\`). They lose only the time that all members spend on writes; with many writes the head, which also orders them, is the limit.
-
-Each read, and each write at each member, takes 0.05 ms of a processor, and any other message 0.01 ms; a message is on its way for 0.1 ms, and a sync takes as long. 256 clients for each member always have a
-request under way, a write with the given probability. Each run lasts ${DURATION_MS / 1000} virtual seconds.
+- **Without writes**, the tail alone answers as many reads as one processor can, however long the chain is.
+  When all members answer, throughput is multiplied by the number of members, as the paper says.
+- **A read of a key that is being written** needs a query to the tail while a write is unfinished. Queries are
+  small, and reads that arrive during one query share the next. Even with many writes, the chain therefore
+  answers more reads than its tail alone. However, a query waits behind the tail's other work, and the tail
+  serves as many readers as any other member.
+- **A read of another key** needs no message (\`src/node/replication/log/unapplied-writes.ts\`). These reads
+  lose only the processor time that every member spends on writes. With many writes the head becomes the
+  bottleneck, because it also orders them.
 `;
 }
