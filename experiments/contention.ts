@@ -90,24 +90,39 @@ const page = (costs: string, gaps: string): string => `# What contention costs w
 
 <!-- Written by \`npm run experiments contention\`. The text is in experiments/contention.ts. -->
 
-In a [\`paxos\` keyspace](../concepts/paxos-registers.md) every replica proposes, and proposers of one key invalidate each other's ballots.
-This experiment measures what that costs, and \`npm run experiments contention\` repeats it. Three whole nodes run in
-virtual time, and each client sends its next \`INCR\` when it has the last answer. A message takes 0.4 to 0.6 ms, and so does a sync. Processors take no
-time, so the figures show waiting, not capacity. Each run lasts ${DURATION_MS / 1000} virtual second, and checks that every increment has counted once.
+In a [\`paxos\` keyspace](../concepts/paxos-registers.md) every replica can propose a change, and proposers of
+the same key invalidate each other's ballots. This experiment measures what that contention costs, and
+compares it with Raft. \`npm run experiments contention\` regenerates this page.
+
+Three complete nodes run in virtual time. Each client sends its next \`INCR\` as soon as the previous one is
+answered. A message takes 0.4 to 0.6 ms, and so does a sync. Computation takes no time, so the figures show
+waiting rather than capacity. Each run lasts ${DURATION_MS / 1000} virtual second, and checks that every
+increment was counted once.
 
 ![Increments against clients](contention.svg)
 
+Each row names the protocol, the number of nodes that have clients, and the number of keys. "Lost phases each"
+is the number of Paxos phases lost to a rival, per increment. "Least share" is the share of the node that made
+the fewest increments.
+
 ${costs}
 
-- **One proposer** needs one round trip for a change. Rivals need two, and take turns: together they do less than one alone.
-- **Commands that wait for a key share a round**, so more clients bring more increments without more conflicts.
-- **Nobody starves.** "Least share" is that of the node that made the fewest increments.
+- **A single proposer needs one round trip for a change.** Rival proposers need two and take turns, so
+  together they achieve less than one alone.
+- **Commands that wait for the same key share a round.** More clients therefore bring more increments without
+  more conflicts.
+- **No node starves**, as the column "least share" shows.
 - **A hot key is faster under a leader**, or when all its writers use one node.
 
 ## When a node fails
 
-The longest time without an acknowledged increment of one hot key through the other two nodes, in milliseconds: the median of ${KILLS} runs, and the worst.
-With \`raft\` the leader fails. A new increment arrives at each node every 10 ms, whatever became of the earlier ones. [performance.md](../reference/performance.md) has real processes.
+One node fails while clients increment one hot key through the other two. With \`raft\`, the node that fails
+is the leader. A new increment arrives at each node every 10 ms, whether or not earlier ones have been
+answered.
+
+The table gives the longest time without an acknowledged increment, in milliseconds. Each cell has the median
+of ${KILLS} runs, and the worst run in parentheses. [Performance](../reference/performance.md) has
+measurements of real processes.
 
 ${gaps}
 `;
