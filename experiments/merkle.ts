@@ -139,15 +139,25 @@ function merklePage(
 
 <!-- Written by \`npm run experiments\`. The text is in experiments/merkle.ts. -->
 
-Two replicas compare their Merkle trees (\`src/core/merkle/tree.ts\`, \`comparison.ts\`), as bytes (\`codec.ts\`), and find the
-buckets in which they differ. Nothing is random, so every number below is the same on every machine.
-\`npm run experiments merkle\` regenerates this page.
+This experiment measures how many messages and bytes two replicas exchange to find the buckets of keys in
+which they differ. The replicas compare their Merkle trees (\`src/core/merkle/tree.ts\`, \`comparison.ts\`),
+and their messages are encoded as bytes (\`codec.ts\`). Nothing is random, so the results are the same on
+every machine. \`npm run experiments merkle\` regenerates this page.
+
+One replica asks and the other answers. A request names up to 64 tree nodes, and the answer contains the
+hashes below them. The asking replica waits for each answer, so the messages cross the network one after
+another.
 
 ## By size and by difference
 
-A fanout of 16, and as many levels as keep a bucket at ${KEYS_PER_LEAF} keys or fewer on average, with at most 2^22 buckets.
+The trees have a fanout of 16. Each has enough levels to keep the average bucket at ${KEYS_PER_LEAF} keys or
+fewer, up to a limit of 2^22 buckets.
 
 ![Bytes and messages of a comparison](merkle.svg)
+
+"Differ in" is the number of keys that differ. "Keys in found buckets" counts the keys whose versions the
+replicas must exchange after the comparison. "Bytes without a tree" is the cost of sending one 64-bit hash per
+key, without the keys themselves.
 
 ${table(
   [
@@ -163,20 +173,19 @@ ${table(
   bySize,
 )}
 
-The side that asks goes one step at a time: a question names up to 64 nodes, the answer has the hashes below them, so the messages cross
-the network one after the other. "Keys in found buckets" are the keys whose versions have to be exchanged
-afterwards. "Without a tree" is one 64-bit hash for every key, and no keys.
-
-The cost follows the difference: a set a hundred times as large costs two more levels, or four messages, and comparing equal sets costs two messages.
-Many differences share the nodes near the root, so each costs less.
+The cost depends mainly on the number of differences. A set that is a hundred times as large needs two more
+levels, which take four more messages. Comparing equal sets takes two messages. When there are many
+differences, they share the tree nodes near the root, so each costs less.
 
 ## By fanout
 
-${keys} keys, of which ${Math.round(keys / 1000)} differ.
+The replicas hold ${keys} keys, of which ${Math.round(keys / 1000)} differ. The table shows how the tree's
+fanout changes the cost.
 
 ${table(["fanout", "depth", "bytes of memory", "messages", "bytes", "keys in found buckets"], byFanout)}
 
-A narrow tree sends fewer hashes and takes more messages. The depth is a whole number, so a wide tree may have buckets much smaller than
-asked for: fewer keys are exchanged afterwards, for more memory.
+A narrow tree sends fewer hashes but needs more messages. The depth is a whole number, so a wide tree may have
+much smaller buckets than requested. Such a tree takes more memory, and leaves fewer keys to exchange
+afterwards.
 `;
 }
