@@ -158,31 +158,49 @@ function page(between: readonly Row[], clients: readonly Row[], evenness: readon
 
 <!-- Written by \`npm run experiments mesh\`. The text is in experiments/mesh.ts. -->
 
-This experiment measures what the options of [Meshes and zones](../operating/meshes.md) cost, in virtual time. \`npm run experiments mesh\` regenerates this page. A message takes 0.2 to 0.5 ms for each hop. There are as many
-shards as nodes, with three replicas each, placed by a ring. Cells with brackets are mean (maximum).
+This experiment measures how the options in [Meshes and zones](../operating/meshes.md) affect connections,
+hops and failure detection. \`npm run experiments mesh\` regenerates this page.
+
+The cluster runs in virtual time, and a message takes 0.2 to 0.5 ms per hop. There are as many shards as
+nodes. A ring places the three replicas of each shard. A cell with parentheses gives the mean and then the
+maximum.
 
 ## Between nodes
 
-**These are not whole nodes**: their transport, routing and membership run on the simulated network, with a fixed catalog and without storage or replicas. Of the
-full mesh of 1,000, only the connections of the two nodes that die are opened, so SWIM cannot run there. A proxy connects as a node of a full mesh does.
+**This part does not run complete nodes.** It runs their transport, routing and membership on the simulated
+network, with a fixed catalog and without storage or replicas. One node is killed with \`kill -9\`, and
+another loses power.
+
+In the full mesh of 1,000 nodes, only the connections of those two nodes are opened, so SWIM cannot run there.
+A proxy makes the same connections as a node of a full mesh.
 
 ![Connections of a node](mesh.svg)
 
 ${table(["nodes", "mesh", "connected to", "hops", "kill -9 noticed", "power failure noticed", "dead by SWIM"], between)}
 
-- **Connected to** leaves out the five voters of the system group, which are connected to all. **Hops** are those of ${MESSAGES} messages between random nodes.
-- **Noticed** is when the last node stops sending requests there, for one death of each kind. In a subset mesh most nodes hear it from the voters.
-- **Dead by SWIM** is when the last node shows the one without power as dead in \`kvorum members\`. Requests do not wait for that.
+- **Connected to** is the number of nodes to which a node is connected. The statistic leaves out the five
+  voters of the system group, which are connected to all nodes.
+- **Hops** are counted for ${MESSAGES} messages between random nodes.
+- **Noticed** is the time until the last node stops sending requests to the failed node. In a subset mesh,
+  most nodes learn of the failure from the voters.
+- **Dead by SWIM** is the time until the last node shows the node without power as dead in \`kvorum members\`.
+  Requests do not wait for that.
 
 ## Clients
 
-Whole nodes and ${CLIENTS} typed clients, each of which writes three keys per node. With \`subset\`, both clients and nodes have the option. A thousand whole nodes were not run.
+This part runs complete nodes and ${CLIENTS} typed clients. Each client writes three keys per node. In the
+rows for \`subset\`, both the clients and the nodes have that option. The table shows the number of
+connections, the share of writes that a node forwards, and the mean latency of a write. It has no rows for
+1,000 complete nodes, which were not run.
 
 ${table(["nodes", "mesh", "connections of a client", "of a node (median)", "writes passed on", "mean write"], clients)}
 
 ## Subsets
 
-The subsetting function alone, with ${CLIENTS_PER_SERVER} clients per server and subsets of ${SUBSET_SIZE}. The deviation is that of the server whose number of clients is furthest from the mean.
+This part measures how evenly the subsetting function alone spreads clients over servers. There are
+${CLIENTS_PER_SERVER} clients per server, and each client has a subset of ${SUBSET_SIZE} servers. The
+deviation is the largest difference between the number of clients of any server and the mean, as a share of
+the mean.
 
 ${table(["servers", "deviation, consecutive `clientIndex`", "deviation, random index", "new connections of a client when a server is removed"], evenness)}
 `;
