@@ -78,25 +78,45 @@ function page(rows: readonly (readonly string[])[], refused: number): string {
 
 <!-- Written by \`npm run experiments quarantine\`. The text is in experiments/quarantine.ts. -->
 
-This experiment counts the nodes that one harmful request, the *killer*, brings down.
-${NODES} simulated nodes hold a Raft keyspace with three replicas a shard. One typed client makes one call with a planted killer, and retries it for ${OUTBREAK_SECONDS} s. A dead node is restarted after ${RESTART_SECONDS} s.
-The client connects to any node (\`full\`), to ${SUBSET_SIZE} of them (\`subset\`), or to ${SUBSET_SIZE} of the ${NODES / PROXY_EVERY} that are proxies and hold no data (\`proxy\`). [Quarantine](../operating/quarantine.md) is off or on.
+This experiment counts the nodes that one harmful request, a *query of death*, brings down with and without
+[quarantine](../operating/quarantine.md). \`npm run experiments quarantine\` regenerates this page.
 
-The killer strikes in the *check* of its arguments, at the node that the client asks, or where it runs as a *read* (stale, so any replica takes it) or a *write*.
+## What is measured
 
-Nodes that died, and in parentheses all deaths:
+A simulated cluster of ${NODES} nodes holds a Raft keyspace with three replicas per shard. One typed client
+sends one harmful request, and retries it for ${OUTBREAK_SECONDS} s. A dead node is restarted after
+${RESTART_SECONDS} s. The client connects in one of three ways:
+
+- With \`full\`, it connects to any node.
+- With \`subset\`, it connects to ${SUBSET_SIZE} of the nodes.
+- With \`proxy\`, it connects to ${SUBSET_SIZE} of the ${NODES / PROXY_EVERY} nodes that are proxies and hold
+  no data.
+
+The column "killer" says where and how the request fails. A *check* fails while the node that the client asked
+validates the arguments. A *read* or a *write* fails on the replica that runs it. The read is a stale read, so
+any replica accepts it.
+
+The experiment uses one seed, and the cluster has no other load. Computation takes no virtual time, so an
+endless loop ends its node at once. Without quarantine, that models a supervisor that kills a hung process.
+
+## Results
+
+Each cell gives the number of nodes that died, and the total number of deaths in parentheses. A restarted node
+can die again.
 
 ${table(["killer", ...SETUPS.map(({ title }) => title)], rows)}
 
-Afterwards the request was answered \`quarantined\` in ${refused} of the ${rows.length * MESHES.length} runs with quarantine.
+In ${refused} of the ${rows.length * MESHES.length} runs with quarantine, the cluster afterwards refused the
+request as \`quarantined\`.
 
 ![Victims over time](quarantine.svg)
 
-- **The mesh bounds a killer that strikes where it comes in.** With proxies its victims hold no data.
-- **No mesh protects replicas.** A request is forwarded to them from anywhere, and without quarantine they die again after each restart.
-- **A process that aborts cannot warn the others.** The request stops at two victims if a node had forwarded it, because that node has seen the first crash. Otherwise it goes on until victims restart and report their notes.
-
-One seed, and no other load. Computing takes no virtual time, so a loop ends its node at once; without quarantine that stands for a supervisor that kills a hung process.
-\`npm run experiments quarantine\` regenerates this page.
+- **The mesh limits the damage of a request that kills the node that first receives it.** With proxies, the
+  nodes that die hold no data.
+- **No mesh protects the replicas.** Any node forwards the request to them. Without quarantine, they die again
+  after each restart.
+- **A process that aborts cannot warn the others.** If a node forwarded the request, that node sees the first
+  crash, and the request is stopped after two victims. Otherwise the request keeps killing nodes until the
+  victims restart and report the notes that they wrote to disk.
 `;
 }
