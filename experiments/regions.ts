@@ -126,24 +126,32 @@ export function measureRegions(say: (line: string) => void): {
 
 <!-- Written by \`npm run experiments regions\`. The text is in experiments/regions.ts. -->
 
-This experiment measures how much latency [a client's zone](../operating/meshes.md#the-closest-node) saves. \`npm run experiments regions\` regenerates this page.
+This experiment measures how much latency a client saves by naming
+[its zone](../operating/meshes.md#the-closest-node). \`npm run experiments regions\` regenerates this page.
 
-Whole nodes and typed clients in virtual time: three nodes in the east; two, a proxy and the clients in the west. A round trip takes ${2 * ONE_WAY_MS} ms between the regions and ${2 * NEAR_MS} ms within one. Each keyspace has eight
-shards with three replicas, at least one in each region. Leaders stay spread over both (\`placement.leadersFollowWrites\` is off).
+Complete nodes and typed clients run in virtual time. The east has three nodes. The west has two nodes, a
+proxy and the clients. A round trip takes ${2 * ONE_WAY_MS} ms between the regions and ${2 * NEAR_MS} ms
+within a region. Each keyspace has eight shards with three replicas each, and every shard has a replica in
+both regions. Leaders stay spread over both regions, because \`placement.leadersFollowWrites\` is off.
 
-Mean latency in milliseconds, of ${CLIENTS} clients with ${KEYS} keys each:
+The table gives the mean latency in milliseconds, for ${CLIENTS} clients with ${KEYS} keys each.
 
 ${table(["call", ...WAYS.map(([name]) => name)], rows)}
 
-The last two need the leader, wherever it is. Nothing is written during the reads: a chain asks its tail about a key with an unfinished write, and a sequential read waits until its replica has the client's own writes.
+The zone does not help the last two calls, because they need the leader, wherever it is.
+
+Nothing is written while the reads are measured. With concurrent writes, a chain asks its tail about a key
+that has an unfinished write. A sequential read also waits until its replica has the client's own writes.
 
 ## When the zone is down
 
-From second ${DOWN_AT_S} to ${BACK_AT_S} the nodes of the west do not answer the client, and close no connection.
+From second ${DOWN_AT_S} to second ${BACK_AT_S}, the nodes in the west do not answer the client, but keep
+their connections open.
 
 ![${title}](regions.svg)
 
-Of ${reads.length} reads, ${slow.length} waited for the west (${slow.join(", ")}); those after it went straight to the east. The client was back in its zone ${back.toFixed(1)} s after the outage.
+Of ${reads.length} reads, ${slow.length} waited for the west (${slow.join(", ")}). Later reads went straight
+to the east. The client returned to its own zone ${back.toFixed(1)} s after the outage ended.
 `;
   return { page, plot };
 }
