@@ -85,21 +85,38 @@ function page(measured: readonly Measured[]): string {
 <!-- Written by \`npm run experiments tails\`. The text is in experiments/tails.ts. -->
 
 This experiment compares the latency of writes under \`raft\` and \`active\` while one replica is slow.
-\`npm run experiments tails\` regenerates this page. \`node bench/tails.mjs\` measures the same on real processes.
+\`npm run experiments tails\` regenerates this page. \`node bench/tails.mjs\` makes the same comparison with
+real processes.
 
-Milliseconds for a write, p50 / p99 / p99.9, with \`raft\` and with each \`--answer\` and \`--order\` of [active replication](../concepts/active-replication.md). The *leader* of an active shard is the first member of its view, which is the sequencer if there is one.
-The client is at the leader's node, unless the row says otherwise.
+## What is measured
+
+Three complete nodes run in the simulator, with one shard whose leader does not move. The *leader* of an
+active shard is the first member of its view, which is also the sequencer if there is one. The client is at
+the leader's node, unless the row says otherwise. It sends ${WRITES} writes, ${writeEvery} ms apart, whether
+or not earlier ones have been answered.
+
+A message takes ${oneWay.delayMin} to ${oneWay.delayMax} ms. A sync takes ${sync.min} to ${sync.max} ms, or
+${slowSync} ms on the slow disk. A stall stops a whole process for ${stall} ms. The time between stalls is
+random, and averages ${meanBetweenStalls} ms. Computation takes no time, which favours active replication
+because it sends more messages.
+
+## Results
+
+Each cell gives the latency of a write in milliseconds, as p50 / p99 / p99.9. The columns are \`raft\` and
+each combination of \`--answer\` and \`--order\` in [active replication](../concepts/active-replication.md).
 
 ${table(["", ...Object.keys(PROTOCOLS)], rows)}
 
 ![Latency of writes while one replica stalls](tails.svg)
 
-- **Another replica stalls.** Active replication has sent the write to all, and takes what comes first. Raft [defers a follower](../internals/requests.md#deferred-followers), and has to turn to it first.
-- **The leader stalls.** A sequencer holds up every write, just as Raft's leader does. Agreed priorities need only a majority, whichever it is.
-- **The leader has a slow disk.** Raft's leader answers what it has applied, and applies what it has on disk. A sequencer orders in memory, and another replica's answer comes first.
-- **The client's own node stalls.** No protocol helps. With agreed priorities, its open requests hold up those of other front ends too.
-
-Three whole nodes run in the simulator, with one shard whose leader stays where it is. ${WRITES} writes come ${writeEvery} ms apart, whether or not earlier ones are answered. A message takes ${oneWay.delayMin} to ${oneWay.delayMax} ms, a sync ${sync.min} to ${sync.max} ms, and
-${slowSync} ms on the slow disk. A stall stops a whole process for ${stall} ms, after a random time of ${meanBetweenStalls} ms on average. Processors take no time here, which favours active replication: it sends more messages.
+- **Another replica stalls.** Active replication has already sent the write to all replicas, and uses the
+  answers that arrive first. Raft [defers one follower](../internals/requests.md#deferred-followers), and must
+  turn to that follower when the other one stalls.
+- **The leader stalls.** A stalled sequencer delays every write, just as Raft's leader does. Agreed priorities
+  need only a majority, and any majority will do.
+- **The leader has a slow disk.** Raft's leader answers a write after applying it, and applies it only once it
+  is on the leader's own disk. A sequencer orders writes in memory, so another replica can answer first.
+- **The client's own node stalls.** No protocol helps in this case. With agreed priorities, that node's open
+  requests also delay the requests of other front ends.
 `;
 }
