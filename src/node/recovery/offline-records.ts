@@ -7,6 +7,10 @@ import type { ShardRecords } from "../../io/storage/state/records.ts";
 import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
 import type { StateStore } from "../../io/storage/state/state-store.ts";
 
+interface Finished {
+  readonly type: "done";
+}
+
 export const promised = <T = void>(start: (done: Done<T>) => void): Promise<T> =>
   new Promise((resolve, reject) =>
     start((error, value) => (error === null ? resolve(value as T) : reject(error))),
@@ -48,11 +52,11 @@ export class OfflineRecords {
   }
 
   /** Runs a stepped operation to its end, loading the ranges that it asks for. */
-  async finish<Last extends { readonly type: "done" }>(run: Stepped<Interruption | Last>): Promise<Last> {
-    let step = run.next();
+  async finish<Step extends Interruption | Finished>(run: Stepped<Step>): Promise<Extract<Step, Finished>> {
+    let step: Interruption | Finished = run.next();
     while (step.type !== "done")
       step = run.next(step.type === "load" ? await this.load(...step.requests) : undefined);
-    return step;
+    return step as Extract<Step, Finished>;
   }
 
   /** Runs `work` as if it applied the next log entry. */
