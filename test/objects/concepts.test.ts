@@ -74,6 +74,8 @@ test("both ways, a schema and a migration", async () => {
   expect(await next.sealed.get("vase").call.amountOf("ada")).toBe(12);
   await newer.drain();
 
-  await db.sealed.serve({ onError: () => undefined });
-  await expect(db.sealed.get("vase").call.bid("bob", 13)).rejects.toMatchObject({ code: "outdated" });
+  // Not `db`: it may still have the drained server cached, and a call that it first sends there is `unknown`.
+  const old = await environment.connect({ keyspaces });
+  await old.sealed.serve({ onError: () => undefined });
+  await expect(old.sealed.get("vase").call.bid("bob", 13)).rejects.toMatchObject({ code: "outdated" });
 });
