@@ -40,6 +40,17 @@ function leading(answer: (now: number) => number = () => -1) {
   return { scheduler, clock, applier, proposed };
 }
 
+test("a replica that has closed sets no timer for an expiry that it learns of", () => {
+  const { scheduler, clock, applier, proposed } = leading(() => -1);
+  const batch = new BatchBuilder();
+  batch.add({ kind: "command", ...call("set", "k", "v", "px", "5") });
+  const run = applier.apply(1, batch.finish({ time: clock.wall(), seed: 1, maxValueBytes: 1000 }), null);
+  applier.close();
+  run.next();
+  scheduler.run(100);
+  expect(proposed).toEqual([]);
+});
+
 test("keys that expire one after another share their log entries", () => {
   const { scheduler, clock, applier, proposed } = leading((now) => now + 1);
   const batch = new BatchBuilder();

@@ -100,6 +100,7 @@ export class ShardApplier implements Applier {
   #expiring = 0;
   #orderedAt: Millis = 0;
   #isRewinding = false;
+  #isClosed = false;
   /** A log time up to here need not be compared with the clock. */
   #plausibleUpTo: Millis = 0;
 
@@ -253,6 +254,7 @@ export class ShardApplier implements Applier {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.evictor.close();
     this.#timer?.cancel();
     this.#timer = null;
@@ -279,7 +281,8 @@ export class ShardApplier implements Applier {
   }
 
   #noteExpiry(at: number): void {
-    if (at >= this.#due || !this.#host.isLeader()) return;
+    // A read from the disk may end after the replica has closed.
+    if (at >= this.#due || this.#isClosed || !this.#host.isLeader()) return;
     this.#due = at;
     this.#timer?.cancel();
     const wall = this.#host.clock.wall();

@@ -1,10 +1,23 @@
-/** A clock that also detects suspension of the machine. */
+/** A clock that also detects suspension of the machine, and whose timers do not outlast the node. */
 import { uptime } from "node:os";
 import type { Millis } from "../../core/machine.ts";
-import { NodeClock } from "./node-clock.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import { LongTimer, NodeClock } from "./node-clock.ts";
 
 /** The clock of a node. Clients use `NodeClock` itself, also in web pages, where there is no uptime. */
 export class MachineClock extends NodeClock {
+  /** Keeps the process alive on behalf of all timers, also while the node waits and does not listen yet. */
+  readonly #keepAlive = super.setTimer(Infinity, () => undefined);
+
+  override setTimer(delay: Millis, fire: () => void): TimerHandle {
+    return new LongTimer(Math.max(0, delay), fire).unref();
+  }
+
+  /** Call when the node has closed: no timer that it has left behind delays the end of the process. */
+  release(): void {
+    this.#keepAlive.cancel();
+  }
+
   /** The system's uptime counts a suspension, and no step of the wall clock. */
   suspended(): Millis {
     return uptime() * 1000 - this.now();

@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from "vitest";
+import { MachineClock } from "./machine-clock.ts";
 import { NodeClock } from "./node-clock.ts";
 
 describe("the machine's clock", () => {
@@ -10,16 +11,17 @@ describe("the machine's clock", () => {
     expect(Math.abs(clock.wall() - Date.now())).toBeLessThan(1000);
   });
 
-  it("keeps the process alive by its timers only until it is released", () => {
-    const clock = new NodeClock();
+  it("of a node keeps the process alive until it is released, whatever timers remain", () => {
     const alive = (): number => process.getActiveResourcesInfo().filter((kind) => kind === "Timeout").length;
     const before = alive();
-    const first = clock.setTimer(1000, () => undefined);
-    clock.release();
-    const second = clock.setTimer(1000, () => undefined);
+    const clock = new MachineClock();
+    const earlier = clock.setTimer(3_600_000, () => undefined);
     expect(alive()).toBe(before + 1);
-    first.cancel();
-    second.cancel();
+    clock.release();
+    const later = clock.setTimer(1000, () => undefined);
+    expect(alive()).toBe(before);
+    earlier.cancel();
+    later.cancel();
   });
 
   it("does not fire a cancelled timer", async () => {

@@ -5,15 +5,18 @@ import type { Clock, TimerHandle } from "../../core/world.ts";
 /** `setTimeout` fires at once when it is given more than this; longer delays are waited for in pieces. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
-class LongTimer implements TimerHandle {
+export class LongTimer implements TimerHandle {
   #timeout: NodeJS.Timeout;
+  #isUnreferenced = false;
 
   constructor(delay: Millis, fire: () => void) {
     this.#timeout = this.#arm(delay, fire);
   }
 
-  unref(): void {
+  unref(): this {
+    this.#isUnreferenced = true;
     this.#timeout.unref();
+    return this;
   }
 
   cancel(): void {
@@ -24,6 +27,7 @@ class LongTimer implements TimerHandle {
     if (delay <= MAX_TIMEOUT_MS) return setTimeout(fire, Math.ceil(delay));
     return setTimeout(() => {
       this.#timeout = this.#arm(delay - MAX_TIMEOUT_MS, fire);
+      if (this.#isUnreferenced) this.unref();
     }, MAX_TIMEOUT_MS);
   }
 }
@@ -32,14 +36,12 @@ class LongTimer implements TimerHandle {
  * The system clock. `now` is CLOCK_MONOTONIC, which advances while the process is stopped (SIGSTOP) but not
  * while the machine is suspended.
  *
- * Timers keep the process alive until they fire or are cancelled, so a node that waits for a lock before it
- * listens does not exit. Like libuv's, a timer may fire up to one millisecond early; callers that need
- * certainty re-read `now`.
+ * Timers keep the process alive until they fire or are cancelled. Like libuv's, a timer may fire up to one
+ * millisecond early; callers that need certainty re-read `now`.
  */
 export class NodeClock implements Clock {
   #deferred: (() => void)[] = [];
   #scheduled = false;
-  #isReleased = false;
 
   now(): Millis {
     return performance.now();
@@ -50,17 +52,7 @@ export class NodeClock implements Clock {
   }
 
   setTimer(delay: Millis, fire: () => void): TimerHandle {
-    const timer = new LongTimer(Math.max(0, delay), fire);
-    if (this.#isReleased) timer.unref();
-    return timer;
-  }
-
-  /**
-   * Call when the node has closed: timers set from now on, by leftover retries, do not keep the process
-   * alive.
-   */
-  release(): void {
-    this.#isReleased = true;
+    return new LongTimer(Math.max(0, delay), fire);
   }
 
   /**
