@@ -23,6 +23,8 @@ const flags = readFlags({
 const DURATION_MS = flags.seconds * 1000;
 const PORT = flags.port;
 const NODE_FLAGS = profileFlags(flags.profile);
+/** V8 compiles BullMQ's scripts and the commands that they call for several thousand jobs. */
+const WARM_UP_MS = unlessSmoke(40_000, DURATION_MS);
 const WARM_UP_SAMPLES = unlessSmoke(2000, 1);
 const SAMPLES = unlessSmoke(500, 10);
 const MAX_JOBS = unlessSmoke(Infinity, 1000);
@@ -57,14 +59,18 @@ async function fill(jobs, count) {
 }
 
 /** Until `count` jobs are completed or the time is over. */
-async function worked(store, name, { count: wanted, concurrency, handler = nothing }) {
+async function worked(
+  store,
+  name,
+  { count: wanted, concurrency, handler = nothing, duration = DURATION_MS },
+) {
   const count = Math.min(wanted, MAX_JOBS);
   const jobs = store.open(name);
   await fill(jobs, count);
   let stop;
   const figure = await measured(store, () => {
     let completed = 0;
-    const end = performance.now() + DURATION_MS;
+    const end = performance.now() + duration;
     return new Promise((resolve) => {
       stop = jobs.work(concurrency, handler, () => {
         if (++completed === count || performance.now() > end) resolve(completed);
@@ -100,7 +106,7 @@ async function latency(store) {
 }
 
 async function compare(store) {
-  await worked(store, "warm-up", { count: 20_000, concurrency: 16 });
+  await worked(store, "warm-up", { count: 20_000, concurrency: 16, duration: WARM_UP_MS });
   if (store.commits) await worked(store, "warm-up", { count: 5000, concurrency: 100, handler: commit });
   const jobs = store.open("added");
   await repeated(100, () => jobs.add(DATA));
