@@ -27,7 +27,7 @@ export interface EmbeddedNode {
   /**
    * Resolves once the node knows its cluster and every shard has a leader, which needs a majority of the
    * founding members. Rejects with `no-leader` after `timeout` milliseconds (default 30 000), saying what it
-   * was waiting for.
+   * was waiting for, and with `aborted` if the node is closed first.
    */
   ready(timeout?: number): Promise<void>;
   /** The typed client, through this node. Waits until it is ready, for at most `openTimeout`. */
@@ -60,23 +60,27 @@ export async function createNode({
   const server = await startServer(options, log, packageVersion(), doors, route);
   const { node, addresses } = server;
   const clock = new NodeClock();
-  const clients = new Set<{ close(): void }>();
+  /** The clients, and the calls of `ready` that still wait. */
+  const dependents = new Set<{ close(): void }>();
 
   return {
     name: options.name,
     addresses,
     ready: (timeout = READY_TIMEOUT_MS) =>
       new Promise((resolve, reject) => {
-        const timer = setTimeout(() => {
-          const { waiting } = node.status();
-          reject(
-            new KvorumError("no-leader", `Not ready: the node waits for ${waiting?.reason ?? "nothing"}.`),
-          );
-        }, timeout);
-        node.whenReady(() => {
+        const end = (error?: KvorumError): void => {
           clearTimeout(timer);
-          resolve();
-        });
+          dependents.delete(wait);
+          if (error === undefined) resolve();
+          else reject(error);
+        };
+        const timer = setTimeout(() => {
+          const reason = node.status().waiting?.reason ?? "nothing";
+          end(new KvorumError("no-leader", `Not ready: the node waits for ${reason}.`));
+        }, timeout);
+        const wait = { close: () => end(new KvorumError("aborted", "The node is closed.")) };
+        dependents.add(wait);
+        node.whenReady(() => end());
       }),
     connect: async (clientOptions) => {
       const runtime = { clock, random: createNodeRandom() };
@@ -84,14 +88,14 @@ export async function createNode({
         directories,
         ...clientOptions,
       });
-      clients.add(database);
+      dependents.add(database);
       return database;
     },
     status: () => node.status(),
     onFatal: (callback) => server.onFatal(callback),
     close: async () => {
-      for (const client of clients) client.close();
-      clients.clear();
+      for (const dependent of dependents) dependent.close();
+      dependents.clear();
       await server.close();
     },
   };

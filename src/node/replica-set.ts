@@ -337,7 +337,9 @@ export class ReplicaSet {
     this.#deleting.add(group);
     const done = (error: DiskError | null): void => {
       if (error?.kind === "full") {
-        this.#host.clock.setTimer(RETRY_FULL_MS, () => this.#free(group, dropped));
+        this.#host.clock.setTimer(RETRY_FULL_MS, () => {
+          if (!this.#closed) this.#free(group, dropped);
+        });
         return;
       }
       this.#deleting.delete(group);

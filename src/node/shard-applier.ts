@@ -234,6 +234,7 @@ export class ShardApplier implements Applier {
 
   /** The clock may have been set: forward, which timers do not notice, or back behind the log time. */
   followClock(): void {
+    if (this.#isClosed) return;
     const wall = this.#host.clock.wall();
     if (this.#due < wall - RETRY_MS) this.#noteExpiry(this.#due - 1);
     if (this.#isRewinding || this.logTime - wall <= MAX_LEAD_MS) return;

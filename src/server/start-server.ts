@@ -251,10 +251,18 @@ interface Ports {
 
 /**
  * Closes in reverse order of opening: the endpoints, then the node after transferring leaderships, then the
- * lock.
+ * lock. A step that fails does not keep the later ones from releasing their part; the first error is thrown.
  */
 async function closeAll(undo: (() => Promise<void>)[]): Promise<void> {
-  for (const step of undo.splice(0).reverse()) await step();
+  const errors: unknown[] = [];
+  for (const step of undo.splice(0).reverse()) {
+    try {
+      await step();
+    } catch (error) {
+      errors.push(error);
+    }
+  }
+  if (errors.length > 0) throw errors[0];
 }
 
 function nodeOptions(

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { freePorts } from "../../src/cli/launch/free-ports.ts";
+import { SILENT } from "../../src/core/silent-logger.ts";
 import { connect, counter, createNode, type EmbeddedNode, KvorumError, register } from "../../src/index.ts";
 
 let directory: string;
@@ -46,6 +47,26 @@ test("one node, one process, no open port for clients: what was written is there
   const again = await node.connect(SCHEMA);
   expect(await again.accounts.get("alice")).toEqual({ balance: 10 });
   expect(await again.hits.increment("home")).toBe(2);
+});
+
+test("a node that is closed while it recovers leaves its directory free, and ends the wait for it", async () => {
+  const first = await start();
+  await (await first.connect(SCHEMA)).hits.increment("home");
+  await stop(first);
+
+  let began!: () => void;
+  const recovery = new Promise<void>((resolve) => (began = resolve));
+  const info = (fields: object): void => {
+    if ("reason" in fields && fields.reason === "the state store to be recovered") began();
+  };
+  const recovering = await start({ log: { ...SILENT, info } });
+  const outcome = recovering.ready().catch((error: unknown) => error);
+  await recovery;
+  await stop(recovering);
+  expect(await outcome).toMatchObject({ code: "aborted" });
+
+  const db = await (await start()).connect(SCHEMA);
+  expect(await db.hits.get("home")).toBe(1);
 });
 
 test("three nodes in one process are a cluster; when one closes, the others go on without a gap", async () => {

@@ -1,10 +1,10 @@
-/** A clock that also detects suspension of the machine, and whose timers do not outlast the node. */
+/** A clock that detects suspension of the machine, and keeps the process alive only until it is released. */
 import { uptime } from "node:os";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { LongTimer, NodeClock } from "./node-clock.ts";
 
-/** The clock of a node. Clients use `NodeClock` itself, also in web pages, where there is no uptime. */
+/** The clock of a node. */
 export class MachineClock extends NodeClock {
   /** Keeps the process alive on behalf of all timers, also while the node waits and does not listen yet. */
   readonly #keepAlive = super.setTimer(Infinity, () => undefined);

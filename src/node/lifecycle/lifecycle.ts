@@ -46,6 +46,8 @@ export class Lifecycle {
   readonly #announcer: Announcer;
   readonly #faults: StorageFaults;
   readonly #readyCallbacks: (() => void)[] = [];
+  /** While the storage is being opened: what a closing node does once that has ended. */
+  #afterOpening: (() => void)[] | null = null;
   #ready = false;
   #leaderlessSweeps = 0;
   #reopenedAt = -Infinity;
@@ -118,6 +120,11 @@ export class Lifecycle {
 
   #openStorage(identity: EstablishedIdentity): void {
     const { instance } = identity;
+    const waiting: (() => void)[] = (this.#afterOpening = []);
+    const ended = (): void => {
+      if (this.#afterOpening === waiting) this.#afterOpening = null;
+      for (const next of waiting.splice(0)) next();
+    };
     openStorage(
       {
         world: this.#world,
@@ -128,13 +135,18 @@ export class Lifecycle {
         onPressure: (groups) => this.#state.running?.checkpoint(groups),
         onFlushed: (group, index) => this.#state.running?.compact(group, index),
         onFailed: (error) => {
+          ended();
           if (error.kind === "full" && this.#state.running === null) {
             const { disk, log } = this.#world;
             removeBallast(disk, log, () => this.#faults.awaitRoom(() => this.#openStorage(identity)));
           } else this.#faults.storageFailed(error, instance);
         },
       },
-      (storage) => this.#run(identity, storage),
+      (storage) => {
+        if (this.#state.closing) return storage.state.close(() => storage.log.close(ended));
+        ended();
+        this.#run(identity, storage);
+      },
     );
   }
 
@@ -157,8 +169,6 @@ export class Lifecycle {
   }
 
   #run(identity: EstablishedIdentity, storage: OpenStorage): void {
-    // The node was closed while it opened the storage, whose timers would keep the process alive.
-    if (this.#state.closing) return storage.state.close(() => storage.log.close(() => undefined));
     const running = new Running(this.#runningHost(identity), identity, storage);
     this.#state.running = running;
     this.#faults.onOpened();
@@ -397,7 +407,10 @@ export class Lifecycle {
       this.#healing.close();
       this.#parts.channels.close();
       this.#parts.requests.deadlines.stop();
-      this.#parts.transport.close(done);
+      // The directory is released after `done`, so a recovery that is under way has to end first.
+      this.#parts.transport.close(() =>
+        this.#afterOpening === null ? done() : this.#afterOpening.push(done),
+      );
       return;
     }
     running.handOver(() => {

@@ -60,7 +60,8 @@ export function makeFirstAdministrator(
       }
       const grants = [{ keyspace: EVERY_KEYSPACE, role: "admin" }] as const;
       node.admin({ type: "user-set", name: FIRST_ADMINISTRATOR, verifier, grants, first: true }, (result) => {
-        made(result);
+        if (result.ok || !stopped) made(result);
+        if (stopped) return;
         // The outcome is decided, perhaps elsewhere, but this node may not have learned it yet.
         const settled = result.ok || result.code === "exists";
         timer = setTimeout(() => attempt(verifier), settled ? LEARN_MS : RETRY_MS);
