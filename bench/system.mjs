@@ -29,6 +29,8 @@ const flags = readFlags({
 });
 const SECONDS = Number(flags.seconds ?? (flags.quick ? 1.5 : 4));
 const ROUNDS = Number(flags.rounds ?? (flags.quick ? 1 : 2));
+/** Of a cluster that has just started. */
+const WARM_UP_SECONDS = unlessSmoke(15, SECONDS / 2);
 const KEYS = unlessSmoke(1000, 20);
 
 const DEFAULT = { nodes: 3, connections: 64, value: 100, shards: 8, reads: 0 };
@@ -37,7 +39,8 @@ const ALL_SWEEPS = flags.quick
   : {
       nodes: [1, 5],
       connections: [1, 4, 16, 256],
-      value: [16, 1024, 16_384, 131_072, 1_048_576],
+      // With larger values, 64 connections outrun the disk and are refused. large-values.mjs measures those.
+      value: [16, 1024, 16_384, 131_072],
       shards: [1, 2, 32, 64],
       reads: [0.5, 0.9, 1],
     };
@@ -113,8 +116,8 @@ const MEASURES = ["perSecond", "p50", "p99", "cpu"];
 /** The point and the default, in turn. */
 async function compared(point) {
   // Both have to be compiled and connected before they count.
-  await once(DEFAULT, SECONDS / 2);
-  await once(point, SECONDS / 2);
+  for (const each of [DEFAULT, point])
+    await once(each, clusters.has(each.nodes) ? SECONDS / 2 : WARM_UP_SECONDS);
   const [bases, rounds] = [[], []];
   for (let i = 0; i < ROUNDS; i++) {
     bases.push(await once(DEFAULT));
