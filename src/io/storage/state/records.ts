@@ -10,6 +10,7 @@ import type { Flusher } from "./flusher.ts";
 import type { GroupState } from "./group-state.ts";
 import type { ScanHost } from "./indexed-space.ts";
 import { idOf, type KeyRange, LookupKey, spaceRange } from "./keys.ts";
+import { limitingRanges, MAX_OPEN_RANGES } from "./range-limiter.ts";
 import { loadRange, loadRanks, type Source } from "./range-load.ts";
 import { ABSENT, firstByteOf, UNKNOWN } from "./record-index.ts";
 import { bytesOf, loadInGroups, totalBytesOf } from "./group-load.ts";
@@ -274,7 +275,8 @@ export class ShardRecords implements RecordWriter {
     const layers = [state.overlay, state.flushing?.layer ?? null];
     host.loading(1);
     const snapshot = host.store.snapshot();
-    const source: Source = { store, clock, snapshot, prefix: state.prefix, layers };
+    const limited = present.length > MAX_OPEN_RANGES ? limitingRanges(store) : store;
+    const source: Source = { store: limited, clock, snapshot, prefix: state.prefix, layers };
     let left = present.length;
     let failure: DiskError | null = null;
     for (const i of present) {
