@@ -62,6 +62,7 @@ export async function createNode({
   const clock = new NodeClock();
   /** The clients, and the calls of `ready` that still wait. */
   const dependents = new Set<{ close(): void }>();
+  let isClosed = false;
 
   return {
     name: options.name,
@@ -80,7 +81,8 @@ export async function createNode({
         }, timeout);
         const wait = { close: () => end(new KvorumError("aborted", "The node is closed.")) };
         dependents.add(wait);
-        node.whenReady(() => end());
+        if (isClosed) wait.close();
+        else node.whenReady(() => end());
       }),
     connect: async (clientOptions) => {
       const runtime = { clock, random: createNodeRandom() };
@@ -94,6 +96,7 @@ export async function createNode({
     status: () => node.status(),
     onFatal: (callback) => server.onFatal(callback),
     close: async () => {
+      isClosed = true;
       for (const dependent of dependents) dependent.close();
       dependents.clear();
       await server.close();

@@ -64,6 +64,7 @@ test("a node that is closed while it recovers leaves its directory free, and end
   await recovery;
   await stop(recovering);
   expect(await outcome).toMatchObject({ code: "aborted" });
+  await expect(recovering.ready()).rejects.toMatchObject({ code: "aborted" });
 
   const db = await (await start()).connect(SCHEMA);
   expect(await db.hits.get("home")).toBe(1);

@@ -46,8 +46,8 @@ export class Lifecycle {
   readonly #announcer: Announcer;
   readonly #faults: StorageFaults;
   readonly #readyCallbacks: (() => void)[] = [];
-  /** While the storage is being opened: what a closing node does once that has ended. */
-  #afterOpening: (() => void)[] | null = null;
+  /** While the storage is being opened or closed: what a closing node does once that has ended. */
+  #afterStorage: (() => void)[] | null = null;
   #ready = false;
   #leaderlessSweeps = 0;
   #reopenedAt = -Infinity;
@@ -118,13 +118,19 @@ export class Lifecycle {
     });
   }
 
-  #openStorage(identity: EstablishedIdentity): void {
-    const { instance } = identity;
-    const waiting: (() => void)[] = (this.#afterOpening = []);
-    const ended = (): void => {
-      if (this.#afterOpening === waiting) this.#afterOpening = null;
+  /** Keeps `close` from finishing until the returned function is called. */
+  #delayClose(): () => void {
+    const waiting: (() => void)[] = (this.#afterStorage = []);
+    return () => {
+      if (this.#afterStorage === waiting) this.#afterStorage = null;
       for (const next of waiting.splice(0)) next();
     };
+  }
+
+  #openStorage(identity: EstablishedIdentity): void {
+    if (this.#state.closing) return;
+    const { instance } = identity;
+    const ended = this.#delayClose();
     openStorage(
       {
         world: this.#world,
@@ -136,6 +142,8 @@ export class Lifecycle {
         onFlushed: (group, index) => this.#state.running?.compact(group, index),
         onFailed: (error) => {
           ended();
+          // The directory is no longer this node's. Its next start meets the same fault.
+          if (this.#state.closing && this.#state.running === null) return;
           if (error.kind === "full" && this.#state.running === null) {
             const { disk, log } = this.#world;
             removeBallast(disk, log, () => this.#faults.awaitRoom(() => this.#openStorage(identity)));
@@ -349,9 +357,13 @@ export class Lifecycle {
     this.#ready = false;
     this.#state.catalogCurrent = false;
     running.stop();
+    const ended = this.#delayClose();
     this.#world.clock.defer(() => {
       this.#parts.transport.forgetIdentity();
-      running.closeStorage(done);
+      running.closeStorage(() => {
+        ended();
+        done();
+      });
     });
   }
 
@@ -407,9 +419,9 @@ export class Lifecycle {
       this.#healing.close();
       this.#parts.channels.close();
       this.#parts.requests.deadlines.stop();
-      // The directory is released after `done`, so a recovery that is under way has to end first.
+      // The directory is released after `done`, so opening or closing the storage has to end first.
       this.#parts.transport.close(() =>
-        this.#afterOpening === null ? done() : this.#afterOpening.push(done),
+        this.#afterStorage === null ? done() : this.#afterStorage.push(done),
       );
       return;
     }
