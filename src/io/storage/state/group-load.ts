@@ -14,7 +14,7 @@ const NOT_LOADED: LoadedRange = { entries: [], more: true };
 
 type Done = (error: DiskError | null, loaded?: readonly LoadedRange[]) => void;
 
-/** The shared byte limit. Undefined if there is none, and all ranges are loaded at once. */
+/** The shared byte limit. Undefined if there is none, and all ranges belong to one load. */
 export const totalBytesOf = (requests: readonly RangeRequest[]): number | undefined =>
   requests.length > GROUP ? requests[0]!.totalBytes : undefined;
 
