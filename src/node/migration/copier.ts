@@ -103,7 +103,7 @@ export class Copier {
     const [scan] = scans;
     const [next, keys] =
       scan === undefined ? [null, this.#takeChanged()] : yield* scanKeys(scan.side, scan.from);
-    const problems = yield* copyKeys(keys);
+    const problems = (yield* copyKeys(keys)).map(({ sentence }) => sentence);
     if (problems.length > 0)
       this.problem = `some keys cannot merge: ${problems.slice(0, MAX_NAMED_KEYS).join(", ")}`;
     if (scan?.side === "source") this.copied += keys.length;

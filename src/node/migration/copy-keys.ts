@@ -76,12 +76,18 @@ export function* scanKeys(side: Side, from: Uint8Array): Job<Page> {
   return yield* ask<Page>(side, ".scan", from, SCANNED_KEYS, "", "");
 }
 
-/** Returns a sentence for each key that cannot be copied. */
-export function* copyKeys(keys: Args): Job<readonly string[]> {
+export interface UncopiedKey {
+  readonly key: string;
+  /** Names the key, which it may shorten, and says why. */
+  readonly sentence: string;
+}
+
+/** Returns the keys that cannot be copied. */
+export function* copyKeys(keys: Args): Job<readonly UncopiedKey[]> {
   const sizes = yield* together(keys.map((key) => ask("source", "strlen", key)));
-  const problems: string[] = [];
+  const problems: UncopiedKey[] = [];
   for (let at = 0; at < keys.length;) {
-    const batch: Job<string | null>[] = [];
+    const batch: Job<UncopiedKey | null>[] = [];
     for (let bytes = 0; at < keys.length && bytes < BATCH_BYTES; at++) {
       const size = sizes[at];
       bytes += 2 * BYTES_OF_WORD + keys[at]!.length + (typeof size === "number" ? size : BYTES_OF_COLLECTION);
@@ -92,13 +98,14 @@ export function* copyKeys(keys: Args): Job<readonly string[]> {
   return problems;
 }
 
-function* tryKey(key: Uint8Array): Job<string | null> {
+function* tryKey(key: Uint8Array): Job<UncopiedKey | null> {
   try {
     yield* copyKey(key);
     return null;
   } catch (error) {
     if (!(error instanceof Unmergeable)) throw error;
-    return `${textOfKey(binaryString(key))} ${error.message}`;
+    const name = binaryString(key);
+    return { key: name, sentence: `${textOfKey(name)} ${error.message}` };
   }
 }
 

@@ -437,6 +437,18 @@ describe("hidden keys", () => {
     },
   );
 
+  test("go to a keyspace that merges although a key with the same long beginning does not fit", () => {
+    const scene = new Scene(1);
+    expect(scene.create({ replication: "gossip", conflicts: "max" }).ok).toBe(true);
+    const beginning = `p:${"k".repeat(200)}`;
+    scene.hide(`${beginning}a`, "7");
+    scene.hide(`${beginning}b`, "text");
+    scene.pass(500);
+    expect(scene.admin("n2", { type: "keyspace-take-over", name: "p" }).ok).toBe(false);
+    expect(scene.do("n3", `get ${beginning}a`)).toBe("7");
+    expect(scene.keysOfDefault()).toBe(1);
+  });
+
   test("do not replace what a replica that is away has acknowledged in a keyspace that merges", () => {
     const scene = new Scene(1, 4);
     scene.all(["mset p:k hidden", "set p:brief v px 100000", "hset p:h a hidden b 2", "zadd p:z 1 a -inf b"]);

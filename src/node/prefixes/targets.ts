@@ -224,9 +224,9 @@ export class Target {
       step = job.next(answers.map(({ reply }) => reply));
     }
     const problems = step.value;
-    stored.unfit.push(...problems);
+    stored.unfit.push(...problems.map(({ sentence }) => sentence));
     for (const key of keys)
-      if (!problems.some((problem) => problem.startsWith(`${textOfKey(key)} `)))
+      if (!problems.some((problem) => problem.key === key))
         (overtaken.has(key) ? stored.inBoth : stored.taken).push(key);
   }
 
