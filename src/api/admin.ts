@@ -116,9 +116,6 @@ export interface Verification {
   }[];
 }
 
-/** The `detail` of a `Verification` that should be retried. */
-export const LEADER_CHANGED = "its leader has changed";
-
 export type AdminResult =
   | {
       readonly ok: true;

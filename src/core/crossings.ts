@@ -2,7 +2,6 @@
  * How watchers keep the changes of a key in order when it moves to another shard
  * (src/data/shard/ranges/SPEC.md, M8).
  */
-import type { ErrorCode } from "./errors.ts";
 import type { GroupId } from "./ids.ts";
 
 /** An event without changes: keys have left the shard, or have arrived. */
@@ -30,17 +29,8 @@ export function deliverableUpTo(
   return early === undefined ? upTo : early.revision - 1;
 }
 
-/** Ends a watch that does not follow all shards of its keyspace any more. Older clients pass it on. */
-export const RESHARDED = {
-  error: "contradiction",
-  detail: "The keyspace was resharded: watching it needs a newer client.",
-} as const;
-
 /**
  * Added to the revisions of a watch that merges shards for a client that knows no resharding (R9). No shard
  * counts so far, so any node recognizes such a revision, and newer clients take it for `RESHARDED`.
  */
 export const MERGED_REVISIONS = 2 ** 52;
-
-export const isResharded = (code: ErrorCode, detail: string): boolean =>
-  code === RESHARDED.error && detail === RESHARDED.detail;

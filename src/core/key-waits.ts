@@ -12,7 +12,7 @@
  * change that they account for wakes no other pop.
  */
 import { binaryBytes, binaryString } from "./bytes.ts";
-import { isCutOff } from "./cut-off.ts";
+import { reasonOfWatchEnd } from "./reasons.ts";
 import type { ErrorCode } from "./errors.ts";
 import type { GroupId } from "./ids.ts";
 import type { Millis } from "./machine.ts";
@@ -411,7 +411,7 @@ export class KeyWaits {
       onEnd: (error, detail) => {
         watch.since = 0;
         this.#review(watch, SOON.retryAfter);
-        if (!isCutOff(error, detail)) return;
+        if (reasonOfWatchEnd(error, detail) !== "cut-off") return;
         const lines = [...watch.keys].flatMap((waited) => [...waited.lines.values()]);
         for (const { wait } of new Set(lines.flatMap(({ waiters }) => waiters))) wait.onCutOff?.(detail);
       },

@@ -28,7 +28,7 @@ import {
   plural,
   Table,
 } from "../ui/index.ts";
-import { NOT_IN_DOUBT } from "../../../src/api/fixed-sentences.ts";
+import { reasonOfAdminDetail } from "../../../src/core/reasons.ts";
 
 type InDoubt = Output<"GET /v1/keyspaces/{keyspace}/transactions">["transactions"][number];
 
@@ -169,7 +169,7 @@ function Settle({ id, parts }: InDoubt): ReactNode {
     const answers = await Promise.all(
       parts.map(({ group }) => call("POST /v1/admin", { body: { type: "transaction-settle", id, group } })),
     );
-    const outcome = answers.find(({ detail }) => detail !== NOT_IN_DOUBT)?.detail;
+    const outcome = answers.find(({ detail }) => reasonOfAdminDetail(detail) !== "not-in-doubt")?.detail;
     notify(outcome === undefined ? "The transaction had ended already." : `The transaction is ${outcome}.`);
   };
   return (

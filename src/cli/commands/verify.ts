@@ -3,7 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { isExternal } from "../../core/replications.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
-import { LEADER_CHANGED, type Verification } from "../../api/admin.ts";
+import type { Verification } from "../../api/admin.ts";
+import { reasonOfAdminDetail } from "../../core/reasons.ts";
 import type { CliContext } from "../context.ts";
 import { CliError, codeOf, usage } from "../failure.ts";
 import { verifyShard } from "../remote/http-client.ts";
@@ -93,7 +94,8 @@ async function compare(url: string, group: GroupId): Promise<Verification> {
   while (performance.now() < deadline) {
     try {
       const result = await verifyShard(url, group);
-      if (!result.replicas.some(({ detail }) => detail === LEADER_CHANGED)) return result;
+      if (!result.replicas.some(({ detail }) => reasonOfAdminDetail(detail) === "leader-changed"))
+        return result;
     } catch (error) {
       if (codeOf(error) !== "no-leader") throw error;
     }

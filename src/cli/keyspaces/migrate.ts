@@ -13,7 +13,7 @@ import { administer, reachNode } from "../remote/http-client.ts";
 import { migrationText } from "../text/migration.ts";
 import { type Progress, withProgress } from "../progress/progress.ts";
 import { okLine } from "../text/output.ts";
-import { migratesText } from "../../api/fixed-sentences.ts";
+import { reasonOfAdminDetail } from "../../core/reasons.ts";
 
 const POLL_MS = 100;
 /** Limits the wait for the pause duration, which a crashed node never reports. */
@@ -32,7 +32,7 @@ export async function migrate(
   // A node may still show the migration before this one.
   const over = isUnderWay(last) ? 0 : (last?.step ?? 0);
   const detail = await administer(url, { type: "migration-start", name, to });
-  if (!wait || !detail.startsWith(migratesText(name))) {
+  if (!wait || reasonOfAdminDetail(detail) !== "migrating") {
     stdout.write(okLine(style, detail));
     return;
   }

@@ -1,4 +1,5 @@
 /** The state of a whole cluster, asked of each node over HTTP. */
+import { isCertificateRefused } from "../../core/tls-problems.ts";
 import { assembleView, type ClusterView, type NodeView, unjoined } from "../../node/report/cluster-view.ts";
 import { whyUnreachable } from "./endpoint-probe.ts";
 import { fetchStatus, reachNode, urlOfHost } from "./http-client.ts";
@@ -12,7 +13,8 @@ export async function clusterView(urls: readonly string[]): Promise<ClusterView>
       try {
         return { info, status: await fetchStatus(urlOfHost(info.http)), problem: null };
       } catch (error) {
-        return { info, status: null, problem: whyUnreachable(error) };
+        const view = { info, status: null, problem: whyUnreachable(error) };
+        return isCertificateRefused(error) ? { ...view, certificateRefused: true } : view;
       }
     }),
   );

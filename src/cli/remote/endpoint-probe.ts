@@ -5,7 +5,7 @@
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import type { Address } from "../../core/world.ts";
-import { tlsProblem } from "../../core/tls-problems.ts";
+import { tlsProblem, type TlsReason, tlsReason } from "../../core/tls-problems.ts";
 import { CliError, codeOf, EXIT, messageOf } from "../failure.ts";
 import { type Remote, remote } from "./login.ts";
 
@@ -128,17 +128,16 @@ export function noNodeAnswers(
   return new CliError(`no node answers at ${reasons}`, advice, EXIT.unreachable);
 }
 
-const ADVICE = [
-  ["not trusted here", ": name that with --ca"],
-  ["wants a certificate", ", as only nodes have; is it the port for other nodes?"],
-] as const;
+const ADVICE: Partial<Record<TlsReason, string>> = {
+  untrusted: ": name that with --ca",
+  "own-missing": ", as only nodes have; is it the port for other nodes?",
+};
 
 /** In a few words. */
 export function whyUnreachable(error: unknown): string {
   if (error instanceof Error && error.name === "TimeoutError") return "no answer in time";
-  const encryption = tlsProblem(error);
-  if (encryption !== null)
-    return `${encryption}${ADVICE.find(([words]) => encryption.includes(words))?.[1] ?? ""}`;
+  const reason = tlsReason(error);
+  if (reason !== null) return `${tlsProblem(error)}${ADVICE[reason] ?? ""}`;
   switch (codeOf(error)) {
     case "HPE_INVALID_CONSTANT":
       return "it does not speak HTTP";

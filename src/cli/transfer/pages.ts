@@ -8,7 +8,7 @@ import type { Words } from "../remote/resp-connection.ts";
 import { bytesOf, countOf, PIECE_BYTES, PIECE_ELEMENTS, streamSoFar } from "./items.ts";
 import { fieldsOf, listOf, pairsOf, textOf } from "./link.ts";
 import { NameSet } from "./name-set.ts";
-import { isLostCursor, isTooNew } from "../../api/fixed-sentences.ts";
+import { reasonOfReply } from "../../core/reasons.ts";
 
 type Ask = (...words: Words) => Promise<Reply>;
 
@@ -52,7 +52,7 @@ async function* scannedPages(ask: Ask, key: string, type: keyof typeof SCANS): A
   let [cursor, count] = ["0", FIRST_COUNT];
   do {
     let reply = await ask(SCANS[type], key, cursor, "COUNT", count);
-    if (isLostCursor(reply)) reply = await ask(SCANS[type], key, 0, "COUNT", count);
+    if (reasonOfReply(reply) === "lost-cursor") reply = await ask(SCANS[type], key, 0, "COUNT", count);
     const [next, page] = listOf(reply);
     cursor = textOf(next) || "0";
     const flat = listOf<Uint8Array>(page);
@@ -82,7 +82,7 @@ export async function withDeadlines(
   for (let from = 0; from < page.length; from += PIECE_ELEMENTS) {
     const pairs = pairsOf(page.slice(from, from + PIECE_ELEMENTS));
     const reply = await ask("HPEXPIRETIME", key, "FIELDS", pairs.length, ...pairs.map(([name]) => name));
-    if (isTooNew(reply)) return { type: "hash", elements: page };
+    if (reasonOfReply(reply) === "too-new") return { type: "hash", elements: page };
     const times = listOf(reply);
     for (const [at, [name, value]] of pairs.entries()) {
       const time = Number(times[at] ?? NO_FIELD);

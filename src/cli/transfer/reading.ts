@@ -13,7 +13,7 @@ import { listOf, textOf } from "./link.ts";
 import { pagesOf, withDeadlines } from "./pages.ts";
 import { infoField, mergesAt, type Server } from "./server.ts";
 import { typeNamed } from "../../api/types/table.ts";
-import { isLostCursor, isTooNew } from "../../api/fixed-sentences.ts";
+import { reasonOfReply } from "../../core/reasons.ts";
 
 /** So much of a string is fetched without asking for its length. */
 const SHORT_BYTES = 8_192;
@@ -40,7 +40,7 @@ export async function* scan({ link }: Server, match: string): AsyncGenerator<str
     ]);
     const before = incarnation;
     incarnation = infoField(textOf(info), "run_id");
-    if (cursor !== "0" && (incarnation !== before || isLostCursor(page))) {
+    if (cursor !== "0" && (incarnation !== before || reasonOfReply(page) === "lost-cursor")) {
       cursor = "0";
       continue;
     }
@@ -209,7 +209,11 @@ async function* readInPages(server: Server, { key, type, expiresAt }: Head): Asy
   const fieldsExpire = server.fieldsExpire && !mergesAt(server, key);
   const ask = async (...words: Words): Promise<Reply> => {
     const reply = await link.attempt(...words);
-    if (isLostCursor(reply) || (words[0] === "HPEXPIRETIME" && isTooNew(reply))) return reply;
+    if (
+      reasonOfReply(reply) === "lost-cursor" ||
+      (words[0] === "HPEXPIRETIME" && reasonOfReply(reply) === "too-new")
+    )
+      return reply;
     // The key has changed meanwhile, which a notification or the comparison will tell.
     if (reply instanceof Failure && /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message)) return null;
     return link.accepted(reply, `${String(words[0])} of ${quoted(key)}`);

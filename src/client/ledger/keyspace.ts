@@ -3,7 +3,7 @@
  * a consistency proof, and returns only entries with an inclusion proof. The first head is trusted on first
  * use.
  */
-import { damagedEntryOf, isShortLedger } from "../../api/fixed-sentences.ts";
+import { damagedEntryOf, reasonOfRefusal } from "../../core/reasons.ts";
 import { sameBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { MAX_ENTRIES } from "../../api/types/ledger/limits.ts";
@@ -337,7 +337,7 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
       if (!(error instanceof KvorumError)) throw error;
       const { code, message } = error;
       if (code === "tampered") throw new TamperedError(message, damagedEntryOf(message));
-      const isGone = code === "wrong-type" || isShortLedger(message);
+      const isGone = code === "wrong-type" || reasonOfRefusal(error) === "short-ledger";
       if (!isGone || this.trusted(key) === undefined) throw error;
       throw new TamperedError(`"${key}" has lost entries that were verified: ${message}`, null);
     }

@@ -1,6 +1,6 @@
 /** Keys that live as long as the client that set them: presence, service discovery. */
 import { binaryString } from "../../core/bytes.ts";
-import { isCutOff } from "../../core/cut-off.ts";
+import { reasonOfWatchEnd } from "../../core/reasons.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { SOON } from "../../core/key-waits.ts";
 import type { Millis } from "../../core/machine.ts";
@@ -160,7 +160,8 @@ export class EphemeralKeyspace<In, Out = In> {
           yield [change.key, await this.#leases.inspect(change.key, reading)];
         }
       } catch (error) {
-        const hasNoLeader = error instanceof KvorumError && isCutOff(error.code, error.message);
+        const hasNoLeader =
+          error instanceof KvorumError && reasonOfWatchEnd(error.code, error.message) === "cut-off";
         if (hasNoLeader && options.requireLeader === true) throw error;
         if (!(error instanceof CompactedError) && !isTransient(error)) throw error;
         await this.#leases.driver.sleep(SOON.retryAfter);

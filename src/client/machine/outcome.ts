@@ -31,7 +31,7 @@
  * "May pass" (transient): not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable,
  * contended. A read changes nothing, so its failure is definite whatever became of its attempts.
  */
-import { isTooLarge } from "../../api/fixed-sentences.ts";
+import { reasonOfRefusal } from "../../core/reasons.ts";
 import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 
@@ -109,7 +109,7 @@ export function atAbort(repetition: Repetition, unresolved: boolean, why: string
 /** A command refused its arguments or its key; the first word of its reply says why, as in Redis. */
 function refusalCode(message: string): ErrorCode {
   if (message.startsWith("WRONGTYPE")) return "wrong-type";
-  return isTooLarge(message) ? "too-large" : "bad-request";
+  return reasonOfRefusal({ code: null, message }) === "too-large" ? "too-large" : "bad-request";
 }
 
 /** The error that a command's own refusal stands for, inside a transaction's replies. */

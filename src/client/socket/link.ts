@@ -1,6 +1,7 @@
 /** The client protocol over one channel to one node: requests, replies and watches. It never retries. */
 import { CodecError } from "../../core/bytes.ts";
-import { MERGED_REVISIONS, RESHARDED } from "../../core/crossings.ts";
+import { MERGED_REVISIONS } from "../../core/crossings.ts";
+import { RESHARDED } from "../../core/reasons.ts";
 import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { Failure } from "../../core/reply.ts";

@@ -11,14 +11,14 @@
  * With `requireLeader` it also fails when a node is cut off from the shard and no other takes over in time.
  */
 import { type Backoff, pauseAfter } from "../../core/backoff.ts";
-import { isCutOff } from "../../core/cut-off.ts";
+import { reasonOfWatchEnd } from "../../core/reasons.ts";
 import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { WatchEvent, WatchHandle, WatchOptions } from "../../api/watch.ts";
 import type { ClientDriver } from "../driver.ts";
-import { CROSSING_RETRY_MS, deliverableUpTo, isResharded } from "../../core/crossings.ts";
+import { CROSSING_RETRY_MS, deliverableUpTo } from "../../core/crossings.ts";
 import type { LiveStatus } from "./status.ts";
 
 export interface ShardWatchListener {
@@ -193,8 +193,9 @@ export class ShardWatch {
 
   #onEnd(node: NodeId, code: ErrorCode, detail: string, resumeFrom: number | null): void {
     this.#handle = null;
-    const isFinal = isCutOff(code, detail) ? this.#hasTriedEnough() : ERRORS[code].definite && !mayPass(code);
-    if (isResharded(code, detail)) this.#driver.transport.refresh();
+    const reason = reasonOfWatchEnd(code, detail);
+    const isFinal = reason === "cut-off" ? this.#hasTriedEnough() : ERRORS[code].definite && !mayPass(code);
+    if (reason === "resharded") this.#driver.transport.refresh();
     if (isFinal) {
       this.#attempt++;
       this.#listener.onFailed(new KvorumError(code, detail === "" ? undefined : detail), resumeFrom);

@@ -18,7 +18,8 @@ import type { LiveStatus } from "./status.ts";
 import { isTransient } from "./waiting.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
-import { isResharded, MERGED_REVISIONS } from "../../core/crossings.ts";
+import { MERGED_REVISIONS } from "../../core/crossings.ts";
+import { reasonOfWatchEnd } from "../../core/reasons.ts";
 import { following, type Layout } from "../../core/placement/layout.ts";
 
 export interface WatchOptions {
@@ -436,7 +437,7 @@ export class Watch<T> implements AsyncIterableIterator<Change<T>, undefined, und
 
   #onFailed(shard: number, error: KvorumError, resumeFrom: number | null): void {
     if (error.code === "unknown-keyspace" && this.#mayStartAnew) return void this.#startAnew();
-    if (isResharded(error.code, error.message)) return void this.#followNewShards();
+    if (reasonOfWatchEnd(error.code, error.message) === "resharded") return void this.#followNewShards();
     let told = error;
     if (error.code === "compacted") {
       const positions = this.#watches.map(({ position }, i) => (i === shard ? resumeFrom : position));

@@ -4,6 +4,7 @@
  * for scripts whose source asks for them (`node/requests/script-facts.ts`).
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { needsFacts } from "../../core/reasons.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import {
   compileChannelPattern,
@@ -43,18 +44,10 @@ export function needsOf(source: string): number {
   return needs;
 }
 
-const NEEDS_FACTS = "ERR The script needs facts from outside its shard: ";
-
 /** The reply to a call that lacks facts, upon which the node proposes it again. Null if it lacks none. */
 export function refuseWithoutFacts(needs: number, facts: OutsideFacts | undefined): Failure | null {
-  return (needs & ~(facts?.needs ?? 0)) === 0 ? null : new Failure(NEEDS_FACTS + needs);
+  return (needs & ~(facts?.needs ?? 0)) === 0 ? null : needsFacts(needs);
 }
-
-/** The needs that `refuseWithoutFacts` has reported; 0 for any other reply. */
-export const reportedNeeds = (reply: Reply): number =>
-  reply instanceof Failure && reply.message.startsWith(NEEDS_FACTS)
-    ? Number(reply.message.slice(NEEDS_FACTS.length))
-    : 0;
 
 const notSupplied = (command: string): Failure =>
   new Failure(`ERR A script must name ${command} in its source, as in redis.call('${command}', ...)`);

@@ -1,5 +1,5 @@
 /** All that a key holds as one value, for the types that Redis has too. DUMP, RESTORE and SORT use it. */
-import { tooLarge } from "../../api/fixed-sentences.ts";
+import { tooLarge } from "../../core/reasons.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";

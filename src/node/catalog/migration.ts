@@ -21,7 +21,7 @@ import { firstView, preservedAck } from "./views.ts";
 import { withShadow } from "./shadow.ts";
 import type { MigrationTarget, MigrationRequest } from "../../api/admin.ts";
 import { type Refusal, type Outcome, contradiction, changePending, noKeyspace } from "./refusal.ts";
-import { migratesText } from "../../api/fixed-sentences.ts";
+import { migratesText } from "../../core/reasons.ts";
 
 /** Bounded, because each attempt pauses the keyspace. */
 const MAX_ATTEMPTS = 5;
@@ -83,7 +83,7 @@ export function changeMigration(catalog: Catalog, command: MigrationCommand): Ou
       next.keyspace,
     ),
     detail: isUnderWay(migration)
-      ? `${migratesText(name)} from ${protocolText(keyspace)} to ${protocolText(migration!.to)}`
+      ? migratesText(name, protocolText(keyspace), protocolText(migration!.to))
       : `${name} stays with ${protocolText(next.keyspace)}`,
   };
 }

@@ -18,7 +18,7 @@ import { type Catalog, type CatalogNode, committedVersion } from "./state.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import { SINCE } from "../../core/versions.ts";
-import { NEEDS_UPGRADE } from "../../api/fixed-sentences.ts";
+import { NEEDS_UPGRADE } from "../../core/reasons.ts";
 import { isHeld } from "./hold.ts";
 
 /** A node's current peer protocol version; 0 if it is unreachable. */

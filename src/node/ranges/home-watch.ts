@@ -12,7 +12,8 @@
  * come; for that, shards that lag are raised (`levels.ts`).
  */
 import type { WatchedChange, WatchEvent, WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
-import { isResharded, MERGED_REVISIONS, RESHARDED } from "../../core/crossings.ts";
+import { MERGED_REVISIONS } from "../../core/crossings.ts";
+import { reasonOfWatchEnd, RESHARDED } from "../../core/reasons.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { homeOfKey, homeOfShard, keyOrderOf } from "../../core/placement/layout.ts";
@@ -108,7 +109,8 @@ export class HomeWatch implements WatchHandle {
       onEvents: (events, upTo) => this.#listener.onEvents(events, upTo),
       onEnd: (error, detail, resumeFrom) => {
         const canMerge = this.#options.crossings !== true || this.#host.clusterVersion() >= SINCE.grownRanges;
-        if (canMerge && isResharded(error, detail)) this.#merge(this.#started ? resumeFrom! : from);
+        if (canMerge && reasonOfWatchEnd(error, detail) === "resharded")
+          this.#merge(this.#started ? resumeFrom! : from);
         else this.#listener.onEnd(error, detail, resumeFrom);
       },
     });
@@ -190,7 +192,7 @@ export class HomeWatch implements WatchHandle {
           this.#deliver();
         },
         onEnd: (error, detail) => {
-          if (isResharded(error, detail)) this.#merge(MERGED_REVISIONS + this.#at);
+          if (reasonOfWatchEnd(error, detail) === "resharded") this.#merge(MERGED_REVISIONS + this.#at);
           else if (error === "compacted") this.#endAsCompacted(`Shard ${i}: ${detail}`);
           else this.#end(error, detail, null);
         },

@@ -16,6 +16,8 @@ export interface NodeView {
   readonly status: NodeStatus | null;
   /** Why it cannot be reached. */
   readonly problem: string | null;
+  /** It runs, but the asking program does not accept its certificate. */
+  readonly certificateRefused?: true;
 }
 
 export interface ReplicaView {

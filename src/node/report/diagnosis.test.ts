@@ -50,6 +50,17 @@ describe("the diagnosis", () => {
     },
   );
 
+  test("tells a node whose certificate is refused from one that is down", () => {
+    const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
+    story.host("n3").crash();
+    story.pass(5000);
+    const view = viewOf(story);
+    const nodes = view.nodes.map((node) => ({ ...node, certificateRefused: true as const }));
+    const codes = (each: ClusterView): string[] => diagnose(each).problems.map(({ code }) => code);
+    expect(codes(view)).not.toContain("certificate-refused");
+    expect(codes({ ...view, nodes })).toContain("certificate-refused");
+  });
+
   test("accepts one copy on one node, and warns of too few among several until they are made", () => {
     const story = new Story({ nodes: 1, peerVersion: PEER_VERSION, defaultShards: 1 });
     story.createKeyspace({ name: "old", shards: 1, replicas: 1 });

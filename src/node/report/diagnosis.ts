@@ -285,9 +285,10 @@ function nobodyReady(statuses: readonly NodeStatus[]): Problem[] {
 function missingNodes(view: ClusterView): Problem[] {
   const present = presentNodes(view);
   const isMinority = 2 * present.size <= view.nodes.length;
-  return view.nodes.flatMap(({ info: { name, peer, http, membership, maintenance }, status, problem }) => {
+  return view.nodes.flatMap(({ info, status, problem, certificateRefused }) => {
+    const { name, peer, http, membership, maintenance } = info;
     if (status !== null) return [];
-    if (problem?.includes("its certificate") === true)
+    if (certificateRefused)
       return warning(
         "certificate-refused",
         `${name} runs at ${http}, but ${problem}`,

@@ -10,7 +10,7 @@
  * A position of another history (one that the shard has skipped, or not reached) ends it as `compacted`.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { cutOffDetail } from "../../core/cut-off.ts";
+import { cutOffDetail, RESHARDED } from "../../core/reasons.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { WaiterCall } from "../../core/key-waits.ts";
@@ -22,7 +22,6 @@ import { commandById } from "../../data/shard/command-table.ts";
 import type { ChangeEvent, History } from "../../data/engine/history.ts";
 import type { WatchEvent, WatchHandle, WatchListener, WatchOptions, WatchRefusal } from "../../api/watch.ts";
 import { MERGES_NOW } from "../../core/migration.ts";
-import { RESHARDED } from "../../core/crossings.ts";
 import type { CatalogReader } from "../api.ts";
 import { CATALOG_BEHIND } from "../catalog/reader.ts";
 

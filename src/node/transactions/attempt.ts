@@ -7,7 +7,7 @@
  *     └──────────┴───────────┴─ refused, held, lost ─────▶ abort everywhere: answered, or again
  * ```
  */
-import { isChangedKey } from "../../api/fixed-sentences.ts";
+import { reasonOfReply } from "../../core/reasons.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
@@ -367,7 +367,7 @@ export class Attempt {
    */
   #answer(remembered: Reply, seen: Seen | null): void {
     resolvePinned(this.#shards, remembered, this.#commit.deadline, (reply) => {
-      const isChanged = isChangedKey(reply);
+      const isChanged = reasonOfReply(reply) === "key-changed";
       const isExec = this.#commit.transaction.mode === undefined;
       this.#end({ type: "answered", reply: isChanged && isExec ? NULL_ARRAY : reply, seen });
     });

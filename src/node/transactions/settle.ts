@@ -11,7 +11,7 @@ import { type AttemptId, VERDICT } from "../../data/engine/transaction-steps.ts"
 import type { AdminResult } from "../../api/admin.ts";
 import type { KvorumNode } from "../api.ts";
 import { finishAt, retryStep, type Shards } from "./shards.ts";
-import { NOT_IN_DOUBT } from "../../api/fixed-sentences.ts";
+import { NOT_IN_DOUBT } from "../../core/reasons.ts";
 
 type Host = Pick<KvorumNode, "executeOn"> & { readonly shards: Shards };
 

@@ -1,5 +1,5 @@
 /** Commands used only by transactions: versioned reads, and moving a key between shards. */
-import { tooLarge } from "../../../api/fixed-sentences.ts";
+import { tooLarge } from "../../../core/reasons.ts";
 import { binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { readList } from "../../../core/fields.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";

@@ -2,7 +2,7 @@
  * Executes a transaction's commands on one shard, for real or as a trial. Under the same conditions both give
  * the same replies.
  */
-import { changedKeyText } from "../../../api/fixed-sentences.ts";
+import { changedKeyText } from "../../../core/reasons.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";

@@ -1,5 +1,5 @@
 /** LEDGER.APPEND and its family. */
-import { damagedEntryText, shortLedger } from "../../../api/fixed-sentences.ts";
+import { damagedEntryText, shortLedger } from "../../../core/reasons.ts";
 import { hexBytes, isHex, unhex } from "../../../api/types/ledger/hashes.ts";
 import {
   MAX_APPEND_BYTES,

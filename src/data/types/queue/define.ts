@@ -2,7 +2,7 @@
  * Descriptor helpers for queue commands. They parse the arguments, open the queue, and save it unless the
  * command fails.
  */
-import { tooLarge } from "../../../api/fixed-sentences.ts";
+import { tooLarge } from "../../../core/reasons.ts";
 import { MAX_JOBS_PER_COMMAND } from "../../../api/types/queue/limits.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";

@@ -17,7 +17,8 @@ import { malformed } from "./calls.ts";
 import { bytesOut, jsonOf } from "./inputs.ts";
 import { formatPositions, parsePositions, type Positions } from "./positions.ts";
 import { check, type RouteInfo } from "./route.ts";
-import { CROSSING_RETRY_MS, deliverableUpTo, isResharded } from "../../../core/crossings.ts";
+import { CROSSING_RETRY_MS, deliverableUpTo } from "../../../core/crossings.ts";
+import { reasonOfWatchEnd } from "../../../core/reasons.ts";
 import { Failure } from "../../../core/reply.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { block, EVENT_STREAM, HEARTBEAT_MS, RETRY_MS } from "../event-stream.ts";
@@ -245,7 +246,7 @@ export class WatchStream {
           this.#positions.set(group, resumeFrom);
           this.#tellCompacted(number, detail);
           this.#watchAgain(shard, resumeFrom);
-        } else if (isResharded(error, detail)) this.#followNewShards();
+        } else if (reasonOfWatchEnd(error, detail) === "resharded") this.#followNewShards();
         else this.#fail(error, detail);
       },
     });

@@ -3,7 +3,7 @@
  * `__keyevent@N__:EVENT`. While enabled, the node watches every shard, so it reports writes made through any
  * node, each once and in order per shard. While disabled, nothing is watched.
  */
-import { isCutOff } from "../../../core/cut-off.ts";
+import { reasonOfWatchEnd } from "../../../core/reasons.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Logger } from "../../../core/world.ts";
@@ -84,7 +84,7 @@ export class Notifications {
       onEnd: (error, detail, resumeFrom) => {
         this.#watched.delete(group);
         this.#resume.set(group, resumeFrom);
-        if (isCutOff(error, detail) && !this.#cutOff.has(group)) {
+        if (reasonOfWatchEnd(error, detail) === "cut-off" && !this.#cutOff.has(group)) {
           this.#cutOff.add(group);
           this.#interrupt();
         }

@@ -17,7 +17,7 @@ import { callOptionsOf } from "./call-options.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";
 import { keysIn, ownDatabase, portionsWithin, withoutClosed } from "./portions.ts";
 import { firstFailure } from "./shards.ts";
-import { unknownCursor } from "../../../api/fixed-sentences.ts";
+import { unknownCursor } from "../../../core/reasons.ts";
 
 type Done = (reply: Reply) => void;
 

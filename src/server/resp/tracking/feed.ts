@@ -1,5 +1,5 @@
 /** Reports the changed keys of all ordered shards, or that some changes may have been missed. */
-import { isCutOff } from "../../../core/cut-off.ts";
+import { reasonOfWatchEnd } from "../../../core/reasons.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import type { KvorumNode } from "../../../node/api.ts";
@@ -91,7 +91,8 @@ export class Feed {
           const shard = this.#shards.get(group)!;
           const wasCovered = shard.started;
           // While one shard stays unreachable, retries must not keep flushing the caches for all the others.
-          if (isCutOff(error, detail)) Object.assign(shard, { handle: null, started: false });
+          if (reasonOfWatchEnd(error, detail) === "cut-off")
+            Object.assign(shard, { handle: null, started: false });
           else this.#shards.delete(group);
           if (wasCovered || !this.#shards.has(group)) this.#listener.anyMayHaveChanged();
         },

@@ -11,7 +11,7 @@ import type { ClientCommand } from "../../../../api/transport.ts";
 import { arrayOf, countOf } from "../../../../api/types/replies.ts";
 import type { WatchEvent } from "../../../../api/watch.ts";
 import { ByteReader, ByteWriter, CodecError, sameBytes } from "../../../../core/bytes.ts";
-import { isResharded } from "../../../../core/crossings.ts";
+import { reasonOfWatchEnd } from "../../../../core/reasons.ts";
 import type { KvorumError } from "../../../../core/errors.ts";
 import type { GroupId, NodeId } from "../../../../core/ids.ts";
 import type { Millis } from "../../../../core/machine.ts";
@@ -156,7 +156,7 @@ export class Mailbox {
         this.#unwatch();
         if (error.code === "compacted") this.#follow();
         else if (isDropped && error.code === "contradiction") driver.transport.refresh();
-        else if (error.code !== "wrong-shard" && !isResharded(error.code, error.message))
+        else if (error.code !== "wrong-shard" && reasonOfWatchEnd(error.code, error.message) !== "resharded")
           this.#listener.onError(error);
       },
     });
