@@ -34,8 +34,9 @@ limits:
 \`\`\`
 
 \`kvorum serve --explain-config\` prints every option with its value, where the value came from and what is
-accepted, and starts nothing. Options are read at the start; only certificate files are read again while a
-node runs. Below, each option is followed by its default.
+accepted, and starts nothing. Options are read at the start. While a node runs, it reloads its certificate
+files, and [settings of the cluster](settings.md) can override some options.
+Below, each option is followed by its default.
 `;
 
 const AFTER = `## How values are written

@@ -5,7 +5,7 @@
 
 /** Keeps "back up" and "log in" together, and indexes `no-leader` both whole and by its parts. */
 function tokenize(text) {
-  const joined = text.replace(/\b(back up|log in|log out|fail over|time out)\b/gi, (verb) =>
+  const joined = text.replace(/\b(back up|roll back|log in|log out|fail over|time out)\b/gi, (verb) =>
     verb.replace(" ", ""),
   );
   const words = joined.match(/[\p{L}\p{N}]+(-[\p{L}\p{N}]+)*/gu) ?? [];
@@ -22,6 +22,7 @@ function processTerm(word) {
     .replace(/^(expiry|expiration)$/, "expire")
     .replace(/^(auth|authenticate|authentication)$/, "login")
     .replace(/^(maximum|largest)$/, "limit")
+    .replace(/^encryption$/, "encrypt")
     .replace(/^ssl$/, "tls")
     .replace(/^k8s$/, "kubernetes")
     .replace(/(?<=..)ie[sd]$/, "y")
