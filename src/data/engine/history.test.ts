@@ -253,3 +253,13 @@ test("a value beyond the limit, or in an event that would push out all others, i
   }
   expect(carried).toEqual([[MAX_EVENT_VALUE_BYTES], [null], Array.from({ length: 20 }, () => null)]);
 });
+
+test("watchers at different revisions each get all later events, in whatever order they read", () => {
+  const history = new History({ bytes: 64 * 1024, changes: 50 });
+  for (let revision = 1; revision <= 200; revision++) {
+    history.noteSet("k", newHeader(STRING, revision, 0, 1));
+    history.commit(revision);
+    for (const lag of [1, 2, 50, 7, 7, 0].filter((each) => each <= revision))
+      expect(history.after(revision - lag, "", 1e6).events).toHaveLength(lag);
+  }
+});

@@ -100,6 +100,9 @@ interface Block {
   last: number;
   /** Number of changes in the block's retained events. */
   changes: number;
+  /** The last event that a read has skipped. A watcher that keeps up starts behind it, not at the block's start. */
+  skippedRevision: number;
+  skippedEnd: number;
 }
 
 /** A change of the current operation. */
@@ -123,7 +126,7 @@ export class History {
   #bytes = 0;
   #changes = 0;
   /** The last change of each key in the current operation, in the order of those changes. */
-  readonly #pending = new Map<string, Noted>();
+  #pending = new Map<string, Noted>();
   /** The changes that later commands of the operation have replaced. */
   #superseded: Noted[] = [];
   #notes = 0;
@@ -316,7 +319,8 @@ export class History {
   }
 
   #clearPending(): void {
-    this.#pending.clear();
+    // `clear` would allocate in the old generation, and keep the changes alive there (`core/pending-map.ts`).
+    this.#pending = new Map();
     if (this.#superseded.length > 0) this.#superseded = [];
   }
 
@@ -418,6 +422,8 @@ export class History {
       length: 0,
       last: 0,
       changes: 0,
+      skippedRevision: 0,
+      skippedEnd: 0,
     };
     this.#blocks.push(block);
     return block;
@@ -473,11 +479,16 @@ export class History {
     let taken = 0;
     for (let i = this.#blockAfter(revision); i < this.#blocks.length; i++) {
       const block = this.#blocks[i]!;
-      for (let at = i === 0 ? this.#head : 0; at < block.length;) {
+      const skipped = block.skippedRevision <= revision ? block.skippedEnd : 0;
+      for (let at = Math.max(skipped, i === 0 ? this.#head : 0); at < block.length;) {
         const event = eventAt(block.bytes, at);
         const size = event.end - at;
         at = event.end;
-        if (event.revision <= revision) continue;
+        if (event.revision <= revision) {
+          block.skippedRevision = event.revision;
+          block.skippedEnd = at;
+          continue;
+        }
         const changes = changesUnder(block.bytes, event, prefix, causes);
         if (changes.length === 0) continue;
         if (taken >= bytes) return { events, upTo: events.at(-1)!.revision };

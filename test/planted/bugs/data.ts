@@ -102,8 +102,8 @@ export const DATA_BUGS: readonly PlantedBug[] = [
     name: "watch-skips-an-event",
     breaks: "A watch that is resumed begins one event too late.",
     file: "history.ts",
-    find: `if (event.revision <= revision) continue;`,
-    replace: `if (event.revision <= revision + 1 && revision > 0) continue;`,
+    find: `if (event.revision <= revision) {`,
+    replace: `if (event.revision <= revision + 1 && revision > 0) {`,
     scenarios: ["watching"],
   },
   {
