@@ -325,10 +325,17 @@ export function shortBinaryString(bytes: Uint8Array, length: number): string {
   return String.fromCharCode.apply(null, codes);
 }
 
+/**
+ * `text.charCodeAt(at)` for loops over strings of any origin. Once a place has met more than four of V8's kinds of
+ * string, it looks the method up for each character.
+ */
+export const codeAt = (text: string, at: number): number => String.prototype.charCodeAt.call(text, at);
+
 /** The inverse of `binaryString`. */
 export function binaryBytes(text: string): Uint8Array {
-  const out = new Uint8Array(text.length);
-  for (let i = 0; i < text.length; i++) out[i] = text.charCodeAt(i);
+  const { length } = text;
+  const out = new Uint8Array(length);
+  for (let i = 0; i < length; i++) out[i] = codeAt(text, i);
   return out;
 }
 

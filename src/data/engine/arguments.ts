@@ -1,17 +1,16 @@
 /** Reading arguments the way Redis does, with its errors. */
-import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Args } from "./contract.ts";
 import { NOT_AN_INTEGER, NOT_POSITIVE, outsideRange } from "./failures.ts";
 import { clampToSafe, LONG_MAX, LONG_MIN, parseInteger, type Int } from "./numbers.ts";
-import { idOf } from "./record-ids.ts";
+import { idOf, lowerCaseOf } from "./record-ids.ts";
 
 /** Longer than any option's name. */
 const MAX_OPTION_BYTES = 16;
 
 /** The argument as an option name, in lower case. */
 export function optionName(arg: Uint8Array): string {
-  return arg.length > MAX_OPTION_BYTES ? "" : binaryString(arg).toLowerCase();
+  return arg.length > MAX_OPTION_BYTES ? "" : lowerCaseOf(arg);
 }
 
 /**

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { binaryBytes } from "../../core/bytes.ts";
 import { u64 } from "./header.ts";
-import { elementSpaceOf, idOf, numberedId } from "./record-ids.ts";
+import { elementSpaceOf, idOf, lowerCaseOf, numberedId } from "./record-ids.ts";
 
 /** Several of them share a slot. */
 const NUMBERS = [0, 1024, 0, 1, 2 ** 32, 2 ** 32 + 1, 1, 2 ** 48 - 1, 1023];
@@ -9,6 +9,11 @@ const NUMBERS = [0, 1024, 0, 1, 2 ** 32, 2 ** 32 + 1, 1, 2 ** 48 - 1, 1023];
 test("ids with the same hash stay apart", () => {
   const ids = ["Aa", "BB", "Aa", "Aa", "", "\0", "\xff", "x".repeat(48), "x".repeat(49)];
   expect(ids.map((id) => idOf(binaryBytes(id)))).toEqual(ids);
+});
+
+test("the lower case of an id is not that of the one which had its slot before", () => {
+  const ids = ["Aa", "BB", "Aa", "", "X".repeat(49)];
+  expect(ids.map((id) => lowerCaseOf(binaryBytes(id)))).toEqual(ids.map((id) => id.toLowerCase()));
 });
 
 test("an id follows bytes that have changed", () => {

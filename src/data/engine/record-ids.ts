@@ -11,18 +11,32 @@ const MAX_KEPT_BYTES = 48;
 const slots = (): string[] => Array.from({ length: SLOTS }, () => "");
 
 const plainIds = slots();
+const lowerCases = Array.from({ length: SLOTS }, (): string | null => null);
 const plainHashes = new Int32Array(SLOTS);
 
 /** The same as `binaryString`, for a key or a field. */
 export function idOf(bytes: Uint8Array): string {
+  return bytes.length > MAX_KEPT_BYTES ? binaryString(bytes) : plainIds[plainSlotOf(bytes)]!;
+}
+
+/** The same in lower case, for an option or the SHA-1 of a script. */
+export function lowerCaseOf(bytes: Uint8Array): string {
+  if (bytes.length > MAX_KEPT_BYTES) return binaryString(bytes).toLowerCase();
+  const slot = plainSlotOf(bytes);
+  return (lowerCases[slot] ??= plainIds[slot]!.toLowerCase());
+}
+
+/** Puts the id in its slot, unless it is there. */
+function plainSlotOf(bytes: Uint8Array): number {
   const { length } = bytes;
-  if (length > MAX_KEPT_BYTES) return binaryString(bytes);
   let hash = length;
   for (let i = 0; i < length; i++) hash = (Math.imul(hash, 31) + bytes[i]!) | 0;
   const slot = (hash ^ (hash >>> 10)) & (SLOTS - 1);
-  if (plainHashes[slot] === hash && spells(plainIds[slot]!, bytes)) return plainIds[slot]!;
+  if (plainHashes[slot] === hash && spells(plainIds[slot]!, bytes)) return slot;
   plainHashes[slot] = hash;
-  return (plainIds[slot] = binaryString(bytes));
+  plainIds[slot] = binaryString(bytes);
+  lowerCases[slot] = null;
+  return slot;
 }
 
 function spells(id: string, bytes: Uint8Array): boolean {

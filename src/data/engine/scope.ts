@@ -6,6 +6,7 @@ import { Failure } from "../../core/reply.ts";
 import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";
 import type { Args, CommandCall, CommandSpec } from "../engine/contract.ts";
 import { textOfKey } from "../engine/failures.ts";
+import { keepingLast } from "./last-result.ts";
 import type { Ownership } from "./ownership.ts";
 import type { Prefixes } from "./prefixes.ts";
 import { unitOf } from "../../core/placement/spans.ts";
@@ -109,13 +110,11 @@ export function encodeScope(scope: Scope): Uint8Array {
   return binaryBytes([keyspace, shard, shards, maxKeyBytes, flagsOf(scope), ...others].join(":"));
 }
 
-/** Caches the last scope: the scripts of a batch mostly share one. */
-let last: { readonly text: string; readonly scope: Scope } | undefined;
+const sharedScopeOf = keepingLast((bytes) => scopeOf(binaryString(bytes)));
 
 export function decodeScope(bytes: Uint8Array, routingKey: Uint8Array): Scope {
-  const text = binaryString(bytes);
-  if (last?.text !== text) last = { text, scope: scopeOf(text) };
-  return last.scope.shards === 0 ? { ...last.scope, unit: unitOf(binaryString(routingKey)) } : last.scope;
+  const scope = sharedScopeOf(bytes);
+  return scope.shards === 0 ? { unit: unitOf(binaryString(routingKey)), ...scope } : scope;
 }
 
 function scopeOf(text: string): Scope {

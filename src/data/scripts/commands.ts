@@ -11,8 +11,9 @@ import { because } from "../engine/cannot-merge.ts";
 import type { Args, CommandCall, CommandSpec, ScriptNaming, FindCommand } from "../engine/contract.ts";
 import { readCommand, writeCommand } from "../engine/define.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../engine/failures.ts";
+import { keepingLast } from "../engine/last-result.ts";
 import { parseInteger } from "../engine/numbers.ts";
-import { idOf } from "../engine/record-ids.ts";
+import { idOf, lowerCaseOf } from "../engine/record-ids.ts";
 import { decodeScope, type Scope } from "../engine/scope.ts";
 import type { ShardContext } from "../engine/shard-state.ts";
 import { isWork, PAUSE, type Task } from "../engine/work.ts";
@@ -25,7 +26,7 @@ import { managingCommands } from "./managing.ts";
 import { refuseWithoutFacts } from "./outside.ts";
 import { libraries, refuseLongSource, refuseNewFlags, scripts } from "./programs.ts";
 import { sha1 } from "./sha1.ts";
-import { hasSource, sourceOf, storeSource } from "./sources.ts";
+import { hasSource, SHA_LENGTH, sourceOf, storeSource } from "./sources.ts";
 import { Workspace } from "./workspace.ts";
 
 /** The reply of `.script` once it has found the code. */
@@ -43,8 +44,9 @@ const NOT_PLACED = new Failure("ERR a script cannot be part of this request");
 export const lacksCode = (reply: Reply): boolean =>
   reply instanceof Failure && (reply.message === NO_SCRIPT.message || reply.message === NO_FUNCTION.message);
 
-const SHA_LENGTH = 40;
 const MAX_LISTED_CHANGES = 1000;
+
+const shaOfSource = keepingLast(sha1);
 
 const FORMS = [
   ["eval", "script", "2.6.0", "Runs a Lua script as one atomic step"],
@@ -128,20 +130,20 @@ function* runScript(
   const args = all.slice(4);
   const given = decodeScope(all[1]!, all[0]!);
   const { prefixes, ownership } = context.shard;
-  const known = prefixes === null ? given : { ...given, handedOver: prefixes };
-  const scope = ownership?.bySlot === true ? { ...known, slots: ownership } : known;
+  const known = prefixes === null ? given : { handedOver: prefixes, ...given };
+  const scope = ownership?.bySlot === true ? { slots: ownership, ...known } : known;
   if (form?.undeclaredKeys !== undefined)
     return [yield* runInScope(records, { spec: form, args }, context, scope), false, [], []];
   if (form?.script === undefined) return SYNTAX_ERROR;
   const count = keyCount(form.script, args);
   if (count instanceof Failure) return count;
-  const name = form.script === "script" ? sha1(args[0]!) : idOf(args[0]!);
+  const name = form.script === "script" ? shaOfSource(args[0]!) : lowerCaseOf(args[0]!);
   const program =
     form.script === "script"
       ? scripts.get(name, () => args[0]!)
       : form.script === "sha1"
-        ? stored(records, scripts, name.toLowerCase())
-        : libraryFor(records, name, all[2]!);
+        ? stored(records, scripts, name)
+        : libraryFor(records, idOf(args[0]!), all[2]!);
   if (program instanceof Failure) return program;
   const refusal =
     (context.meter.inForce ? null : refuseNewFlags(program)) ??
@@ -157,7 +159,7 @@ function* runScript(
   const execution = new Execution(
     {
       program,
-      name: name.toLowerCase(),
+      name,
       readOnly: form.access === "read",
       keys: args.slice(2, 2 + count),
       args: args.slice(2 + count),

@@ -8,6 +8,7 @@ import { PIECE, type Work } from "../engine/work.ts";
 
 export const SPACE = "l";
 
+export const SHA_LENGTH = 40;
 export const MAX_SCRIPTS = 10_000;
 const MAX_BYTES = 32 * 1024 * 1024;
 
@@ -18,9 +19,22 @@ interface Tally {
   bytes: number;
 }
 
+const MAX_KEPT_MARKERS = 256;
+const markers = new Map<string, string>();
+
+/** Every call asks for this id, and V8 would have to join and hash a new string each time. */
+function markerOf(sha: string): string {
+  let id = markers.get(sha);
+  if (id !== undefined) return id;
+  id = `h${sha}`;
+  if (markers.size === MAX_KEPT_MARKERS) markers.clear();
+  if (sha.length === SHA_LENGTH) markers.set(sha, id);
+  return id;
+}
+
 /** Does not read the source, which a replica that has compiled it no longer needs. */
 export const hasSource = (records: RecordReader, sha: string): boolean =>
-  records.get(SPACE, `h${sha}`) !== undefined;
+  records.get(SPACE, markerOf(sha)) !== undefined;
 
 export const sourceOf = (records: RecordReader, sha: string): Uint8Array | undefined =>
   records.get(SPACE, `s${sha}`);

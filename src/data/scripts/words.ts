@@ -2,8 +2,9 @@
  * Turns the words of `redis.call` into arguments. Scripts name the same keys, fields and options again and
  * again, so the bytes of a short word are kept until another word takes its slot.
  */
-import { binaryString, ON_HEAP_BYTES } from "../../core/bytes.ts";
+import { binaryString, codeAt, ON_HEAP_BYTES } from "../../core/bytes.ts";
 import { Slabs } from "../../core/slabs.ts";
+import { idOf } from "../engine/record-ids.ts";
 
 const SLOTS = 1024;
 const MAX_KEPT_BYTES = 48;
@@ -33,17 +34,18 @@ export function byCommandName<T extends object>(resolve: (name: string) => T): (
 export function argumentOf(word: string): Uint8Array {
   const { length } = word;
   if (length === 0 || length > MAX_KEPT_BYTES) return bytesOf(word);
-  const ends = word.charCodeAt(0) + 7 * word.charCodeAt(length >> 1) + 29 * word.charCodeAt(length - 1);
+  const ends = codeAt(word, 0) + 7 * codeAt(word, length >> 1) + 29 * codeAt(word, length - 1);
   const slot = (ends + 83 * length) & (SLOTS - 1);
   if (words[slot] === word) return kept[slot]!;
   const bytes = bytesOf(word);
-  words[slot] = length < MIN_SHARED_LENGTH ? word : binaryString(bytes);
+  words[slot] = length < MIN_SHARED_LENGTH ? word : idOf(bytes);
   return (kept[slot] = bytes);
 }
 
 /** Like `binaryBytes`, for bytes that are dropped soon. */
 export function bytesOf(word: string): Uint8Array {
-  const bytes = word.length <= ON_HEAP_BYTES ? new Uint8Array(word.length) : slabs.take(word.length);
-  for (let i = 0; i < word.length; i++) bytes[i] = word.charCodeAt(i);
+  const { length } = word;
+  const bytes = length <= ON_HEAP_BYTES ? new Uint8Array(length) : slabs.take(length);
+  for (let i = 0; i < length; i++) bytes[i] = codeAt(word, i);
   return bytes;
 }

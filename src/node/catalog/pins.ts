@@ -15,6 +15,9 @@ export function pinAllows(table: RoutingTable, holder: GroupId, source: GroupId)
 
 /** The first shard of a pinned keyspace keeps the scripts that were sent for its keys. */
 export const pinnedScriptHomes = ({ keyspaces }: Catalog): GroupId[] =>
-  keyspaces.flatMap(({ regions, replication, groups }) =>
-    regions !== undefined && promisesOf(replication).ordered ? groups.slice(0, 1) : [],
-  );
+  keyspaces
+    .filter(
+      ({ regions, replication, groups }) =>
+        regions !== undefined && groups.length > 0 && promisesOf(replication).ordered,
+    )
+    .map(({ groups }) => groups[0]!);

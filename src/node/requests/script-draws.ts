@@ -4,7 +4,10 @@ import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
+import { keyArg } from "../../data/engine/arguments.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
+import { keepingLast } from "../../data/engine/last-result.ts";
+import { idOf } from "../../data/engine/record-ids.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 
@@ -15,9 +18,9 @@ const FUNCTION_KNOWN_MS = 10_000;
 
 type Read = (group: GroupId, call: CommandCall, done: (reply: Reply) => void) => void;
 
-const namesIn = (source: Uint8Array): readonly string[] => [
+const namesIn = keepingLast((source): readonly string[] => [
   ...new Set(Array.from(binaryString(source).matchAll(DRAW_NAME), ([, name]) => name!.toLowerCase())),
-];
+]);
 
 export class ScriptDraws {
   readonly #clock: Clock;
@@ -30,19 +33,21 @@ export class ScriptDraws {
   }
 
   /** Takes a call of `.script`. Calls back at once unless the source has to be fetched. */
-  find(
-    group: GroupId,
-    { args: [, , library, form, ...args] }: CommandCall,
-    done: (draws: readonly CommandCall[]) => void,
-  ): void {
-    const spec = commandNamed(binaryString(form!));
+  find(group: GroupId, call: CommandCall, done: (draws: readonly CommandCall[]) => void): void {
+    const library = call.args[2]!;
+    const spec = commandNamed(keyArg(call.args, 3));
+    const args = call.args.slice(4);
     const found = (names: readonly string[]): void =>
-      done(names.flatMap((name) => spec.keys(args).map((at) => internalCall(name, args[at]!))));
+      done(
+        names.length === 0
+          ? []
+          : names.flatMap((name) => spec.keys(args).map((at) => internalCall(name, args[at]!))),
+      );
     if (spec.script === undefined) return done([]);
     if (spec.script === "script") return found(namesIn(args[0]!));
-    const code = library!.length > 0 ? library! : args[0]!;
-    const isFunctionName = spec.script === "function" && library!.length === 0;
-    const id = binaryString(code);
+    const code = library.length > 0 ? library : args[0]!;
+    const isFunctionName = spec.script === "function" && library.length === 0;
+    const id = idOf(code);
     const known = this.#known.get(id);
     if (known !== undefined && known.until > this.#clock.now()) return found(known.names);
     // Code that is missing is left to the script's own refusal.

@@ -3,6 +3,9 @@
  * code or facts from outside the shard first, and must not be overtaken.
  */
 import { binaryString } from "../../core/bytes.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { keepingLast } from "../../data/engine/last-result.ts";
+import { idOf } from "../../data/engine/record-ids.ts";
 import { HOME_KEY, routingKeyOf } from "../../data/engine/scope.ts";
 import { needsOf } from "../../data/scripts/outside.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
@@ -11,22 +14,29 @@ import { sectionsForScripts } from "./session/info.ts";
 import { type DatabaseCall, databaseOfCall } from "../../data/engine/database-call.ts";
 
 const MAX_REMEMBERED = 1000;
+const MAX_NAME_BYTES = 40;
+
+const needsOfSource = keepingLast((source) => needsOf(binaryString(source)));
 
 export class ScriptCalls {
-  #sent: Set<string> | undefined;
+  /** For each shard, the SHA-1 or the name of what was called there. */
+  #sent: Map<GroupId | null, Set<string>> | undefined;
+  #remembered = 0;
   #last: { readonly given: CallOptions; readonly withInfo: CallOptions } | undefined;
 
   /** To be asked once for each call, in their order. */
   isDirect(node: KvorumNode, call: DatabaseCall): boolean {
     if (call.spec.script === undefined) return true;
-    if (call.spec.script === "script") return needsOf(binaryString(call.args[0]!)) === 0;
+    if (call.spec.script === "script") return needsOfSource(call.args[0]!) === 0;
     const group = node.groupOfKey(routingKeyOf(call), databaseOfCall(call));
     if (call.spec.script === "function" && group !== node.groupOfKey(HOME_KEY, 0)) return false;
-    const id = `${group} ${binaryString(call.args[0]!.subarray(0, 40))}`;
-    const sent = (this.#sent ??= new Set());
-    if (sent.has(id)) return true;
-    if (sent.size === MAX_REMEMBERED) sent.clear();
-    sent.add(id);
+    const name = call.args[0]!;
+    const id = idOf(name.length > MAX_NAME_BYTES ? name.subarray(0, MAX_NAME_BYTES) : name);
+    if (this.#sent?.get(group)?.has(id) === true) return true;
+    if (this.#remembered === MAX_REMEMBERED) this.forget();
+    this.#sent ??= new Map();
+    this.#sent.set(group, (this.#sent.get(group) ?? new Set<string>()).add(id));
+    this.#remembered++;
     return false;
   }
 
@@ -43,5 +53,6 @@ export class ScriptCalls {
   /** After SCRIPT FLUSH, SCRIPT LOAD or NOSCRIPT, an earlier call says nothing about what a shard has. */
   forget(): void {
     this.#sent = undefined;
+    this.#remembered = 0;
   }
 }

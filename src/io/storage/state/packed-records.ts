@@ -11,6 +11,7 @@
  * The hash is no secret. A hash has one slot and a look-up ends with its bucket, so ids that are made to
  * collide only push each other out.
  */
+import { codeAt } from "../../../core/bytes.ts";
 import { avalanche } from "../../../core/hash64.ts";
 import { Slabs } from "../../../core/slabs.ts";
 
@@ -104,8 +105,8 @@ export class PackedRecords {
     if (view.getUint32(at + SPACE_LOW) + view.getUint16(at + SPACE_HIGH) * 2 ** 32 !== space)
       return undefined;
     if (view.getUint16(at + ID_LENGTH) !== id.length) return undefined;
-    for (let i = 0; i < id.length; i++)
-      if (bytes[at + HEADER_BYTES + i] !== id.charCodeAt(i)) return undefined;
+    for (let i = 0, end = id.length; i < end; i++)
+      if (bytes[at + HEADER_BYTES + i] !== codeAt(id, i)) return undefined;
     view.setUint16(at + SIZE, view.getUint16(at + SIZE) | WAS_READ);
     const length = view.getUint16(at + VALUE_LENGTH);
     if (length === ABSENT) return null;
@@ -127,7 +128,7 @@ export class PackedRecords {
     view.setUint16(at + SPACE_HIGH, Math.floor(space / 2 ** 32));
     view.setUint16(at + ID_LENGTH, id.length);
     view.setUint16(at + VALUE_LENGTH, value === null ? ABSENT : value.length);
-    for (let i = 0; i < id.length; i++) bytes[at + HEADER_BYTES + i] = id.charCodeAt(i);
+    for (let i = 0, end = id.length; i < end; i++) bytes[at + HEADER_BYTES + i] = codeAt(id, i);
     if (value !== null) bytes.set(value, at + HEADER_BYTES + id.length);
   }
 
@@ -247,6 +248,6 @@ function doubled(table: Int32Array): Int32Array {
 /** FNV-1a, and then MurmurHash3's last step, which spreads it over all bits. Never 0. */
 export function hashOf(space: number, id: string): number {
   let hash = Math.imul(space, 0x9e37_79b1);
-  for (let i = 0; i < id.length; i++) hash = Math.imul(hash ^ id.charCodeAt(i), 0x0100_0193);
+  for (let i = 0, end = id.length; i < end; i++) hash = Math.imul(hash ^ codeAt(id, i), 0x0100_0193);
   return avalanche(hash) || 1;
 }
