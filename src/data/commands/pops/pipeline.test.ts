@@ -1,5 +1,6 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { call, type Plain, Shard } from "../../data.testkit.ts";
+import { SeededRandom } from "../../engine/random.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { inPipeline, MAX_PIPELINE_BYTES } from "./pipeline.ts";
 
@@ -13,6 +14,44 @@ test("a pipeline gives the replies, records and revisions of its commands one by
   expect(pipeline(together, ...lines)).toEqual(lines.map((line) => apart.run(...words(line))));
   expect(together.records.spaces).toEqual(apart.records.spaces);
   checkRecords(together);
+});
+
+test("pipelines on a list of many pages give the records and events of their commands one by one", () => {
+  const [together, apart] = [new Shard(), new Shard()];
+  const random = new SeededRandom();
+  const pick = <T>(...choices: T[]): T => choices[Math.floor(random.next() * choices.length)]!;
+  const element = (): string => String(random.next()).padEnd(pick(1, 300, 300, 400), "x");
+  const push = (): string => `${pick("lpush", "rpush")} k ${element()}`;
+  const pop = (): string => `${pick("blpop", "brpop")} k 0`;
+  const times = (length: number, make: () => string): string[] => Array.from({ length }, make);
+  for (const shard of [together, apart]) {
+    shard.maxValueBytes = 500;
+    shard.run("rpush", "k", "first");
+    shard.run("expire", "k", 100);
+  }
+  const pipelines = [
+    times(60, push),
+    times(80, () => `${push()};${pop()}`).flatMap((pair) => pair.split(";")),
+    [pop(), `rpush k a ${"x".repeat(501)}`, push()],
+    [push(), "zadd k 1 a", pop()],
+    [...times(60, pop), ...times(60, push)],
+    [...times(61, pop), push(), push()],
+  ];
+  const events = ({ machine }: Shard): unknown => machine.history.after(0, "", Infinity, true);
+  for (const lines of pipelines) {
+    expect(pipeline(together, ...lines)).toEqual(lines.map((line) => apart.run(...words(line))));
+    expect(together.records.dump()).toEqual(apart.records.dump());
+    checkRecords(together);
+  }
+  expect(events(together)).toEqual(events(apart));
+});
+
+test("a pipeline writes the page of a list once", () => {
+  const shard = new Shard();
+  shard.run("rpush", "k", "a", "b");
+  const put = vi.spyOn(shard.records, "put");
+  pipeline(shard, "blpop k 0", "rpush k c", "blpop k 0", "rpush k d");
+  expect(put.mock.calls.filter(([, id]) => id !== "k")).toHaveLength(1);
 });
 
 test.each(["blpop", "bzpopmin"])("a pipeline stops before a %s that would wait", (pop) => {

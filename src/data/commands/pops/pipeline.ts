@@ -12,9 +12,9 @@ import type { Args, CommandCall, CommandSpec } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
 import { refuseMalformed } from "../../engine/malformed.ts";
 import { sizeOfReply } from "../../engine/meter.ts";
-import { atOnce, isWork } from "../../engine/work.ts";
 import type { OperationContext } from "../operation-context.ts";
 import { hasLine } from "./line.ts";
+import { PipelinedKey } from "./pipelined-key.ts";
 import { PUSHES, withKey } from "./pop.ts";
 
 /** The pop that each blocking one does if the key has an element. */
@@ -60,6 +60,7 @@ export const pipelineCommand = (named: (name: string) => CommandSpec): CommandSp
       // Waiters go first, and are served between one command and the next.
       if (hasLine(records, "list", keyArg(args, 0)) || hasLine(records, "zset", keyArg(args, 0)))
         return replies;
+      const target = new PipelinedKey(records, context, key);
       for (let at = 1, bytes = 0; at + 1 < args.length && bytes < MAX_PIPELINE_BYTES;) {
         const name = keyArg(args, at);
         const pop = POPS.get(name);
@@ -68,13 +69,13 @@ export const pipelineCommand = (named: (name: string) => CommandSpec): CommandSp
         if (at > 1) (context as OperationContext).beginNextRevision();
         const spec = named(pop ?? name);
         context.shard.history.command = spec.id;
-        const result = spec.run(records, [key, ...args.slice(at + 2, at + 2 + count)], context);
-        const reply = isWork(result) ? atOnce(result) : result;
+        const reply = target.run(spec, args.slice(at + 2, at + 2 + count));
         if (pop !== undefined && isNothing(reply)) break;
         replies.push(pop === undefined || reply instanceof Failure ? reply : withKey(key, reply));
         bytes += sizeOfReply(replies.at(-1)!);
         at += 2 + count;
       }
+      target.close();
       return replies;
     },
   });

@@ -86,6 +86,15 @@ export class List {
     yield* this.#draft.writeInPieces(records);
     storeCollection(records, context, this.#key, old, LIST, this.#draft.size);
   }
+
+  /** Ends one of several commands on a list that existed and is not empty. `saveElements` follows the last. */
+  saveHeader(records: RecordWriter, context: ShardContext): void {
+    storeCollection(records, context, this.#key, this.#header, LIST, this.#draft.size);
+  }
+
+  saveElements(records: RecordWriter): void {
+    this.#draft.writeTo(records);
+  }
 }
 
 /** A missing key is an empty list. */
