@@ -16,6 +16,7 @@ import { reasonOfWatchEnd } from "./reasons.ts";
 import type { ErrorCode } from "./errors.ts";
 import type { GroupId } from "./ids.ts";
 import type { Millis } from "./machine.ts";
+import { PendingMap } from "./pending-map.ts";
 import type { Clock, TimerHandle } from "./world.ts";
 
 /**
@@ -150,8 +151,8 @@ interface SharedWatch {
 
 export class KeyWaits {
   readonly #host: KeyWaitsHost;
-  readonly #keys = new Map<string, WaitedKey>();
-  readonly #named = new Map<string, Waiter>();
+  readonly #keys = new PendingMap<string, WaitedKey>();
+  readonly #named = new PendingMap<string, Waiter>();
   readonly #watches = new Map<GroupId, SharedWatch>();
   /** Lines are served in a loop, so that attempts that answer at once do not nest. */
   readonly #toServe = new Set<Line>();
@@ -166,10 +167,11 @@ export class KeyWaits {
   /** Returns the function that cancels it. */
   wait(wait: Wait): () => void {
     const rank = ++this.#counter;
-    const keys = new Set(wait.keys.map((key) => binaryString(key)));
+    const names = wait.keys.map((key) => binaryString(key));
+    const keys = names.length === 1 ? names : [...new Set(names)];
     const waiter: Waiter = {
       wait,
-      lines: Array.from(keys, (key) => this.#join(key, wait.line ?? rank)),
+      lines: keys.map((key) => this.#join(key, wait.line ?? rank)),
       deadline: this.#host.clock.now() + wait.timeout,
       rank,
       tried: 0,
@@ -206,7 +208,8 @@ export class KeyWaits {
   }
 
   #join(key: string, name: Line["name"]): Line {
-    const waited: WaitedKey = this.#keys.get(key) ?? {
+    const known = this.#keys.get(key);
+    const waited: WaitedKey = known ?? {
       name: key,
       lines: new Map(),
       changed: 0,
@@ -214,7 +217,7 @@ export class KeyWaits {
       lateWake: null,
       watch: null,
     };
-    this.#keys.set(key, waited);
+    if (known === undefined) this.#keys.set(key, waited);
     const line = waited.lines.get(name) ?? { waited, name, waiters: [], size: 0, streak: 0 };
     waited.lines.set(name, line);
     line.size++;
@@ -282,7 +285,7 @@ export class KeyWaits {
 
   #serve(lines: readonly Line[]): void {
     if (this.#closed) return;
-    for (const line of lines) this.#toServe.add(line);
+    for (const line of lines) if (line.waiters.length > 0) this.#toServe.add(line);
     if (this.#serving) return;
     this.#serving = true;
     try {

@@ -137,6 +137,8 @@ export const SINCE = {
   paxosArchive: 6,
   pendingPromotions: 6,
   popPipelines: 6,
+  /** A blocking pop that nobody competes with is not charged for the steps of a wait queue. */
+  popsWithoutLine: 6,
   /** `.postpone`. */
   postponing: 6,
   /** The state store may have checksums. */

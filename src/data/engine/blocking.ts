@@ -29,7 +29,7 @@ export interface Blocking {
    * From `SINCE.offers` on: the attempt that lets the shard pop for the waiter, and the one that ends the
    * wait at its timeout, in place of `undo`.
    */
-  readonly offered?: { readonly attempt: NamedCall; readonly last: NamedCall };
+  readonly offered?: { readonly attempt: NamedCall; readonly last: NamedCall } | undefined;
   /** Groups calls that wait for the same thing; null if the call waits alone. Default: the command's name. */
   readonly line?: string | null;
   /**

@@ -23,6 +23,7 @@ import type { CommandCall } from "./contract.ts";
 import { failureReply } from "./failures.ts";
 import { copyOf, expiryId, splitExpiryId, u64 } from "./header.ts";
 import type { ShardContext, ShardState } from "./shard-state.ts";
+import { allocate } from "./slab.ts";
 
 /** A session that is not used for so long (log time) ends. */
 export const SESSION_LIFETIME_MS = 15 * 60_000;
@@ -110,7 +111,7 @@ export function remember(
   if (envelope.kind === "session") {
     // The operation itself may have ended the session.
     if (readSession(records, envelope.token) === undefined) return;
-    records.put(repliesOf(envelope.token), u64(envelope.sequence), encodeKept("", reply, maxBytes));
+    records.put(repliesOf(envelope.token), u64(envelope.sequence), encodeKept("", reply, maxBytes, allocate));
     renew(records, context, envelope.token);
     return;
   }
@@ -348,7 +349,12 @@ const NOT_KEPT = 0;
 const replyWriter = new ByteWriter(4096, { slabs: true });
 
 /** Encodes a reply for storage. For an oversized reply, only its existence is recorded. */
-export function encodeKept(head: string, reply: Reply, maxBytes = MAX_REMEMBERED_REPLY_BYTES): Uint8Array {
+export function encodeKept(
+  head: string,
+  reply: Reply,
+  maxBytes = MAX_REMEMBERED_REPLY_BYTES,
+  newBytes = (length: number): Uint8Array => new Uint8Array(length),
+): Uint8Array {
   let encoded: Uint8Array;
   try {
     replyWriter.u8(KEPT);
@@ -358,8 +364,8 @@ export function encodeKept(head: string, reply: Reply, maxBytes = MAX_REMEMBERED
     encoded = replyWriter.finish();
   }
   const body = encoded.length <= maxBytes ? encoded : Uint8Array.of(NOT_KEPT);
-  const bytes = new Uint8Array(head.length + body.length);
-  bytes.set(binaryBytes(head));
+  const bytes = newBytes(head.length + body.length);
+  if (head !== "") bytes.set(binaryBytes(head));
   bytes.set(body, head.length);
   return bytes;
 }

@@ -92,7 +92,7 @@ export function findCommand(name: string): CommandSpec | undefined {
 /** Looks up a command that must exist: an unknown name is a bug in Kvorum. */
 export function commandNamed(name: string): CommandSpec {
   const spec = findCommand(name);
-  invariant(spec !== undefined, `there is a command ${name}`);
+  if (spec === undefined) invariant(false, `there is a command ${name}`);
   return spec;
 }
 

@@ -65,7 +65,7 @@ export class WaiterService {
         yield* this.#serve(kind, key);
       if (this.#endsPiece()) yield;
     }
-    shard.stockedKeys!.clear();
+    shard.stockedKeys = new Set();
   }
 
   /** Returns the offers of the keys that the transaction is about to copy to another shard. */

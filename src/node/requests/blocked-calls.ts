@@ -7,7 +7,7 @@ import type { Blocking, NamedCall } from "../../data/engine/blocking.ts";
 import { PUSHES } from "../../data/commands/pops/pop.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import { waiterNames } from "../../api/types/list/turns.ts";
-import type { BlockOptions, KvorumNode } from "../api.ts";
+import type { BlockOptions, CallOptions, KvorumNode } from "../api.ts";
 import { refuseMalformed } from "../../data/engine/malformed.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
@@ -108,14 +108,8 @@ export class BlockedCalls {
     const first = offered?.attempt ?? blocking.attempt;
     let attempt = first === undefined ? call : callOf(first);
     const keys = blocking.keys ?? call.spec.keys(call.args).map((at) => call.args[at]!);
-    // A read of a replica that lags behind the watch would lose a wake-up.
-    const {
-      refusal,
-      callerTimeout,
-      consistency: _consistency,
-      maxStaleness: _maxStaleness,
-      ...options
-    } = given;
+    const { refusal, callerTimeout } = given;
+    const options = withoutStaleReads(given);
     /**
      * The shard's last reply, and what has failed since; an unknown outcome is not hidden by a definite one.
      */
@@ -192,7 +186,8 @@ export class BlockedCalls {
       keys,
       name: blocking.waiter,
       isEager:
-        offered !== undefined && new Set(keys.map((key) => this.#node.groupOfKey(key, database))).size === 1,
+        offered !== undefined &&
+        (keys.length === 1 || new Set(keys.map((key) => this.#node.groupOfKey(key, database))).size === 1),
       line: blocking.line === undefined ? call.spec.name : blocking.line,
       timeout: blocking.timeout,
       ended,
@@ -228,6 +223,13 @@ export class BlockedCalls {
       cancel();
     };
   }
+}
+
+/** A read of a replica that lags behind the watch would lose a wake-up. */
+function withoutStaleReads(given: CallOptions): CallOptions {
+  if (given.consistency === undefined && given.maxStaleness === undefined) return given;
+  const { consistency: _consistency, maxStaleness: _maxStaleness, ...options } = given;
+  return options;
 }
 
 const passes = (failure: Failure, { repeatable }: Blocking): boolean =>

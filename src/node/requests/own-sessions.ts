@@ -82,10 +82,11 @@ export class OwnSessions {
     };
     const sendIn = (token: number): void => {
       const envelope = { kind: "session", token, sequence, acknowledged: lowestOpen(session) } as const;
-      if (groups.every((other) => other === group))
-        this.#node.execute(call, { ...options, envelope, decider: group }, answered);
+      // A spread would give each of these objects a hidden class of its own.
+      const inSession: CallOptions = Object.assign({}, options, { envelope, decider: group });
+      if (groups.every((other) => other === group)) this.#node.execute(call, inSession, answered);
       else
-        this.#node.transaction([call], [], { ...options, envelope, decider: group }, (replies) =>
+        this.#node.transaction([call], [], inSession, (replies) =>
           answered(Array.isArray(replies) ? (replies as readonly Reply[])[0]! : replies),
         );
     };

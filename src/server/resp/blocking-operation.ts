@@ -43,7 +43,7 @@ export class BlockingOperation extends Running {
   #wait(): void {
     const { connection, command, args } = this;
     const refusal = (): Failure | null => connection.forbidden(command, args, this.database);
-    const options = { ...this.options, refusal };
+    const options = { refusal, ...this.options };
     const cancel = connection.server.node.block(this.calls()[0]!, options, (reply) => this.#end(reply));
     if (!this.answered) connection.blocked.set(cancel);
   }
@@ -51,7 +51,7 @@ export class BlockingOperation extends Running {
   #send({ operations, call }: Pipeline): void {
     const { blocked, server } = this.connection;
     const { spec, args } = this.calls()[0]!;
-    const options = { ...this.options, callerTimeout: spec.blocking!(args, () => "")!.timeout };
+    const options = { callerTimeout: spec.blocking!(args, () => "")!.timeout, ...this.options };
     let isCancelled = false;
     const cancel = server.node.block(call, options, (outcome) => {
       const replies = repliesOf(outcome, operations.length);

@@ -6,18 +6,19 @@ import type { Millis } from "../../../core/machine.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { admitsArguments, failureOrNull } from "../../engine/arguments.ts";
+import { admitsArguments, failureOrNull, keyArg } from "../../engine/arguments.ts";
 import type { Blocking } from "../../engine/blocking.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { secondKey, writeCommand } from "../../engine/define.ts";
+import { keepingLast } from "../../engine/last-result.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { parseDouble } from "../../types/sorted-set/scores.ts";
 import type { Plan } from "../../engine/plans.ts";
 import { type Form, FORMS } from "./forms.ts";
 import { lineCommands } from "./line-commands.ts";
 import { pipelineCommand } from "./pipeline.ts";
-import { atOnce, carryOut, inTurn, type Otherwise } from "./plans.ts";
+import { atOnce, carryOut, inTurn, type Otherwise, uncontended } from "./plans.ts";
 import { type Pop, PUSHES } from "./pop.ts";
 import { notYetOf, type TurnReply } from "../../../api/types/list/turns.ts";
 
@@ -31,9 +32,12 @@ const NEGATIVE_TIMEOUT = new Failure("ERR timeout is negative");
 const TOO_MANY_KEYS = new Failure(`ERR a command can wait for at most ${MAX_KEYS} keys`);
 const NO_POP = new Failure("ERR that is no pop");
 
+/** A pop is parsed at each stage of its way, and workers keep to one timeout. */
+const secondsOf = keepingLast(parseDouble);
+
 function timeoutOf({ timeoutAt }: Form, args: Args): Millis | Failure {
   if (timeoutAt === null) return 0;
-  const seconds = parseDouble(args.at(timeoutAt)!);
+  const seconds = secondsOf(args.at(timeoutAt)!);
   if (seconds === undefined) return NO_TIMEOUT;
   const timeout = Math.ceil(seconds * 1000);
   // Redis 7.0 overflows here and returns the same error.
@@ -57,9 +61,10 @@ function blockingOf(form: Form, args: Args, newWaiter: () => string): Blocking |
     keys: pop.sources,
     attempt: { name: ".in-turn", args: turn },
     waiter: name,
-    ...(pop.wish !== null && {
-      offered: { attempt: { name: ".wish-turn", args: turn }, last: { name: ".last-turn", args: turn } },
-    }),
+    offered:
+      pop.wish === null
+        ? undefined
+        : { attempt: { name: ".wish-turn", args: turn }, last: { name: ".last-turn", args: turn } },
     // Ranks are those at the first key, and cannot be compared with those at another.
     line: `${pop.kind} ${binaryString(pop.sources[0]!)}`,
     repeatable: false,
@@ -77,7 +82,7 @@ function blockingOf(form: Form, args: Args, newWaiter: () => string): Blocking |
 
 /** Finds the pop form in the arguments of `.in-turn waiter command [argument ...]`. */
 function formIn(args: Args): Form | undefined {
-  const named = binaryString(args[1]!);
+  const named = keyArg(args, 1);
   return FORMS.find(({ name, arity }) => name === named && admitsArguments(arity, args.length - 2));
 }
 
@@ -128,6 +133,13 @@ export function firstPopCommands(named: (name: string) => CommandSpec): readonly
       ...planned(parseInner, (pop, [waiter], apart) =>
         inTurn(pop, waiter!, apart && otherwise === "wish" ? "join" : otherwise),
       ),
+      run(records, args, context) {
+        const pop = parseInner(args, false);
+        if (pop instanceof Failure) return pop;
+        const waiter = args[0]!;
+        const plan = uncontended(pop, waiter, records, context) ?? inTurn(pop, waiter, otherwise);
+        return carryOut(plan, named, records, context);
+      },
       id,
       name,
       cost: { work: "linear", written: "value", reply: "values" },

@@ -1,12 +1,19 @@
 /** Expresses pops as plans, whether their keys are in one shard or in several. */
+import { TYPES } from "../../../api/types/table.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
-import type { RecordWriter } from "../../../core/records.ts";
+import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import type { CommandSpec } from "../../engine/contract.ts";
+import { SINCE } from "../../../core/versions.ts";
+import { keyArg } from "../../engine/arguments.ts";
+import type { Args, CommandSpec } from "../../engine/contract.ts";
+import { headerType } from "../../engine/header.ts";
+import { findKey } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
 import { type Acts, answering, type Plan, type Words } from "../../engine/plans.ts";
 import { endsPiece, isWork, type Work } from "../../engine/work.ts";
 import { TURN } from "./line-commands.ts";
+import { hasLine } from "./line.ts";
+import { Offers } from "./offers.ts";
 import type { Pop } from "./pop.ts";
 import type { TurnReply } from "../../../api/types/list/turns.ts";
 
@@ -61,6 +68,26 @@ export function inTurn(pop: Pop, waiter: Uint8Array, otherwise: Otherwise): Plan
   };
 }
 
+/** What `inTurn` comes to if its only key has elements and no line, and the waiter has no offer. Otherwise null. */
+export function uncontended(
+  pop: Pop,
+  waiter: Uint8Array,
+  records: RecordReader,
+  context: ShardContext,
+): Plan | null {
+  if (pop.sources.length > 1 || pop.wish === null || context.clusterVersion < SINCE.popsWithoutLine)
+    return null;
+  const key = keyArg(pop.sources, 0);
+  const header = findKey(records, context, key);
+  if (header === undefined || headerType(header) !== TYPES[pop.kind].code) return null;
+  if (hasLine(records, pop.kind, key) || new Offers(records).has(waiter)) return null;
+  const taking = pop.take(pop.sources[0]!, []);
+  return {
+    asks: [],
+    acts: () => ({ commands: taking.commands, reply: (replies): TurnReply => [taking.reply(replies)] }),
+  };
+}
+
 function placeOf(replies: readonly Reply[]): TurnReply {
   const places = replies as readonly (readonly [rank: number, retryAfter: number])[];
   return [places[0]![0], places.find(([, retryAfter]) => retryAfter >= 0)?.[1] ?? -1];
@@ -73,10 +100,10 @@ export function* carryOut(
   records: RecordWriter,
   context: ShardContext,
 ): Work {
-  const start = ([name, ...args]: Words): Reply | Work => {
-    const spec = named(name);
+  const start = (words: Words): Reply | Work => {
+    const spec = named(words[0]);
     context.shard.history.command = spec.id;
-    return spec.run(records, args, context);
+    return spec.run(records, words.slice(1) as Args, context);
   };
   const answers: Reply[] = [];
   for (const words of plan.asks) {
