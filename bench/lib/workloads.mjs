@@ -1,7 +1,7 @@
 /**
  * The loads of `bench/workloads.mjs`. `run(session, count)` does `count` units of work on a store that is
  * empty but for what `prepare` has put there. A session has `clients`, `connect()` for one more, `random(n)`,
- * and what BullMQ needs: `bullmq()` and `connection`.
+ * the counter `tick()`, and what BullMQ needs: `bullmq()` and `connection`.
  */
 import { sleep } from "./cluster.mjs";
 import { unlessSmoke } from "./smoke.mjs";
@@ -92,7 +92,7 @@ export const workloads = (large) => ({
       await Promise.all([worker.close(), queue.close()]);
     },
   },
-  "bullmq-remove": {
+  "remove-job": {
     count: 4000,
     async run({ connection, bullmq }, count) {
       const queue = new (bullmq().Queue)("removal", { connection });
@@ -119,7 +119,9 @@ export const workloads = (large) => ({
     count: 30_000,
     async run(session, count) {
       const sha = await session.clients[0].script("LOAD", LIMITER);
-      await spread(session, count, (client, i) => client.evalsha(sha, 1, `limit:${session.random(1000)}`, i));
+      await spread(session, count, (client) =>
+        client.evalsha(sha, 1, `limit:${session.random(1000)}`, session.tick()),
+      );
     },
   },
   stream: {
