@@ -13,6 +13,9 @@ function idleObserver() {
   story.pass(10_000);
   const status = vi.fn<typeof node.status>(() => node.status());
   const inquiries = new Inquiries({ self: () => null, peers: () => null });
+  vi.spyOn(inquiries, "ask").mockImplementation((id, topic, _, done) =>
+    done(topic === "status" ? story.host(`n${id}`).node!.status() : []),
+  );
   const observer = new ClusterObserver({ status, nodes: () => node.nodes(), inquiries });
   observer.start();
   vi.advanceTimersByTime(10_000);
@@ -25,13 +28,29 @@ function idleObserver() {
   return { story, observer, looksIn };
 }
 
-test("an idle node takes its status every two seconds, and four times a second for a reader", async () => {
+test("an idle node takes its status every two seconds, also after a reader has asked", async () => {
   const { observer, looksIn } = idleObserver();
   expect(looksIn(20_000)).toBe(10);
   await observer.reports();
-  expect(looksIn(4000)).toBe(16);
+  expect(looksIn(4000)).toBeLessThanOrEqual(2);
   observer.stop();
   expect(looksIn(4000)).toBe(0);
+});
+
+test("live topics collect every fourth second while the cluster is idle, and every second after a write", async () => {
+  const { story, observer } = idleObserver();
+  const readingsIn = async (seconds: number): Promise<number[]> => {
+    const [reports, events] = [new Set(), new Set()];
+    for (let second = 0; second < seconds; second++) {
+      reports.add(await observer.liveReports());
+      events.add(await observer.liveEvents());
+      vi.advanceTimersByTime(1000);
+    }
+    return [reports.size, events.size];
+  };
+  expect(await readingsIn(9)).toEqual([3, 3]);
+  story.do("n1", "set a 1");
+  expect(await readingsIn(3)).toEqual([3, 3]);
 });
 
 test("an idle node notices a lost contact within half a second", () => {

@@ -17,9 +17,11 @@ const LOOK_MS = { least: 250, perReplica: 3 };
 /** An idle node wakes up this often for its peers anyway. It then compares only which of them are up. */
 const IDLE_CHECK_MS = 500;
 const IDLE_LOOK_MS = 2000;
-/** A node counts as idle once its groups are quiesced, and it has had no event or reader for this long. */
+/** A node counts as idle once its groups are quiesced, and it has had no event for this long. */
 const IDLE_AFTER_MS = 5000;
 const REUSE_MS_PER_REPLICA = 4;
+/** While all nodes are idle, live topics ask the others this often. */
+const IDLE_REUSE_MS = 3500;
 
 type Observed = Pick<KvorumNode, "status" | "nodes" | "inquiries">;
 
@@ -35,6 +37,12 @@ export class ClusterObserver {
   #timer: NodeJS.Timeout | undefined;
   #isIdle = false;
   #activeAt: Millis = 0;
+  /** Until when the last look is as recent as that of a busy node. */
+  #freshUntil: Millis = 0;
+  /** Until when the last reports stand for an idle cluster. */
+  #idleUntil: Millis = 0;
+  /** The events that go with the last reports. */
+  #liveEvents: Promise<readonly ClusterEvent[]> | null = null;
 
   constructor(node: Observed) {
     this.#node = node;
@@ -43,7 +51,7 @@ export class ClusterObserver {
   start(): void {
     this.#node.inquiries.serve("status", () => briefly(this.#node.status()));
     this.#node.inquiries.serve("journal", (since: Millis) => {
-      this.#noteReader();
+      this.#catchUp();
       return this.#journal.since(since);
     });
     this.#lookIn(0);
@@ -55,7 +63,7 @@ export class ClusterObserver {
   }
 
   reports(): Promise<Reports> {
-    this.#noteReader();
+    this.#catchUp();
     if (this.#reports === null || this.#hasNews || performance.now() >= this.#reportsUntil)
       this.#reports = this.#collectReports();
     return this.#reports;
@@ -65,9 +73,25 @@ export class ClusterObserver {
     return (this.#events ??= this.#collectEvents().finally(() => (this.#events = null)));
   }
 
-  #noteReader(): void {
-    this.#activeAt = performance.now();
-    if (!this.#isIdle) return;
+  /** Like `reports`, for a reader that keeps asking. */
+  liveReports(): Promise<Reports> {
+    return this.#isClusterIdle() ? this.#reports! : this.reports();
+  }
+
+  /** Like `events`, for a reader that keeps asking. */
+  liveEvents(): Promise<readonly ClusterEvent[]> {
+    if (!this.#isClusterIdle() || this.#liveEvents === null) this.#liveEvents = this.events();
+    return this.#liveEvents;
+  }
+
+  #isClusterIdle(): boolean {
+    this.#catchUp();
+    return this.#isIdle && performance.now() < this.#idleUntil;
+  }
+
+  /** The journal of an idle node may be seconds behind. */
+  #catchUp(): void {
+    if (!this.#isIdle || performance.now() < this.#freshUntil) return;
     clearTimeout(this.#timer);
     this.#look();
   }
@@ -84,7 +108,8 @@ export class ClusterObserver {
       this.#activeAt = now;
     }
     const pause = Math.max(LOOK_MS.least, LOOK_MS.perReplica * status.replicas.length);
-    this.#isIdle = now - this.#activeAt >= IDLE_AFTER_MS && status.ready && status.replicas.every(isQuiesced);
+    this.#freshUntil = now + pause;
+    this.#isIdle = now - this.#activeAt >= IDLE_AFTER_MS && isAtRest(status);
     if (this.#isIdle) this.#checkContacts(contactsOf(status.nodes), now + Math.max(pause, IDLE_LOOK_MS));
     else this.#lookIn(pause);
   }
@@ -101,6 +126,7 @@ export class ClusterObserver {
     const own = this.#node.status();
     this.#reportsUntil = Infinity;
     this.#hasNews = false;
+    this.#liveEvents = null;
     const nodes = await Promise.all(
       own.nodes.map(async (info) => {
         const status = info.id === own.id ? own : await this.#ask<NodeStatus>(info.id, "status", null);
@@ -109,6 +135,8 @@ export class ClusterObserver {
     );
     const replicas = nodes.reduce((sum, { status }) => sum + (status?.replicas.length ?? 0), 0);
     this.#reportsUntil = performance.now() + REUSE_MS_PER_REPLICA * replicas;
+    const areIdle = nodes.every(({ status }) => status !== null && isAtRest(status));
+    this.#idleUntil = areIdle ? performance.now() + IDLE_REUSE_MS : 0;
     return { own, nodes: nodes.length === 0 ? [unjoined(own, "")] : nodes };
   }
 
@@ -130,6 +158,8 @@ export class ClusterObserver {
 const isQuiesced = ({ detail }: ReplicaStatus): boolean =>
   typeof detail === "object" && detail !== null && "asleep" in detail && detail.asleep === true;
 
+const isAtRest = ({ ready, replicas }: NodeStatus): boolean => ready && replicas.every(isQuiesced);
+
 const contactsOf = (nodes: NodeStatus["nodes"]): string => nodes.map(({ up }) => up).join();
 
 /** Strips what the requesting node has in its own catalog or does not show. */
@@ -139,6 +169,6 @@ function briefly(status: NodeStatus): NodeStatus {
   return {
     ...status,
     keyspaces: [],
-    replicas: status.replicas.map((replica) => ({ ...replica, detail: null })),
+    replicas: status.replicas.map((replica) => ({ ...replica, detail: isQuiesced(replica) ? { asleep: true } : null })),
   };
 }

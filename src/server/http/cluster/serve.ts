@@ -1,6 +1,7 @@
 /** The whole cluster through any one node: its state, its problems, and what happened lately. */
 import type { FastifyInstance } from "fastify";
 import type { KvorumNode } from "../../../node/api.ts";
+import type { Access } from "../../security/access.ts";
 import type { Authentication } from "../authentication.ts";
 import { type Topic, topic } from "../live/hub.ts";
 import { ClusterObserver } from "./observer.ts";
@@ -8,19 +9,16 @@ import { overviewOf, visibleEvents } from "./overview.ts";
 
 const EVERY_MS = 1000;
 
-/** While the reports of a large cluster are reused, so is their JSON. */
-function overviewTopic(observer: ClusterObserver): Topic {
+/** While a reading is reused, so is its JSON. */
+function reusingTopic<T>(read: () => Promise<T>, visible: (value: T, access: Access) => unknown): Topic {
   const snapshots = new WeakMap<object, ReturnType<Topic["snapshot"]>>();
   return {
     every: EVERY_MS,
     snapshot(name) {
-      const reports = observer.reports();
-      if (!snapshots.has(reports))
-        snapshots.set(
-          reports,
-          topic({ every: EVERY_MS, read: () => reports, visible: overviewOf }).snapshot(name),
-        );
-      return snapshots.get(reports)!;
+      const reading = read();
+      if (!snapshots.has(reading))
+        snapshots.set(reading, topic({ every: EVERY_MS, read: () => reading, visible }).snapshot(name));
+      return snapshots.get(reading)!;
     },
   };
 }
@@ -48,7 +46,7 @@ export function serveCluster(
     visibleEvents(await observer.events(), authentication.accessOf(request)),
   );
   return {
-    cluster: overviewTopic(observer),
-    events: topic({ every: EVERY_MS, read: () => observer.events(), visible: visibleEvents }),
+    cluster: reusingTopic(() => observer.liveReports(), overviewOf),
+    events: reusingTopic(() => observer.liveEvents(), visibleEvents),
   };
 }
