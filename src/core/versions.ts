@@ -161,6 +161,8 @@ export const SINCE = {
   settings: 6,
   /** Nodes measure their replicas, and the catalog has `sizes`. */
   sizes: 6,
+  /** A record of the index by slot may list many keys. */
+  slotPacks: 6,
   /** Every replica keeps a journal for a backup that follows. */
   standbyJournals: 6,
   /** A reply that may be the only copy of its data is stored whatever its size. */

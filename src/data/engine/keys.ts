@@ -157,6 +157,7 @@ export function forgetKey(records: RecordWriter, context: ShardContext, key: str
   const isDue = context.isDue(expireAt(header));
   if (isDue) shard.counts.expired++;
   shard.history.noteRemoval(key, isDue ? "expire" : "delete");
+  shard.ownership?.index?.remove(records, key);
   forgetKeyQuietly(records, context, key, header);
 }
 
@@ -167,9 +168,19 @@ export function removeKeyQuietly(
   key: string,
   header: Header,
 ): void {
+  context.shard.ownership?.index?.remove(records, key);
+  purgeKey(records, context, key, header);
+}
+
+/** Like `removeKeyQuietly`, for a caller that sees to the index by slot itself. */
+export function purgeKey(records: RecordWriter, context: ShardContext, key: string, header: Header): void {
   if (isCollection(header)) records.drop(elementSpace(header));
   forgetKeyQuietly(records, context, key, header);
 }
+
+/** As much of a header as `purgeKey` needs, also if the key has expired. */
+export const headerToRemove = (records: RecordReader, { shard }: ShardContext, key: string): Header | undefined =>
+  records.firstByte(shard.keySpace, key) === STRING ? SOME_STRING : records.get(shard.keySpace, key);
 
 function unlistExpiry(records: RecordWriter, shard: ShardState, expiry: number, key: string): void {
   records.delete(shard.expirySpace, expiryId(expiry, key));
@@ -183,7 +194,6 @@ function forgetKeyQuietly(records: RecordWriter, { shard }: ShardContext, key: s
   reindex(records, shard.epoch, key, header, undefined);
   reindexDeadline(records, shard.epoch, key, firstDeadline(header), 0);
   shard.keys--;
-  shard.ownership?.index?.remove(records, key);
   records.delete(shard.keySpace, key);
 }
 

@@ -18,6 +18,7 @@ export type BackgroundTask<T = void> = Generator<(node: NodeContext, resume: () 
 export const BACKOFF: Backoff = { base: 5, cap: 250 };
 /** The failure with which the backoff reaches its cap. */
 const WARN_AT_FAILURE = 7;
+const MAX_REST_MS = 500;
 
 /** Runs a task, abandoning it at any point once it is no longer wanted. `ended` is called in either case. */
 export function runBackgroundTask(
@@ -51,12 +52,12 @@ export function* sleep(time: Millis): BackgroundTask {
   yield ({ clock }, resume) => void clock.setTimer(time, resume);
 }
 
-/** Runs a task, and then rests half as long as it took, up to `most`: a third of the time is for others. */
-export function* paced<T>(task: BackgroundTask<T>, most: Millis): BackgroundTask<T> {
+/** Runs a task, and then rests half as long as it took: a third of the time is for others. */
+export function* paced<T>(task: BackgroundTask<T>): BackgroundTask<T> {
   const now = (): BackgroundTask<Millis> => awaited(({ clock }, done) => done(clock.now()));
   const began = yield* now();
   const result = yield* task;
-  yield* sleep(Math.min(most, ((yield* now()) - began) / 2));
+  yield* sleep(Math.min(MAX_REST_MS, ((yield* now()) - began) / 2));
   return result;
 }
 

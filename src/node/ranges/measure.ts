@@ -33,10 +33,12 @@ interface SizedPage {
   readonly keys: readonly SizedKey[];
   readonly more: boolean;
   readonly expires: boolean;
+  /** Where the next page ends. Nodes before 0.4 do not say. */
+  readonly last: string | undefined;
 }
 
 export function* lastKeys(group: GroupId, { from, to }: Span): BackgroundTask<SizedPage> {
-  const [[more, expiring, names, bytes, records]] = yield* askUntilAnswered<Sizes>(
+  const [[more, expiring, names, bytes, records, last]] = yield* askUntilAnswered<Sizes>(
     group,
     ".range-sizes",
     from,
@@ -57,7 +59,7 @@ export function* lastKeys(group: GroupId, { from, to }: Span): BackgroundTask<Si
     bytes: bytes[i]! + records[i]! * (means.get(i) ?? mean),
     records: records[i]!,
   }));
-  return { keys, more: more === 1, expires: expiring === 1 };
+  return { keys, more: more === 1, expires: expiring === 1, last: last && binaryString(last) };
 }
 
 export interface Measurement {

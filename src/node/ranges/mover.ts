@@ -16,19 +16,18 @@ import { intersection, isEmpty, type Span, unitOf } from "../../core/placement/s
 import type { RangedKeyspace } from "../catalog/ranges.ts";
 import { ask, change, type BackgroundTask, askUntilAnswered, paced, sleep } from "./background-task.ts";
 import { awaitArrival } from "./arrival.ts";
+import { indexPage, indexRun } from "./indexer.ts";
 import { lastKeys } from "./measure.ts";
 import { lowestLeaving } from "../../core/placement/resharding.ts";
 import { firstSlotsOf, slotNameOf } from "../../core/placement/slots.ts";
 import { SINCE } from "../../core/versions.ts";
 
-const SLICE = { bytes: 1024 * 1024, records: 4000, collections: 128 } as const;
+const SLICE = { bytes: 1024 * 1024, keys: 1000, records: 4000, collections: 128 } as const;
 /** A step takes a dozen round trips whatever its size, and resharding moves most keys of a shard. */
-const RESHARDING_SLICE_PAGES = 4;
+const RESHARDING_SLICE_KEYS = 4000;
 /** Each is loaded with at least one record, which may be large. */
 const COLLECTIONS_AT_A_TIME = 32;
 const RETRY_MS = 100;
-/** The longest rest after a piece of resharding that holds up the writes of its shard. */
-const MAX_REST_MS = 500;
 /** Resharding tries again after this time when the target's disk is full. */
 const FULL_RETRY_MS = 1000;
 
@@ -38,8 +37,7 @@ interface SliceTransfer {
   readonly target: GroupId;
   /** The size limit of a slice, and of one export. */
   readonly bytes: number;
-  /** How many pages of `lastKeys` a slice may have. */
-  readonly pages: number;
+  readonly keys: number;
   /** The place of a key in the order in which keys move. */
   readonly placeOf: (key: string) => string;
   /** Where a slice that has this key may begin. */
@@ -60,9 +58,9 @@ export function* takeStep(keyspace: RangedKeyspace, clusterVersion: number): Bac
     const targets = [{ group: groups[move.target]!, index: layout.arrivals[move.target]! }];
     yield* awaitArrival([groups[move.source]!], { catalog: 0, targets });
     const purge = untilDone(groups[move.source]!, ".range-purge", step);
-    yield* resharding === undefined ? purge : paced(purge, MAX_REST_MS);
+    yield* resharding === undefined ? purge : paced(purge);
   } else {
-    const room = yield* bySlot ? prepareSlots(keyspace) : roomAt(groups[move.target]!, ".range-expect");
+    const room = yield* bySlot ? prepareSlots(keyspace, clusterVersion) : roomAt(groups[move.target]!, ".range-expect");
     if (room === "unknown") return yield* sleep(RETRY_MS);
     if (hasGrown) yield* warnHomes(keyspace, move);
     const isGivenUp = yield* moveSlice(keyspace, move, room === "full");
@@ -83,7 +81,7 @@ function* moveSlice(
     source: groups[move.source]!,
     target: groups[move.target]!,
     bytes: Math.min(SLICE.bytes, Math.ceil((limits.maxRangeBytes ?? Infinity) / 8)),
-    pages: resharding === undefined ? 1 : RESHARDING_SLICE_PAGES,
+    keys: resharding === undefined ? SLICE.keys : RESHARDING_SLICE_KEYS,
     placeOf: (key: string): string => (bySlot === true ? slotNameOf(key) + key : key),
     startOf: bySlot === true ? slotNameOf : unitOf,
   };
@@ -125,26 +123,22 @@ function* roomAt(...question: Parameters<typeof ask>): BackgroundTask<Room> {
 }
 
 /** Has the source index its keys by slot, and asks last whether the target has room. */
-function* prepareSlots({ shards, groups, layout }: RangedKeyspace): BackgroundTask<Room> {
+function* prepareSlots({ shards, groups, layout }: RangedKeyspace, clusterVersion: number): BackgroundTask<Room> {
   const { source, target } = layout.move!;
   const order = (shard: number): Parameters<typeof ask> => {
     const { from, to } = firstSlotsOf(shard, layout.homes!);
     return [groups[shard]!, ".slot-order", from, to];
   };
-  const addPage = (): BackgroundTask<[number | null, unknown]> =>
-    askUntilAnswered<number | null>(
-      groups[source]!,
-      ".slot-index",
-      layout.step,
-      lowestLeaving(layout, shards),
-    );
-  let [left] = yield* addPage();
+  const index = clusterVersion >= SINCE.slotPacks ? indexRun : indexPage;
+  const addKeys = (): BackgroundTask<number | null> =>
+    index(groups[source]!, layout.step, lowestLeaving(layout, shards));
+  let left = yield* addKeys();
   if (left === null) {
     // Nothing can be indexed on a full disk: the step is given up, so that a flush can follow.
     const room = yield* roomAt(...order(source));
     if (room !== "enough") return room;
   }
-  while (left !== 0) [left] = yield* paced(addPage(), MAX_REST_MS);
+  while (left !== 0) left = yield* addKeys();
   return yield* roomAt(...order(target));
 }
 
@@ -166,11 +160,12 @@ function* freeze(
 
 /** Ends before the key that would make it too large, so that nobody else waits for a large collection. */
 function* lastSlice(
-  { source, bytes, pages, placeOf, startOf }: SliceTransfer,
+  { source, bytes, keys: most, placeOf, startOf }: SliceTransfer,
   span: Span,
 ): BackgroundTask<Span> {
   const room: Record<keyof typeof SLICE, number> = {
     bytes,
+    keys: most,
     records: SLICE.records,
     collections: SLICE.collections,
   };
@@ -178,20 +173,20 @@ function* lastSlice(
   // Where the index was dropped meanwhile, the keys may be of any slot.
   const downTo = (key: string): Span => intersection(span, { from: startOf(key), to: span.to });
   // Page by page: each holds up the source, and collections fill a slice within the first.
-  for (let page = 0; page < pages; page++) {
-    const rest: Span = lowest === null ? span : { from: span.from, to: placeOf(lowest) };
-    if (lowest !== null && isEmpty(rest)) break;
-    const { keys, more } = yield* lastKeys(source, rest);
+  for (let rest = span; ; ) {
+    const { keys, more, last } = yield* lastKeys(source, rest);
     for (const key of keys) {
       room.bytes -= key.bytes;
       room.records -= key.records;
       if (key.records > 0) room.collections--;
       if (lowest !== null && Math.min(room.bytes, room.records, room.collections) < 0) return downTo(lowest);
       lowest = key.key;
+      if (--room.keys === 0) return downTo(lowest);
     }
     if (!more) return span;
+    rest = { from: span.from, to: last ?? placeOf(lowest!) };
+    if (isEmpty(rest)) return span;
   }
-  return downTo(lowest!);
 }
 
 /**

@@ -150,6 +150,7 @@ async function run(shard: OrderedShard, name: string, ...words: readonly CallWor
 
 async function indexSlots(shard: OrderedShard, step: number, isNeeded: boolean): Promise<void> {
   own(shard, { bySlot: true, owned: [] });
+  // Slot 0 never moves, so this begins a new index. It has no packs, and single keys can be purged by it.
   if (isNeeded) await run(shard, ".slot-index", step, ALL_SLOTS.from);
 }
 

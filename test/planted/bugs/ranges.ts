@@ -61,9 +61,9 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
   {
     name: "slot-index-misses-keys",
     breaks: "R2: keys that are older than the index stay behind when their slot moves.",
-    file: "ranges/slots.ts",
-    find: `({ id }) => index.add(records, id)`,
-    replace: `() => undefined`,
+    file: "ranges/indexer.ts",
+    find: `packer.add(key);`,
+    replace: `void key;`,
     scenarios: ["resharding-registers"],
   },
   {

@@ -10,6 +10,11 @@ import type { ShardContext } from "../../engine/shard-state.ts";
 export const READ = { keys: noKeys, peerVersion: SINCE.ranges } as const;
 /** `frees`: a frozen slice must finish its move, even on a nearly full disk. */
 export const STEP = { ...READ, lasting: true, housekeeping: true, frees: true } as const;
+export const SLOT_STEP = {
+  ...STEP,
+  peerVersion: SINCE.resharding,
+  cost: { work: "page", written: "arguments", reply: "small" },
+} as const;
 
 /** A non-numeric argument counts as 0, a step that is always over. */
 export function numberArg(args: Args, at: number): number {

@@ -1,42 +1,57 @@
 /** Reads a span in the order in which the shard's keys move: that of their bytes, or that of their slots. */
 import type { Span } from "../../../core/placement/spans.ts";
-import { slotNameOf } from "../../../core/placement/slots.ts";
 import type { LoadedRange, LoadedRecord, RangeRequest, RecordReader } from "../../../core/records.ts";
 import { linesWithin } from "../../commands/pops/line.ts";
 import { ALL_KEYS } from "../../engine/ownership.ts";
 import type { ShardState } from "../../engine/shard-state.ts";
-import { isStop } from "../../engine/slot-index.ts";
+import { keysOf, positionOf } from "../../engine/slot-index.ts";
 
-const SLOT_BYTES = 2;
+/** Some 1,000 to 3,000 keys. The number of records says little, as each may be a pack. */
+const INDEX_PAGE_BYTES = 32 * 1024;
 
 const isBySlot = ({ ownership }: ShardState): boolean => ownership?.bySlot === true;
 
 /** The space to load for `headersOf`. */
 export const orderedSpace = (shard: ShardState): string => shard.ownership?.index?.space ?? shard.keySpace;
 
-/** The id from which a load goes on after this key. */
-export const idAfter = (shard: ShardState, key: string): string =>
-  `${isBySlot(shard) ? slotNameOf(key) : ""}${key}\0`;
+/** How much of `orderedSpace` to load for headers of this size. */
+export const pageBytes = ({ ownership }: ShardState, bytes: number): number =>
+  ownership?.index ? INDEX_PAGE_BYTES : bytes;
 
-/** The headers, by key, of a page of `orderedSpace`. They end with the one that exceeds `bytes`. */
+interface Headers extends LoadedRange {
+  /** With `more`: the position in `orderedSpace` that they have reached. */
+  readonly last: string;
+}
+
+/**
+ * The headers, by key, of a page of `orderedSpace` that was loaded at `from`. Those found through the index
+ * stay within `bytes`, unless there is only one.
+ */
 export function headersOf(
   records: RecordReader,
   shard: ShardState,
   page: LoadedRange,
   bytes: number,
-): LoadedRange {
-  if (orderedSpace(shard) === shard.keySpace) return page;
+  from = "",
+): Headers {
+  const last = page.entries.at(-1)?.id ?? "";
+  if (orderedSpace(shard) === shard.keySpace) return { ...page, last };
   const entries: LoadedRecord[] = [];
   let room = bytes;
-  for (const entry of page.entries) {
-    if (room < 0) return { entries, more: true };
-    if (isStop(entry.value)) continue;
-    const id = entry.id.slice(SLOT_BYTES);
-    const value = records.get(shard.keySpace, id)!;
-    room -= id.length + value.length;
-    entries.push({ id, value });
+  let reached = "";
+  for (const record of page.entries) {
+    const isBegun = positionOf(record, 0) < from;
+    for (const [nth, id] of keysOf(record).entries()) {
+      if (isBegun && positionOf(record, nth) < from) continue;
+      const value = records.get(shard.keySpace, id);
+      if (value === undefined) continue;
+      room -= id.length + value.length;
+      if (room < 0 && entries.length > 0) return { entries, more: true, last: reached };
+      entries.push({ id, value });
+      reached = positionOf(record, nth);
+    }
   }
-  return { entries, more: page.more };
+  return { entries, more: page.more, last };
 }
 
 /** The ranges to load for `linesOfSlice`. Wait queues are few, and have no index by slot. */

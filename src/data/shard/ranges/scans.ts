@@ -21,7 +21,7 @@ import {
 import { NOT_HERE } from "../../engine/ownership.ts";
 import { stepSize } from "../../engine/scan-steps.ts";
 import { numberArg, READ, spanArg } from "./define.ts";
-import { headersOf, orderedSpace } from "./order.ts";
+import { headersOf, orderedSpace, pageBytes } from "./order.ts";
 
 /** A page ends with the record that exceeds this. */
 export const SCAN_PAGE_BYTES = 512 * 1024;
@@ -65,13 +65,14 @@ const scan = readCommand({
   },
 });
 
-/** For each key: the size of its header, and the number of its other records. */
+/** For each key: the size of its header, and the number of its other records. The next page ends at `last`. */
 export type Sizes = readonly [
   more: number,
   expiring: number,
   keys: readonly Uint8Array[],
   bytes: readonly number[],
   records: readonly number[],
+  ...last: readonly Uint8Array[],
 ];
 
 /**
@@ -89,17 +90,18 @@ const sizes = readCommand({
       ...spanArg(args, 0),
       reverse: true,
       limit: numberArg(args, 2),
-      bytes: 2 * SCAN_PAGE_BYTES,
+      bytes: pageBytes(shard, 2 * SCAN_PAGE_BYTES),
     },
   ],
   run(records, _args, { shard, loaded }): Sizes {
-    const { entries, more } = headersOf(records, shard, loaded[0]!, 2 * SCAN_PAGE_BYTES);
+    const { entries, more, last } = headersOf(records, shard, loaded[0]!, 2 * SCAN_PAGE_BYTES);
     return [
       Number(more),
       Number(entries.some(({ value }) => expireAt(value) !== 0)),
       entries.map(({ id }) => binaryBytes(id)),
       entries.map(bytesOf),
       entries.map(({ value }) => (isCollection(value) ? elementCount(value) : 0)),
+      binaryBytes(last),
     ];
   },
 });

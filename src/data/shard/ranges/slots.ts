@@ -1,7 +1,6 @@
 /** The commands that a shard needs, beyond those of any move, when its keys move by slot (SPEC.md). */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { isEmpty } from "../../../core/placement/spans.ts";
-import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { keyArg } from "../../engine/arguments.ts";
@@ -11,45 +10,12 @@ import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { endOfKey, indexedTypeNamed, indexSpaceOf, typeName } from "../../engine/header.ts";
 import { Ownership } from "../../engine/ownership.ts";
 import { isLeftOver, matcher, matching, parseStep, stepSize } from "../../engine/scan-steps.ts";
-import type { ShardContext } from "../../engine/shard-state.ts";
-import { SlotIndex } from "../../engine/slot-index.ts";
-import { inPieces, type Work } from "../../engine/work.ts";
+import type { Work } from "../../engine/work.ts";
 import { countKeys, rangesOfCount } from "../shard-commands.ts";
-import { begin, numberArg, READ, spanArg, STEP } from "./define.ts";
-
-const INDEX_PAGE = { limit: 2000, bytes: 1024 * 1024 } as const;
+import { numberArg, READ, SLOT_STEP, spanArg } from "./define.ts";
+import { indexCommands } from "./indexing.ts";
 
 const SLOT_READ = { ...READ, peerVersion: SINCE.resharding } as const;
-const SLOT_STEP = {
-  ...STEP,
-  peerVersion: SINCE.resharding,
-  cost: { work: "page", written: "arguments", reply: "small" },
-} as const;
-
-/**
- * The key from which `.slot-index step lowest` reads; null if it has nothing to do. Once its step has begun,
- * the index must stay as it is: another mover may be exporting by it.
- */
-function unreadFrom(args: Args, { shard: { ownership } }: ShardContext): string | null {
-  if (ownership?.bySlot !== true || numberArg(args, 0) <= ownership.step) return null;
-  const { index } = ownership;
-  return index === null || index.lowest > keyArg(args, 1) ? "" : index.unread;
-}
-
-function* buildIndex(records: RecordWriter, args: Args, context: ShardContext): Work {
-  const [page] = context.loaded;
-  if (page === undefined) return context.shard.ownership?.bySlot === true ? 0 : null;
-  const ownership = context.shard.ownership!;
-  const lowest = keyArg(args, 1);
-  if (ownership.index === null || ownership.index.lowest > lowest) {
-    ownership.dropIndex(records);
-    ownership.index = new SlotIndex(context.version, lowest, "");
-  }
-  const { index } = ownership;
-  yield* inPieces(page.entries, ({ id }) => index.add(records, id));
-  index.unread = page.more ? `${page.entries.at(-1)!.id}\0` : null;
-  return Number(page.more);
-}
 
 /** `owned`: the starts and ends of its spans of slots in turn; null if it still has those it began with. */
 export type SlotPage = readonly [next: Uint8Array | null, keys: Args, owned: Args | null];
@@ -112,29 +78,7 @@ export const slotCommands: readonly CommandSpec[] = [
       return OK;
     },
   }),
-  /** `step lowest` adds a page of keys to the index, and answers 1 while some are left; null before `.slot-order`. */
-  writeCommand({
-    ...SLOT_STEP,
-    id: 614,
-    name: ".slot-index",
-    arity: 3,
-    ranges(_records, args, context) {
-      const from = unreadFrom(args, context);
-      return from === null ? NOTHING_TO_LOAD : [{ space: context.shard.keySpace, from, ...INDEX_PAGE }];
-    },
-    run: buildIndex,
-  }),
-  /** `step` drops the index. It is a step of its own, so that a late mover cannot begin another. */
-  writeCommand({
-    ...SLOT_STEP,
-    id: 615,
-    name: ".slot-unindex",
-    arity: 2,
-    run(records, args, context) {
-      begin(context, args)?.dropIndex(records);
-      return OK;
-    },
-  }),
+  ...indexCommands,
   scan,
   /** Answers `.dbsize` and the shard's last step, by which a node can tell that it has asked all shards. */
   readCommand({

@@ -14,14 +14,15 @@ import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../../engine/elements.ts";
 import { failureReply, NO_SUCH_KEY, unlessMalformed } from "../../engine/failures.ts";
-import { copyOf, elementSpace, isCollection, withCollectionId } from "../../engine/header.ts";
+import { copyOf, elementSpace, type Header, isCollection, withCollectionId } from "../../engine/header.ts";
 import { heldSentence, WHOLE_SHARD } from "../../engine/holds.ts";
-import { removeKeyQuietly, storeKeyQuietly } from "../../engine/keys.ts";
+import { headerToRemove, purgeKey, storeKeyQuietly } from "../../engine/keys.ts";
 import type { ShardContext } from "../../engine/shard-state.ts";
-import { inPieces, PIECE, type Work } from "../../engine/work.ts";
+import { isPack, keysOf } from "../../engine/slot-index.ts";
+import { endsPiece, inPieces, PIECE, type Work } from "../../engine/work.ts";
 import { begin, during, numberArg, READ, spanArg, STEP } from "./define.ts";
 import { refuseWhileAhead } from "./leaps.ts";
-import { headersOf, idAfter, linesOfSlice, orderedSpace, rangesOfLines } from "./order.ts";
+import { headersOf, linesOfSlice, orderedSpace, pageBytes, rangesOfLines } from "./order.ts";
 
 type Entries = LoadedRange["entries"];
 
@@ -108,7 +109,7 @@ const exportKeys = readCommand({
       space: orderedSpace(context.shard),
       ...rest,
       limit: MAX_RECORDS,
-      bytes: numberArg(args, 1),
+      bytes: pageBytes(context.shard, numberArg(args, 1)),
     };
     return [headers, ...(rest.from === slice.from ? rangesOfLines(context.shard, slice) : [])];
   },
@@ -118,9 +119,11 @@ const exportKeys = readCommand({
     if (page === undefined) return null;
     const held = refuseHeld(context);
     if (held !== null) return held;
+    const { entries, more, last } = headersOf(records, shard, page, numberArg(args, 1), keyArg(args, 2));
     const keys = new Parcel(numberArg(args, 1));
-    const [taken, left] = keys.add(PART.headers, "", headersOf(records, shard, page, numberArg(args, 1)));
-    const next = left === null ? null : idAfter(shard, taken.at(-1)!.id);
+    // Headers from the index always fit, so a key that is left is its own position.
+    const [taken, left] = keys.add(PART.headers, "", { entries, more: false });
+    const next = left ?? (more ? `${last}\0` : null);
     const waiters = new Parcel(Infinity);
     for (const id of linesOfSlice(shard, lines))
       waiters.add(PART.places, id, { entries: Line.named(records, id).places(), more: false });
@@ -208,20 +211,47 @@ function rangesOfPurge(_records: unknown, args: Args, context: ShardContext): re
   return [{ space: orderedSpace(shard), ...slice, limit: MAX_RECORDS }, ...rangesOfLines(shard, slice)];
 }
 
+/** Removes the keys of a page of `orderedSpace`, or its first ones. Returns whether the slice has more. */
+function* purgeKeys(records: RecordWriter, context: ShardContext, page: LoadedRange): Work<boolean> {
+  const { keySpace } = context.shard;
+  const ownership = context.shard.ownership!;
+  const { index } = ownership;
+  const remove = (key: string, header: Header): void => {
+    purgeKey(records, context, key, header);
+    ownership.purged++;
+  };
+  if (index === null) {
+    yield* inPieces(page.entries, ({ id, value }) => remove(id, value));
+    return page.more;
+  }
+  let room = MAX_PURGED_BYTES;
+  let count = 0;
+  for (const record of page.entries) {
+    if (room < 0 || count >= MAX_RECORDS) return true;
+    const keys = keysOf(record);
+    for (const key of keys) {
+      if (room < 0) return true;
+      // Without packs, the sizes of the values decide how far a log entry gets.
+      const header = isPack(record) ? headerToRemove(records, context, key) : records.get(keySpace, key);
+      if (header !== undefined) remove(key, header);
+      room -= header === undefined ? 0 : key.length + header.length;
+      if (endsPiece(++count)) yield;
+    }
+    if (keys.length > 0) records.delete(index.space, record.id);
+  }
+  return page.more;
+}
+
 /** `step` answers 1 while something is left. */
 function* purge(records: RecordWriter, _args: Args, context: ShardContext): Work {
   const { shard, loaded } = context;
   const [page, ...lines] = loaded;
   if (page === undefined) return 0;
   const ownership = shard.ownership!;
-  const headers = headersOf(records, shard, page, MAX_PURGED_BYTES);
-  yield* inPieces(headers.entries, ({ id, value }) => {
-    removeKeyQuietly(records, context, id, value);
-    ownership.purged++;
-  });
+  const more = yield* purgeKeys(records, context, page);
   const purgedLines = linesOfSlice(shard, lines);
   for (const id of purgedLines) yield* Line.named(records, id).replace(records, []);
-  if (headers.more || (purgedLines.length > 0 && lines.some(({ more }) => more))) return 1;
+  if (more || (purgedLines.length > 0 && lines.some(({ more }) => more))) return 1;
   ownership.index?.noteGone(records, ownership.slice);
   ownership.phase = "idle";
   return 0;
