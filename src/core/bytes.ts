@@ -283,7 +283,10 @@ export class ByteReader {
   }
 
   binary(): string {
-    return binaryString(this.bytes());
+    const length = this.varint();
+    this.#need(length);
+    this.#offset += length;
+    return binaryStringOfPart(this.#bytes, this.#offset - length, this.#offset);
   }
 
   /** Throws unless everything has been read: trailing bytes indicate a different format. */
@@ -330,6 +333,14 @@ export function shortBinaryString(bytes: Uint8Array, length: number): string {
  * string, it looks the method up for each character.
  */
 export const codeAt = (text: string, at: number): number => String.prototype.charCodeAt.call(text, at);
+
+/** Makes no view of a short part, which would cost more than the string. */
+export function binaryStringOfPart(bytes: Uint8Array, from: number, to: number): string {
+  const codes = SHORT_CODES[to - from];
+  if (codes === undefined) return binaryString(bytes.subarray(from, to));
+  for (let i = from; i < to; i++) codes[i - from] = bytes[i]!;
+  return String.fromCharCode.apply(null, codes);
+}
 
 /** The inverse of `binaryString`. */
 export function binaryBytes(text: string): Uint8Array {

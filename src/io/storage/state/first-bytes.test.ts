@@ -138,7 +138,7 @@ test("a group that was emptied has nothing, and what comes then is known", () =>
   expect([records.firstByte("a", "1"), records.firstByte("a", "2")]).toEqual([NOTHING, byte("z")]);
 });
 
-test("after a snapshot was installed its records count, and the store is asked for them", () => {
+test("after a snapshot was installed its records count, and the store is not asked for them", () => {
   const sender = new TestNode(1);
   apply(sender.state.openGroup(G1), ["a", "1", "one"], ["a", "2", "two"]);
   apply(sender.state.openGroup(G1), ["a", "3", "three"]);
@@ -158,5 +158,20 @@ test("after a snapshot was installed its records count, and the store is asked f
     for (const id of ["1", "2", "3", "4"]) found.push(records.firstByte("a", id));
   });
   expect(found).toEqual([byte("o"), byte("t"), byte("t"), NOTHING]);
-  expect(asked).toBe(4);
+  expect(asked).toBe(0);
+});
+
+test("a snapshot that goes on after a restart has the records of its first pieces too", () => {
+  const sender = new TestNode(1);
+  apply(sender.state.openGroup(G1), ["a", "1", "one"], ["a", "2", "two"]);
+  const handle = sender.wait<SnapshotHandle>((done) => sender.state.exportSnapshot(G1, done));
+  const node = new TestNode(2, NO_CACHE);
+  const pass = (cursor: Uint8Array, bytes: number): ImportResult => {
+    const piece = sender.wait<ExportedChunk>((done) => handle.read(cursor, bytes, done));
+    return node.wait<ImportResult>((done) => node.state.importChunk(G1, handle, { cursor, ...piece }, done));
+  };
+  const { next } = pass(new Uint8Array(0), 1);
+  node.restart();
+  expect(pass(next!, 10_000).installed).toBe(true);
+  expect(["1", "2"].map((id) => node.state.openGroup(G1).firstByte("a", id))).toEqual([byte("o"), byte("t")]);
 });

@@ -100,6 +100,13 @@ export class GroupState {
     return indexed;
   }
 
+  /** The index already has all stored records of the space, under this number. */
+  adoptIndexed(space: string, number: number): void {
+    const indexed = new IndexedSpace(space, this, number);
+    indexed.isComplete = true;
+    this.#indexed.set(space, indexed);
+  }
+
   get stored(): StoredSpaces {
     return (this.#stored ??= new StoredSpaces(this.prefix, this.beganEmpty));
   }

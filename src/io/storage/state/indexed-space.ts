@@ -1,5 +1,5 @@
 /**
- * Backfills the record index with records that predate this process or came from a snapshot. Until that is
+ * Backfills the record index with records that predate this process. Until that is
  * done every new key costs a look-up, as only a complete index can prove a key absent.
  *
  * The backfill is driven by the look-ups that the index would have saved: one page is read for every few of

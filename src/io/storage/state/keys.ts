@@ -18,7 +18,7 @@
  */
 import { invariant } from "../../../core/assert.ts";
 import { readU32, writeU32 } from "../../../core/big-endian.ts";
-import { binaryBytes, binaryString, CodecError, hexOf } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString, binaryStringOfPart, CodecError, hexOf } from "../../../core/bytes.ts";
 import { Slabs } from "../../../core/slabs.ts";
 import type { GroupId } from "../../../core/ids.ts";
 
@@ -222,11 +222,11 @@ export function successor(key: Uint8Array): Uint8Array {
 }
 
 export function spaceOf(key: Uint8Array): string {
-  return binaryString(key.subarray(10, 10 + key[9]!));
+  return binaryStringOfPart(key, 10, 10 + key[9]!);
 }
 
 export function idOf(key: Uint8Array): string {
-  return binaryString(key.subarray(10 + key[9]!));
+  return binaryStringOfPart(key, 10 + key[9]!, key.length);
 }
 
 export type ControlEntry =

@@ -14,9 +14,12 @@ import { encodeApplied, encodeGenerations, encodeImport } from "./control.ts";
 import type { ImportProgress } from "./control.ts";
 import { EMPTY } from "./group-state.ts";
 import type { GroupState } from "./group-state.ts";
-import { appliedKey, generationsKey, importKey, oldGenerationKey, recordKey, recordPrefix } from "./keys.ts";
+import { appliedKey, generationsKey, importKey, oldGenerationKey, RecordKeys, recordPrefix } from "./keys.ts";
+import type { RecordIndex } from "./record-index.ts";
 import { readChunk } from "./snapshot-chunk.ts";
-import type { SnapshotHeader } from "./snapshot-chunk.ts";
+import type { SnapshotEntry, SnapshotHeader } from "./snapshot-chunk.ts";
+
+const keys = new RecordKeys();
 
 /** The result of importing a chunk. */
 export interface ImportResult {
@@ -34,6 +37,7 @@ export interface ImportResult {
 export interface ImportHost {
   readonly store: Store;
   readonly clock: Clock;
+  readonly index: RecordIndex;
   /** The records are the snapshot's, and `old` is to be purged. */
   switched(state: GroupState, old: number): void;
   /** The snapshot was not installed, so pending flushes resume. */
@@ -57,6 +61,8 @@ export class SnapshotImport {
   #blocked = false;
   /** The number of pending resets. */
   #resets = 0;
+  /** The numbers that the staged spaces have in the index of records. */
+  #indexed: { readonly generation: number; readonly spaces: Map<string, number> } | null = null;
 
   constructor(state: GroupState, host: ImportHost) {
     this.#state = state;
@@ -167,8 +173,10 @@ export class SnapshotImport {
       return;
     }
     const prefix = recordPrefix(state.group, progress.generation);
+    if (progress !== before) this.#indexed = { generation: progress.generation, spaces: new Map() };
     for (const { space, id, value } of content.entries)
-      operations.push({ type: "put", key: recordKey(prefix, space, id), value });
+      operations.push({ type: "put", key: keys.make(prefix, space, id), value });
+    this.#index(progress, content.entries);
     if (chunk.next !== null) {
       const advanced: ImportProgress = { ...progress, cursor: chunk.next };
       operations.push({ type: "put", key: importKey(state.group), value: encodeImport(advanced) });
@@ -180,6 +188,23 @@ export class SnapshotImport {
       return;
     }
     this.#install(progress, operations, replaced, done);
+  }
+
+  /** Saves the look-ups and the scan that would fill the index later. A piece that fails comes again. */
+  #index(progress: ImportProgress, entries: readonly SnapshotEntry[]): void {
+    const { index } = this.#host;
+    const spaces = this.#indexedSpaces(progress);
+    if (spaces === null) return;
+    for (const { space, id, value } of entries) {
+      if (!index.covers(space)) continue;
+      if (!spaces.has(space)) spaces.set(space, index.newSpace());
+      index.note(spaces.get(space)!, id, value);
+    }
+  }
+
+  /** Null if the index has missed the first pieces, as after a restart. */
+  #indexedSpaces({ generation }: ImportProgress): Map<string, number> | null {
+    return this.#indexed?.generation === generation ? this.#indexed.spaces : null;
   }
 
   /** A new staging generation. Its number is used up even if the write fails. */
@@ -240,6 +265,7 @@ export class SnapshotImport {
       },
       () => {
         state.adopt(generation, index, meta, false);
+        for (const [space, number] of this.#indexedSpaces(progress) ?? []) state.adoptIndexed(space, number);
         this.#host.switched(state, old);
         if (replaced !== null) this.#host.abandoned(state, replaced);
         done(null, { next: null, installed: true, refused: null });

@@ -457,6 +457,7 @@ export class StateStore {
     const imports = new SnapshotImport(state, {
       store: this.#store,
       clock: this.#clock,
+      index: this.#index,
       switched: (_, old) => this.#switched(state, old),
       notSwitched: () => this.#flusher.resume(state),
       abandoned: (_, generation) => this.#purgeGeneration(state, generation),
