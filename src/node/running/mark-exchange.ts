@@ -6,6 +6,7 @@ import type { NodeContext } from "../context.ts";
 import { encodeJsonFrame } from "../peers/frames.ts";
 import type { Persister } from "../replication/hosting/persister.ts";
 import { type Mark, type Marks, MARKS_GROUP, type MemberReport } from "../rollback/marks.ts";
+import { Witnesses } from "../rollback/witnesses.ts";
 
 /** The pause after a record. Under load, records join batches that are written anyway. */
 const PAUSE_MS: Millis = 100;
@@ -24,6 +25,10 @@ export class MarkExchange {
   readonly #marks: Marks;
   readonly #persister: Persister;
   readonly #host: ExchangeHost;
+  readonly #witnesses: Witnesses;
+  /** The peers that lack the latest mark, the longest waiting first. */
+  readonly #untold = new Set<NodeId>();
+  #isTelling = false;
   #durable: Mark | null = null;
   /** The bytes that the persister had been given up to the last record. */
   #covered = -1;
@@ -38,6 +43,7 @@ export class MarkExchange {
     this.#marks = marks;
     this.#persister = persister;
     this.#host = host;
+    this.#witnesses = new Witnesses(node.self);
   }
 
   onCatalog(): void {
@@ -76,9 +82,11 @@ export class MarkExchange {
     this.#send(peer, [...this.#marks.peers, this.#durable]);
   }
 
-  /** No later mark of that peer will follow. */
-  onPeerDown(): void {
+  /** No later mark of that peer will follow, so everybody must have its last one before it can return. */
+  onPeerDown(peer: NodeId): void {
     this.#isUrgent = this.#isRecordDue;
+    if (!this.#witnesses.passesOn(this.#node.table().catalog, peer)) return;
+    for (const other of this.#connected()) if (other !== peer) this.#send(other, [this.#marks.of(peer)]);
   }
 
   onMessage(marks: readonly Mark[]): void {
@@ -114,7 +122,7 @@ export class MarkExchange {
   }
 
   #onPersisted(mark: Mark | null, pauses: boolean): void {
-    const { clock, table, transport, isStopped } = this.#node;
+    const { clock, table, isStopped } = this.#node;
     if (isStopped()) return;
     if (pauses)
       clock.setTimer(PAUSE_MS, () => {
@@ -123,9 +131,37 @@ export class MarkExchange {
       });
     if (mark === null) return;
     this.#durable = mark;
-    for (const { id, mesh } of table().catalog.nodes)
-      // In a sparse mesh, the nodes that share a shard with this one are connected to it.
-      if (mesh === undefined || transport.whereIs(id) !== null) this.#send(id, [mark, this.#marks.of(id)]);
+    const connected = this.#connected();
+    for (const peer of connected) this.#untold.add(peer);
+    for (const witness of this.#witnesses.among(table().catalog, connected)) this.#tell(witness);
+    this.#tellOthersInTurn();
+  }
+
+  #tellOthersInTurn(): void {
+    if (this.#isTelling || this.#untold.size === 0) return;
+    this.#isTelling = true;
+    this.#node.clock.setTimer(PAUSE_MS, () => {
+      this.#isTelling = false;
+      const [next] = this.#untold;
+      if (next === undefined || this.#node.isStopped()) return;
+      if (this.#connected().includes(next)) this.#tell(next);
+      else this.#untold.delete(next);
+      this.#tellOthersInTurn();
+    });
+  }
+
+  #tell(peer: NodeId): void {
+    this.#untold.delete(peer);
+    this.#send(peer, [this.#durable, this.#marks.of(peer)]);
+  }
+
+  /** In a sparse mesh, the nodes that share a shard with this one are connected to it. */
+  #connected(): NodeId[] {
+    const { self, table, transport } = this.#node;
+    return table()
+      .catalog.nodes.filter(({ id, mesh }) => mesh === undefined || transport.whereIs(id) !== null)
+      .map(({ id }) => id)
+      .filter((id) => id !== self && transport.isUp(id));
   }
 
   #send(to: NodeId, marks: readonly (Mark | null | undefined)[]): void {

@@ -440,7 +440,7 @@ export class Running {
   }
 
   onPeerDown(peer: NodeId): void {
-    this.#marks.onPeerDown();
+    this.#marks.onPeerDown(peer);
     this.quarantine.onPeerDown(peer, this.router.unansweredBy(peer));
     this.router.onPeerDown(peer);
     this.administration.onPeerDown(peer);
@@ -456,6 +456,8 @@ export class Running {
   onCatalog(catalog: Catalog): void {
     this.#peers.update();
     this.#marks.onCatalog();
+    // Before a new node gets snapshots, or it would read and write all their records again.
+    this.#addChecksums();
     this.quarantine.follow(catalog);
     this.#controller.hurry();
   }
@@ -522,11 +524,15 @@ export class Running {
     this.space.sweep();
     this.disks.sweep();
     this.#sizes.sweep();
+    this.#addChecksums();
+    this.#host.requests.deadlines.findStalls();
+    this.quarantine.sweep();
+  }
+
+  #addChecksums(): void {
     // A member's version is in the catalog only after older versions refuse its directory.
     if (this.context.table().clusterVersion >= SINCE.recordChecksums)
       this.storage.state.addChecksums(() => !this.space.isFull);
-    this.#host.requests.deadlines.findStalls();
-    this.quarantine.sweep();
   }
 
   #measureRoundTrips(): void {
