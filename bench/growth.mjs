@@ -1,8 +1,8 @@
 /**
- * A cluster that starts as one node with one shard, and grows and shrinks while a typed client writes to random keys.
+ * A cluster that starts with one shard, and grows and shrinks while a typed client writes to random keys.
  *
  *   npm run build && node bench/growth.mjs [--keys 1000000] [--steps nodes=3,shards=8,nodes=5,nodes=3,shards=2]
- *     [--replication raft] [--callers 16] [--seconds 3] [--port 25300]
+ *     [--nodes 1] [--replication raft] [--callers 16] [--seconds 3] [--port 25300]
  *
  * A step lasts from the command, or the start of the new nodes, until nothing moves any more. The usual rate is the
  * lower one of the `--seconds` before and after it. "moved" and "least" count copies of the keyspace: 1.00 is every
@@ -18,6 +18,7 @@ import { mib, table, times, whole } from "./lib/table.mjs";
 const flags = readFlags({
   keys: 1_000_000,
   steps: "nodes=3,shards=8,nodes=5,nodes=3,shards=2",
+  nodes: 1,
   replication: "raft",
   callers: 16,
   seconds: 3,
@@ -25,6 +26,7 @@ const flags = readFlags({
 });
 const NAME = "grown";
 const BATCH = 1000;
+const FILLERS = 3;
 const POLL_MS = 100;
 const STEP_LIMIT_MS = 1_800_000;
 /** How many keys are followed from shard to shard. */
@@ -101,8 +103,8 @@ class Load {
 
 // A removed node never returns, so each node that joins has a number of its own.
 const joining = STEPS.reduce((sum, { what, count }) => sum + (what === "nodes" ? count : 0), 0);
-const cluster = new Cluster({ nodes: 1 + joining, port: flags.port });
-const unused = cluster.nodes.splice(1);
+const cluster = new Cluster({ nodes: flags.nodes + joining, port: flags.port });
+const unused = cluster.nodes.splice(flags.nodes);
 const [first] = cluster.nodes;
 const keyspaceOf = ({ keyspaces }) => keyspaces.find(({ name }) => name === NAME);
 const replicasOf = ({ shardList }) =>
@@ -185,7 +187,7 @@ async function takeStep({ what, count }, load) {
   const later = await load.during(Promise.all([stopped, sleep(1000 * flags.seconds)]));
   cluster.nodes.length -= leaving.length;
   const usual = Math.min(earlier.rate, later.rate);
-  console.error(`${title}: ${during.seconds.toFixed(1)} s`);
+  console.error(`${title}: ${during.seconds.toFixed(1)} s, ${whole(during.rate)} writes/s`);
   return () => [
     title,
     during.seconds.toFixed(1),
@@ -204,8 +206,12 @@ async function takeStep({ what, count }, load) {
 await cluster.start();
 await cluster.createKeyspace({ name: NAME, shards: 1, replication: flags.replication });
 const redis = new Redis(first.resp, "127.0.0.1");
-for (let at = 0; at < flags.keys; at += BATCH)
-  await redis.mset(keysFrom(at).flatMap((key) => [storedKey(key), JSON.stringify(valueOf(0))]));
+const fill = async (_, lane) => {
+  const value = JSON.stringify(valueOf(0));
+  for (let at = lane * BATCH; at < flags.keys; at += FILLERS * BATCH)
+    await redis.mset(keysFrom(at).flatMap((key) => [storedKey(key), value]));
+};
+await Promise.all(Array.from({ length: FILLERS }, fill));
 const db = await connect(cluster.url, {
   keyspaces: { [NAME]: register({ replication: flags.replication }) },
 });

@@ -179,7 +179,11 @@ export function purgeKey(records: RecordWriter, context: ShardContext, key: stri
 }
 
 /** As much of a header as `purgeKey` needs, also if the key has expired. */
-export const headerToRemove = (records: RecordReader, { shard }: ShardContext, key: string): Header | undefined =>
+export const headerToRemove = (
+  records: RecordReader,
+  { shard }: ShardContext,
+  key: string,
+): Header | undefined =>
   records.firstByte(shard.keySpace, key) === STRING ? SOME_STRING : records.get(shard.keySpace, key);
 
 function unlistExpiry(records: RecordWriter, shard: ShardState, expiry: number, key: string): void {

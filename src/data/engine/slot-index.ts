@@ -19,7 +19,7 @@ export const PACK = { keys: 128, bytes: 4096 } as const;
 /** Throws `CodecError`. */
 export function keysOfPack(pack: Uint8Array): string[] {
   const keys: string[] = [];
-  for (const reader = new ByteReader(pack); reader.remaining > 0; ) keys.push(reader.binary());
+  for (const reader = new ByteReader(pack); reader.remaining > 0;) keys.push(reader.binary());
   return keys;
 }
 

@@ -60,7 +60,9 @@ export function* takeStep(keyspace: RangedKeyspace, clusterVersion: number): Bac
     const purge = untilDone(groups[move.source]!, ".range-purge", step);
     yield* resharding === undefined ? purge : paced(purge);
   } else {
-    const room = yield* bySlot ? prepareSlots(keyspace, clusterVersion) : roomAt(groups[move.target]!, ".range-expect");
+    const room = yield* bySlot
+      ? prepareSlots(keyspace, clusterVersion)
+      : roomAt(groups[move.target]!, ".range-expect");
     if (room === "unknown") return yield* sleep(RETRY_MS);
     if (hasGrown) yield* warnHomes(keyspace, move);
     const isGivenUp = yield* moveSlice(keyspace, move, room === "full");
@@ -123,7 +125,10 @@ function* roomAt(...question: Parameters<typeof ask>): BackgroundTask<Room> {
 }
 
 /** Has the source index its keys by slot, and asks last whether the target has room. */
-function* prepareSlots({ shards, groups, layout }: RangedKeyspace, clusterVersion: number): BackgroundTask<Room> {
+function* prepareSlots(
+  { shards, groups, layout }: RangedKeyspace,
+  clusterVersion: number,
+): BackgroundTask<Room> {
   const { source, target } = layout.move!;
   const order = (shard: number): Parameters<typeof ask> => {
     const { from, to } = firstSlotsOf(shard, layout.homes!);
@@ -173,7 +178,7 @@ function* lastSlice(
   // Where the index was dropped meanwhile, the keys may be of any slot.
   const downTo = (key: string): Span => intersection(span, { from: startOf(key), to: span.to });
   // Page by page: each holds up the source, and collections fill a slice within the first.
-  for (let rest = span; ; ) {
+  for (let rest = span; ;) {
     const { keys, more, last } = yield* lastKeys(source, rest);
     for (const key of keys) {
       room.bytes -= key.bytes;

@@ -38,12 +38,15 @@ test("keys of every type spread over more shards and gather in fewer, while pipe
   expect(compareReplicas(story.cluster)).toEqual([]);
 });
 
-test.each([SINCE.resharding, SINCE.slotPacks])("a slot with many keys moves whole at cluster version %i", (peerVersion) => {
-  const story = new Resharded({}, { peerVersion });
-  story.do("n1", `mset ${Array.from({ length: 300 }, (_, i) => `k:{a}${i} v`).join(" ")} k:{b} v`);
-  story.reshard(2);
-  expect(story.stored()).toEqual([1, 300]);
-});
+test.each([SINCE.resharding, SINCE.slotPacks])(
+  "a slot with many keys moves whole at cluster version %i",
+  (peerVersion) => {
+    const story = new Resharded({}, { peerVersion });
+    story.do("n1", `mset ${Array.from({ length: 300 }, (_, i) => `k:{a}${i} v`).join(" ")} k:{b} v`);
+    story.reshard(2);
+    expect(story.stored()).toEqual([1, 300]);
+  },
+);
 
 test("a scan that began before lists every key once, while slots move", () => {
   const story = new Resharded({ shards: 3 });

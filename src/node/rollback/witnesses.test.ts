@@ -17,7 +17,8 @@ test("a mark goes to eight witnesses at once, to the others in turn, and to all 
     for (const frame of event.frames.map(decodePeerFrame))
       if (frame.kind === "marks")
         for (const [node, , , count] of frame.message as readonly Mark[])
-          if (node === writer && event.to !== `n${writer}`) counts.set(event.to, Math.max(count, counts.get(event.to) ?? 0));
+          if (node === writer && event.to !== `n${writer}`)
+            counts.set(event.to, Math.max(count, counts.get(event.to) ?? 0));
   };
   const write = (): void => {
     counts.clear();

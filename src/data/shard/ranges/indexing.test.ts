@@ -28,31 +28,42 @@ function move(source: Shard, bytes: number): Shard {
   const target = new Shard();
   target.run(".slot-order", "", "");
   expect(source.run(".range-freeze", "1", ...SLICE)).toEqual(SLICE);
-  for (let from: Uint8Array | null = EMPTY; from !== null; ) {
+  for (let from: Uint8Array | null = EMPTY; from !== null;) {
     const [parcels, next] = source.read(call(".range-keys", "1", String(bytes), from)) as ExportedKeys;
     target.run(".range-import", "1", ...SLICE, ...parcels);
     from = next;
   }
   target.run(".range-adopt", "1", "7", ...(source.run(".range-release", "1") as number[]).map(String));
-  for (let isLeft = true; isLeft; ) isLeft = source.run(".range-purge", "1") === 1;
+  for (let isLeft = true; isLeft;) isLeft = source.run(".range-purge", "1") === 1;
   expect(source.machine.keys).toBe(0);
   for (const shard of [source, target]) checkRecords(shard);
   return target;
 }
 
-test.each([1, 40, 10_000])("keys that change after they were listed move as they are, in exports of %i bytes", (bytes) => {
-  const keys = ["{a}kept", "{a}gone", "{a}anew", "{a}brief", "{a}last"];
-  const { source, id } = indexing(...keys, "b");
-  source.run("del", "{a}gone", "{a}anew");
-  source.run("mset", "{a}anew", "new", "{a}added", "new");
-  source.run("expire", "{a}brief", "100");
-  source.run(".slot-pack", id, "", pack(...keys), pack("b"));
-  source.run(".slot-pack", id, "", pack("{a}kept"));
-  source.run(".slot-packed", id, "", "");
-  const target = move(source, bytes);
-  expect(target.run("mget", ...keys, "b", "{a}added")).toEqual(["old", null, "new", "old", "old", "old", "new"]);
-  expect(target.machine.keys).toBe(6);
-});
+test.each([1, 40, 10_000])(
+  "keys that change after they were listed move as they are, in exports of %i bytes",
+  (bytes) => {
+    const keys = ["{a}kept", "{a}gone", "{a}anew", "{a}brief", "{a}last"];
+    const { source, id } = indexing(...keys, "b");
+    source.run("del", "{a}gone", "{a}anew");
+    source.run("mset", "{a}anew", "new", "{a}added", "new");
+    source.run("expire", "{a}brief", "100");
+    source.run(".slot-pack", id, "", pack(...keys), pack("b"));
+    source.run(".slot-pack", id, "", pack("{a}kept"));
+    source.run(".slot-packed", id, "", "");
+    const target = move(source, bytes);
+    expect(target.run("mget", ...keys, "b", "{a}added")).toEqual([
+      "old",
+      null,
+      "new",
+      "old",
+      "old",
+      "old",
+      "new",
+    ]);
+    expect(target.machine.keys).toBe(6);
+  },
+);
 
 test("an export and a purge go on beyond pages of keys that are all gone", () => {
   const { source, id } = indexing("{a}kept");

@@ -129,7 +129,9 @@ export const indexCommands: readonly CommandSpec[] = [
       const packs = args.slice(2);
       const slots = unlessMalformed("a pack of keys", () => packs.map(slotOfPack));
       if (slots instanceof Failure) return slots;
-      yield* inPieces(packs, (pack, i) => index.addPack(records, slots[i]!, u64(context.version) + u32(i), pack));
+      yield* inPieces(packs, (pack, i) =>
+        index.addPack(records, slots[i]!, u64(context.version) + u32(i), pack),
+      );
       return OK;
     },
   }),

@@ -169,6 +169,9 @@ function briefly(status: NodeStatus): NodeStatus {
   return {
     ...status,
     keyspaces: [],
-    replicas: status.replicas.map((replica) => ({ ...replica, detail: isQuiesced(replica) ? { asleep: true } : null })),
+    replicas: status.replicas.map((replica) => ({
+      ...replica,
+      detail: isQuiesced(replica) ? { asleep: true } : null,
+    })),
   };
 }
