@@ -137,7 +137,7 @@ const play = (story: (scene: Scene) => Promise<void>) => () =>
 
 describe("messages", () => {
   test(
-    "of a sender that was restored from a backup are not taken for repetitions",
+    "of a sender that was restored from a backup are not taken for repetitions, however often it is loaded",
     play(async ({ db, connect, shop, server, serveTills, sleep }) => {
       const till = db.tills.get("t").call;
       const { shops } = await connect({ keyspaces: { shops: map({ codec: bytes() }) } });
@@ -152,9 +152,12 @@ describe("messages", () => {
       await shops.setMany(servedKey("s"), backup);
       server.restore();
       await shop.pay("tills", [4]);
+      server.kill();
+      server.restore();
+      await shop.pay("tills", [5]);
       await serveTills();
       await sleep(6000);
-      expect(await till.read()).toEqual([1, 2, 3, 4]);
+      expect(await till.read()).toEqual([1, 2, 3, 4, 5]);
     }),
   );
 

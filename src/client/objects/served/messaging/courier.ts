@@ -83,8 +83,8 @@ export class Courier {
   async #deliver(): Promise<void> {
     const channel = this.#channel;
     const { host } = this.#sender;
-    const { object, origin, stamp, next, remaining } = channel;
-    const messages = windowOf(channel.waiting, Math.min(remaining, this.#failures === 0 ? WINDOW : 1));
+    const { object, origin, stamp, next, end = Infinity } = channel;
+    const messages = windowOf(channel.waiting, Math.min(end - next, this.#failures === 0 ? WINDOW : 1));
     const receiver = await this.#receiverAfterCommit();
     if (receiver === null) return;
     const outcomes = await Promise.allSettled(

@@ -31,12 +31,12 @@ interface StoredChannel extends Address {
   next: number;
   /** It carries no further message. Those that wait get a new channel, once this one is released. */
   isClosed: boolean;
+  /** The sequence number at which it closes. Absent until it is first loaded. */
+  end?: number;
 }
 
 export interface Channel extends StoredChannel {
   readonly waiting: Message[];
-  /** How many more messages it may carry. */
-  remaining: number;
 }
 
 /** No keyspace's name has a space. */
@@ -55,7 +55,7 @@ export class Sent {
   constructor(records: Records, stored: Stored) {
     this.#records = records;
     for (const channel of recordsIn<StoredChannel>(stored, "channel").values())
-      this.channels.set(keyOf(channel), { ...channel, waiting: [], remaining: 0 });
+      this.channels.set(keyOf(channel), { ...channel, waiting: [] });
     const errors = recordsIn<ErrorRecord>(stored, "refusal");
     for (const message of [...recordsIn<Message>(stored, "message").values()].sort((a, b) => a.id - b.id)) {
       const error = errors.get(String(message.id));
@@ -65,8 +65,9 @@ export class Sent {
     }
     // If the hash comes from a backup, the receiver may have seen the channel's next numbers.
     for (const channel of this.channels.values()) {
-      channel.remaining = channel.waiting.length;
-      this.closeIfIdle(channel);
+      channel.end ??= channel.next + channel.waiting.length;
+      channel.isClosed ||= channel.waiting.length === 0;
+      this.#save(channel);
     }
   }
 
@@ -86,8 +87,7 @@ export class Sent {
   /** Takes the outcomes of the first waiting messages: null for one that ran. Returns the refused ones. */
   settle(channel: Channel, errors: readonly (ErrorRecord | null)[]): Refused[] {
     channel.next += errors.length;
-    channel.remaining -= errors.length;
-    if (channel.remaining === 0) channel.isClosed = true;
+    if (channel.next === channel.end) channel.isClosed = true;
     this.#save(channel);
     return channel.waiting.splice(0, errors.length).flatMap((message, at) => {
       const error = errors[at]!;
@@ -126,22 +126,13 @@ export class Sent {
   }
 
   #open({ keyspace, object }: Address, waiting: Message[], stamp: number, origin: string): Channel {
-    const channel = {
-      keyspace,
-      object,
-      origin,
-      stamp,
-      next: 1,
-      isClosed: false,
-      waiting,
-      remaining: Infinity,
-    };
+    const channel = { keyspace, object, origin, stamp, next: 1, isClosed: false, waiting };
     this.channels.set(keyOf(channel), channel);
     this.#save(channel);
     return channel;
   }
 
-  #save({ waiting: _waiting, remaining: _remaining, ...stored }: Channel): void {
+  #save({ waiting: _waiting, ...stored }: Channel): void {
     this.#records.put("channel", stored.origin, stored);
   }
 
