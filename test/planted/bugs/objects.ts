@@ -54,8 +54,8 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     name: "caller-answers-from-its-trial",
     breaks: "A call gets the result of its trial, though other calls came before it.",
     file: "replicated/sender.ts",
-    find: `base === recorded.effects[0]`,
-    replace: `base !== ""`,
+    find: `statedRun(batch, id, recorded.effects[0])`,
+    replace: `batch.runs[0]?.run`,
     scenarios: ["replicated-deploys"],
   },
   {

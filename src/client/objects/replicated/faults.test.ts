@@ -1,11 +1,12 @@
 /** Copies under faults, in every kind of keyspace with a log, and while their keys move. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
 import type { KeyspaceDeclaration } from "../../../api/keyspaces.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { NO_CLIENT_FAULTS } from "../../../sim/typed/client-network.ts";
 import { type OrderedOptions, replicated } from "../../index.ts";
-import { LOG, type Scene, Tape, told } from "./scene.testkit.ts";
+import { Outbox } from "./outbox.ts";
+import { LATEST, LOG, type Scene, Tape, told } from "./scene.testkit.ts";
 
 const LOSSY = {
   ...NO_CLIENT_FAULTS,
@@ -106,3 +107,23 @@ test.each(RUNS)(
       { seed },
     ),
 );
+
+test("a call whose entry is lost before its effects are stored gets the time of its new entry", () =>
+  told(async (scene) => {
+    const { db } = await scene.open({ keyspaces: { tapes: replicated(Tape) } });
+    const onDiverged = vi.fn();
+    const copy = await db.tapes.open("a", { onDiverged });
+    await copy.call.add("0");
+    for (const key of [LOG, LATEST]) await scene.command("copy", key, `${key}/saved`);
+    const stated = vi.spyOn(Outbox.prototype, "stated");
+    onTestFinished(() => stated.mockRestore());
+    stated.mockImplementationOnce(function (this: Outbox, ...args) {
+      // As a restore would, while the effects are on their way.
+      for (const key of [LOG, LATEST]) void scene.command("rename", `${key}/saved`, key);
+      return this.stated(...args);
+    });
+    await copy.call.stamp();
+    const { id } = (await scene.entries()).find(({ value }) => value.includes("stamp"))!;
+    expect(copy.state.items.map((item) => parseInt(item))).toEqual([0, parseInt(id)]);
+    expect(onDiverged).not.toHaveBeenCalled();
+  }));

@@ -25,8 +25,8 @@ export interface Batch {
   readonly sequence: number;
   readonly calls: readonly PendingCall[];
   readonly traceparent: string | undefined;
-  /** The runs whose effects this copy has sent, one for each base. */
-  readonly runs: Run[];
+  /** The runs whose effects this copy has sent, and the ids of their entries. A trial has none, and fits any. */
+  readonly runs: { readonly run: Run; readonly id: string | null }[];
   /** The number of its appends that may have reached the log. */
   attempts: number;
   /** Set once the entry is settled. */
@@ -43,6 +43,10 @@ const lengthOf = ({ method, args, tag }: PendingCall): number =>
   args.length +
   6 +
   (tag ? ANNEX_EXPANSION * (tag[0][1].length + (tag[1]?.length ?? 0) + 40) : 0);
+
+/** After a restore, a batch may get a second entry with the same base, but another time and other random numbers. */
+export const statedRun = ({ runs }: Batch, id: string | null, base: string): Run | undefined =>
+  runs.find((each) => each.run.base === base && (each.id === null || each.id === id))?.run;
 
 export class Outbox {
   /** At most one batch is on its way, which keeps the calls in order. */
@@ -83,13 +87,13 @@ export class Outbox {
   }
 
   /**
-   * Returns the run whose effects to send: the first for its base. Any of those that were sent may count, and
+   * Returns the run whose effects to send: the first for its entry and base. Any that was sent may count, and
    * the callers must get the outcomes of that one, even if the class is not deterministic.
    */
-  stated(sequence: number, run: Run): Run {
+  stated(sequence: number, id: string | null, run: Run): Run {
     if (this.sent?.sequence !== sequence) return run;
-    const first = this.sent.runs.find(({ base }) => base === run.base);
-    if (first === undefined) this.sent.runs.push(run);
+    const first = statedRun(this.sent, id, run.base);
+    if (first === undefined) this.sent.runs.push({ run, id });
     return first ?? run;
   }
 

@@ -158,9 +158,9 @@ export class Recorder<T extends object> {
   }
 
   /** The effects in as much detail as fits. */
-  #fitted({ entry, run }: Pending, room: number): [Effects, bytes: number] {
+  #fitted({ id, entry, run }: Pending, room: number): [Effects, bytes: number] {
     const { writer } = this.#site;
-    const stated = entry.writer === writer ? this.#outbox.stated(entry.sequence, run!) : run!;
+    const stated = entry.writer === writer ? this.#outbox.stated(entry.sequence, id, run!) : run!;
     let fitted!: [Effects, number];
     for (const detail of ["all", "patches", "digests"] as const) {
       const effects = effectsOf(stated, entry, writer, detail);

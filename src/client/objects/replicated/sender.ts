@@ -11,7 +11,7 @@ import {
   setHold,
   storeReceipts,
 } from "./legacy.ts";
-import type { Batch, Outbox, PendingCall } from "./outbox.ts";
+import { type Batch, type Outbox, type PendingCall, statedRun } from "./outbox.ts";
 import { type Pending, type Recorded, takenOver } from "./pending.ts";
 import { identified } from "./replies.ts";
 import { type Answer, hasOnlyDigests } from "./run.ts";
@@ -81,7 +81,7 @@ export class Sender<T extends object> {
       return;
     this.#trials.onSettled(lastCall);
     const isOwn = recorded?.writer === this.#site.writer;
-    batch.answers = (isOwn && batch.runs.find(({ base }) => base === recorded.effects[0])?.steps) || answers;
+    batch.answers = (isOwn && statedRun(batch, id, recorded.effects[0])?.steps) || answers;
     const needsSnapshot = recorded !== undefined && hasOnlyDigests(recorded.effects);
     if (needsSnapshot || this.#needsCheckpoint(batch))
       this.#securing = this.#secure(batch, id, needsSnapshot);

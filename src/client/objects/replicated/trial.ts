@@ -63,7 +63,7 @@ export class Trials<T extends object> {
       !isContended && isWorthIt() && replica.pending.at(-1)?.run !== null ? this.#try(entry).run : null;
     this.#lastCall = replica.runner.calls + batch.calls.length;
     if (run !== null && isWorthIt() && ANNEX_EXPANSION * lengthOf(run, entry) <= MAX_ANNEX_BYTES) {
-      const stated = this.#outbox.stated(batch.sequence, run);
+      const stated = this.#outbox.stated(batch.sequence, null, run);
       entry.annex.effects = effectsOf(stated, entry, writer, "all");
       const bytes = encodeEntry(entry);
       const checkpoint = wantsCheckpoint ? this.#checkpointAfter(stated) : undefined;
