@@ -175,7 +175,7 @@ export interface NodeStatus {
    * serves no keyspace under views.
    */
   readonly leaseMissingMilliseconds?: number;
-  /** The members have confirmed that this node was removed, or replaced by another directory. */
+  /** The members have confirmed that this node is none of them: it was removed, replaced or never known. */
   readonly removed?: true;
   /** Another cluster that looks for a member of this name at this node's address. */
   readonly claimedBy?: OtherCluster;

@@ -147,6 +147,8 @@ export const SINCE = {
   relay: 6,
   /** `.changes` tells which command made each change. */
   remoteCauses: 6,
+  /** The catalog has `removed`. */
+  removedNodes: 6,
   /** A job that is replaced while active gets no further attempt. */
   replacedJobs: 6,
   /** `.expire` drops replies that may hold values, without a further write. */

@@ -8,6 +8,7 @@ import { shortfallsOf } from "./planner/shortfalls.ts";
 import { planSystemVoters } from "./planner/system-voters.ts";
 import { isShadow } from "./shadow.ts";
 import { isExternal } from "../../core/replications.ts";
+import { SINCE } from "../../core/versions.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -20,6 +21,8 @@ import {
   withoutProxies,
 } from "./state.ts";
 import { type Outcome, badRequest, contradiction, noNode } from "./refusal.ts";
+
+const MAX_REMOVED_NODES = 256;
 
 export function foundCluster(catalog: Catalog, nodes: readonly CatalogNode[]): Outcome {
   if (catalog.version > 0) return { changes: {}, detail: "the cluster is founded already" };
@@ -175,8 +178,12 @@ export function forgetNode(catalog: Catalog, id: NodeId): Outcome {
   const node = catalog.nodes.find((candidate) => candidate.id === id);
   if (node === undefined) return { changes: {}, detail: `node ${id} is forgotten already` };
   if (!node.leaving || holdsAnything(catalog, id)) return contradiction(`Node ${id} still holds replicas.`);
+  const removed = [...(catalog.removed ?? []), node.instance].slice(-MAX_REMOVED_NODES);
   return {
-    changes: { nodes: catalog.nodes.filter((candidate) => candidate.id !== id) },
+    changes: {
+      nodes: catalog.nodes.filter((candidate) => candidate.id !== id),
+      ...(clusterVersion(catalog) >= SINCE.removedNodes && { removed }),
+    },
     detail: `${node.name} has left`,
   };
 }

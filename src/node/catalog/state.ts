@@ -186,6 +186,8 @@ export interface Catalog {
   readonly settings?: Partial<Settings>;
   /** Only while the space on some node limits the planner. */
   readonly sizes?: Sizes | null;
+  /** The instances of the nodes that have left most recently, the latest last. */
+  readonly removed?: readonly string[];
   /** Absent until a keyspace is dropped. */
   readonly dropped?: DroppedNumbers;
   /** The command numbers of `default` are to be at least this, as it holds the keys of dropped keyspaces. */
@@ -196,6 +198,8 @@ export interface Catalog {
   readonly quarantine?: QuarantineState;
   /** Absent until a restore closes keys. */
   readonly restoring?: readonly ClosedKeys[];
+  /** The version of the catalog in which each keyspace's last restore ended. */
+  readonly restored?: readonly { readonly keyspace: string; readonly version: number }[];
   /** While set, this cluster is taken for an accidental second one, and refuses writes (lifecycle/claims.ts). */
   readonly yieldsTo?: LargerCluster | null;
   /** An operator has ended that with `clusterId`, so the cluster never yields again. */

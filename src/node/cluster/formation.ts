@@ -101,6 +101,8 @@ type Refused = {
   readonly reason: string;
   /** The cluster does not know that directory any more. */
   readonly expelled?: boolean;
+  /** With `expelled`: as `Catalog.removed`. */
+  readonly removed?: readonly string[];
 };
 
 export type TellHoldings = (
@@ -194,7 +196,7 @@ export class Formation {
   }
 
   #askHoldings(addresses: readonly Address[], heard: (heard: HoldingsHeard) => void): void {
-    const { name, node } = this.#identity;
+    const { name, node, instance } = this.#identity;
     askEach<Address, Holdings | Refused>(
       addresses,
       (address, answer) => this.#call(address, { type: "holdings", name, node }, answer),
@@ -208,7 +210,10 @@ export class Formation {
           else silent.push(`${text(address)}: ${answer?.reason ?? "no answer"}`);
           if (answer?.ok === false && answer.expelled === true) expelled = answer.reason;
         }
-        heard({ answers, silent, expelled });
+        const isRemovalRecorded = [...told.values()].some(
+          (each) => !each.ok && each.removed?.includes(instance),
+        );
+        heard({ answers, silent, expelled, isRemovalRecorded });
       },
     );
   }

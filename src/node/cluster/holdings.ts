@@ -38,6 +38,8 @@ export interface HoldingsHeard {
   readonly silent: readonly string[];
   /** The cluster does not know this directory any more: why. */
   readonly expelled: string | null;
+  /** The cluster remembers that it has removed this very directory. */
+  readonly isRemovalRecorded: boolean;
 }
 
 /** What the member `self` has of the shards of `damaged`, by a current catalog. */

@@ -54,7 +54,7 @@ export function tellHoldings(
     const asker = catalog.nodes.find((node) => (id === null ? node.name === name : node.id === id));
     if (asker === undefined) {
       const reason = `The cluster does not know this directory any more: ${name} was removed, or another directory has taken its place. To join again, start with an empty one.`;
-      answer({ ok: false, reason, expelled: true });
+      answer({ ok: false, reason, expelled: true, ...(catalog.removed && { removed: catalog.removed }) });
     } else if (id === null && running.context.transport.isUp(asker.id)) refuse(`another ${name} is up`);
     else
       answer(holdingsFor(asker.id, running.identity.node, catalog, (group) => running.replicas.get(group)));

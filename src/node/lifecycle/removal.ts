@@ -1,8 +1,11 @@
 /**
  * Finds out that this node has been removed or replaced. The members stop talking to a node as they forget
  * it, so its own catalog may never say so. With `rejoins`, a node that was started after its removal began sets
- * its directory aside and joins as a new member.
+ * its directory aside and joins as a new member. That takes proof of the removal: members that have returned to
+ * old snapshots do not know the node either, and its directory may then have the only copy of later writes.
  */
+import type { NodeId } from "../../core/ids.ts";
+import { SINCE } from "../../core/versions.ts";
 import type { Address } from "../../core/world.ts";
 import { type Formation, type KnownMembers, othersOf } from "../cluster/formation.ts";
 import type { Healing } from "../cluster/healing.ts";
@@ -17,6 +20,8 @@ export class Removal {
   readonly #options: NodeOptions;
   readonly #formation: Formation;
   readonly #healing: Healing;
+  /** The id with which this process has started. Under any other, it has joined by itself. */
+  readonly #firstId: NodeId | null;
   /** This process has run as a member that was not leaving. Its removal is then meant to last. */
   #wasStaying = false;
   #isAsking = false;
@@ -33,13 +38,15 @@ export class Removal {
     this.#options = options;
     this.#formation = formation;
     this.#healing = healing;
+    this.#firstId = state.identity.node;
   }
 
   sweep(running: Running): void {
     const { identity, catalogCurrent, isRemoved } = this.#state;
     const members = running.newestMembers();
     const own = members.find(({ id }) => id === identity.node);
-    if (catalogCurrent && own?.leaving === false) this.#wasStaying = true;
+    if (identity.node !== this.#firstId || (catalogCurrent && own?.leaving === false))
+      this.#wasStaying = true;
     if (own !== undefined || isRemoved || this.#isAsking) return;
     this.#isAsking = true;
     const witnesses: Address[] = [];
@@ -51,11 +58,29 @@ export class Removal {
     };
     this.#formation.askMembers(othersOf({ ...identity, members }, this.#options), hear, () =>
       // A list may be from before this node joined. Holdings are told only after a linearizable read.
-      this.#formation.askHoldings(witnesses, ({ answers, expelled }) => {
+      this.#formation.askHoldings(witnesses, ({ answers, expelled, isRemovalRecorded }) => {
         this.#isAsking = false;
         if (expelled === null || answers.length > 0) return;
-        if (running === this.#state.running && !this.#state.isDamaged) this.#onRemoved(witnesses, isReplaced);
+        if (running !== this.#state.running || this.#state.isDamaged) return;
+        if (isReplaced || isRemovalRecorded || this.#hasLeftUnrecorded(running))
+          this.#onRemoved(witnesses, isReplaced);
+        else this.#onUnknown();
       }),
+    );
+  }
+
+  /** Whether the node's own catalog shows its removal, from a cluster that was too old to record it. */
+  #hasLeftUnrecorded({ context }: Running): boolean {
+    const { catalog, clusterVersion } = context.table();
+    const isStaying = catalog.nodes.some(({ id, leaving }) => id === context.self && !leaving);
+    return clusterVersion < SINCE.removedNodes && context.self < catalog.nextNode && !isStaying;
+  }
+
+  #onUnknown(): void {
+    this.#state.isRemoved = true;
+    this.#context.logger.warn(
+      {},
+      "this node is no member, and the cluster has no record of its removal: its directory may have writes that the others have lost. To join again, start it with an empty directory and --join",
     );
   }
 

@@ -46,20 +46,36 @@ export function whyNeeded(view: ClusterView, name: string): Need | null {
 export const whyNeededForNow = (view: ClusterView, name: string): string | null =>
   needsOf(view, name).find(({ isLasting }) => !isLasting)?.reason ?? null;
 
-/** The same for a node that is not ready. Its current replicas may still be what lets the ready nodes serve. */
+/**
+ * The ready nodes, and the others whose disks are full if that of this node is. Replicas tend to fill up together.
+ * They still serve reads and deletions, and must not wait for each other to be ready.
+ */
+function substitutesFor(view: ClusterView, name: string): ReadonlySet<string> {
+  const full = new Set(
+    view.nodes.flatMap(({ info, status }) => (status?.obstacle?.problem === "disk-full" ? info.name : [])),
+  );
+  return new Set([...readyNodes(view), ...(full.delete(name) ? full : [])]);
+}
+
+/** As `whyNeededForNow`, for a node that is not ready. Its current replicas may still be what lets others serve. */
 export function whyOthersNeed(view: ClusterView, name: string): string | null {
-  if (readyNodes(view).size === 0 || view.shards[0]?.group !== SYSTEM_GROUP) return null;
+  const substitutes = substitutesFor(view, name);
+  if (substitutes.size === 0 || view.shards[0]?.group !== SYSTEM_GROUP) return null;
   const outages = outagesOf(view);
   const served = shardsOf(view, name).filter(
     (shard) =>
-      !outages.has(shard.group) &&
+      (!outages.has(shard.group) || outages.get(shard.group) === "no-room") &&
       shard.replicas.some((replica) => replica.node === name && isCurrent(shard, replica)),
   );
-  return needsOf(view, name, served).find(({ isLasting }) => !isLasting)?.reason ?? null;
+  return needsOf(view, name, served, substitutes).find(({ isLasting }) => !isLasting)?.reason ?? null;
 }
 
-function needsOf(view: ClusterView, name: string, shards = shardsOf(view, name)): readonly Need[] {
-  const ready = readyNodes(view);
+function needsOf(
+  view: ClusterView,
+  name: string,
+  shards = shardsOf(view, name),
+  ready = readyNodes(view),
+): readonly Need[] {
   if (ready.size === 0 || view.shards[0]?.group !== SYSTEM_GROUP)
     return [{ reason: "no node is ready", isLasting: false }];
   return shards.flatMap((shard): Need | [] => {

@@ -17,8 +17,8 @@ class Pods extends Story {
   scale = scaleOf(3);
   readonly #parts = new Map<string, { claim: StopClaim; catchUp: CatchUp }>();
 
-  constructor(protocols: readonly (typeof PROTOCOLS)[number][] = []) {
-    super({ peerVersion: PEER_VERSION, defaultShards: 2, node: { rejoins: true } });
+  constructor(protocols: readonly (typeof PROTOCOLS)[number][] = [], peerVersion = PEER_VERSION) {
+    super({ peerVersion, defaultShards: 2, node: { rejoins: true } });
     for (const name of FOUNDERS) this.#serve(name);
     for (const replication of protocols) {
       this.createKeyspace({ name: replication, replication, shards: 2 });
@@ -175,6 +175,51 @@ describe("a terminating pod", () => {
     expect(await pods.after(10_000)).toHaveLength(left);
   });
 
+  test("that is denied the scale waits while a pod that stays needs it", async () => {
+    const pods = new Pods();
+    pods.scale = { type: "denied", problem: "HTTP 403" };
+    pods.host("n1").crash();
+    pods.terminate("n3");
+    expect(await pods.after(35_000)).toEqual(["n2", "n3"]);
+    pods.terminate("n2");
+    expect(await pods.after(35_000)).toEqual([]);
+  });
+
+  test.each([[["n3"]], [FOUNDERS]])(
+    "waits while reads need it, though the disks of %j are full",
+    async (full) => {
+      const pods = new Pods();
+      pods.do("n1", "set key kept");
+      for (const { disk } of full.map((name) => pods.host(name))) disk.setCapacity(disk.used() + 1_000_000);
+      pods.host("n1").crash();
+      pods.pass(5000);
+      expect(pods.statusOf("n3").obstacle?.problem).toBe("disk-full");
+      pods.terminate("n3");
+      expect(await pods.after(5000)).toEqual(["n2", "n3"]);
+      expect(pods.do("n2", "get key")).toBe("kept");
+      pods.start("n1");
+      expect(await pods.after(8000)).toEqual(["n1", "n2"]);
+    },
+  );
+
+  test("whose disk is slow waits while a shard needs it", async () => {
+    const pods = new Pods();
+    await pods.grow();
+    const { replicas } = pods.host("n1").node!.shards()[0]!;
+    const [slow, down, other] = pods.statusOf("n1").nodes.filter(({ id }) => replicas.includes(id));
+    pods.host(down!.name).crash();
+    pods.host(slow!.name).disk.setDelay(300);
+    for (let turn = 0; turn < 80; turn++) {
+      pods.ask(other!.name, `set key${turn} value`);
+      pods.pass(100);
+    }
+    expect(pods.statusOf(slow!.name).obstacle?.problem).toBe("disk-slow");
+    pods.terminate(slow!.name);
+    expect(await pods.after(8000)).toContain(slow!.name);
+    pods.start(down!.name);
+    expect(await pods.after(15_000)).not.toContain(slow!.name);
+  });
+
   test("stays a member if it is a founder or within the scale", async () => {
     const pods = new Pods();
     await pods.grow();
@@ -233,6 +278,45 @@ describe("scaling", () => {
     await nextTurn();
     expect(await pods.after(15_000)).not.toContain("n5");
     expect(pods.members).not.toContain("n5");
+  });
+
+  test("down removes a node that has only just joined, and it does not join again", async () => {
+    const pods = new Pods();
+    pods.start("n4");
+    await pods.caughtUp("n4");
+    const node = pods.host("n4").node!;
+    pods.terminate("n4");
+    expect(await pods.after(10_000)).toEqual(FOUNDERS);
+    expect(node.inquiries.self).toBe(4);
+  });
+
+  test("up takes back a node that left before the upgrade was finished", async () => {
+    const pods = new Pods([], 5);
+    await pods.grow();
+    pods.scale = scaleOf(4);
+    pods.terminate("n5");
+    expect(await pods.after(15_000)).not.toContain("n5");
+    pods.start("n5");
+    await pods.after(10_000);
+    expect(pods.members).toContain("n5");
+  });
+
+  test("keeps the directory of a node that the cluster never knew, even if another with its id was removed", async () => {
+    const pods = new Pods();
+    const snapshots = FOUNDERS.map((name) => pods.host(name).copyDirectory());
+    pods.start("n4");
+    await pods.caughtUp("n4");
+    for (const host of pods.cluster.hosts) host.crash();
+    for (const restore of snapshots) restore();
+    pods.start(...FOUNDERS, "n5");
+    await pods.caughtUp("n5");
+    expect(pods.statusOf("n5").id).toBe(4);
+    pods.terminate("n5");
+    expect(await pods.after(15_000)).toEqual(FOUNDERS);
+    pods.start("n4");
+    await pods.after(15_000);
+    expect(pods.statusOf("n4")).toMatchObject({ id: 4, removed: true });
+    expect(pods.members).toEqual(FOUNDERS);
   });
 
   test("does not take back a running node that an operator has removed", async () => {

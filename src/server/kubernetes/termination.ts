@@ -3,6 +3,7 @@
  * grace period is the only limit.
  */
 import type { AdminResult } from "../../api/admin.ts";
+import type { Obstacle } from "../../api/status.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Clock, Logger, Random } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
@@ -13,9 +14,12 @@ import type { Scale } from "./stateful-set.ts";
 const POLL_MS = 1000;
 /** For how long the API may fail before the node decides without it. */
 const API_TIMEOUT_MS = 30_000;
+const TERMINATING_TOPIC = "terminating";
+/** These keep a node from being ready, while its replicas may vote. */
+const VOTES_DESPITE: readonly Obstacle["problem"][] = ["starting", "no-leader", "disk-slow", "disk-full"];
 
 export interface Pod {
-  readonly node: Pick<KvorumNode, "status" | "admin">;
+  readonly node: Pick<KvorumNode, "status" | "admin" | "inquiries">;
   readonly claim: StopClaim;
   /** Founders never leave: new pods join through them, and shards need their majority. */
   readonly isFounder: boolean;
@@ -29,6 +33,7 @@ export interface Pod {
 
 export async function untilPodMayStop(pod: Pod): Promise<void> {
   const { clock, random, log } = pod;
+  pod.node.inquiries.serve(TERMINATING_TOPIC, () => true);
   let knownAt = clock.now();
   let logged: string | null = null;
   let warned: string | null = null;
@@ -59,7 +64,7 @@ async function advance(
   if (removed === true || (id === null && storage.healing === undefined)) return null;
   if (scale.type === "known" && scale.replicas === 0) return null;
   // Uninstalling deletes the pods' role too. The last ones would wait for those that are gone for good.
-  if (scale.type === "denied" && unknownFor >= API_TIMEOUT_MS) return null;
+  if (scale.type === "denied" && unknownFor >= API_TIMEOUT_MS && (await areAllTerminating(node))) return null;
   if (nodes.find((info) => info.id === id)?.leaving === true) return "its replicas move to other nodes";
   if (!isFounder && scale.type !== "known" && unknownFor < API_TIMEOUT_MS)
     return "it is not known whether the StatefulSet has shrunk";
@@ -70,9 +75,15 @@ async function advance(
     return result.ok ? "its replicas move to other nodes" : `it cannot leave: ${result.message}`;
   }
   if (obstacle === null) return claim.take(whyNeededForNow);
-  // One shard without a leader keeps a restarted node from being ready, while it votes in all the others.
-  const mayVote = id !== null && (obstacle.problem === "starting" || obstacle.problem === "no-leader");
-  return mayVote ? claim.take(whyOthersNeed) : null;
+  return id !== null && VOTES_DESPITE.includes(obstacle.problem) ? claim.take(whyOthersNeed) : null;
+}
+
+async function areAllTerminating(node: Pod["node"]): Promise<boolean> {
+  const running = node.status().nodes.filter(({ up }) => up);
+  const answers = await Promise.all(
+    running.map(({ id }) => new Promise((done) => node.inquiries.ask(id, TERMINATING_TOPIC, null, done))),
+  );
+  return answers.every((answer) => answer === true);
 }
 
 const ordinalOf = (name: string): number => Number(/\d+$/.exec(name)?.[0]);
