@@ -256,6 +256,28 @@ test("--replace takes a backup of half-replaced keys only by its id", async () =
   expect(await send("mget a b")).toEqual([null, "saved"]);
 });
 
+test("--replace takes a moment of half-replaced keys only by its exact time", async () => {
+  const { cli, send, env } = await start();
+  const replace = "restore backups-moment --keyspace default --replace";
+  await send("mset a saved b saved");
+  const { run, printed, signal } = fakeProcess({ env });
+  const ended = run(...wordsOf("backup backups-moment --follow --resolution 100ms"));
+  onTestFinished(() => signal("SIGTERM"));
+  await printed(/^backup /);
+  loseOneChunk(() => Promise.reject(new BackupError("killed", "")));
+  await expect(cli(`${replace} --prefix a --retry-for 1ms`)).rejects.toThrow("incomplete");
+  const aside = `restore backups-moment --keyspace default --as aside --at ${new Date().toISOString()} --dry-run`;
+  await expect.poll(() => cli(aside).catch(String)).toContain("would restore");
+  signal("SIGTERM");
+  await ended;
+  await cli(`${replace} --prefix a`);
+  const refusal = await cli(replace).catch(String);
+  expect(refusal).toContain("may lack keys; nothing was changed");
+  expect(await send("mget a b")).toEqual(["saved", "saved"]);
+  expect(await cli(`${replace} --at ${refusal.trim().split(/\s/).at(-1)!}`)).toContain("may lack keys");
+  expect(await send("mget a b")).toEqual([null, "saved"]);
+});
+
 test("a database is restored by itself, and a prefix alone means database 0", async () => {
   const { cli, send } = await start();
   for (const line of ["set user:a 0", "select 1", "set user:a 1"]) await send(line);

@@ -82,6 +82,7 @@ export async function withCluster<T>(
       release: (cut) => post("backup/release", { cut }),
       inspect: (keyspace, prefix, regions) =>
         post("restore/inspect", { keyspace, prefix, ...(regions && { regions }) }),
+      disks: (keyspace, prefix) => post("restore/disks", { keyspace, prefix }),
       create: (spec) => post("restore/create", spec),
       close: (keys) => post("restore/close", keys),
       open: (keys) => post("restore/open", keys),

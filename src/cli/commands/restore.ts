@@ -188,8 +188,8 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           };
           const restore = new Restore(cluster, chunks, plan, session);
           await restore.check();
-          // The changes that follow a backup bring the rest of the keys.
-          if (replace && point.time === point.manifest.time && at !== backup.id) checkComplete(manifest);
+          const exactly = point.time === point.manifest.time ? backup.id : backup.time;
+          if (replace && at !== exactly) checkComplete(manifest, exactly);
           const names = [...new Set(plan.transfers.map(({ into }) => into.name))];
           if (flags.dryRun === true)
             return report(

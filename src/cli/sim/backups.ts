@@ -1,10 +1,10 @@
 /** Runs the server's code for backups and restores on simulated nodes. Only HTTP and the files are left out. */
 import type { Node } from "../../node/node.ts";
-import type { Supervision } from "../../server/backup/attempts.ts";
+import { type Supervision, withRetries } from "../../server/backup/attempts.ts";
 import { Backups } from "../../server/backup/cluster/backups.ts";
 import { Holder } from "../../server/backup/cluster/holder.ts";
 import { Restores } from "../../server/backup/cluster/restores.ts";
-import { Interruption } from "../../server/backup/errors.ts";
+import { Interruption, NoRoom } from "../../server/backup/errors.ts";
 import { floorOf } from "../../server/backup/fencing.ts";
 import type { Sink } from "../../server/backup/repository/repository.ts";
 import { type ChunkSource, Restore } from "../../server/backup/restore.ts";
@@ -85,7 +85,12 @@ export function simulatedBackups(scene: Scene): BackUp {
       const floor = floorOf(manifest, Date.now());
       const plan = { manifest, transfers, floor, code: false, users: false, merges: false, replaces };
       const restore = new Restore(restores, chunks, plan, supervision);
-      await restore.check();
+      // The operator waits for a full disk to be healed.
+      await withRetries(supervision, () =>
+        restore.check().catch((error: unknown) => {
+          throw error instanceof NoRoom ? new Interruption(error.message) : error;
+        }),
+      );
       await restore.run();
     };
     return { keys: manifest.keyspaces[0]!.keys, restore: restoreAs };

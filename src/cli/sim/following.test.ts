@@ -1,9 +1,10 @@
 /** Follows a simulated cluster under load and faults, and compares the replayed log with a backup taken at the end. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import type { AdminRequest } from "../../api/admin.ts";
 import type { Replication } from "../../core/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
+import { Cutter } from "../../server/backup/cluster/cut.ts";
 import type { BackupEndpoint } from "../../server/backup/endpoint.ts";
 import { Follower } from "../../server/backup/follower.ts";
 import type { Manifest } from "../../server/backup/repository/manifest.ts";
@@ -149,6 +150,47 @@ test("a log goes on when keyspaces are created and dropped, and says what it lac
   expect(contentOf(replayed, "p")).toEqual([[1, expect.anything()]]);
   expect(replayed.notes.join()).toMatch(/^q was created .*,p was dropped [^,]*$/);
   expect(story.follower.complete).toBeLessThan(story.follower.reached);
+});
+
+const REPLACED = [{ keyspace: "p", prefix: "", replacedWith: 1 }];
+
+test.each([
+  ["is unfinished", true],
+  ["has ended", false],
+  ["has ended with a drop", true],
+] as const)("a moment at which a restore %s is noted as half restored: %s", async (fate, isNoted) => {
+  const story = new Followed("raft");
+  const [replayed] = await story.through(async () => {
+    await story.endpoints.restores.close(REPLACED);
+    await story.moments(2);
+    if (fate === "has ended") await story.endpoints.restores.open(REPLACED);
+    if (fate === "has ended with a drop") await story.change({ type: "keyspace-drop", name: "p" });
+  });
+  expect(replayed.notes.filter((note) => note.includes("restored"))).toEqual(
+    isNoted ? ["p was being restored, and may lack keys"] : [],
+  );
+});
+
+test("a backup and a moment are noted as half restored if a whole restore passes while they are taken", async () => {
+  const story = new Followed("raft");
+  const { backups, restores } = story.endpoints;
+  const spies = [vi.spyOn(Cutter.prototype, "ordered"), vi.spyOn(Cutter.prototype, "moment")] as const;
+  onTestFinished(() => spies.forEach((spy) => spy.mockRestore()));
+  const restore = (): Promise<void> => restores.close(REPLACED).then(() => restores.open(REPLACED));
+  await story.through(async () => {
+    await story.follower.stop();
+    spies[0].mockImplementationOnce(function (this: Cutter, ...args) {
+      return restore().then(() => this.ordered(...args));
+    });
+    const { feed, cursor, notes } = await backups.cut({ keyspaces: [], attempt: 1, follow: true });
+    expect(notes).toEqual(["p was being restored, and may lack keys"]);
+    const whole = await backups.changes(feed!, cursor);
+    spies[1].mockImplementationOnce(function (this: Cutter, ...args) {
+      return restore().then(() => this.moment(...args));
+    });
+    const half = await backups.changes(feed!, whole.cursor);
+    expect([cursor, whole.cursor, half.cursor].map((each) => each!.halfRestored)).toEqual([["p"], [], ["p"]]);
+  });
 });
 
 test("a log ends when a new keyspace takes keys out of default", async () => {

@@ -44,11 +44,28 @@ export function changeRestoring(catalog: Catalog, { type, keys }: RestoreCommand
   const after = type === "restore-close" ? [...others, ...keys] : others;
   if (after.length > MAX_CLOSED) return contradiction("Too many restores are unfinished (kvorum doctor).");
   return {
-    changes: { restoring: after },
+    changes: { restoring: after, ...(type === "restore-open" && { restored: withEnded(catalog, keys) }) },
     detail: "the keys that are being restored",
     catalogVersion: version + 1,
   };
 }
+
+function withEnded(catalog: Catalog, opened: readonly ClosedKeys[]): NonNullable<Catalog["restored"]> {
+  const versions = new Map(catalog.restored?.map(({ keyspace, version }) => [keyspace, version]));
+  for (const { keyspace } of opened) versions.set(keyspace, catalog.version + 1);
+  return catalog.keyspaces.flatMap(({ name }) =>
+    versions.has(name) ? { keyspace: name, version: versions.get(name)! } : [],
+  );
+}
+
+/** Whether a restore of the keyspace was unfinished in any version of the catalog from `since` on. */
+export const wasRestoring = (
+  { restoring = [], restored = [] }: Catalog,
+  name: string,
+  since: number,
+): boolean =>
+  restoring.some(({ keyspace }) => keyspace === name) ||
+  restored.some(({ keyspace, version }) => keyspace === name && version > since);
 
 /** Whether a new keyspace, which no restore expects, would own keys that are on their way to `default`. */
 const wouldHide = (restoring: readonly ClosedKeys[], name: string): boolean =>

@@ -12,6 +12,8 @@ export const MEASURE_TOPIC = "sizes-measure";
 export const REPORT_TOPIC = "sizes-report";
 /** Tells the system group's leader that a node is nearly full. */
 export const PRESSURE_TOPIC = "sizes-pressure";
+/** Asks a node for its free bytes above the reserve. */
+export const ROOM_TOPIC = "sizes-room";
 
 const SWEEPS_PER_CHECK = 10;
 
@@ -27,6 +29,9 @@ export class SizeReporter {
     this.#node = node;
     this.#state = state;
     this.#space = space;
+    node.inquiries.serve(ROOM_TOPIC, () =>
+      space.isFull ? 0 : Math.max(0, Math.min(space.room, Number.MAX_SAFE_INTEGER)),
+    );
     node.inquiries.serve<NodeId>(MEASURE_TOPIC, (asker) => {
       const isMeasuring = this.#asker !== null;
       this.#asker = asker;

@@ -12,6 +12,8 @@ export const META = "";
 
 /** A pseudo group, whose records have as their ids what a restore of any later moment must tell. */
 export const NOTES = 0;
+/** The record space in `NOTES` of those that no longer hold. */
+export const WITHDRAWN = "withdrawn";
 
 const ENOUGH_BYTES = 256 * 1024;
 

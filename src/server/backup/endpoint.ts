@@ -30,6 +30,7 @@ export const cursorSchema = z
       z.object({ name: z.string(), replication: z.string(), shards: z.array(shardCursorSchema) }),
     ),
     others: z.array(z.string()).meta({ description: "Keyspaces that are known, and not followed." }),
+    halfRestored: z.array(z.string()).meta({ description: "Keyspaces that a restore was writing." }),
   })
   .meta({ description: "How far a feed has come. With it, any node can continue the feed." });
 
@@ -120,6 +121,15 @@ export const targetSchema = z.object({
     .meta({ description: "For `default`: the keyspaces that own a prefix." }),
 });
 
+export const diskSchema = z.object({
+  node: z.string(),
+  room: z.number().meta({ description: "Free bytes above the reserve." }),
+  share: z
+    .number()
+    .nullable()
+    .meta({ description: "Of the keyspace's shards. Null: it does not exist yet." }),
+});
+
 export const closedKeysSchema = z.array(
   z.strictObject({
     keyspace: z.string().max(63),
@@ -162,6 +172,7 @@ export type Changes = z.infer<typeof changesSchema>;
 export type Destination = z.infer<typeof destinationSchema>;
 export type Alarms = z.infer<typeof alarmsSchema>;
 export type Target = z.infer<typeof targetSchema>;
+export type TargetDisk = z.infer<typeof diskSchema>;
 export type Selection = z.infer<typeof selectionSchema>;
 export type Cleared = z.infer<typeof clearedSchema>;
 export type Tally = z.infer<typeof tallySchema>;
@@ -194,6 +205,8 @@ export interface RestoreEndpoint {
    * keyspace is missing and the cluster cannot meet that.
    */
   inspect(keyspace: string, prefix: string, regions?: readonly string[]): Promise<Target>;
+  /** The disks of the running nodes that would store these keys. None once their replacement has begun. */
+  disks(keyspace: string, prefix: string): Promise<TargetDisk[]>;
   /**
    * Creates the keyspace unless it exists, with as many replicas as the cluster accepts. Returns its actual
    * spec.

@@ -12,6 +12,9 @@ export class BackupError extends Error {
 /** A backup is encrypted with another key than the given one, or only one of the two has a key. */
 export class KeyMismatch extends BackupError {}
 
+/** A node lacks the disk space for a replacement, which has therefore not begun. */
+export class NoRoom extends BackupError {}
+
 /**
  * A server that stores backups has refused a request, or has failed until the retries ran out. This is no
  * `BackupError`, since it must never be taken for damage.

@@ -5,8 +5,9 @@
 import { inParallel, sleepUnlessAborted } from "./attempts.ts";
 import type { ChangeLogWriter } from "./repository/change-log.ts";
 import type { BackupEndpoint, Changes, Cursor, Cut } from "./endpoint.ts";
-import { type Change, encodeChanges, NOTES } from "./changes.ts";
+import { type Change, encodeChanges, NOTES, WITHDRAWN } from "./changes.ts";
 import { Interruption } from "./errors.ts";
+import { halfRestoredNote } from "./replacing.ts";
 import { releaseCut } from "./take.ts";
 
 const SHARDS_AT_ONCE = 8;
@@ -17,6 +18,9 @@ const RETRY_MS = 250;
 const GIVE_UP_MS = 60_000;
 
 type Log = Pick<ChangeLogWriter, "add" | "moment" | "close">;
+
+const restoresOnlyIn = (one: Cursor | undefined, other: Cursor | undefined): string[] =>
+  (one?.halfRestored ?? []).filter((name) => !other?.halfRestored.includes(name)).map(halfRestoredNote);
 
 export class Follower {
   /** Null if it was stopped; otherwise why it could not go on. */
@@ -79,12 +83,11 @@ export class Follower {
   async #store(time: number, { parts, cursor, notes = [] }: Changes): Promise<void> {
     // Fetch everything first: the next attempt would not complete half a step of a keyspace that is gone by then.
     const chunks = await inParallel(parts, SHARDS_AT_ONCE, (part) => this.#fetch(part));
-    chunks.push([
-      ...encodeChanges(
-        NOTES,
-        notes.map((note): Change => ["", note, null]),
-      ),
-    ]);
+    const noted = [
+      ...[...notes, ...restoresOnlyIn(cursor, this.#cursor)].map((note): Change => ["", note, null]),
+      ...restoresOnlyIn(this.#cursor, cursor).map((note): Change => [WITHDRAWN, note, null]),
+    ];
+    chunks.push([...encodeChanges(NOTES, noted)]);
     await inParallel(chunks, SHARDS_AT_ONCE, async (ofShard) => {
       for (const chunk of ofShard) await this.#log.add(chunk);
     });

@@ -1,4 +1,5 @@
 /** What must hold before a restore removes anything, and while a replacement is unfinished. */
+import { sizeOfPiece } from "../../data/engine/backup-pieces.ts";
 import { decodeChunk } from "./chunks.ts";
 import type { Target } from "./endpoint.ts";
 import { BackupError } from "./errors.ts";
@@ -8,24 +9,28 @@ export interface KeySurvey {
   readonly keys: number;
   /** The length of the longest key. */
   readonly longest: number;
+  /** The bytes in each shard. */
+  readonly sizes: readonly number[];
 }
 
 /** Decodes all chunks. `nameOf` gives a key's name at its destination, or null if it is not restored. */
 export async function surveyKeys(
-  chunks: AsyncIterable<Uint8Array>,
+  shards: readonly AsyncIterable<Uint8Array>[],
   nameOf: (key: string) => string | null,
   signal: AbortSignal,
 ): Promise<KeySurvey> {
-  const survey = { keys: 0, longest: 0 };
-  for await (const chunk of chunks) {
-    signal.throwIfAborted();
-    for (const { key, header } of decodeChunk(chunk)) {
-      const name = header === null ? null : nameOf(key);
-      if (name === null) continue;
-      survey.keys++;
-      survey.longest = Math.max(survey.longest, name.length);
+  const survey = { keys: 0, longest: 0, sizes: shards.map(() => 0) };
+  for (const [at, chunks] of shards.entries())
+    for await (const chunk of chunks) {
+      signal.throwIfAborted();
+      for (const piece of decodeChunk(chunk)) {
+        const name = nameOf(piece.key);
+        if (name === null) continue;
+        if (piece.header !== null) survey.keys++;
+        survey.longest = Math.max(survey.longest, name.length);
+        survey.sizes[at]! += sizeOfPiece(piece);
+      }
     }
-  }
   return survey;
 }
 
@@ -33,13 +38,13 @@ export async function surveyKeys(
 export const halfRestoredNote = (keyspace: string): string =>
   `${keyspace} was being restored, and may lack keys`;
 
-/** A scheduled backup may have caught an earlier replacement with its keys removed. */
-export function checkComplete({ id, keyspaces, notes }: Manifest): void {
+/** A backup or a moment may have caught an earlier replacement with its keys removed. `at` names it exactly. */
+export function checkComplete({ keyspaces, notes }: Manifest, at: string): void {
   const note = keyspaces.map(({ spec }) => halfRestoredNote(spec.name)).find((each) => notes.includes(each));
   if (note === undefined) return;
   throw new BackupError(
-    `in this backup, ${note}; nothing was changed`,
-    `Choose another one with --at (kvorum backup list), or accept this one with --at ${id}`,
+    `at that moment, ${note}; nothing was changed`,
+    `Choose another one with --at (kvorum backup list), or accept this one with --at ${at}`,
   );
 }
 

@@ -6,7 +6,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Supervision } from "./attempts.ts";
-import { type Change, decodeChanges, groupOfChanges, META, NOTES } from "./changes.ts";
+import { type Change, decodeChanges, groupOfChanges, META, NOTES, WITHDRAWN } from "./changes.ts";
 import { decodeChunk } from "./chunks.ts";
 import { BackupError } from "./errors.ts";
 import { type Manifest, type SavedKeyspace, sha256, timeText } from "./repository/manifest.ts";
@@ -100,17 +100,20 @@ class Replay {
 
   async run(level: Level, manifest: Manifest, time: number): Promise<Manifest> {
     for (const saved of manifest.keyspaces) await this.#rebuild(level, saved);
-    const notes = [...manifest.notes];
+    const notes = new Set(manifest.notes);
     for await (const chunk of this.#source.changes(manifest)!.chunksUpTo(time)) {
       this.#progress("applying changes");
-      if (groupOfChanges(chunk) === NOTES) notes.push(...decodeChanges(chunk).map(([, note]) => note));
-      else await this.#shards.get(groupOfChanges(chunk))?.apply(decodeChanges(chunk));
+      if (groupOfChanges(chunk) === NOTES) {
+        for (const [space, note] of decodeChanges(chunk))
+          if (space === WITHDRAWN) notes.delete(note);
+          else notes.add(note);
+      } else await this.#shards.get(groupOfChanges(chunk))?.apply(decodeChanges(chunk));
     }
     const keyspaces: SavedKeyspace[] = [];
     for (const saved of manifest.keyspaces) {
       if (saved.origins === undefined) {
         const { name, replication } = saved.spec;
-        notes.push(
+        notes.add(
           `${name} is as of ${timeText(manifest.time)}: changes of ${replication} keyspaces are not kept`,
         );
         await this.#copy(saved.shards.flat());
@@ -118,7 +121,7 @@ class Replay {
       keyspaces.push(saved.origins === undefined ? saved : await this.#save(saved));
     }
     await this.#copy(manifest.code);
-    return { ...manifest, time, keyspaces, notes };
+    return { ...manifest, time, keyspaces, notes: [...notes] };
   }
 
   async #rebuild(level: Level, { spec, shards, origins = [] }: SavedKeyspace): Promise<void> {

@@ -406,6 +406,46 @@ describe("a restore that replaces", () => {
     expect(story.do("n1", "get p:new")).toBe("v");
   });
 
+  test("removes nothing if the disks take only deletions", async () => {
+    const story = await changed("raft");
+    for (const { disk } of story.cluster.hosts) disk.setCapacity(disk.used() + 1_000_000);
+    story.pass(3000);
+    await expect(story.restore({ replaces })).rejects.toThrow(/disk of n1 .* nothing was changed/);
+    expect(story.do("n1", "get p:k")).toBe("later");
+  });
+
+  test("needs room for the selected keys at every replica, unless it has begun", async () => {
+    const story = new Scene(3);
+    story.do("n1", `mset small saved large ${"v".repeat(400_000)}`);
+    await story.backUp("default");
+    story.do("n1", "mset small later large later");
+    const { disk } = story.host("n3");
+    const leaveRoom = async (bytes: number): Promise<void> => {
+      disk.setCapacity(2 ** 40);
+      story.pass(3000);
+      const disks = await passing(story.cluster, new Restores(story.host("n1").node!).disks("other", ""));
+      disk.setCapacity(2 ** 40 - disks[2]!.room + bytes);
+      story.pass(3000);
+    };
+    await leaveRoom(300_000);
+    await expect(story.restore({ replaces })).rejects.toThrow("disk of n3");
+    await story.restore({ replaces, prefix: "small" });
+    expect(story.do("n1", "mget small large")).toEqual(["saved", "later"]);
+    await leaveRoom(1_000_000);
+    await expect(story.restore({ replaces }, "open")).rejects.toThrow("killed");
+    await leaveRoom(700_000);
+    await story.restore({ replaces });
+    expect(story.do("n1", "strlen large")).toBe(400_000);
+  });
+
+  test("interrupts a backup of a paxos keyspace, which is read key by key", async () => {
+    const story = await changed("paxos", 1);
+    const backups = new Backups(new Holder(story.host("n1").node!));
+    const { id } = await passing(story.cluster, backups.cut({ keyspaces: ["p"], attempt: 1 }));
+    await expect(story.restore({ replaces }, "keys")).rejects.toThrow("killed");
+    await expect(passing(story.cluster, backups.chunk(id, 0, 0))).rejects.toThrow("a restore of p has begun");
+  });
+
   test("spares a keyspace that has left default, unless its prefix is named", async () => {
     const story = new Scene();
     story.do("n1", "mset p:k saved k saved");

@@ -27,6 +27,7 @@ import { BackupError, Interruption } from "./errors.ts";
 import { HIGHEST_FLOOR } from "./fencing.ts";
 import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./repository/manifest.ts";
 import type { Repository } from "./repository/repository.ts";
+import { checkRoom, type Demand } from "./room.ts";
 import { checkFit, sizeOfKeys } from "./size-limit.ts";
 import { plural } from "../../core/plural.ts";
 import { typeName } from "../../data/engine/header.ts";
@@ -136,6 +137,8 @@ export class Restore {
   readonly #hints = new Map<string, Alarms["hints"]>();
   /** The keyspaces whose keys `#divert` has looked for. */
   readonly #searched = new Set<string>();
+  /** Of the transfers that were surveyed: the bytes in each shard of the backup. */
+  readonly #sizes = new Map<Transfer, readonly number[]>();
   #bytesDone = 0;
   #hasOpened = false;
   readonly #limitNotes: string[] = [];
@@ -166,6 +169,8 @@ export class Restore {
       await this.#checkSize(this.#transfers[at]!, target);
       await this.#divert(this.#transfers[at]!, target.others ?? []);
     }
+    if (this.#replaces && (await this.#inspectAll()).some(({ hasKeys }) => hasKeys))
+      checkRoom(await inParallel(this.#transfers, 1, (transfer) => this.#demandOf(transfer)));
   }
 
   /** Whether all keys are back and open to clients. Alarms and users come after that. */
@@ -197,11 +202,12 @@ export class Restore {
 
   /** Throws what would otherwise stop a replacement halfway. Returns the number of keys in the backup. */
   async #survey(transfer: Transfer): Promise<number> {
-    const { keys, longest } = await surveyKeys(
-      this.#repository.getAll(transfer.saved.shards.flat()),
+    const { keys, longest, sizes } = await surveyKeys(
+      transfer.saved.shards.map((hashes) => this.#repository.getAll(hashes)),
       (key) => (isSelected(transfer, key) ? renamed(transfer, key) : null),
       this.#supervision.signal,
     );
+    this.#sizes.set(transfer, sizes);
     const { spec } = await this.#inspect(transfer);
     checkKeyLength(spec ?? transfer.into, longest);
     if (spec !== null && this.#replaces) await this.#withRetries(() => this.#endpoint.converge(spec.name));
@@ -218,6 +224,12 @@ export class Restore {
     const savedMaxBytes = saved.spec.limits.maxBytes ?? 0;
     const note = checkFit({ name, maxBytes, eviction, savedMaxBytes, bytes, hasOtherKeys });
     if (note !== null) this.#limitNotes.push(note);
+  }
+
+  async #demandOf(transfer: Transfer): Promise<Demand> {
+    const { keyspace, prefix } = keysOf(transfer);
+    const disks = await this.#withRetries(() => this.#endpoint.disks(keyspace, prefix));
+    return { sizes: this.#sizes.get(transfer) ?? [], replicas: transfer.into.replicas, disks };
   }
 
   #inspectAll(): Promise<Target[]> {
@@ -280,10 +292,14 @@ export class Restore {
           this.#leftOut.push(diverted);
           continue;
         }
-        if (this.#replaces) await this.#survey(diverted);
         const target = await this.#inspect(diverted);
         await this.#checkSize(diverted, target);
-        if (target.spec !== null) this.#transfers.push({ ...diverted, into: target.spec });
+        if (target.spec === null) continue;
+        const added = { ...diverted, into: target.spec };
+        if (this.#replaces) await this.#survey(added);
+        // A replacement diverts all keys of a transfer, or none.
+        this.#sizes.delete(transfer);
+        this.#transfers.push(added);
       }
     }
   }

@@ -12,6 +12,7 @@ import {
   cutRequestSchema,
   cutSchema,
   destinationSchema,
+  diskSchema,
   finishedSchema,
   reachedSchema,
   selectionSchema,
@@ -118,6 +119,12 @@ export const BACKUP_ROUTES: readonly Route[] = [
     input: z.strictObject({ keyspace: z.string(), prefix: z.string(), regions: specSchema.shape.regions }),
     answer: targetSchema,
     run: ({ restores }, { keyspace, prefix, regions }) => restores.inspect(keyspace, prefix, regions),
+  }),
+  post("restore/disks", {
+    summary: "The free space of the nodes that would store replaced keys",
+    input: z.strictObject({ keyspace: z.string(), prefix: z.string() }),
+    answer: z.array(diskSchema),
+    run: ({ restores }, { keyspace, prefix }) => restores.disks(keyspace, prefix),
   }),
   post("restore/create", {
     summary: "Create a keyspace of a backup unless it exists",

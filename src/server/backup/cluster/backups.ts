@@ -16,7 +16,8 @@ import type { FinishedBackup, ReachedMoment } from "../../../api/backups.ts";
 import { contextOfMeta } from "../../../data/merging/meta.ts";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { openHandovers } from "../../../node/catalog/handovers.ts";
-import { clusterVersion, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { wasRestoring } from "../../../node/catalog/restoring.ts";
+import { type Catalog, clusterVersion, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { REACHED_TOPIC } from "../../../node/backup/progress.ts";
 import { CursorFeed, firstCursor } from "./cursor-feed.ts";
 import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, keysOf, randomBase } from "./cut.ts";
@@ -155,6 +156,8 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
   ): Promise<{ cut: Cut; feed: Feed }> {
     const { node } = this.#holder;
     const chosen = await this.#choose(names);
+    const before = accessOf(node).catalog;
+    const hasCursor = follow && this.#has(SINCE.standbyJournals);
     if (follow && names.length > 0 && chosen.every(({ replication }) => promisesOf(replication).perKey))
       throw new BackupError(
         "the changes of paxos keyspaces cannot be followed",
@@ -186,7 +189,7 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
         const shards = merges
           ? replicas.map(mergingChunks)
           : perKey
-            ? keyspace.shardList.map((shard) => agreedChunks(node, shard))
+            ? keyspace.shardList.map((shard) => this.#agreedChunks(shard, before))
             : orderedChunks(own);
         // Shards without a log have no snapshot that tells how far they have counted.
         const reported = perKey
@@ -209,8 +212,13 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
     const checkKeyspaces = async (): Promise<void> => {
       if (shapeOf(await this.#choose(names)) !== shapeOf(chosen))
         throw new Interruption("a keyspace was created, dropped, migrated or given more shards");
+      // Only a cursor can mark moments, and a log that began before the upgrade has none.
+      if (follow && !hasCursor) for (const keyspace of chosen) this.#checkNoNewRestore(keyspace.name, before);
     };
     await checkKeyspaces();
+    const halfRestored = keyspaces
+      .map(({ spec }) => spec.name)
+      .filter((each) => wasRestoring(accessOf(node).catalog, each, before.version));
 
     const whole = names.length === 0;
     const home = whole ? snapshots.find(({ shard }) => shard.keyspace === DEFAULT_KEYSPACE) : undefined;
@@ -221,14 +229,15 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
       version,
       whole,
       pauseMilliseconds,
-      notes: [...notes, ...this.#halfRestored(keyspaces.map(({ spec }) => spec.name))],
+      notes: [...notes, ...halfRestored.map(halfRestoredNote)],
       users: whole ? usersSchema.parse(node.users()) : [],
       keyspaces,
       code: home === undefined ? null : partOf(home.read({ type: "code" })),
     };
     const feed = new Feed(cutter, snapshots, merging, checkKeyspaces);
-    if (!follow || !this.#has(SINCE.standbyJournals)) return { cut, feed };
-    return { cut: { ...cut, cursor: firstCursor(cut, chosen, [...snapshots, ...merging]) }, feed };
+    if (!hasCursor) return { cut, feed };
+    const cursor = firstCursor({ time, whole, halfRestored }, chosen, [...snapshots, ...merging]);
+    return { cut: { ...cut, cursor }, feed };
   }
 
   async #choose(names: readonly string[]): Promise<readonly KeyspaceInfo[]> {
@@ -249,9 +258,17 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
     return all.filter(({ name }) => names.length === 0 || names.includes(name));
   }
 
-  #halfRestored(names: readonly string[]): string[] {
-    const { restoring = [] } = accessOf(this.#holder.node).catalog;
-    return names.filter((name) => restoring.some(({ keyspace }) => keyspace === name)).map(halfRestoredNote);
+  /** Without a snapshot, the keys are read after the notes of the cut are fixed. */
+  async *#agreedChunks(shard: ShardInfo, before: Catalog): Chunks {
+    yield* agreedChunks(this.#holder.node, shard);
+    await currentKeyspaces(this.#holder.node);
+    this.#checkNoNewRestore(shard.keyspace, before);
+  }
+
+  #checkNoNewRestore(name: string, before: Catalog): void {
+    const { catalog } = accessOf(this.#holder.node);
+    if (wasRestoring(catalog, name, before.version) && !wasRestoring(before, name, before.version))
+      throw new Interruption(`a restore of ${name} has begun`);
   }
 
   /** Orders the reachable replicas: a complete one first, preferably the local one. */

@@ -10,6 +10,7 @@ import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { type NodeId, nodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replications.ts";
 import { openHandovers } from "../../../node/catalog/handovers.ts";
+import { wasRestoring } from "../../../node/catalog/restoring.ts";
 import { type Catalog, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import {
   caughtUp,
@@ -57,7 +58,7 @@ const outlineOf = ({ shards, created, dropped }: Survey): string =>
 
 /** `suppliers`: the snapshots whose replicas have opened journals. */
 export function firstCursor(
-  { time, whole }: Pick<Cursor, "time" | "whole">,
+  moment: Pick<Cursor, "time" | "whole" | "halfRestored">,
   keyspaces: readonly KeyspaceInfo[],
   suppliers: readonly Snapshot[],
 ): Cursor {
@@ -69,7 +70,7 @@ export function firstCursor(
     replication,
     shards: shardList.map(({ group }) => ({ group, at: nodes.get(group)!, index: AT_SNAPSHOT, floor: 0 })),
   }));
-  return { time, whole, followed, others: keyspaces.flatMap((each) => (isFollowed(each) ? [] : each.name)) };
+  return { ...moment, followed, others: keyspaces.flatMap((each) => (isFollowed(each) ? [] : each.name)) };
 }
 
 export class CursorFeed {
@@ -88,6 +89,7 @@ export class CursorFeed {
   /** Throws a `BackupError` if no later attempt can succeed. */
   async next(): Promise<CursorStep> {
     const survey = await this.#survey();
+    const { version } = accessOf(this.#holder.node).catalog;
     this.#holder.tellAll({
       type: "stored",
       cut: feedOf(this.#cut),
@@ -97,9 +99,21 @@ export class CursorFeed {
     // Also after a failure, which a drop may have caused.
     if (outlineOf(await this.#survey()) !== outlineOf(survey))
       throw new Interruption("the keyspaces are changing");
-    if (outcome.status === "fulfilled") return outcome.value;
+    if (outcome.status === "fulfilled")
+      return { ...outcome.value, cursor: this.#withRestores(outcome.value.cursor, version) };
     if (!(outcome.reason instanceof NoConsistentCut)) throw outcome.reason;
     return { time: null, pauseMilliseconds: outcome.reason.pauseMilliseconds, changes: [] };
+  }
+
+  /** A keyspace that is not followed stays as whole as it last was. */
+  #withRestores(cursor: Cursor, since: number): Cursor {
+    const { catalog } = accessOf(this.#holder.node);
+    const followed = cursor.followed.map(({ name }) => name);
+    const halfRestored = [
+      ...cursor.halfRestored.filter((name) => !followed.includes(name)),
+      ...followed.filter((name) => wasRestoring(catalog, name, since)),
+    ];
+    return { ...cursor, halfRestored };
   }
 
   async #survey(): Promise<Survey> {
@@ -136,7 +150,7 @@ export class CursorFeed {
     return { shards, created, dropped };
   }
 
-  async #step(survey: Survey): Promise<CursorStep> {
+  async #step(survey: Survey): Promise<Required<CursorStep>> {
     const ordered = survey.shards.filter(({ isOrdered }) => isOrdered);
     const merging = survey.shards.filter(({ isOrdered }) => !isOrdered);
     // Mark the merging shards first, so that a moment contains nothing later than its time.
@@ -187,7 +201,7 @@ export class CursorFeed {
     reached: readonly ShardCursor[],
     { created, dropped }: Survey,
     lost: readonly string[],
-  ): Pick<CursorStep, "cursor" | "notes"> {
+  ): Pick<Required<CursorStep>, "cursor" | "notes"> {
     const before = this.#cursor;
     const byGroup = new Map(reached.map((each) => [each.group, each]));
     const followed = before.followed

@@ -11,6 +11,7 @@ import {
   type Selection,
   type Tally,
   type Target,
+  type TargetDisk,
 } from "../endpoint.ts";
 import { BackupError, Interruption } from "../errors.ts";
 import { type Spec, specSchema, type Users } from "../repository/manifest.ts";
@@ -38,6 +39,7 @@ import {
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
 import { isAdministrator } from "../../../node/catalog/users.ts";
+import { ROOM_TOPIC } from "../../../node/storage/size-reporter.ts";
 import { databaseOfKeyspace, isDatabase } from "../../../core/databases.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { ALARMS_KEY } from "../../../api/objects/served.ts";
@@ -86,6 +88,31 @@ export class Restores implements RestoreEndpoint {
         others: this.#node.keyspaces().flatMap((other) => (keyPrefixOf(other.name) === "" ? [] : other.name)),
       }),
     };
+  }
+
+  async disks(name: string, prefix: string): Promise<TargetDisk[]> {
+    const shards = (await currentKeyspaces(this.#node)).find((each) => each.name === name)?.shardList;
+    const { catalog } = accessOf(this.#node);
+    // What an interrupted run has restored takes room, and must not keep the next from finishing.
+    const hasBegun = catalog.restoring?.some(
+      (each) => each.keyspace === name && each.replacedWith !== undefined && prefix.startsWith(each.prefix),
+    );
+    if (hasBegun === true) return [];
+    const storing = storingNodes(catalog).map(({ id }) => id);
+    const holders = this.#node.nodes().flatMap(({ id, name: node, up }) => {
+      const share =
+        shards === undefined
+          ? null
+          : shards.filter(({ replicas }) => replicas.includes(id)).length / shards.length;
+      return up && (share === null ? storing.includes(id) : share > 0) ? { id, node, share } : [];
+    });
+    return inParallel(holders, CALLS_AT_ONCE, async ({ id, node, share }) => {
+      const room = await new Promise<number | null>((done) =>
+        this.#node.inquiries.ask(id, ROOM_TOPIC, null, done),
+      );
+      if (room === null) throw new Interruption(`${node} does not report its free space`);
+      return { node, room, share };
+    });
   }
 
   #unfinished(name: string, prefix: string): Pick<Target, "isClosed" | "replacedWith"> {
