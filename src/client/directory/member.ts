@@ -66,6 +66,8 @@ export class Member {
   #lease: ServerLease | null = null;
   /** Lost leases whose keys are to be handed back (D9), oldest first. */
   readonly #former = new Set<ServerLease>();
+  /** The ids of all its lost leases, any of which a restore may bring back. */
+  readonly #lostIds = new Set<number>();
   #isHandingBack = false;
   /** A drain without a lease gives up at this timer. */
   #drainTimer: TimerHandle | null = null;
@@ -160,16 +162,21 @@ export class Member {
     this.#advance();
   }
 
-  #join(deadline: Millis): void {
+  #join(deadline: Millis, lostId = this.#lease?.id): void {
     const { clock } = this.#remote.driver;
     const { ttl, margin, load } = this.#terms;
     const sentAt = clock.now();
     const lost = this.#lease;
     const resume = this.#former.size > 0 && this.#remote.canResume;
     const asked = Math.max(ttl, this.#terms.watchedTtl?.() ?? 0);
-    const call = directoryCalls.join({ ...this.#terms, ttl: asked, load: load?.(0), lost: lost?.id, resume });
+    const call = directoryCalls.join({ ...this.#terms, ttl: asked, load: load?.(0), lost: lostId, resume });
     this.#remote.send(call, (result) => {
       if (this.#phase !== "joining" || this.#lease !== lost) return;
+      // Its orders are confirmed, so the server would own keys that it is never told to acquire.
+      if (result.ok && this.#lostIds.has(result.value.lease)) {
+        this.#endLost(result.value.lease);
+        return this.#join(deadline, result.value.lease);
+      }
       if (result.ok && clock.now() - sentAt < (Math.min(result.value.ttl, Math.ceil(ttl)) - margin) / 2)
         return this.#joined(result.value, sentAt);
       const error = result.ok
@@ -216,9 +223,10 @@ export class Member {
   }
 
   #lost(lease: ServerLease, reason: KvorumError): void {
+    this.#lostIds.add(lease.id);
     // A server that was replaced must not take its name back.
     if (this.#terms.resumes !== false && this.#standing !== "replaced") this.#former.add(lease);
-    if (this.#terms.watchedTtl !== undefined) this.#endLost(lease);
+    if (this.#terms.watchedTtl !== undefined) this.#endLost(lease.id);
     const leaves = this.#wantsToLeave || this.#standing === "replaced";
     this.#phase = leaves ? "leaving" : "joining";
     if (leaves) this.#failure = reason;
@@ -232,9 +240,9 @@ export class Member {
   }
 
   /** The directory would keep a watched lease, and its keys, long after this server has given it up. */
-  #endLost(lease: ServerLease): void {
+  #endLost(lease: number): void {
     const { driver } = this.#remote;
-    this.#remote.send(directoryCalls.leave(lease.id), (result) => {
+    this.#remote.send(directoryCalls.leave(lease), (result) => {
       if (result.ok || this.#phase === "over" || driver.closed) return;
       driver.clock.setTimer(isTransient(result.error) ? RETRY_MS : REFUSED_MS, () => this.#endLost(lease));
     });
