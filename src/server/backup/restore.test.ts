@@ -1,11 +1,13 @@
 /** Restores into a simulated cluster that is in use. */
 import { describe, expect, test, vi } from "vitest";
 import { passing } from "../../client/cluster.testkit.ts";
+import { directories } from "../../client/index.ts";
+import { ClientStory } from "../../client/simulated.testkit.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { openHandovers } from "../../node/catalog/handovers.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";
 import { healthReports } from "../../sim/oracle/health.ts";
-import { plain, Story } from "../../sim/stories.testkit.ts";
+import { plain, type Story } from "../../sim/stories.testkit.ts";
 import type { Supervision } from "./attempts.ts";
 import { Backups } from "./cluster/backups.ts";
 import { Holder } from "./cluster/holder.ts";
@@ -24,7 +26,7 @@ const SUPERVISION: Supervision = {
 };
 const CLOSED = /^CONTENDED .* closed until their restore is complete.* It was not done/;
 
-class Scene extends Story {
+class Scene extends ClientStory {
   readonly #chunks = new Map<string, Uint8Array>();
   #manifest: Manifest | null = null;
 
@@ -238,6 +240,37 @@ describe("versions stay above those of a restore", () => {
     story.createKeyspace({ name: "p", shards: 1 });
     expectAboveFloor(story);
   });
+});
+
+test("a server serves the keys of a lease that it had lost, and that a restore brings back", async () => {
+  const story = new Scene();
+  story.createKeyspace({ name: "p", shards: 1 });
+  const { db, process } = await passing(
+    story.cluster,
+    story.open<Record<never, never>>({ keyspaces: {}, directories }),
+  );
+  const serving = await passing(
+    story.cluster,
+    db.directory("p:rooms").serve({ url: "a", ttl: 60_000 }, { error() {} }),
+  );
+  const tokenAfterRenewal = (): Promise<number> =>
+    passing(
+      story.cluster,
+      story.sleep(22_000).then(() => serving.handle("k", ({ token }) => token)),
+    );
+  await tokenAfterRenewal();
+  let token = await tokenAfterRenewal();
+  await story.backUp("p");
+  for (const restores of [false, true]) {
+    process.pause();
+    story.drop();
+    if (restores) await story.restore({});
+    else story.createKeyspace({ name: "p", shards: 1 });
+    process.resume();
+    const earlier = token;
+    token = await tokenAfterRenewal();
+    expect(token).toBeGreaterThan(earlier);
+  }
 });
 
 test("a node whose disk hangs does not hold a restore up", async () => {
