@@ -43,6 +43,26 @@ test("a server and its caller go on when their dropped keyspace is created again
   expect(errors).not.toContainEqual(expect.objectContaining({ code: "contradiction" }));
 });
 
+test.each([5, PEER_VERSION])(
+  "at cluster version %i, a client that has missed a drop serves if the keyspace is back, and only then",
+  async (peerVersion) => {
+    const story = new ClientStory({ nodes: 1, defaultShards: 1, peerVersion });
+    const spec = { name: "tallies", shards: 1 };
+    const open = () => passing(story.cluster, story.open({ keyspaces: { tallies: served(Tally) } }));
+    story.createKeyspace(spec);
+    const [early, late] = [await open(), await open()];
+
+    story.admin("n1", { type: "keyspace-drop", name: spec.name });
+    await expect(passing(story.cluster, early.db.tallies.serve())).rejects.toMatchObject({
+      code: "unknown-keyspace",
+    });
+
+    story.createKeyspace(spec);
+    await passing(story.cluster, late.db.tallies.serve());
+    expect(await passing(story.cluster, late.db.tallies.get("votes").call.add())).toBe(1);
+  },
+);
+
 test("on nodes of 0.3.0, reads that are sent to a server that has just left go to another", async () => {
   const story = new ClientStory({ nodes: 1, defaultShards: 1, peerVersion: 5 });
   story.createKeyspace({ name: "tallies", shards: 1 });

@@ -155,6 +155,7 @@ export class Mailbox {
       onFailed: (error) => {
         this.#unwatch();
         if (error.code === "compacted") this.#follow();
+        else if (error.code === "unknown-keyspace") this.#findKeyspace();
         else if (isDropped && error.code === "contradiction") driver.transport.refresh();
         else if (error.code !== "wrong-shard" && reasonOfWatchEnd(error.code, error.message) !== "resharded")
           this.#listener.onError(error);
@@ -162,6 +163,13 @@ export class Mailbox {
     });
     this.#watched = { watch, group, leader };
     watch.start();
+  }
+
+  /** The keyspace may be back with other shards. A call by key updates the topology, or proves that it is gone. */
+  #findKeyspace(): void {
+    this.#caller
+      .read(this.#at(this.#key), { kind: "command", name: "exists", args: [this.#key] })
+      .catch((error: unknown) => this.#fail(error));
   }
 
   #unwatch(): void {
