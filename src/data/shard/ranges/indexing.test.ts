@@ -4,6 +4,7 @@ import { ALL_SLOTS } from "../../../core/placement/slots.ts";
 import { call, Shard } from "../../data.testkit.ts";
 import { EMPTY } from "../../engine/keys.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
+import type { Sizes } from "./scans.ts";
 import type { ExportedKeys } from "./transfer.ts";
 
 const SLICE = ["\0\x01", ALL_SLOTS.to] as const;
@@ -89,4 +90,12 @@ test("a pack that is empty, cut off or too long is refused", () => {
   const { source, id } = indexing("a");
   for (const bad of [EMPTY, pack("abc").subarray(0, 3), pack(...Array.from({ length: 129 }, () => "a"))])
     expect(source.run(".slot-pack", id, "", bad)).toEqual({ error: expect.stringContaining("pack") });
+});
+
+test("the sizes of a slice include a large value that follows a small one in its pack", () => {
+  const { source, id } = indexing("{a}small", "{a}large");
+  source.run("set", "{a}large", "x".repeat(1024 * 1024));
+  source.run(".slot-pack", id, "", pack("{a}small", "{a}large"));
+  const [, , , bytes] = source.read(call(".range-sizes", ...SLICE, "1000")) as Sizes;
+  expect(Math.max(...bytes)).toBeGreaterThan(1024 * 1024);
 });

@@ -21,6 +21,8 @@ export const pageBytes = ({ ownership }: ShardState, bytes: number): number =>
 interface Headers extends LoadedRange {
   /** With `more`: the position in `orderedSpace` that they have reached. */
   readonly last: string;
+  /** The header that did not fit. */
+  readonly excess?: LoadedRecord;
 }
 
 /**
@@ -46,7 +48,7 @@ export function headersOf(
       const value = records.get(shard.keySpace, id);
       if (value === undefined) continue;
       room -= id.length + value.length;
-      if (room < 0 && entries.length > 0) return { entries, more: true, last: reached };
+      if (room < 0 && entries.length > 0) return { entries, more: true, last: reached, excess: { id, value } };
       entries.push({ id, value });
       reached = positionOf(record, nth);
     }

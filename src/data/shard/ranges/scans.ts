@@ -94,7 +94,10 @@ const sizes = readCommand({
     },
   ],
   run(records, _args, { shard, loaded }): Sizes {
-    const { entries, more, last } = headersOf(records, shard, loaded[0]!, 2 * SCAN_PAGE_BYTES);
+    const page = headersOf(records, shard, loaded[0]!, 2 * SCAN_PAGE_BYTES);
+    const { more, last, excess } = page;
+    // The next page would skip the rest of its pack. With this key the slice is full, so none is needed.
+    const entries = excess === undefined ? page.entries : [...page.entries, excess];
     return [
       Number(more),
       Number(entries.some(({ value }) => expireAt(value) !== 0)),
