@@ -35,7 +35,7 @@ export function* indexRun(source: GroupId, step: number, wanted: string): Backgr
   return 1;
 }
 
-/** Like `indexRun`, for a cluster that has no packs yet. */
+/** Like `indexRun`, but every replica scans, at one place in the log. */
 export function* indexPage(source: GroupId, step: number, wanted: string): BackgroundTask<number | null> {
   const [left] = yield* paced(askUntilAnswered<number | null>(source, ".slot-index", step, wanted));
   return left;

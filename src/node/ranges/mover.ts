@@ -126,7 +126,7 @@ function* roomAt(...question: Parameters<typeof ask>): BackgroundTask<Room> {
 
 /** Has the source index its keys by slot, and asks last whether the target has room. */
 function* prepareSlots(
-  { shards, groups, layout }: RangedKeyspace,
+  { shards, groups, layout, ack, answer }: RangedKeyspace,
   clusterVersion: number,
 ): BackgroundTask<Room> {
   const { source, target } = layout.move!;
@@ -134,7 +134,9 @@ function* prepareSlots(
     const { from, to } = firstSlotsOf(shard, layout.homes!);
     return [groups[shard]!, ".slot-order", from, to];
   };
-  const index = clusterVersion >= SINCE.slotPacks ? indexRun : indexPage;
+  // A listing would lack a key whose removal is then lost in a failover (R2).
+  const mayLoseWrites = ack !== undefined || answer !== undefined;
+  const index = clusterVersion >= SINCE.slotPacks && !mayLoseWrites ? indexRun : indexPage;
   const addKeys = (): BackgroundTask<number | null> =>
     index(groups[source]!, layout.step, lowestLeaving(layout, shards));
   let left = yield* addKeys();

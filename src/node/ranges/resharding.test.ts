@@ -1,8 +1,9 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import type { AdminRequest } from "../../api/admin.ts";
 import { SINCE } from "../../core/versions.ts";
 import { sha1 } from "../../data/scripts/sha1.ts";
+import { partitions } from "../../sim/world/network-faults.ts";
 import { compareReplicas } from "../../sim/oracle/compare-replicas.ts";
 import { type Asked, plain, Story } from "../../sim/stories.testkit.ts";
 import {
@@ -171,4 +172,31 @@ test("what cannot hold is refused with the reason", () => {
   expect(refusal(alter("k", 3))).toContain("is migrating");
   const old = new Story({ defaultShards: 1, peerVersion: 4 });
   expect(old.admin("n1", alter("default", 2))).toHaveProperty("message", expect.stringContaining("upgrade"));
+});
+
+test("a key moves with its slot although its renaming was lost with a primary during the indexing", () => {
+  const story = new Resharded({ replication: "primary", ack: "primary", replicas: 2 }, { nodes: 5 });
+  story.do("n1", "set k:{a}old v", { ack: "all" });
+  const mover = story.cluster.hosts.find(({ node }) => node!.running!.context.leadsSystemGroup())!;
+  const { context } = mover.node!.running!;
+  expect(story.keyspace.shardList[0]!.replicas).not.toContain(context.self);
+  const askShard = context.askShard.bind(context);
+  const held: Parameters<typeof askShard>[] = [];
+  const holding = vi.spyOn(context, "askShard").mockImplementation((...asked) => {
+    if ([".slot-list", ".slot-index"].includes(asked[1].spec.name)) held.push(asked);
+    else askShard(...asked);
+  });
+  story.alter(2);
+  story.until("the indexing", () => held.length > 0);
+  holding.mockRestore();
+
+  const primary = story.leaderOf("k:{a}old");
+  const others = story.othersThan(mover).map(({ name }) => name);
+  story.cluster.network.block(partitions.isolate(others, primary.name));
+  expect(story.do(primary.name, "rename k:{a}old k:{a}new")).toBe("OK");
+  askShard(...held[0]!);
+  story.pass(20);
+  primary.crash();
+  story.until("the end", () => mover.node!.keyspaces().every(({ resharding }) => resharding === undefined));
+  expect(story.do(mover.name, "mget k:{a}old k:{a}new")).toEqual(["v", null]);
 });

@@ -55,7 +55,7 @@ function indexAt(args: Args, { shard }: ShardContext): SlotIndex | null {
 
 export const indexCommands: readonly CommandSpec[] = [
   /**
-   * `step lowest` adds a page of keys with a record for each, as recovery and older clusters need. It answers 1
+   * `step lowest` adds a page of keys with a record for each, where packs cannot be used (SPEC.md). It answers 1
    * while some are left; null before `.slot-order`.
    */
   writeCommand({

@@ -48,7 +48,8 @@ export function headersOf(
       const value = records.get(shard.keySpace, id);
       if (value === undefined) continue;
       room -= id.length + value.length;
-      if (room < 0 && entries.length > 0) return { entries, more: true, last: reached, excess: { id, value } };
+      if (room < 0 && entries.length > 0)
+        return { entries, more: true, last: reached, excess: { id, value } };
       entries.push({ id, value });
       reached = positionOf(record, nth);
     }
