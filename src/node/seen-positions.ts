@@ -16,6 +16,9 @@ const MAX_SHARDS_OF_CONNECTION = 128;
 export class SeenPositions {
   /** Whether the client has written to a merging keyspace, where a write may be on fewer disks (WAIT). */
   hasMergingWrites = false;
+  /** Most connections use one shard, so the first is kept outside of the map. */
+  #firstGroup: GroupId | null = null;
+  #firstIndex: LogIndex = 0;
   readonly #indexes = new Map<GroupId, LogIndex>();
   readonly #maxShards: number;
   #reads: Map<GroupId, ReadOrder> | undefined;
@@ -26,8 +29,8 @@ export class SeenPositions {
 
   /** Whether this shard's position is kept here. It is from the first call on, or never. */
   admits(group: GroupId): boolean {
-    if (this.#indexes.has(group)) return true;
-    if (this.#indexes.size >= this.#maxShards) return false;
+    if (group === (this.#firstGroup ??= group) || this.#indexes.has(group)) return true;
+    if (this.#indexes.size + 1 >= this.#maxShards) return false;
     this.#indexes.set(group, 0);
     return true;
   }
@@ -41,7 +44,7 @@ export class SeenPositions {
   }
 
   of(group: GroupId): LogIndex {
-    return this.#indexes.get(group) ?? 0;
+    return group === this.#firstGroup ? this.#firstIndex : (this.#indexes.get(group) ?? 0);
   }
 
   /**
@@ -51,6 +54,8 @@ export class SeenPositions {
    */
   note(group: GroupId, index: LogIndex, wanted: LogIndex): void {
     const known = this.of(group);
-    if (index > known || (index < wanted && known === wanted)) this.#indexes.set(group, index);
+    if (index <= known && (index >= wanted || known !== wanted)) return;
+    if (group === (this.#firstGroup ??= group)) this.#firstIndex = index;
+    else this.#indexes.set(group, index);
   }
 }

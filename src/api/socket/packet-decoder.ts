@@ -1,6 +1,6 @@
 /** Incremental decoding of the packets defined in `packet.ts`. */
 import { CodecError } from "../../core/bytes.ts";
-import { crc32 } from "./platform.ts";
+import { crc32OfPart } from "./platform.ts";
 import { HEADER_BYTES, PREFACE } from "./packet.ts";
 import { readU32 } from "../../core/big-endian.ts";
 
@@ -101,7 +101,7 @@ export class PacketDecoder {
 }
 
 function emit(bytes: Uint8Array, at: number, size: number, sink: PacketSink): boolean {
-  if (crc32(bytes.subarray(at + 4, at + size)) !== readU32(bytes, at)) {
+  if (crc32OfPart(bytes, at + 4, at + size, 0) !== readU32(bytes, at)) {
     throw new CodecError("the checksum of a packet is wrong");
   }
   return sink(bytes[at + 8]!, bytes.subarray(at + HEADER_BYTES, at + size));

@@ -12,7 +12,7 @@
 import { readU32, writeU32 } from "../../core/big-endian.ts";
 import { CodecError } from "../../core/bytes.ts";
 import { lengthOf } from "../../core/pieces.ts";
-import { crc32 } from "./platform.ts";
+import { crc32, crc32OfPart } from "./platform.ts";
 
 export const PREFACE = Uint8Array.of(0x4b, 0x56, 0x52, 0x4d);
 export const HEADER_BYTES = 9;
@@ -44,7 +44,7 @@ export function writeHeader(
 ): void {
   writeU32(target, at + 4, bodyInTarget + (rest === undefined ? 0 : lengthOf(rest)));
   target[at + 8] = kind;
-  let crc = crc32(target.subarray(at + 4, at + HEADER_BYTES + bodyInTarget));
+  let crc = crc32OfPart(target, at + 4, at + HEADER_BYTES + bodyInTarget, 0);
   if (rest !== undefined) for (const part of rest) crc = crc32(part, crc);
   writeU32(target, at, crc);
 }

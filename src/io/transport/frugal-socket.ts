@@ -1,10 +1,10 @@
 /**
- * Accepted sockets that read into one shared buffer and emit views of small slabs.
+ * Sockets that read into one shared buffer and emit copies of what has arrived.
  *
  * Node's stream allocates 64 KiB for every read, shrinks it, wraps it, and leaves it to the garbage
  * collector. For requests of a hundred bytes, that is much of a server's work (`bench/micro/sockets.mjs`).
  */
-import { Socket, type SocketConstructorOpts } from "node:net";
+import { connect, type OnReadOpts, Socket, type SocketConstructorOpts, type TcpNetConnectOpts } from "node:net";
 import { Slabs } from "../../core/slabs.ts";
 
 /** What libuv reads at once. */
@@ -25,13 +25,18 @@ interface TcpHandle {
   useUserBuffer?: (buffer: Uint8Array) => void;
 }
 
+interface FrugalOptions extends Pick<SocketConstructorOpts, "allowHalfOpen"> {
+  /** The reader may keep parts of a chunk for long, as a log keeps its entries, so chunks share no memory. */
+  readonly keepsChunks?: boolean;
+}
+
 /**
  * A socket in the place of `accepted`, of which nothing was read yet: it comes from a server with
  * `pauseOnConnect`, or from another process. Chunks come as `data` events, as from any socket, and stay
  * valid; `pause` and `resume` work, reading it in other ways does not. The server that accepted it does not
  * count it any more. Where Node has no such handles it is `accepted` itself, resumed.
  */
-export function frugal(accepted: Socket, options: Pick<SocketConstructorOpts, "allowHalfOpen"> = {}): Socket {
+export function frugal(accepted: Socket, { keepsChunks = false, ...options }: FrugalOptions = {}): Socket {
   const owner = accepted as unknown as { _handle?: TcpHandle | null };
   const handle = owner._handle ?? null;
   if (typeof handle?.useUserBuffer !== "function" || accepted.readableLength > 0) {
@@ -39,19 +44,26 @@ export function frugal(accepted: Socket, options: Pick<SocketConstructorOpts, "a
     return accepted;
   }
   owner._handle = null;
-  const callback = (length: number): boolean => {
-    socket.emit("data", copied(length));
-    return true;
-  };
-  const socket = new Socket({
-    ...options,
-    handle,
-    onread: { buffer: shared, callback },
-  } as SocketConstructorOpts);
+  const onread = emittingTo(() => socket, keepsChunks);
+  const socket: Socket = new Socket({ ...options, handle, onread } as SocketConstructorOpts);
   // The original socket has lost its handle, so this only releases its own state.
   accepted.destroy();
   return socket;
 }
+
+/** As `net.connect`, for a socket that is read like one from `frugal`. */
+export function connectFrugally({ keepsChunks = false, ...options }: TcpNetConnectOpts & FrugalOptions): Socket {
+  const socket: Socket = connect({ ...options, onread: emittingTo(() => socket, keepsChunks) });
+  return socket;
+}
+
+const emittingTo = (socket: () => Socket, keepsChunks: boolean): OnReadOpts => ({
+  buffer: shared,
+  callback(length) {
+    socket().emit("data", keepsChunks ? shared.slice(0, length) : copied(length));
+    return true;
+  },
+});
 
 /** The first bytes of what was read last. */
 function copied(length: number): Uint8Array {

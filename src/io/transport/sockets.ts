@@ -1,10 +1,11 @@
 /** Node's sockets for the peer transport: how they are made, and their adapter to `PeerSockets`. */
 import { invariant } from "../../core/assert.ts";
 import { tlsProblem } from "../../core/tls-problems.ts";
-import { connect, createServer, type Server, type Socket } from "node:net";
+import { createServer, type Server, type Socket } from "node:net";
 import type { Address } from "../../core/world.ts";
 import { describeListenError } from "./address.ts";
 import { DirectWriter } from "../../api/socket/direct-writer.ts";
+import { connectFrugally, frugal } from "./frugal-socket.ts";
 import { lookupAnyOf } from "./lookup.ts";
 import type { PeerListener, PeerSocket, PeerSockets, SocketReader } from "./peer-socket.ts";
 
@@ -17,8 +18,10 @@ export interface SocketFactory {
 }
 
 export const plainTcp: SocketFactory = {
-  server: (onSocket) => createServer({ noDelay: true }, onSocket),
-  connect: ({ host, port }) => connect({ host, port, noDelay: true, lookup: lookupAnyOf() }),
+  server: (onSocket) =>
+    createServer({ noDelay: true, pauseOnConnect: true }, (accepted) => onSocket(frugal(accepted, { keepsChunks: true }))),
+  connect: ({ host, port }) =>
+    connectFrugally({ host, port, noDelay: true, lookup: lookupAnyOf(), keepsChunks: true }),
 };
 
 export function peerSockets(factory: SocketFactory): PeerSockets {
@@ -77,8 +80,8 @@ export class NodeSocket implements PeerSocket {
     this.#reader = reader;
     // Plain Uint8Arrays from here on: a Buffer's `slice` shares memory, and those who keep frames expect a
     // copy.
-    this.#socket.on("data", (chunk: Buffer) =>
-      reader.onData(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length)),
+    this.#socket.on("data", (chunk: Uint8Array) =>
+      reader.onData(chunk instanceof Buffer ? new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length) : chunk),
     );
     this.#socket.on("end", () => reader.onEnd());
     this.#socket.on("close", () => reader.onBroken("the connection is closed"));

@@ -650,7 +650,6 @@ export class Connection implements MultiClient {
         break;
       }
     }
-    slots.compact();
     this.#window.drain();
     if (this.#ending && this.#slots.length === 0 && this.#held === null) {
       if (this.#attaching) this.#handOver();

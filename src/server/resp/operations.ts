@@ -86,6 +86,7 @@ export abstract class Running extends Operation implements Slot {
   startedAt = 0;
   /** Owned by `Window`. */
   position = 0;
+  nextSlot: Slot | undefined;
   answered = false;
   reply: Reply = null;
   /** Set if it was sent along with an earlier blocking pop. Without a reply it was not done, and runs alone. */

@@ -1,62 +1,74 @@
-/** The replies that a connection owes, in the order of their requests. */
+/** The replies that a connection owes, in the order of their requests: a linked list. */
 import { BlockingOperation } from "./blocking-operation.ts";
 import type { Slot } from "./slots.ts";
 
 export class SlotQueue {
   /** The latest blocking command. While there is none, a push needs no search. */
   lastBlocker: Slot | null = null;
-  /** Those before `#head` were sent. */
-  #slots: Slot[] = [];
-  #head = 0;
+  #first: Slot | undefined = undefined;
+  #last: Slot | undefined = undefined;
+  #length = 0;
 
   get length(): number {
-    return this.#slots.length - this.#head;
+    return this.#length;
   }
 
   get first(): Slot | undefined {
-    return this.#slots[this.#head];
+    return this.#first;
   }
 
   get hasUnanswered(): boolean {
-    return this.#slots.some(({ answered }) => !answered);
+    return this.#before(({ answered }) => !answered).count < this.#length;
   }
 
   push(slot: Slot): void {
-    this.#slots.push(slot);
+    this.#insert(slot, this.#last);
   }
 
   /** A command that blocks may never answer, and nothing behind it has started. */
   pushBeforeBlocked(slot: Slot): void {
-    const blocker =
-      this.lastBlocker?.answered === false
-        ? this.#slots.findIndex((each) => !each.answered && each instanceof BlockingOperation)
-        : -1;
-    this.#slots.splice(blocker < 0 ? this.#slots.length : blocker, 0, slot);
+    if (this.lastBlocker?.answered !== false) this.push(slot);
+    else this.#insert(slot, this.#before((each) => !each.answered && each instanceof BlockingOperation).last);
   }
 
   shift(): void {
-    this.#head++;
+    const sent = this.#first;
+    if (sent === undefined) return;
+    this.#first = sent.nextSlot;
+    sent.nextSlot = undefined;
+    if (--this.#length === 0) this.clear();
   }
 
   dropFrom(slot: Slot): void {
-    this.#slots.length = this.#slots.indexOf(slot);
+    const { last, count } = this.#before((each) => each === slot);
+    if (last === undefined) this.#first = undefined;
+    else last.nextSlot = undefined;
+    this.#last = last;
+    this.#length = count;
   }
 
   clear(): void {
-    this.#slots = [];
-    this.#head = 0;
+    this.#first = this.#last = undefined;
+    this.#length = 0;
+    this.lastBlocker = null;
   }
 
-  /** Forgets the slots that were sent, in amortised constant time. */
-  compact(): void {
-    if (this.#head === this.#slots.length) {
-      // Setting the length would give up the memory, which the next command needs again.
-      while (this.#slots.length > 0) this.#slots.pop();
-      this.lastBlocker = null;
-      this.#head = 0;
-    } else if (this.#head > 256 && this.#head * 2 > this.#slots.length) {
-      this.#slots = this.#slots.slice(this.#head);
-      this.#head = 0;
+  #insert(slot: Slot, after: Slot | undefined): void {
+    slot.nextSlot = after === undefined ? this.#first : after.nextSlot;
+    if (after === undefined) this.#first = slot;
+    else after.nextSlot = slot;
+    if (after === this.#last) this.#last = slot;
+    this.#length++;
+  }
+
+  /** The slots before the first that matches, or all. */
+  #before(matches: (slot: Slot) => boolean): { readonly last: Slot | undefined; readonly count: number } {
+    let last: Slot | undefined;
+    let count = 0;
+    for (let slot = this.#first; slot !== undefined && !matches(slot); slot = slot.nextSlot) {
+      last = slot;
+      count++;
     }
+    return { last, count };
   }
 }

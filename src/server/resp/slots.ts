@@ -9,6 +9,8 @@ export interface Slot {
   reply: Output;
   /** Bytes of the request, while it is unanswered; then of the reply. */
   bytes: number;
+  /** Owned by `SlotQueue`. */
+  nextSlot: Slot | undefined;
 }
 
 export class Answer implements Slot {
@@ -17,6 +19,7 @@ export class Answer implements Slot {
   readonly silent: boolean;
   readonly reply: Output;
   readonly bytes: number;
+  nextSlot: Slot | undefined;
   constructor(reply: Output, version: RespVersion, silent: boolean, bytes: number) {
     this.reply = reply;
     this.version = version;
@@ -41,6 +44,7 @@ export class LaterSlot implements Slot {
   version: RespVersion;
   readonly silent: boolean;
   bytes: number;
+  nextSlot: Slot | undefined;
   constructor(version: RespVersion, silent: boolean, bytes: number) {
     this.version = version;
     this.silent = silent;

@@ -3,6 +3,7 @@
  * deletion. One layer takes writes; another may be being flushed, and changes only if the disk rejects it.
  */
 import { search } from "../../../core/search.ts";
+import { IdTable, NO_NUMBER } from "./id-table.ts";
 import { firstByteOf } from "./record-index.ts";
 
 /**
@@ -28,17 +29,18 @@ export interface SpaceView {
 /** A record's cells: its value, then the value's first byte and length. */
 const FIRST_BYTE = 1;
 const LENGTH = 2;
-const NOWHERE = -1;
+const CELLS = 3;
+const NOWHERE = NO_NUMBER * CELLS;
 
 /**
  * An overwrite needs the first byte and the length of the old value. They are kept beside it, because reading
  * them from the value would miss the processor's cache twice.
  */
 export class SpaceChanges {
-  readonly #places = new Map<string, number>();
+  readonly #table = new IdTable();
   readonly #cells: (Uint8Array | null | number)[] = [];
   /** The last look-up: a write usually follows a read of the same record. */
-  #lastId = "";
+  #lastId: string | null = null;
   #lastPlace = NOWHERE;
   /** For each open view: the values overwritten since it was taken. */
   readonly #views = new Set<Map<string, Uint8Array | null>>();
@@ -48,12 +50,13 @@ export class SpaceChanges {
   #fresh: string[] = [];
 
   get size(): number {
-    return this.#places.size;
+    return this.#table.ids.length;
   }
 
   /** In the order of their first changes. */
   *[Symbol.iterator](): Iterator<readonly [id: string, value: Uint8Array | null]> {
-    for (const [id, place] of this.#places) yield [id, this.#valueAt(place)];
+    const { ids } = this.#table;
+    for (let at = 0; at < ids.length; at++) yield [ids[at]!, this.#valueAt(at * CELLS)];
   }
 
   get(id: string): Uint8Array | null | undefined {
@@ -75,7 +78,7 @@ export class SpaceChanges {
     if (place === NOWHERE) {
       grown = recordCost(id, value);
       if (this.#sorted !== null) this.#fresh.push(id);
-      this.#places.set(id, (this.#lastPlace = cells.length));
+      this.#lastPlace = this.#table.addMissed(id) * CELLS;
       cells.push(value, firstByteOf(value), length);
     } else {
       grown = length - (cells[place + LENGTH] as number);
@@ -90,7 +93,7 @@ export class SpaceChanges {
 
   #find(id: string): number {
     this.#lastId = id;
-    return (this.#lastPlace = this.#places.get(id) ?? NOWHERE);
+    return (this.#lastPlace = this.#table.find(id) * CELLS);
   }
 
   #valueAt(place: number): Uint8Array | null {
@@ -114,7 +117,7 @@ export class SpaceChanges {
   /** All ids in byte order. Sorting is paid for once; later only what is new is sorted and merged in. */
   #ids(): readonly string[] {
     if (this.#sorted === null) {
-      this.#sorted = [...this.#places.keys()].sort(byteOrder);
+      this.#sorted = this.#table.ids.toSorted(byteOrder);
     } else if (this.#fresh.length > 0) {
       this.#sorted = mergeSorted(this.#sorted, this.#fresh.sort(byteOrder));
       this.#fresh = [];
