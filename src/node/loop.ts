@@ -1,12 +1,21 @@
 /**
- * One iteration (turn) of a node's event loop. Socket and timer events are stepped as they arrive; the end of
- * the turn batches the output: one proposal per group, one log append, one write per peer. Delaying proposals
- * for larger batches gained nothing.
+ * One turn of a node. Socket and timer events are stepped as they arrive; the end of the turn batches the
+ * output: one proposal per group, one log append, one write per peer.
+ *
+ * A turn is one iteration of the event loop, or several while each brings new writes. Writes that have arrived
+ * while the earlier ones were read so share their entry, messages and syncs. The node never idles for a
+ * larger batch: that saves as much CPU, but lowers the rate.
  */
 import type { NodeId } from "../core/ids.ts";
+import type { Millis } from "../core/machine.ts";
 import type { Bytes } from "../core/pieces.ts";
 import type { Clock, Transport } from "../core/world.ts";
 import type { HostedReplica } from "./replication/hosted.ts";
+
+/** No further iteration joins a turn that has lasted this long, since reads and heartbeats wait for its end. */
+const LONG_TURN_MS: Millis = 2;
+/** A larger batch saves little more, and followers should work on it while the next one is read. */
+const MANY_WRITES = 256;
 
 export class TurnLoop {
   readonly #clock: Clock;
@@ -14,6 +23,10 @@ export class TurnLoop {
   readonly #flush: () => void;
   #dirty = new Set<HostedReplica>();
   #scheduled = false;
+  #firstWriteAt: Millis = 0;
+  /** The writes of this turn: all, and those of its earlier iterations. */
+  #writes = 0;
+  #earlierWrites = 0;
   turns = 0;
 
   /** `flush` ends each turn, after the replicas have added their output. */
@@ -38,8 +51,20 @@ export class TurnLoop {
   schedule(): void {
     if (this.#scheduled) return;
     this.#scheduled = true;
-    this.#clock.defer(() => this.#end());
+    this.#clock.defer(this.#afterIteration);
   }
+
+  /** A write has joined a batch or a frame of this turn. */
+  noteWrite(): void {
+    if (this.#scheduled && this.#writes++ === 0) this.#firstWriteAt = this.#clock.now();
+  }
+
+  readonly #afterIteration = (): void => {
+    const isGrowing = this.#writes > this.#earlierWrites && this.#writes < MANY_WRITES;
+    this.#earlierWrites = this.#writes;
+    if (isGrowing && this.#clock.now() - this.#firstWriteAt < LONG_TURN_MS) this.#clock.defer(this.#afterIteration);
+    else this.#end();
+  };
 
   /** Runs standalone work in a turn of its own that ends at once, unless a turn is already in progress. */
   turn(work: () => void): void {
@@ -63,6 +88,7 @@ export class TurnLoop {
       for (const replica of dirty) replica.flushTurn();
     }
     this.#flush();
+    this.#writes = this.#earlierWrites = 0;
     this.#scheduled = false;
   }
 }

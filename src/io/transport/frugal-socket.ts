@@ -11,10 +11,11 @@ import { Slabs } from "../../core/slabs.ts";
 const READ_BYTES = 64 * 1024;
 /** Slabs are small, because a long-lived request keeps its whole slab alive. */
 const SLAB_BYTES = 16 * 1024;
-/** Fewer bytes are copied faster one by one than by a call out of JavaScript. */
-const FEW_BYTES = 192;
+/** Up to this length, the view from which a chunk is copied is kept. */
+const FEW_BYTES = 512;
 
 const shared = new Uint8Array(READ_BYTES);
+const shortViews = Array.from<Uint8Array | undefined>({ length: FEW_BYTES + 1 });
 const slabs = new Slabs(SLAB_BYTES, SLAB_BYTES / 2);
 
 /**
@@ -69,6 +70,6 @@ const emittingTo = (socket: () => Socket, keepsChunks: boolean): OnReadOpts => (
 function copied(length: number): Uint8Array {
   const bytes = slabs.take(length);
   if (length > FEW_BYTES) bytes.set(shared.subarray(0, length));
-  else for (let at = 0; at < length; at++) bytes[at] = shared[at]!;
+  else bytes.set((shortViews[length] ??= shared.subarray(0, length)));
   return bytes;
 }

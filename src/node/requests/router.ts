@@ -256,6 +256,7 @@ export class Router {
     }
     request.trace?.enter(!request.write ? "read" : replica.kind === "ordered" ? "queue" : "replicate");
     replica.take(request);
+    if (request.write) this.#parts.loop.noteWrite();
   }
 
   #sendToSuccessor(request: Request): boolean {

@@ -44,7 +44,7 @@ export function refusalOf(
   database: number,
 ): Failure | null {
   if (access === null) return needsNoLogin(command) ? null : NOAUTH;
-  if (access.everywhere("admin")) return null;
+  if (access.isAdmin) return null;
   const refusal = roleRefusal(command, args, access, node, database);
   const mustWait =
     access === UNDECIDED_ACCESS &&
@@ -122,7 +122,7 @@ export function operationRefusal(
   node: KvorumNode,
 ): Failure | null {
   if (access === null) return NOAUTH;
-  if (access.everywhere("admin")) return null;
+  if (access.isAdmin) return null;
   if (access === UNDECIDED_ACCESS) return starting(node);
   if (findsOwners(operation, access, node)) return null;
   const calls = operation.kind === "transaction" ? operation.calls : [operation];

@@ -92,6 +92,11 @@ export class Access {
     return includes(this.#everywhere, role);
   }
 
+  /** Whether it is `admin` everywhere, which every command asks first. */
+  get isAdmin(): boolean {
+    return this.#everywhere === RIGHTS.admin;
+  }
+
   /** `keyspace` is one that exists, or is about to. */
   in(keyspace: string, role: Role): boolean {
     if (this.everywhere(role)) return true;

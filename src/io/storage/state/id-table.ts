@@ -4,6 +4,7 @@
  * Every write looks up a new string here. A `Map` leaves JavaScript to hash it, and then reads each string of
  * its bucket. This table keeps the hashes in its slots, so it reads only the string that it finds.
  */
+import { codeAt } from "../../../core/bytes.ts";
 
 export const NO_NUMBER = -1;
 
@@ -17,7 +18,7 @@ const FIRST_SLOTS = 8;
 function hashOf(id: string): number {
   let hash = SEED;
   for (let at = 0; at < id.length; at++) {
-    hash = Math.imul(hash ^ id.charCodeAt(at), 0x9e_37_79_b1 | 0);
+    hash = Math.imul(hash ^ codeAt(id, at), 0x9e_37_79_b1 | 0);
     hash ^= hash >>> 15;
   }
   return hash;
