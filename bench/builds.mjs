@@ -7,6 +7,8 @@
  *
  * DIST is the `dist` folder of a checkout. Figures are medians; ratios, to the first build in the same round, as well.
  *
+ *   --nodes         of each cluster (3)
+ *   --keys          that are filled, and then overwritten at random (1000)
  *   --replication   of a keyspace made for it, instead of `default`
  *   --shards        of that keyspace (1); each has 20 keys at least. With several numbers, as in 100,1000, there is a cluster for each
  *   --warm          seconds of writes before the first round (9); leaderships of hundreds of shards need minutes to follow them
@@ -27,6 +29,8 @@ const flags = readFlags({
   rounds: 15,
   seconds: 1.5,
   port: 8300,
+  nodes: 3,
+  keys: 1000,
   only: "",
   replication: undefined,
   shards: undefined,
@@ -42,7 +46,7 @@ if (flags.positionals.length === 0) {
 }
 const ALL_LOADS = {
   "1 connection": { clients: 1 },
-  "64 connections": { clients: 64 },
+  "64 connections, plain": { clients: 64 },
   "256 connections": { clients: 256 },
   "64 connections, 16 in a pipeline": { clients: 64, pipeline: 16 },
   "reads, 64 connections": { clients: 64, kind: "read" },
@@ -50,7 +54,7 @@ const ALL_LOADS = {
 };
 const LOADS = chosenNames(Object.keys(ALL_LOADS), flags.only);
 const SHARDS = (flags.shards ?? "1").split(",").map(Number);
-const SHAPE = { keys: Math.max(1000, 20 * Math.max(...SHARDS)), value: "x".repeat(100) };
+const SHAPE = { keys: Math.max(flags.keys, 20 * Math.max(...SHARDS)), value: "x".repeat(100) };
 const KEYSPACE = "measured";
 const MEASURES = { "writes/s": "perSecond", "p50 µs": "p50", "p99 µs": "p99", "CPU µs/op": "cpu" };
 
@@ -59,7 +63,7 @@ const setups = flags.positionals.flatMap((dist) => SHARDS.map((shards) => ({ dis
 for (const [i, { dist, shards }] of setups.entries()) {
   const serveFlags = flags.follower ? ["--placement-leaders-follow-writes", "false"] : [];
   const cluster = new Cluster({
-    nodes: 3,
+    nodes: flags.nodes,
     port: flags.port + 50 * i,
     flags: serveFlags,
     dist: resolve(dist),
@@ -71,7 +75,7 @@ for (const [i, { dist, shards }] of setups.entries()) {
     await sleep(unlessSmoke(1000 + 5 * shards, 0));
     shape.prefix = `${KEYSPACE}:`;
   }
-  await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
+  await generate({ ...shape, kind: "fill", clients: 8, pipeline: 100, seconds: Infinity, setUp: true });
   if (flags.follower)
     shape.ports = [await portOfFollower(cluster, shape.prefix === undefined ? "default" : KEYSPACE)];
   for (let warm = 0; warm < flags.warm; warm += 3)

@@ -18,8 +18,8 @@ const LONG_TURN_MS: Millis = 2;
 const MANY_WRITES = 256;
 
 export class TurnLoop {
-  readonly #clock: Clock;
-  readonly #transport: Transport;
+  readonly #clock: Pick<Clock, "now" | "defer">;
+  readonly #transport: Pick<Transport, "send">;
   readonly #flush: () => void;
   #dirty = new Set<HostedReplica>();
   #scheduled = false;
@@ -30,7 +30,7 @@ export class TurnLoop {
   turns = 0;
 
   /** `flush` ends each turn, after the replicas have added their output. */
-  constructor(clock: Clock, transport: Transport, flush: () => void) {
+  constructor(clock: Pick<Clock, "now" | "defer">, transport: Pick<Transport, "send">, flush: () => void) {
     this.#clock = clock;
     this.#transport = transport;
     this.#flush = flush;

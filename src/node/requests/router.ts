@@ -40,7 +40,7 @@ import type { Space } from "../storage/space.ts";
 import type { Deadlines } from "./deadlines.ts";
 
 export interface RouterParts {
-  readonly loop: Pick<TurnLoop, "schedule">;
+  readonly loop: Pick<TurnLoop, "schedule" | "noteWrite">;
   readonly quarantine: Pick<Quarantine, "refuses" | "delays">;
   readonly space: Pick<Space, "admission" | "canLog" | "refusesWrite">;
   readonly short: Pick<ShortShards, "of">;
@@ -455,6 +455,7 @@ export class Router {
     });
     if (outgoing.builder.length > MAX_GATHERED_BYTES) this.#flushTo(peer, outgoing);
     else this.#parts.loop.schedule();
+    if (request.write) this.#parts.loop.noteWrite();
   }
 
   /** The end of a turn: one frame of requests and one of responses per peer. */
