@@ -109,7 +109,7 @@ try {
   for (const node of cluster.nodes) {
     const folder = join(profiles, node.name);
     mkdirSync(folder);
-    cluster.nodeFlags = ["--cpu-prof", `--cpu-prof-dir=${folder}`, "--cpu-prof-interval=250"];
+    cluster.nodeFlags = ["--conditions=development", "--cpu-prof", `--cpu-prof-dir=${folder}`, "--cpu-prof-interval=250"];
     cluster.startNode(node, { initial: cluster.nodes });
   }
   await cluster.untilAllReady();

@@ -43,7 +43,7 @@ const cluster = new Cluster({
   nodes: 3,
   port: flags.port,
   flags: ["--placement-leaders-follow-writes=false"],
-  nodeFlags: [`--import=${new URL("lib/slow-disk.mjs", import.meta.url)}`],
+  nodeFlags: ["--conditions=development", `--import=${new URL("lib/slow-disk.mjs", import.meta.url)}`],
   ipc: true,
 });
 await cluster.start();

@@ -104,7 +104,7 @@ async function measure(call, callers) {
 const figure = (value) => (value < 30 ? value.toFixed(2) : Math.round(value).toLocaleString("en"));
 
 const nodeFlags = [
-  "--import",
+  "--conditions=development", "--import",
   new URL("lib/frame-meter.mjs", import.meta.url).href,
   ...profileFlags(flags.profile),
 ];

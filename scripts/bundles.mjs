@@ -12,6 +12,7 @@ import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 import { compile } from "./commonjs-loader.cjs";
 import { copyDeclarations } from "./commonjs-types.mjs";
+import { withConstantBindings } from "./constant-bindings.mjs";
 
 const DIST = fileURLToPath(new URL("../dist", import.meta.url));
 const BUNDLE = join(DIST, "import");
@@ -100,6 +101,19 @@ const dropUnusedHelpers = {
   },
 };
 
+/** For the chunks of a node. Those of the client stay as short as they are, since pages load them. */
+const constantBindings = {
+  name: "constant-bindings",
+  generateBundle(_, chunks) {
+    const ofClient = new Set(Object.keys(CLIENT_ENTRIES).map((name) => `${name}.js`));
+    for (const name of ofClient) for (const other of chunks[name]?.imports ?? []) ofClient.add(other);
+    for (const [name, chunk] of Object.entries(chunks))
+      if (!ofClient.has(name) && chunk.moduleIds.some(isOfNode)) chunk.code = withConstantBindings(chunk.code);
+  },
+};
+
+const isOfNode = (module) => /^(core|api|protocols|io|data|node|server)\//.test(pathFrom(DIST, module));
+
 async function writeBundle() {
   const inputs = Object.entries({ ...ENTRIES, ...PROGRAMS }).map(([name, module]) => [name, fileOf(module)]);
   await build({
@@ -108,7 +122,7 @@ async function writeBundle() {
     preserveEntrySignatures: "allow-extension",
     external: (id) => !id.startsWith(".") && !isAbsolute(id),
     checks: { pluginTimings: false },
-    plugins: [relocate, dropUnusedHelpers, requirable],
+    plugins: [relocate, dropUnusedHelpers, constantBindings, requirable],
     output: {
       dir: BUNDLE,
       cleanDir: true,

@@ -27,7 +27,7 @@ export const sleep = (milliseconds) => new Promise((done) => setTimeout(done, mi
 
 /** `nodeFlags` that write a processor profile of each node into the folder, if one is named. */
 export const profileFlags = (folder) =>
-  folder === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${folder}`];
+  folder === undefined ? [] : ["--conditions=development", "--cpu-prof", `--cpu-prof-dir=${folder}`];
 
 export class Cluster {
   /** Nodes take three ports each, from `port` on, ten apart. `nodeFlags`: for the runtime, such as --cpu-prof; `ipc`: they take messages. */
