@@ -109,7 +109,12 @@ try {
   for (const node of cluster.nodes) {
     const folder = join(profiles, node.name);
     mkdirSync(folder);
-    cluster.nodeFlags = ["--conditions=development", "--cpu-prof", `--cpu-prof-dir=${folder}`, "--cpu-prof-interval=250"];
+    cluster.nodeFlags = [
+      "--conditions=development",
+      "--cpu-prof",
+      `--cpu-prof-dir=${folder}`,
+      "--cpu-prof-interval=250",
+    ];
     cluster.startNode(node, { initial: cluster.nodes });
   }
   await cluster.untilAllReady();

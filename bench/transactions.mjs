@@ -104,7 +104,8 @@ async function measure(call, callers) {
 const figure = (value) => (value < 30 ? value.toFixed(2) : Math.round(value).toLocaleString("en"));
 
 const nodeFlags = [
-  "--conditions=development", "--import",
+  "--conditions=development",
+  "--import",
   new URL("lib/frame-meter.mjs", import.meta.url).href,
   ...profileFlags(flags.profile),
 ];

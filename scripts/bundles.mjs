@@ -108,7 +108,8 @@ const constantBindings = {
     const ofClient = new Set(Object.keys(CLIENT_ENTRIES).map((name) => `${name}.js`));
     for (const name of ofClient) for (const other of chunks[name]?.imports ?? []) ofClient.add(other);
     for (const [name, chunk] of Object.entries(chunks))
-      if (!ofClient.has(name) && chunk.moduleIds.some(isOfNode)) chunk.code = withConstantBindings(chunk.code);
+      if (!ofClient.has(name) && chunk.moduleIds.some(isOfNode))
+        chunk.code = withConstantBindings(chunk.code);
   },
 };
 

@@ -13,7 +13,9 @@ const isClass = ({ type, kind, declarations }) =>
   declarations.every(({ init }) => init?.type === "ClassExpression");
 
 const importsFromChunk = ({ source, specifiers }) =>
-  source.value.startsWith(".") && specifiers.length > 0 && specifiers.every(({ type }) => type === "ImportSpecifier");
+  source.value.startsWith(".") &&
+  specifiers.length > 0 &&
+  specifiers.every(({ type }) => type === "ImportSpecifier");
 
 const exportsList = ({ type, declaration, source }) =>
   type === "ExportNamedDeclaration" && declaration === null && source === null;
@@ -33,7 +35,8 @@ export function withConstantBindings(code) {
     else if (node.type === "FunctionDeclaration") hoisted.push(`const ${node.id.name} = ${text};`);
     else if (isClass(node)) rest.push(comments + text.replace("var", "const"));
     else if (exportsList(node)) {
-      for (const { local, exported } of node.specifiers) rest.push(`const ${exported.name}$out = ${local.name};`);
+      for (const { local, exported } of node.specifiers)
+        rest.push(`const ${exported.name}$out = ${local.name};`);
       const names = node.specifiers.map(({ exported }) => `${exported.name}$out as ${exported.name}`);
       rest.push(`export { ${names.join(", ")} };`);
     } else rest.push(comments + text);

@@ -25,7 +25,10 @@ export interface Clock {
    */
   suspended?(): Millis;
   setTimer(delay: Millis, fire: () => void): TimerHandle;
-  /** Runs `task` once what the sockets and timers have for this turn of the event loop has been delivered. */
+  /**
+   * Runs `task` once what the sockets and timers have for this iteration of the event loop has been delivered. A
+   * node's turn may last longer (node/loop.ts).
+   */
   defer(task: () => void): void;
 }
 

@@ -37,3 +37,16 @@ test("a turn ends after 2 ms, although writes keep arriving", () => {
 test("a turn ends once it has many writes, also if the clock stands still", () => {
   expect(turnsOf([200, 200, 300], 0)).toEqual([400, 300]);
 });
+
+test("the last turn of a stopping node ends before its transport is closed", () => {
+  const deferred: (() => void)[] = [];
+  const events: string[] = [];
+  const clock = { now: () => 0, defer: (task: () => void) => void deferred.push(task) };
+  const loop = new TurnLoop(clock, { send: () => true }, () => events.push("flushed"));
+  loop.schedule();
+  loop.noteWrite();
+  loop.stop();
+  clock.defer(() => events.push("closed"));
+  for (const task of deferred) task();
+  expect(events).toEqual(["flushed", "closed"]);
+});

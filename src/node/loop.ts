@@ -23,6 +23,7 @@ export class TurnLoop {
   readonly #flush: () => void;
   #dirty = new Set<HostedReplica>();
   #scheduled = false;
+  #isStopping = false;
   #firstWriteAt: Millis = 0;
   /** The writes of this turn: all, and those of its earlier iterations. */
   #writes = 0;
@@ -54,15 +55,22 @@ export class TurnLoop {
     this.#clock.defer(this.#afterIteration);
   }
 
+  /** Schedules a last turn, which ends before any task that is deferred from now on. */
+  stop(): void {
+    this.#isStopping = true;
+    this.schedule();
+  }
+
   /** A write has joined a batch or a frame of this turn. */
   noteWrite(): void {
     if (this.#scheduled && this.#writes++ === 0) this.#firstWriteAt = this.#clock.now();
   }
 
   readonly #afterIteration = (): void => {
-    const isGrowing = this.#writes > this.#earlierWrites && this.#writes < MANY_WRITES;
+    const isGrowing = !this.#isStopping && this.#writes > this.#earlierWrites && this.#writes < MANY_WRITES;
     this.#earlierWrites = this.#writes;
-    if (isGrowing && this.#clock.now() - this.#firstWriteAt < LONG_TURN_MS) this.#clock.defer(this.#afterIteration);
+    if (isGrowing && this.#clock.now() - this.#firstWriteAt < LONG_TURN_MS)
+      this.#clock.defer(this.#afterIteration);
     else this.#end();
   };
 

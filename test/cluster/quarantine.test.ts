@@ -18,7 +18,13 @@ beforeAll(async () => {
   for (const node of cluster.nodes) {
     // The killer patches a module of the node.
     node.main = UNBUNDLED_MAIN;
-    node.execArgv = [...node.execArgv, "--conditions=development", "--import", killer.href, "--max-old-space-size=192"];
+    node.execArgv = [
+      ...node.execArgv,
+      "--conditions=development",
+      "--import",
+      killer.href,
+      "--max-old-space-size=192",
+    ];
     node.args = [...node.args, "--quarantine-stall-after=500ms", "--quarantine-end-after=800ms"];
   }
   cluster.start();

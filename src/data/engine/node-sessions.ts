@@ -188,6 +188,8 @@ function decodeKept(reader: ByteReader): Kept {
 export class NodeSessions {
   /** The most recently used last. */
   readonly #sessions: Session[] = [];
+  /** That of the last `recall`. */
+  #latest: Session | null = null;
 
   get size(): number {
     return this.#sessions.length;
@@ -195,7 +197,8 @@ export class NodeSessions {
 
   /** Returns the reply for a write that must not be applied now, or undefined if it should be applied. */
   recall(records: RecordWriter, serial: Serial): Reply | undefined {
-    const session = this.#use(records, serial);
+    const isLatest = this.#latest?.node === serial.node && this.#latest.epoch === serial.epoch;
+    const session = isLatest ? this.#latest! : (this.#latest = this.#use(records, serial));
     session.forgetBelow(records, serial.acknowledged);
     if (serial.sequence <= session.last) return session.replyTo(records, serial.sequence);
     return serial.after > session.last ? OUT_OF_ORDER : undefined;
@@ -206,7 +209,7 @@ export class NodeSessions {
    * `isWhole`: the reply may be the only copy of its data, so the limits on bytes do not apply.
    */
   remember(records: RecordWriter, serial: Serial, reply: Reply, logTime: number, isWhole: boolean): void {
-    const session = this.#sessions.at(-1)!;
+    const session = this.#latest!;
     if (serial.sequence <= session.last || serial.after > session.last) return;
     session.add(records, serial.sequence, reply, isWhole);
     if (session.usedAt === logTime) return;
@@ -219,7 +222,7 @@ export class NodeSessions {
 
   /** That of the session last passed to `recall`; infinity if nothing has to expire. */
   get latestExpiry(): number {
-    return this.#sessions.at(-1)!.expiry;
+    return this.#latest!.expiry;
   }
 
   get nextExpiry(): number {
@@ -239,6 +242,7 @@ export class NodeSessions {
   /** For a copy of the meta that leaves the cluster. */
   clear(): void {
     this.#sessions.length = 0;
+    this.#latest = null;
   }
 
   /** Finds or opens the session, and makes it the most recently used. */

@@ -4,7 +4,13 @@
  * Node's stream allocates 64 KiB for every read, shrinks it, wraps it, and leaves it to the garbage
  * collector. For requests of a hundred bytes, that is much of a server's work (`bench/micro/sockets.mjs`).
  */
-import { connect, type OnReadOpts, Socket, type SocketConstructorOpts, type TcpNetConnectOpts } from "node:net";
+import {
+  connect,
+  type OnReadOpts,
+  Socket,
+  type SocketConstructorOpts,
+  type TcpNetConnectOpts,
+} from "node:net";
 import { Slabs } from "../../core/slabs.ts";
 
 /** What libuv reads at once. */
@@ -53,7 +59,10 @@ export function frugal(accepted: Socket, { keepsChunks = false, ...options }: Fr
 }
 
 /** As `net.connect`, for a socket that is read like one from `frugal`. */
-export function connectFrugally({ keepsChunks = false, ...options }: TcpNetConnectOpts & FrugalOptions): Socket {
+export function connectFrugally({
+  keepsChunks = false,
+  ...options
+}: TcpNetConnectOpts & FrugalOptions): Socket {
   const socket: Socket = connect({ ...options, onread: emittingTo(() => socket, keepsChunks) });
   return socket;
 }

@@ -19,7 +19,9 @@ export interface SocketFactory {
 
 export const plainTcp: SocketFactory = {
   server: (onSocket) =>
-    createServer({ noDelay: true, pauseOnConnect: true }, (accepted) => onSocket(frugal(accepted, { keepsChunks: true }))),
+    createServer({ noDelay: true, pauseOnConnect: true }, (accepted) =>
+      onSocket(frugal(accepted, { keepsChunks: true })),
+    ),
   connect: ({ host, port }) =>
     connectFrugally({ host, port, noDelay: true, lookup: lookupAnyOf(), keepsChunks: true }),
 };
@@ -81,7 +83,9 @@ export class NodeSocket implements PeerSocket {
     // Plain Uint8Arrays from here on: a Buffer's `slice` shares memory, and those who keep frames expect a
     // copy.
     this.#socket.on("data", (chunk: Uint8Array) =>
-      reader.onData(chunk instanceof Buffer ? new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length) : chunk),
+      reader.onData(
+        chunk instanceof Buffer ? new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length) : chunk,
+      ),
     );
     this.#socket.on("end", () => reader.onEnd());
     this.#socket.on("close", () => reader.onBroken("the connection is closed"));

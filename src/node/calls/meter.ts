@@ -41,11 +41,11 @@ export const DURATION_BOUNDS: readonly Millis[] = [
   Infinity,
 ];
 
-const TIMED_PER_STRIDE = 128;
+const TIMED_PER_STRIDE = 512;
 
 /**
- * Timing every request would cost each a closure and a look at the clock. So the first 128 after a reading
- * are timed, then 128 that count for two, 128 that count for four, and so on.
+ * Timing every request would cost each a closure and a look at the clock. So the first 512 after a reading
+ * are timed, then 512 that count for two, 512 that count for four, and so on.
  */
 class Stopwatch {
   #count = 0;

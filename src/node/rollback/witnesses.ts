@@ -1,6 +1,12 @@
 /** Chooses the peers that get each of a node's marks at once (SPEC.md). */
 import type { NodeId } from "../../core/ids.ts";
-import type { Catalog } from "../catalog/state.ts";
+
+/** The fields of the catalog that say which nodes share a group. */
+interface Catalog {
+  readonly nodes: readonly { readonly id: NodeId }[];
+  readonly systemVoters: readonly NodeId[];
+  readonly groups: readonly { readonly replicas: readonly NodeId[]; readonly settled: readonly NodeId[] }[];
+}
 
 const MIN_WITNESSES = 8;
 

@@ -648,7 +648,7 @@ export class Running {
     this.#views.close();
     this.administration.close();
     this.#host.requests.deadlines.expireAll();
-    this.#loop.schedule();
+    this.#loop.stop();
   }
 
   /** After `stop`. */

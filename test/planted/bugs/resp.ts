@@ -6,10 +6,16 @@ export const RESP_BUGS: readonly PlantedBug[] = [
     name: "reply-to-wrong-request",
     breaks: "Replies are sent as they become ready: a pipelined request gets the reply of another one.",
     file: "slot-queue.ts",
-    find: `return this.#slots[this.#head];`,
-    replace: `const ready = this.#slots.findIndex((each, i) => i >= this.#head && each.answered);
-    if (ready > this.#head) this.#slots.splice(this.#head, 0, ...this.#slots.splice(ready, 1));
-    return this.#slots[this.#head];`,
+    find: `return this.#first;`,
+    replace: `const { last } = this.#before((each) => each.answered);
+    const ready = last?.nextSlot;
+    if (last !== undefined && ready !== undefined) {
+      last.nextSlot = ready.nextSlot;
+      if (this.#last === ready) this.#last = last;
+      ready.nextSlot = this.#first;
+      this.#first = ready;
+    }
+    return this.#first;`,
     scenarios: ["pipelines"],
   },
 ];

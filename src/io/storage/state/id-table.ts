@@ -60,6 +60,7 @@ export class IdTable {
   #grow(): void {
     const old = this.#slots;
     this.#slots = new Int32Array(old.length * 2);
-    for (let at = 0; at < old.length; at += WORDS) if (old[at + 1] !== 0) this.#occupy(old[at]!, old[at + 1]!);
+    for (let at = 0; at < old.length; at += WORDS)
+      if (old[at + 1] !== 0) this.#occupy(old[at]!, old[at + 1]!);
   }
 }
