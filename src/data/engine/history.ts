@@ -17,7 +17,7 @@
  * collection than all the rest of a write.
  */
 import { readU32, writeU32 } from "../../core/big-endian.ts";
-import { binaryString, putVarint } from "../../core/bytes.ts";
+import { binaryString, codeAt, putVarint } from "../../core/bytes.ts";
 import type { WaiterCall } from "../../core/key-waits.ts";
 import type { Crossing } from "../../core/crossings.ts";
 import { bodyOffset, copyOf, type Header, isCollection, stringValue } from "./header.ts";
@@ -588,7 +588,7 @@ function putChange(
 ): number {
   bytes[begin] = typeof state === "string" ? KIND[state] : carried ? KIND.setWithHeader : KIND.set;
   let at = putVarint(bytes, putVarint(bytes, begin + 1, cause), key.length);
-  for (let i = 0; i < key.length; i++) bytes[at++] = key.charCodeAt(i);
+  for (let i = 0; i < key.length; i++) bytes[at++] = codeAt(key, i);
   return carried ? putBytes(bytes, at, state as Header) : at;
 }
 
