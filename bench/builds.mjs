@@ -14,6 +14,8 @@
  *   --warm          seconds of writes before the first round (9); leaderships of hundreds of shards need minutes to follow them
  *   --spread        connections go to all three nodes instead of one
  *   --follower      leaders stay where they are, and connections go to a node that does not lead the first shard
+ *   --rate          requests a second, instead of a closed loop
+ *   --large         so many values of 8 KiB are written each second beside the load, which forces flushes
  *   --stall         about once a second one of the nodes that are not asked stands still for so many milliseconds
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
@@ -21,7 +23,7 @@
 import { resolve } from "node:path";
 import { Cluster, sleep, stallNodes } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
-import { generate, measureLoad } from "./lib/generator.mjs";
+import { generate, measureLoad, startLoad } from "./lib/generator.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { comparisonTable } from "./lib/table.mjs";
 
@@ -38,6 +40,8 @@ const flags = readFlags({
   spread: false,
   follower: false,
   stall: 0,
+  rate: 0,
+  large: 0,
   positionals: [],
 });
 if (flags.positionals.length === 0) {
@@ -55,6 +59,7 @@ const ALL_LOADS = {
 const LOADS = chosenNames(Object.keys(ALL_LOADS), flags.only);
 const SHARDS = (flags.shards ?? "1").split(",").map(Number);
 const SHAPE = { keys: Math.max(flags.keys, 20 * Math.max(...SHARDS)), value: "x".repeat(100) };
+const LARGE = { kind: "write", clients: 1, rate: flags.large, valueBytes: 8192, keys: 20_000, prefix: "L" };
 const KEYSPACE = "measured";
 const MEASURES = { "writes/s": "perSecond", "p50 µs": "p50", "p99 µs": "p99", "CPU µs/op": "cpu" };
 
@@ -100,9 +105,13 @@ async function portOfFollower(cluster, name) {
 /** One slice of a load. */
 async function measure({ cluster, shape }, how) {
   const load = { ...shape, kind: "write", seconds: flags.seconds, warmSeconds: 0.3, ...how };
+  if (flags.rate > 0) load.rate = flags.rate;
+  const endLarge = flags.large > 0 ? await startLoad({ ...LARGE, ports: shape.ports }) : undefined;
   const pause = () => 1000 * (0.5 + Math.random());
   const endStalls = flags.stall > 0 ? stallNodes(cluster.nodes.slice(1), flags.stall, pause) : undefined;
-  return measureLoad(() => cluster.cpuOfAll().all, load).finally(endStalls);
+  return measureLoad(() => cluster.cpuOfAll().all, load)
+    .finally(endStalls)
+    .finally(endLarge);
 }
 
 for (let round = 0; round < flags.rounds; round++) {
