@@ -5,7 +5,7 @@ import { fakeProcess } from "../../src/cli/context.testkit.ts";
 import { extent } from "../extent.ts";
 import { sleep, TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 import { ProxyDetector } from "../../src/node/quarantine/rules/proxy-detector.ts";
-import { UNBUNDLED_MAIN } from "../runner/bundle.ts";
+import { DIST_MAIN } from "../runner/bundle.ts";
 
 let cluster: TestCluster;
 let tally: string;
@@ -17,7 +17,7 @@ beforeAll(async () => {
   const killer = new URL(`killer.testkit.mjs?tally=${encodeURIComponent(tally)}`, import.meta.url);
   for (const node of cluster.nodes) {
     // The killer patches a module of the node.
-    node.main = UNBUNDLED_MAIN;
+    node.main = DIST_MAIN;
     node.execArgv = [
       ...node.execArgv,
       "--conditions=development",

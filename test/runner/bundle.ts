@@ -10,8 +10,8 @@ import { pathToFileURL } from "node:url";
 import type { Plugin } from "rolldown";
 import { ROOT } from "./imports.ts";
 
-/** The command line as users get it: for tests of what is shipped, and those that patch one of its modules. */
-export const UNBUNDLED_MAIN = join(ROOT, "dist/cli/main.js");
+/** The command line as users get it. With `--conditions=development`, a test can patch its modules. */
+export const DIST_MAIN = join(ROOT, "dist/cli/main.js");
 
 const FOLDER = join(ROOT, "node_modules/.cache/kvorum-bundle");
 export const MAIN = join(FOLDER, "main.mjs");
@@ -22,9 +22,7 @@ const keepUrls: Plugin = {
   transform: {
     filter: { code: "import.meta.url" },
     handler: (code, id) =>
-      id === UNBUNDLED_MAIN
-        ? null
-        : code.replaceAll("import.meta.url", JSON.stringify(pathToFileURL(id).href)),
+      id === DIST_MAIN ? null : code.replaceAll("import.meta.url", JSON.stringify(pathToFileURL(id).href)),
   },
 };
 
@@ -38,7 +36,7 @@ export async function setup(): Promise<void> {
   if (existsSync(stamp)) return;
   const { build } = await import("rolldown");
   await build({
-    input: UNBUNDLED_MAIN,
+    input: DIST_MAIN,
     platform: "node",
     external: ["classic-level"],
     plugins: [keepUrls],

@@ -8,8 +8,8 @@ import { codeAt } from "../../../core/bytes.ts";
 
 export const NO_NUMBER = -1;
 
-/** Secret, so that clients cannot choose colliding ids. No result depends on it. */
-const SEED = crypto.getRandomValues(new Int32Array(1))[0]!;
+/** Secret, so that clients cannot choose colliding ids. No result depends on it, so a simulation needs none. */
+const SEED = globalThis.crypto?.getRandomValues(new Int32Array(1))[0] ?? 1;
 /** A slot is a hash, and a number plus one; 0 there marks a free slot. */
 const WORDS = 2;
 /** V8 allocates an array of this size in its own heap. */
