@@ -2,8 +2,8 @@
  * One turn of a node. Socket and timer events are stepped as they arrive; the end of the turn batches the
  * output: one proposal per group, one log append, one write per peer.
  *
- * A turn is one iteration of the event loop, or several while each brings new writes. Writes that have arrived
- * while the earlier ones were read so share their entry, messages and syncs. The node never idles for a
+ * A turn is one iteration of the event loop, or several while each brings new writes. So writes that arrive
+ * while the earlier ones are read share their entry, messages and syncs. The node never idles for a
  * larger batch: that saves as much CPU, but lowers the rate.
  */
 import type { NodeId } from "../core/ids.ts";

@@ -35,7 +35,7 @@ export interface PeerSocket {
 
 export interface PeerListener {
   readonly port: number;
-  /** Limits the accepted sockets, including those still in a TLS handshake. */
+  /** Limits TLS sockets, including those still in a handshake. Plain ones reach the acceptor at once, uncounted. */
   limit(sockets: number): void;
   close(done: () => void): void;
 }

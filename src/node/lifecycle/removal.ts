@@ -80,7 +80,9 @@ export class Removal {
     this.#state.isRemoved = true;
     this.#context.logger.warn(
       {},
-      "this node is no member, and the cluster has no record of its removal: its directory may have writes that the others have lost. To join again, start it with an empty directory and --join",
+      "this node is no member, and the cluster has no record of its removal: " +
+        "its directory may have writes that the others have lost. " +
+        "To join again, start it with an empty directory and --join",
     );
   }
 

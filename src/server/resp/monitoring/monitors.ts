@@ -52,7 +52,7 @@ export class Monitors {
     );
     for (const session of this.sessions) {
       if (session === client) continue;
-      if (session.access?.everywhere("admin") === true) session.hear(line);
+      if (session.access?.isAdmin === true) session.hear(line);
       else session.kill("its user may no longer use MONITOR");
     }
   }

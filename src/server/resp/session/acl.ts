@@ -119,7 +119,7 @@ function rulesOf(node: KvorumNode, access: Access): Rules {
     channels: mayListen(node, access)
       ? "&*"
       : [...new Set(access.channels.map(({ pattern }) => `&${pattern}`))].join(" "),
-    commands: access.everywhere("admin") ? "+@all" : writes ? "+@all -@admin" : "+@all -@admin -@write",
+    commands: access.isAdmin ? "+@all" : writes ? "+@all -@admin" : "+@all -@admin -@write",
   };
 }
 

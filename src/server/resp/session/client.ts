@@ -159,7 +159,7 @@ function pause({ server }: Session, args: Args): Reply {
 /** Any user gets OK while nothing is paused, as in the versions that had no CLIENT PAUSE. */
 function unpause({ server, access }: Session): Reply {
   const { pause: current } = server.shared;
-  if (current.mode !== null && access?.everywhere("admin") !== true) return noCommand("client|unpause");
+  if (current.mode !== null && access?.isAdmin !== true) return noCommand("client|unpause");
   current.end();
   return OK;
 }
