@@ -14,8 +14,7 @@ import { readFlags } from "./lib/flags.mjs";
 import { PEERS } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { median } from "./lib/statistics.mjs";
-import { table, times } from "./lib/table.mjs";
+import { spread, spreadOf, table, times } from "./lib/table.mjs";
 
 const flags = readFlags({ rounds: 5, port: 8500 });
 const kvorum = flags.port;
@@ -65,8 +64,8 @@ try {
   const rows = ROWS.map(([name, load, first, second]) => {
     rate(first, load);
     const rounds = Array.from({ length: flags.rounds }, () => [rate(first, load), rate(second, load)]);
-    const rates = [0, 1].map((side) => Math.round(median(rounds.map((round) => round[side]))));
-    return [name, ...rates.map(String), times(median(rounds.map(([a, b]) => a / b)))];
+    const ratios = rounds.map(([a, b]) => a / b);
+    return [name, ...[0, 1].map((side) => spreadOf(rounds, side, Math.round)), spread(ratios, times)];
   });
   console.log(table(["64 connections", "first/s", "second/s", "ratio"], rows));
 } finally {

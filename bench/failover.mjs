@@ -11,7 +11,7 @@ import { promisesOf } from "../dist/core/replications.js";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
-import { median } from "./lib/statistics.mjs";
+import { spread } from "./lib/table.mjs";
 
 const flags = readFlags({ replication: "raft", signal: "SIGKILL", shards: 8, port: 17420, positionals: [] });
 const KILLS = Number(flags.positionals[0] ?? 5);
@@ -77,7 +77,7 @@ function longestPause(times, from) {
 const describe = (pauses) =>
   pauses.length === 0
     ? "none"
-    : `${median(pauses)} ms (median), ${Math.max(...pauses)} ms (worst of ${pauses.length})`;
+    : `${spread(pauses, (pause) => `${pause} ms`)}, the median of ${pauses.length}`;
 
 const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();

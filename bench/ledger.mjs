@@ -11,8 +11,7 @@ import { connect, ledger, text } from "../dist/client/index.js";
 import { Cluster, MAIN } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
 import { measureLoad } from "./lib/generator.mjs";
-import { medianOf, medianRatio } from "./lib/statistics.mjs";
-import { table, times, whole } from "./lib/table.mjs";
+import { ratioOf, spreadOf, table, whole } from "./lib/table.mjs";
 
 const { nodes, bytes, rounds, seconds, port } = readFlags({
   nodes: 3,
@@ -52,8 +51,8 @@ async function compare(pipeline) {
       results[i].push(await measure({ ...how, pipeline }));
   const rows = Object.keys(WRITES).map((name, i) => [
     name,
-    times(medianRatio(results[i], results[0], "perSecond")),
-    ...["perSecond", "p50", "p99", "cpu"].map((field) => whole(medianOf(results[i], field))),
+    ratioOf(results[i], results[0], "perSecond"),
+    ...["perSecond", "p50", "p99", "cpu"].map((field) => spreadOf(results[i], field)),
   ]);
   console.log(
     `${table([`${CLIENTS} connections, pipelines of ${pipeline}`, "of SET", "a second", "p50 µs", "p99 µs", "CPU µs"], rows)}\n`,

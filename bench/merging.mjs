@@ -14,8 +14,7 @@ import { readFlags } from "./lib/flags.mjs";
 import { measureLoad } from "./lib/generator.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { medianOf, medianRatio } from "./lib/statistics.mjs";
-import { table, times, whole } from "./lib/table.mjs";
+import { ratioOf, spreadOf, table } from "./lib/table.mjs";
 
 const flags = readFlags({ rounds: 3, seconds: 1.5, port: 8500 });
 const { port } = flags;
@@ -54,9 +53,9 @@ for (const [name, write] of Object.entries(WRITES)) {
   }
   const rows = targets.map((target, i) => [
     target.name,
-    whole(medianOf(results[i], "perSecond")),
-    times(medianRatio(results[i], results[0], "perSecond")),
-    medianOf(results[i], "cpu").toFixed(0),
+    spreadOf(results[i], "perSecond"),
+    ratioOf(results[i], results[0], "perSecond"),
+    spreadOf(results[i], "cpu"),
   ]);
   console.log(`${table([name, "ops/s", "", "CPU µs/op"], rows)}\n`);
 }

@@ -11,7 +11,7 @@ import { Redis } from "ioredis";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { table } from "./lib/table.mjs";
+import { spreadOf, table } from "./lib/table.mjs";
 
 const flags = readFlags({ rounds: 3, keys: 50000, port: 24900 });
 const TOUR = "primary chain active raft chain primary active chain raft active primary raft".split(" ");
@@ -77,8 +77,8 @@ try {
     }
   await measure("raft to gossip", () => migrate("gossip"));
 } finally {
-  const median = (rows, at) => rows.toSorted((a, b) => a[at] - b[at])[rows.length >> 1][at]?.toFixed(0) ?? "";
-  const rows = [...samples].map(([name, all]) => [name, ...[0, 1, 2].map((at) => median(all, at))]);
+  const cell = (rows, at) => (rows[0][at] === undefined ? "" : spreadOf(rows, at, Math.round));
+  const rows = [...samples].map(([name, all]) => [name, ...[0, 1, 2].map((at) => cell(all, at))]);
   rows.sort(([a], [b]) => a.localeCompare(b));
   console.log(table(["", "longest write, ms", "reported pause, ms", "in all, ms"], rows));
   for (const redis of connections) redis.disconnect();

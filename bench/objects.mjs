@@ -26,8 +26,8 @@ import { checkTotals, randomBelow } from "./lib/objects/load.mjs";
 import { findPySyncObj, startWorkerd } from "./lib/objects/peers.mjs";
 import { now, Remote } from "./lib/objects/remote.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { median, medianOf, medianRatio } from "./lib/statistics.mjs";
-import { table, times, whole } from "./lib/table.mjs";
+import { median } from "./lib/statistics.mjs";
+import { ratioOf, spread, spreadOf, table, whole } from "./lib/table.mjs";
 
 const flags = readFlags({
   only: "rate,seen,open,passive,failover",
@@ -127,11 +127,11 @@ async function compare(title, contenders) {
       }
     const rows = contenders.map(({ name }, i) => [
       name,
-      whole(medianOf(rounds[i], "rate")),
-      times(medianRatio(rounds[i], rounds[0], "rate")),
-      whole(medianOf(rounds[i], "ofStore")),
-      times(medianRatio(rounds[i], rounds[0], "ofStore")),
-      ...["ofServers", "ofClients"].map((field) => whole(medianOf(rounds[i], field))),
+      ...["rate", "ofStore"].flatMap((field) => [
+        spreadOf(rounds[i], field),
+        ratioOf(rounds[i], rounds[0], field),
+      ]),
+      ...["ofServers", "ofClients"].map((field) => spreadOf(rounds[i], field)),
     ]);
     const header = [
       `${title}, ${callers} callers`,
@@ -199,8 +199,8 @@ async function seen() {
   const ofRow = (i) => rounds.map((round) => round[i]);
   const rows = ["a plain write", "a call returns", "another copy has applied it"].map((name, i) => [
     name,
-    ms(medianOf(ofRow(i), "p50"), 2),
-    times(medianRatio(ofRow(i), ofRow(0), "p50")),
+    spreadOf(ofRow(i), "p50", (p50) => ms(p50, 2)),
+    ratioOf(ofRow(i), ofRow(0), "p50"),
   ]);
   console.log(`\n${table(["one at a time", "p50, ms", ""], rows)}`);
   await checkCopies(copies);
@@ -222,7 +222,7 @@ async function open() {
   }
   console.log(
     `\nopening an object with at least ${whole(flags.history)} calls in a new process: ` +
-      `median ${ms(median(openings))} ms, longest ${ms(Math.max(...openings))} ms`,
+      `median ${spread(openings, (time) => `${ms(time)} ms`)}`,
   );
   await writer.stop();
 }
@@ -288,7 +288,7 @@ async function failover() {
   await caller.ask("stopProbes");
   console.log(
     `\nafter kill -9 of an owner, ${silences.length} objects answered again: ` +
-      `median ${ms(median(silences))} ms, longest ${ms(Math.max(...silences))} ms`,
+      `median ${spread(silences, (time) => `${ms(time)} ms`)}`,
   );
 }
 

@@ -31,7 +31,7 @@ import { locate, PEERS } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
-import { mib, table, times, whole } from "./lib/table.mjs";
+import { mib, spread, table, times, whole } from "./lib/table.mjs";
 
 const flags = readFlags({
   quick: false,
@@ -290,15 +290,14 @@ for (let round = 0; round < ROUNDS; round++) {
 }
 for (const { store } of stores.values()) await store.stop();
 
-/** Over the rounds: the median of a figure, and of its ratio to Kvorum's, or null. */
+/** Over the rounds: a figure's values and their ratios to Kvorum's, with the median of each, or null. */
 function middle(name, load, measure) {
   const of = (results) => results[name][load][measure];
   const own = rounds.filter((each) => each[name] !== undefined);
   const both = name === "kvorum" ? [] : own.filter(({ kvorum: reference }) => reference !== undefined);
-  return {
-    value: median(own.map(of)),
-    ratio: both.length === 0 ? null : median(both.map((each) => of(each) / each.kvorum[load][measure])),
-  };
+  const values = own.map(of);
+  const ratios = both.map((each) => of(each) / each.kvorum[load][measure]);
+  return { values, ratios, value: median(values), ratio: ratios.length === 0 ? null : median(ratios) };
 }
 
 const done = names.filter((name) => rounds.some((results) => results[name] !== undefined));
@@ -317,6 +316,7 @@ const results = done.map((name) => ({
 }));
 
 const compared = ({ value, ratio }) => [whole(value), ratio === null ? "" : times(ratio)];
+const withRanges = ({ values, ratios }) => [spread(values), ratios.length === 0 ? "" : spread(ratios, times)];
 const titleOf = ({ title, version }) => `${title} (${version})`;
 
 for (const [load, { title }] of Object.entries(LOADS)) {
@@ -337,10 +337,10 @@ for (const [load, { title }] of Object.entries(LOADS)) {
     const of = result.loads[load];
     return [
       titleOf(result),
-      ...compared(of.perSecond),
-      ...compared(of.p50),
-      ...compared(of.p99),
-      ...compared(of.cpu),
+      ...withRanges(of.perSecond),
+      ...withRanges(of.p50),
+      ...withRanges(of.p99),
+      ...withRanges(of.cpu),
       percent(of.busy.value),
       `${of.ownCpu.value.toFixed(1)} µs`,
     ];

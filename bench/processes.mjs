@@ -21,7 +21,7 @@ import { promisify } from "node:util";
 import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
 import { ENVIRONMENT, MAIN, sleep, ticks } from "./lib/cluster.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { medianOf } from "./lib/statistics.mjs";
+import { ratioOf, spreadOf, table } from "./lib/table.mjs";
 
 const [PROCESSES = 2, ROUNDS = 3, SECONDS = 4, BASE = 17_500] = process.argv.slice(2).map(Number);
 const CONNECTIONS = 64;
@@ -133,21 +133,13 @@ for (let round = 1; round <= ROUNDS; round++) {
 }
 
 const base = results.get(cases[0].name);
-console.log(
-  `${"".padEnd(28)}   ops/s  ratio   CPU µs/op  ratio   processors  ops/sync   (medians of ${ROUNDS})`,
-);
-for (const [name, runs] of results) {
-  const of = (field) => medianOf(runs, field);
-  const ratio = (field) => of(field) / medianOf(base, field);
-  console.log(
-    [
-      name.padEnd(28),
-      Math.round(of("rate")).toLocaleString("en").padStart(8),
-      ratio("rate").toFixed(2).padStart(6),
-      of("micros").toFixed(1).padStart(11),
-      ratio("micros").toFixed(2).padStart(6),
-      of("processors").toFixed(2).padStart(12),
-      of("perSync").toFixed(0).padStart(9),
-    ].join(""),
-  );
-}
+const rows = [...results].map(([name, runs]) => [
+  name,
+  spreadOf(runs, "rate"),
+  ratioOf(runs, base, "rate"),
+  spreadOf(runs, "micros", (micros) => micros.toFixed(1)),
+  ratioOf(runs, base, "micros"),
+  spreadOf(runs, "processors", (processors) => processors.toFixed(2)),
+  spreadOf(runs, "perSync"),
+]);
+console.log(table([`medians of ${ROUNDS}`, "ops/s", "", "CPU µs/op", "", "processors", "ops/sync"], rows));

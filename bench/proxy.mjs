@@ -13,8 +13,7 @@ import { readFlags } from "./lib/flags.mjs";
 import { locate } from "./lib/peers.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { medianOf } from "./lib/statistics.mjs";
-import { table } from "./lib/table.mjs";
+import { ratioOf, spreadOf, table } from "./lib/table.mjs";
 
 const { seconds, rounds, port } = readFlags({ seconds: 1, rounds: 3, port: 17710 });
 const ports = { direct: port + 3, nginx: port + 4, kvorum: port + 5 };
@@ -126,14 +125,8 @@ try {
     for (let round = 0; round < rounds; round++)
       for (const way of Object.keys(runs)) runs[way].push(await measure(way, load));
     for (const way of Object.keys(runs)) {
-      const figures = ["p50", "p99", "rate", "cpu"].map((figure) => Math.round(medianOf(runs[way], figure)));
-      rows.push([
-        load.name,
-        load.connections,
-        way,
-        ...figures,
-        (medianOf(runs[way], "p50") / medianOf(runs.nginx, "p50")).toFixed(2),
-      ]);
+      const figures = ["p50", "p99", "rate", "cpu"].map((figure) => spreadOf(runs[way], figure, Math.round));
+      rows.push([load.name, load.connections, way, ...figures, ratioOf(runs[way], runs.nginx, "p50")]);
     }
   }
   console.log(

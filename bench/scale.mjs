@@ -25,8 +25,7 @@ import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
 import { readFlags, say } from "./lib/flags.mjs";
 import { generate, startLoad } from "./lib/generator.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { compareRounds } from "./lib/statistics.mjs";
-import { mib, table, times, whole } from "./lib/table.mjs";
+import { mib, ratioOf, spreadOf, table, times, whole } from "./lib/table.mjs";
 
 const flags = readFlags({
   nodes: 3,
@@ -90,7 +89,7 @@ const addKeys = (from, to, of = cluster) => generate({ ports: of.ports, ...LOADI
 
 const MEASURES = ["cpu", "loop", "perSecond", "p50", "p99"];
 
-/** The same load on the reference and on the cluster, in turn: medians of the rounds, and of their ratios. */
+/** The same load on the reference and on the cluster, in turn. */
 async function compared(size, options) {
   const [references, rounds] = [[], []];
   const load = { ...options, seconds: SECONDS / ROUNDS };
@@ -98,7 +97,7 @@ async function compared(size, options) {
     references.push(await measured({ ...load, keys: SIZES[0] }, reference));
     rounds.push(await measured({ ...load, keys: size }));
   }
-  return compareRounds(rounds, references, MEASURES);
+  return { rounds, references };
 }
 
 /** Until the leaderships have come to the node that is asked, or half a minute has passed. */
@@ -219,6 +218,10 @@ async function untilCopied(node) {
 }
 
 const us = (n) => (n < 10 ? n.toFixed(1) : whole(n));
+const cells = ({ rounds, references }, field) => [
+  spreadOf(rounds, field, us),
+  ratioOf(rounds, references, field),
+];
 
 const steps = [];
 await cluster.start();
@@ -244,9 +247,8 @@ say(
     ["keys", "CPU us/write", "", "loop us", "", "writes/s", "", "p50 us", "", "p99 us", "", "1 conn p50", ""],
     steps.map(({ size, write, single }) => [
       whole(size),
-      ...MEASURES.flatMap((name) => [us(write[name]), times(write.ratios[name])]),
-      us(single.p50),
-      times(single.ratios.p50),
+      ...MEASURES.flatMap((name) => cells(write, name)),
+      ...cells(single, "p50"),
     ]),
   ),
 );
@@ -267,8 +269,7 @@ say(
     ],
     steps.map(({ size, read, memory, heap, disk, restart }) => [
       whole(size),
-      us(read.loop),
-      times(read.ratios.loop),
+      ...cells(read, "loop"),
       mib(memory.own),
       mib(heap),
       Math.round((memory.own - empty.own) / size),

@@ -20,8 +20,7 @@ import { readFlags, say } from "./lib/flags.mjs";
 import { generate } from "./lib/generator.mjs";
 import { countSimulated, measureNodes } from "./lib/sizing.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { compareRounds, medianOf } from "./lib/statistics.mjs";
-import { table, times, whole } from "./lib/table.mjs";
+import { ratioOf, spreadOf, table, whole } from "./lib/table.mjs";
 
 const flags = readFlags({
   quick: false,
@@ -129,8 +128,7 @@ async function compared(point) {
     bases.push(await once(DEFAULT));
     rounds.push(await once(point));
   }
-  const base = Object.fromEntries(MEASURES.map((name) => [name, medianOf(bases, name)]));
-  return { base, ...compareRounds(rounds, bases, MEASURES) };
+  return { rounds, bases };
 }
 
 const show = { value: (n) => (n < 1024 ? `${n} B` : `${n / 1024} KiB`), reads: (n) => `${n * 100}%` };
@@ -163,13 +161,13 @@ for (const dimension of wanted) {
   const rows = [];
   for (const value of SWEEPS[dimension]) {
     const point = { ...DEFAULT, [dimension]: value };
-    const result = await compared(point);
+    const { rounds, bases } = await compared(point);
     await forget(point);
-    results.push({ dimension, value, ...result });
+    results.push({ dimension, value, rounds, bases });
     rows.push([
       `${dimension === "value" ? "value size" : dimension} ${(show[dimension] ?? String)(value)}`,
-      ...MEASURES.flatMap((name) => [whole(result[name]), times(result.ratios[name])]),
-      whole(result.base.perSecond),
+      ...MEASURES.flatMap((name) => [spreadOf(rounds, name), ratioOf(rounds, bases, name)]),
+      spreadOf(bases, "perSecond"),
     ]);
   }
   say(`\n${table(["", "ops/s", "", "p50 us", "", "p99 us", "", "CPU us/op", "", "default ops/s"], rows)}`);

@@ -10,8 +10,7 @@ import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
 import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { Histogram, summaryOf } from "./lib/histogram.mjs";
-import { medianOf } from "./lib/statistics.mjs";
-import { table } from "./lib/table.mjs";
+import { spreadOf, table } from "./lib/table.mjs";
 
 const flags = readFlags({
   callers: "1,64",
@@ -120,7 +119,7 @@ for (const callers of CALLERS) {
   const columns = Object.keys(results[0][0]);
   const rows = results.map((rounds, i) => [
     names[i],
-    ...columns.map((column) => figure(medianOf(rounds, column))),
+    ...columns.map((column) => spreadOf(rounds, column, figure)),
   ]);
   console.log(`${table([`${callers} at a time`, ...columns], rows)}\n`);
 }

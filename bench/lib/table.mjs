@@ -1,4 +1,4 @@
-import { medianOf, medianRatio } from "./statistics.mjs";
+import { median } from "./statistics.mjs";
 
 /** Tables for a terminal: the first column to the left, all others to the right. */
 export function table(header, rows) {
@@ -18,17 +18,35 @@ export const mib = (bytes) => (bytes / 2 ** 20).toFixed(bytes < 10 * 2 ** 20 ? 1
 
 export const whole = (number) => Math.round(number).toLocaleString("en-US");
 
+/** The median, and the range if there are several numbers: "12 (9 to 14)". */
+export function spread(numbers, format = whole) {
+  const range = `(${format(Math.min(...numbers))} to ${format(Math.max(...numbers))})`;
+  return format(median(numbers)) + (numbers.length > 1 ? ` ${range}` : "");
+}
+
+/** The spread of one field over all rounds. */
+export function spreadOf(rounds, field, format = whole) {
+  const numbers = rounds.map((round) => round[field]);
+  return spread(numbers, format);
+}
+
+/** The spread of a field's ratios to the reference in the same round. */
+export function ratioOf(rounds, reference, field) {
+  const ratios = rounds.map((round, i) => round[field] / reference[i][field]);
+  return spread(ratios, times);
+}
+
 /**
  * A row for each `[name, rounds]`. For each of `measures`, whose keys are titles and whose values are fields, it has the
- * median and the ratio to the first row.
+ * median and the ratio to the first row, each with its range.
  */
 export function comparisonTable(title, measures, contenders) {
   const [[, reference]] = contenders;
   const rows = contenders.map(([name, rounds], i) => [
     name,
     ...Object.values(measures).flatMap((field) => [
-      whole(medianOf(rounds, field)),
-      i === 0 ? "" : times(medianRatio(rounds, reference, field)),
+      spreadOf(rounds, field),
+      i === 0 ? "" : ratioOf(rounds, reference, field),
     ]),
   ]);
   return table([title, ...Object.keys(measures).flatMap((measure) => [measure, ""])], rows);
