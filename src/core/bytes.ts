@@ -2,6 +2,7 @@
  * Reading and writing of binary formats, without Node's Buffer so that protocols stay portable.
  * Integers: `u8`, `u32` (big endian), `varint` (LEB128, non-negative, up to 2^53-1), `f64` (big endian).
  */
+import { writeU32 } from "./big-endian.ts";
 import { type Bytes, joined, Pieces } from "./pieces.ts";
 
 /** Malformed bytes from a peer or a disk, never a bug of the caller. The message says where and why. */
@@ -70,10 +71,8 @@ export class ByteWriter {
 
   u32(value: number): void {
     this.#reserve(4);
-    this.#bytes[this.#end++] = value >>> 24;
-    this.#bytes[this.#end++] = value >>> 16;
-    this.#bytes[this.#end++] = value >>> 8;
-    this.#bytes[this.#end++] = value;
+    writeU32(this.#bytes, this.#end, value);
+    this.#end += 4;
   }
 
   f64(value: number): void {
@@ -84,8 +83,7 @@ export class ByteWriter {
 
   varint(value: number): void {
     this.#reserve(8);
-    if (value < 0x80) this.#bytes[this.#end++] = value;
-    else this.#end = putVarint(this.#bytes, this.#end, value);
+    this.#end = putVarint(this.#bytes, this.#end, value);
   }
 
   /** Raw bytes, without a length. */
@@ -96,7 +94,7 @@ export class ByteWriter {
     let at = this.#end;
     this.#end += length;
     // For a few bytes, a loop is cheaper than calling `set`.
-    if (length > COPIED_ONE_BY_ONE) target.set(bytes, at);
+    if (length > COPIED_ONE_BY_ONE) copyInto(target, bytes, at);
     else for (let i = 0; i < length; i++) target[at++] = bytes[i]!;
   }
 
@@ -177,6 +175,13 @@ export class ByteWriter {
 
 /** Returns the offset behind the varint. */
 export function putVarint(bytes: Uint8Array, offset: number, value: number): number {
+  if (value >= 0x80) return putLongVarint(bytes, offset, value);
+  bytes[offset] = value;
+  return offset + 1;
+}
+
+/** Apart from `putVarint`, which is then short enough to be inlined. */
+function putLongVarint(bytes: Uint8Array, offset: number, value: number): number {
   let at = offset;
   let large = value;
   for (; large > 0x7f_ff_ff_ff; large = Math.floor(large / 0x80)) bytes[at++] = large | 0x80;
@@ -186,6 +191,10 @@ export function putVarint(bytes: Uint8Array, offset: number, value: number): num
   bytes[at] = rest;
   return at + 1;
 }
+
+/** `target.set(bytes, at)` for the path of a request: V8 looks a typed array's method up at each call. */
+export const copyInto = (target: Uint8Array, bytes: Uint8Array, at: number): void =>
+  Uint8Array.prototype.set.call(target, bytes, at);
 
 function copyOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
   if (to - from > COPIED_ONE_BY_ONE) return bytes.slice(from, to);

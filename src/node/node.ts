@@ -3,6 +3,7 @@
  */
 import { invariant } from "../core/assert.ts";
 import type { GroupId, NodeId } from "../core/ids.ts";
+import type { Millis } from "../core/machine.ts";
 import type { TimeAlone } from "../core/ordered.ts";
 import type { World } from "../core/world.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
@@ -106,7 +107,7 @@ export class Node implements KvorumNode {
       requestTimeout: () => this.#requests.defaultTimeout(),
       maxWaiting: options.limits.maxInFlight,
       table: () => this.#state.table,
-      execute: (call, given, done) => this.#executeOnce(call, given, done),
+      execute: (call, given, done, now) => this.#executeOnce(call, given, done, now),
       transaction: (calls, watched, given, done) => this.#transactOnce(calls, watched, given, done),
       askShard: (...asked) => this.#requests.askShard(...asked),
       isCatalogStuck: () => this.#state.running?.isCatalogStuck === true,
@@ -226,12 +227,12 @@ export class Node implements KvorumNode {
     this.#blocked.follow(call);
   }
 
-  #executeOnce(call: DatabaseCall, options: CallOptions, done: ReplyCallback): void {
+  #executeOnce(call: DatabaseCall, options: CallOptions, done: ReplyCallback, now?: Millis): void {
     const { woken } = this.#blocked;
     if (runsAsScript(call.spec, call.args)) this.#scripts.execute(call, options, done);
     else if (woken.precede(call))
       woken.after(call, this.#requests.execute.bind(this.#requests, call, options, done));
-    else this.#requests.execute(call, options, done);
+    else this.#requests.execute(call, options, done, now);
   }
 
   executeOn(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {

@@ -17,7 +17,7 @@
  * collection than all the rest of a write.
  */
 import { readU32, writeU32 } from "../../core/big-endian.ts";
-import { binaryString, codeAt, putVarint } from "../../core/bytes.ts";
+import { binaryString, codeAt, copyInto, putVarint } from "../../core/bytes.ts";
 import type { WaiterCall } from "../../core/key-waits.ts";
 import type { Crossing } from "../../core/crossings.ts";
 import { bodyOffset, copyOf, type Header, isCollection, stringValue } from "./header.ts";
@@ -595,7 +595,7 @@ function putChange(
 /** Writes the bytes after their length. */
 function putBytes(bytes: Uint8Array, at: number, part: Uint8Array): number {
   const begin = putVarint(bytes, at, part.length);
-  bytes.set(part, begin);
+  copyInto(bytes, part, begin);
   return begin + part.length;
 }
 

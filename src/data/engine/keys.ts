@@ -3,6 +3,7 @@
  * module, so the invariants of data/RECORDS.md are kept in one place.
  */
 import { TYPES } from "../../api/types/table.ts";
+import { copyInto } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import type { ExpiryUnit } from "./expiry-time.ts";
 import {
@@ -275,7 +276,7 @@ export function storeString(
     return;
   }
   const header = newHeader(STRING, context.version, expiry, value.length);
-  header.set(value, bodyOffset(header));
+  copyInto(header, value, bodyOffset(header));
   storeKey(records, context, key, old, header, givenIn);
 }
 

@@ -550,7 +550,8 @@ export class BatchRun {
   }
 
   #finish(operation: Operation, reply: Reply): void {
-    this.#replies.push(reply);
+    // V8 does not inline this `push`, since the array changes its kind of elements.
+    this.#replies[this.#replies.length] = reply;
     if (operation.envelope === undefined) return;
     // A transaction that was refused by its watched keys has run no command yet.
     this.#context.begin(this.#batch, this.#position);

@@ -28,8 +28,9 @@ import { SINCE } from "../../core/versions.ts";
 import { type DatabaseCall, databaseKeysOf, type DatabaseWatch } from "../../data/engine/database-call.ts";
 
 /** `execute` and `transaction` make a single attempt, routed by the current table. */
-export interface PrefixRoutingHost extends Pick<KvorumNode, "execute" | "transaction"> {
+export interface PrefixRoutingHost extends Pick<KvorumNode, "transaction"> {
   readonly clock: Clock;
+  execute(call: DatabaseCall, options: CallOptions, done: ReplyCallback, now?: Millis): void;
   requestTimeout(): Millis;
   readonly maxWaiting: number;
   table(): RoutingTable;
@@ -86,6 +87,8 @@ export const DISK_HANGS =
 const CATALOG_STUCK = failureReply("no-leader", DISK_HANGS);
 const TOO_MANY = failureReply("overloaded", "Too many requests wait for a keyspace (maxInFlight).");
 
+const isRefusal = (reply: Reply): boolean => reply instanceof Failure && reply.code === "wrong-shard";
+
 const keysOfWork = (work: Routed["work"]): readonly DatabaseKey[] =>
   "calls" in work ? [...work.calls.flatMap(databaseKeysOf), ...work.watched] : databaseKeysOf(work);
 
@@ -115,7 +118,33 @@ export class PrefixRouting {
 
   execute(call: DatabaseCall, options: CallOptions, done: ReplyCallback): void {
     if (this.#look().clusterVersion < SINCE.prefixes) this.#host.execute(call, options, done);
-    else this.#begin(this.#routed(call, call.spec.access === "write", options, done));
+    else if (
+      this.#isHandingOver ||
+      options.keyspace !== undefined ||
+      options.envelope?.kind === "idempotency"
+    )
+      this.#begin(this.#routed(call, call.spec.access === "write", options, done));
+    else this.#sendAtOnce(call, options, done);
+  }
+
+  get #isHandingOver(): boolean {
+    return this.#lines.size + this.#closed.size + this.#new.size > 0;
+  }
+
+  /** As `#send`, for the usual command. It is hardly ever refused, and only then needs a `Routed`. */
+  #sendAtOnce(work: DatabaseCall, options: CallOptions, done: ReplyCallback): void {
+    const table = this.#table;
+    const sequence = ++this.#sequence;
+    const began = this.#host.clock.now();
+    const deadline = this.#deadline(began, options);
+    const flight = work.spec.access === "write" ? this.#flight : null;
+    if (flight !== null) flight.open++;
+    const answered: ReplyCallback = (reply, seen) => {
+      if (flight !== null) flight.open--;
+      if (!isRefusal(reply)) return done(reply, seen);
+      return this.#refused({ work, isWrite: flight !== null, options, done, table, sequence, deadline });
+    };
+    this.#host.execute(work, options, answered, began);
   }
 
   transaction(
@@ -154,8 +183,12 @@ export class PrefixRouting {
   }
 
   #routed(work: Routed["work"], isWrite: boolean, options: CallOptions, done: ReplyCallback): Routed {
-    const deadline = this.#host.clock.now() + (options.timeout ?? this.#host.requestTimeout());
+    const deadline = this.#deadline(this.#host.clock.now(), options);
     return { work, isWrite, options, done, table: this.#table, sequence: ++this.#sequence, deadline };
+  }
+
+  #deadline(began: Millis, { timeout }: CallOptions): Millis {
+    return began + (timeout ?? this.#host.requestTimeout());
   }
 
   #look(): RoutingTable {
@@ -187,7 +220,7 @@ export class PrefixRouting {
   }
 
   #begin(routed: Routed): void {
-    if (routed.isWrite && this.#lines.size + this.#closed.size + this.#new.size > 0) {
+    if (routed.isWrite && this.#isHandingOver) {
       const names = namesOf(routed.work);
       if (this.#lines.has(names.join(":")) || this.#holdsBack(names)) {
         this.#wait(routed, names);
@@ -207,7 +240,7 @@ export class PrefixRouting {
     if (flight !== null) flight.open++;
     const answered: ReplyCallback = (reply, seen) => {
       if (flight !== null) flight.open--;
-      const isRefused = reply instanceof Failure && reply.code === "wrong-shard";
+      const isRefused = isRefusal(reply);
       if (isRefused) this.#refused(routed);
       else routed.done(reply, seen);
       tried?.(!isRefused);

@@ -2,7 +2,7 @@
 import type { Consistency } from "../../core/replications.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { Ack, Millis } from "../../core/machine.ts";
+import type { Ack, LogIndex, Millis } from "../../core/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Seen } from "../../core/seen.ts";
 import type { Operation } from "../../data/engine/batch.ts";
@@ -52,7 +52,23 @@ export interface RequestTrace {
 let lastSequence = 0;
 
 /** `seen`: the reply shows all of that; null where it is not known. */
-export type RequestListener = (reply: Reply, failure: RequestFailure | null, seen: Seen | null) => void;
+export type RequestListener = (
+  reply: Reply,
+  failure: RequestFailure | null,
+  seen: Seen | null,
+  request: Request,
+) => void;
+
+/** Who waits for a request that has entered at this node. */
+interface Caller {
+  readonly done: (reply: Reply, seen: Seen | null) => void;
+  /** The request counts as one in flight. */
+  readonly counts: boolean;
+  /** Learns the position of the reply in `group`, where the request asked for `wanted`. */
+  readonly positions: { note(group: GroupId, index: LogIndex, wanted: LogIndex): void } | null;
+  readonly group: GroupId;
+  readonly wanted: LogIndex;
+}
 
 /**
  * Returns true to retry a failed request, false to let it fail. A request without a policy came from another
@@ -126,6 +142,8 @@ export class Request {
   releaseSpace: (() => void) | null = null;
   /** Grows with every request of this process. */
   readonly sequence: number = ++lastSequence;
+  /** Owned by `requests/requests.ts`. */
+  caller: Caller | null = null;
   readonly #retry: RetryPolicy | null;
   #done: RequestListener;
 
@@ -198,6 +216,6 @@ export class Request {
     this.onAdvance = null;
     this.trace?.end(reply, failure);
     this.trace = null;
-    done(reply, failure, seen);
+    done(reply, failure, seen, this);
   }
 }

@@ -34,7 +34,7 @@ import { WritePause } from "../backup/write-pause.ts";
 import { stepOf } from "../replication/log/admission.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { Replica } from "../replication/replica.ts";
-import { Request, type RequestSpec } from "../replication/request.ts";
+import { Request, type RequestListener, type RequestSpec } from "../replication/request.ts";
 import type { Router } from "./router.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import { SeenPositions } from "../seen-positions.ts";
@@ -184,7 +184,8 @@ export class Requests {
     };
   }
 
-  execute(call: DatabaseCall, options: CallOptions, caller: ReplyCallback): void {
+  /** `now` saves reading the clock, if the caller just has. */
+  execute(call: DatabaseCall, options: CallOptions, caller: ReplyCallback, now?: Millis): void {
     this.counters.commands++;
     if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(call, options, caller));
     const done = this.meter.start(call.spec.access, caller);
@@ -194,13 +195,13 @@ export class Requests {
       return;
     }
     if (this.#state.table.hasRanges && this.ranges.concerns(call)) this.ranges.execute(call, options, done);
-    else this.#route(call, options, done);
+    else this.#route(call, options, done, now);
   }
 
-  #route(call: DatabaseCall, options: CallOptions, done: ReplyCallback): void {
+  #route(call: DatabaseCall, options: CallOptions, done: ReplyCallback, now?: Millis): void {
     const group = this.#state.catalogCurrent ? groupOfOneKey(this.#state.table, call, options) : null;
     if (group === null) this.#routeParts(call, options, done);
-    else this.#submit(group, operationOf(call), call.spec.access === "write", options, done);
+    else this.#submit(group, operationOf(call), call.spec.access === "write", options, done, NO_FLAGS, now);
   }
 
   /** A separate method, since its closures would make every command allocate a context. */
@@ -518,6 +519,7 @@ export class Requests {
     options: CallOptions,
     done: ReplyCallback,
     { leaderOnly = false, isStep = false, isAdmitted = false }: SubmitFlags = NO_FLAGS,
+    now: Millis = this.#clock.now(),
   ): void {
     const counts = !isStep && (operation.kind === "command" || operation.step === undefined);
     const refusal =
@@ -529,7 +531,7 @@ export class Requests {
     }
     const { router, lifetimes } = this.#state.running!;
     const timeout = options.timeout ?? this.defaultTimeout();
-    const deadline = this.#clock.now() + timeout;
+    const deadline = now + timeout;
     if (write && counts && !isAdmitted && router.firstDraws.concerns(operation)) {
       this.#submitAfterDraws(router, group, operation, options, done);
       return;
@@ -546,7 +548,7 @@ export class Requests {
     const wanted = positions !== null && !write && consistency === "sequential" ? positions.of(group) : 0;
     const atLeast = options.atLeast ?? wanted;
     const isInDoubt = write && counts && this.#state.table.isUnordered(group) && lifetimes.isInDoubt;
-    const request: Request = new Request(
+    const request = new Request(
       {
         group,
         operation:
@@ -568,16 +570,9 @@ export class Requests {
         deadline,
       },
       router.retry,
-      (reply, failure, seen) => {
-        if (counts) this.inFlight--;
-        if (failure === null) this.deadlines.answered(request);
-        else this.deadlines.failed(request, failure.error);
-        if (counts && reply instanceof Failure) this.meter.failed(reply);
-        if (typeof seen === "number") positions?.note(group, seen, wanted);
-        if (failure === null) done(reply, seen);
-        else this.#answer(failureReply(failure.error, failure.detail), done, counts);
-      },
+      this.#onSettled,
     );
+    request.caller = { done, counts, positions, group, wanted };
     request.leaderOnly = leaderOnly;
     request.isExtensible = counts && (options.isExtensible ?? options.timeout === undefined);
     request.keepsOrder = wanted > 0 || (consistency === "sequential" && options.positions !== undefined);
@@ -590,9 +585,22 @@ export class Requests {
     // Transactions that have begun must be able to end.
     if (write && this.pause.holds(group) && stepOf(operation) === undefined)
       this.#submitLater(router, request);
-    else if (isInDoubt) lifetimes.admit(request.operation, () => request.settled || router.submit(request));
+    else if (isInDoubt) this.#submitOnceAdmitted(router, lifetimes, request);
     else router.submit(request);
   }
+
+  /** One listener for all requests, so that `#submit` allocates no closure. */
+  readonly #onSettled: RequestListener = (reply, failure, seen, request) => {
+    const { done, counts, positions, group, wanted } = request.caller!;
+    request.caller = null;
+    if (counts) this.inFlight--;
+    if (failure === null) this.deadlines.answered(request);
+    else this.deadlines.failed(request, failure.error);
+    if (counts && reply instanceof Failure) this.meter.failed(reply);
+    if (typeof seen === "number") positions?.note(group, seen, wanted);
+    if (failure === null) done(reply, seen);
+    else this.#answer(failureReply(failure.error, failure.detail), done, counts);
+  };
 
   /** Null: the caller keeps track of what it has seen. */
   #positionsOf(group: GroupId, { atLeast, positions }: CallOptions): SeenPositions | null {
@@ -669,6 +677,10 @@ export class Requests {
     this.pause.wait(() => {
       if (!request.settled) router.submit(request);
     });
+  }
+
+  #submitOnceAdmitted(router: Router, lifetimes: RecentLifetimes, request: Request): void {
+    lifetimes.admit(request.operation, () => request.settled || router.submit(request));
   }
 
   trace(request: Request, traceparent: string): void {

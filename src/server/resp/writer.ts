@@ -314,6 +314,7 @@ function countOf(reply: Elements): number {
 
 /** A fair guess of what a reply holds in memory, for limits; exact where it matters, for bulks. */
 export function replyBytes(reply: Output): number {
+  if (reply === OK) return 32;
   if (reply instanceof Uint8Array) return reply.length + 32;
   if (typeof reply !== "object" || reply === null) return 16;
   let sum = 32;
