@@ -13,6 +13,7 @@ import { build } from "rolldown";
 import { compile } from "./commonjs-loader.cjs";
 import { copyDeclarations } from "./commonjs-types.mjs";
 import { withConstantBindings } from "./constant-bindings.mjs";
+import { plainMembers } from "./plain-members.mjs";
 
 const DIST = fileURLToPath(new URL("../dist", import.meta.url));
 const BUNDLE = join(DIST, "import");
@@ -123,7 +124,7 @@ async function writeBundle() {
     preserveEntrySignatures: "allow-extension",
     external: (id) => !id.startsWith(".") && !isAbsolute(id),
     checks: { pluginTimings: false },
-    plugins: [relocate, dropUnusedHelpers, constantBindings, requirable],
+    plugins: [relocate, plainMembers, dropUnusedHelpers, constantBindings, requirable],
     output: {
       dir: BUNDLE,
       cleanDir: true,

@@ -35,11 +35,14 @@ export async function setup(): Promise<void> {
   const stamp = join(FOLDER, createHash("sha256").update(Buffer.concat(inputs)).digest("hex"));
   if (existsSync(stamp)) return;
   const { build } = await import("rolldown");
+  const { plainMembers } = (await import(
+    new URL("../../scripts/plain-members.mjs", import.meta.url).href
+  )) as { plainMembers: Plugin };
   await build({
     input: DIST_MAIN,
     platform: "node",
     external: ["classic-level"],
-    plugins: [keepUrls],
+    plugins: [keepUrls, plainMembers],
     output: { dir: FOLDER, cleanDir: true, entryFileNames: "main.mjs", chunkFileNames: "[name]-[hash].mjs" },
   });
   writeFileSync(stamp, "");
