@@ -1,7 +1,7 @@
 /** Process-wide settings for a process that only runs a node. `createNode` leaves these to its host. */
 import type { ServerOptions } from "../../server/options/table.ts";
 import { memoryShare } from "../../server/options/memory.ts";
-import { optimiseEarly } from "../../io/world/early-optimising.ts";
+import { tuneV8 } from "../../io/world/v8-tuning.ts";
 import { keepGarbageRoom } from "../../io/world/garbage-room.ts";
 import { IS_BUN } from "../../io/world/platform/system.ts";
 
@@ -12,6 +12,6 @@ export async function inDedicatedProcess<T>(options: ServerOptions, start: () =>
   keepGarbageRoom(undefined, undefined, memoryShare(options, 8));
   const started = await start();
   // Only now: what runs once, such as building the routes, would not repay its optimising.
-  optimiseEarly();
+  tuneV8();
   return started;
 }
