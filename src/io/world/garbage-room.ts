@@ -3,8 +3,8 @@
  *
  * By default it waits until the heap, including array buffers, has grown by about 75%. A node with a live
  * heap of 30 MiB keeps each write in buffers for some seconds (history, overlay, in-memory log), so at 20,000
- * writes a second it collects once a second, marking 30 MiB for 50 ms on all cores. So the headroom is set to
- * exceed the live heap by a fixed number of bytes, which is all the memory that this costs.
+ * writes a second it collects once a second, marking 30 MiB for 50 ms on all cores. So a small heap gets a
+ * headroom of about `ROOM_BYTES`. The used heap stands in for the live one, which V8 does not report.
  *
  * Measured without gain: `--max-semi-space-size` of 2 or 64 MiB, `--single-threaded-gc`,
  * `--always-sparkplug`.
@@ -14,14 +14,14 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 const ROOM_BYTES = 128 * 1024 * 1024;
 /** In percent of the live heap. A large heap keeps about V8's default headroom. */
 const MIN_PERCENT = 75;
-/** V8 itself grows a heap by no more than four times. */
+/** Bounds the headroom of a small heap that grows quickly between two adjustments. */
 const MAX_PERCENT = 400;
 /** The live heap changes slowly, as keyspaces are created and caches fill. */
 const PERIOD_MS = 10_000;
 const FLAG = "--heap-growing-percent";
 
-export function growthPercent(liveBytes: number, maxRoomBytes = Infinity): number {
-  const percent = Math.round((100 * Math.min(ROOM_BYTES, maxRoomBytes)) / Math.max(1, liveBytes));
+export function growthPercent(usedBytes: number, maxRoomBytes = Infinity): number {
+  const percent = Math.round((100 * Math.min(ROOM_BYTES, maxRoomBytes)) / Math.max(1, usedBytes));
   return Math.min(MAX_PERCENT, Math.max(MIN_PERCENT, percent));
 }
 
