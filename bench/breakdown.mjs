@@ -63,6 +63,8 @@ function category(frames) {
   for (const { url } of frames) {
     const own = url.split("/dist/")[1];
     if (own === undefined || url.includes("/node_modules/")) continue;
+    // Clients and peers share this writer, so its caller decides.
+    if (own.startsWith("api/socket/direct-writer")) continue;
     const place = PLACES.find(([part]) => own.startsWith(part));
     if (place === undefined) break;
     return (NATIVE_WRITES.has(leaf.functionName) && SYSTEM_CALLS[place[1]]) || place[1];
