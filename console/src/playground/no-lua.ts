@@ -10,3 +10,5 @@ export const createGlobals = (): LuaTable => LuaTable.of({});
 export const protectGlobals = (table: LuaTable): LuaTable => table;
 
 export const coroutine = undefined;
+
+export const largeChunkCompiled: Promise<void> = new Promise(() => undefined);

@@ -1,4 +1,5 @@
 /** Process-wide settings for a process that only runs a node. `createNode` leaves these to its host. */
+import { largeChunkCompiled } from "../../data/lua/index.ts";
 import type { ServerOptions } from "../../server/options/table.ts";
 import { memoryShare } from "../../server/options/memory.ts";
 import { tuneV8 } from "../../io/world/v8-tuning.ts";
@@ -12,6 +13,7 @@ export async function inDedicatedProcess<T>(options: ServerOptions, start: () =>
   keepGarbageRoom(undefined, undefined, memoryShare(options, 8));
   const started = await start();
   // Only now: what runs once, such as building the routes, would not repay its optimising.
-  tuneV8();
+  tuneV8("commands");
+  void largeChunkCompiled.then(() => tuneV8("scripts"));
   return started;
 }

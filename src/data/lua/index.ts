@@ -1,5 +1,5 @@
 /** Lua 5.1 for a replicated state machine: see README.md. */
-export { compile, type Form } from "./compiler/compile.ts";
+export { compile, type Form, largeChunkCompiled } from "./compiler/compile.ts";
 export { checkNumber, checkString } from "./library/arguments.ts";
 export { coroutine, createGlobals, protectGlobals } from "./library/globals.ts";
 export { formatNumber } from "./numbers/text.ts";

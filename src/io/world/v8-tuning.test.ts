@@ -3,17 +3,22 @@ import { v8FlagsFor } from "./v8-tuning.ts";
 
 test("V8's flags from the command line are left alone, in any spelling", () => {
   const given = ["--interrupt_budget=1", "--allocation-site-pretenuring", "--noparallel-scavenge"];
-  expect(v8FlagsFor("20.20.0", 2, given)).toEqual([
+  expect(v8FlagsFor("20.20.0", 2, "commands", given)).toEqual([
     "--max-inlined-bytecode-size-cumulative=2000",
     "--semi-space-growth-factor=16",
   ]);
 });
 
 test("the young generation is collected by one thread only on few cores", () => {
-  expect(v8FlagsFor("20.20.0", 2, [])).toContain("--no-parallel-scavenge");
-  expect(v8FlagsFor("20.20.0", 4, [])).not.toContain("--no-parallel-scavenge");
+  expect(v8FlagsFor("20.20.0", 2, "commands", [])).toContain("--no-parallel-scavenge");
+  expect(v8FlagsFor("20.20.0", 4, "commands", [])).not.toContain("--no-parallel-scavenge");
 });
 
-test("later versions of Node keep V8's defaults", () => {
-  expect(v8FlagsFor("24.0.0", 2, [])).toEqual([]);
+test("large scripts get V8's own budget for inlining back", () => {
+  expect(v8FlagsFor("20.20.0", 2, "scripts", [])).toContain("--max-inlined-bytecode-size-cumulative=920");
+});
+
+test("Node 24 only loses pretenuring, and versions that were not measured keep V8's defaults", () => {
+  expect(v8FlagsFor("24.0.0", 2, "commands", [])).toEqual(["--no-allocation-site-pretenuring"]);
+  for (const version of ["22.12.0", "26.0.0"]) expect(v8FlagsFor(version, 2, "commands", [])).toEqual([]);
 });

@@ -26,6 +26,12 @@ import { FunctionCompiler } from "./statements.ts";
 import { ChunkWriter } from "./writer.ts";
 
 const MAX_SOURCE_BYTES = 256 * 1024;
+/** More than a lock or a rate limiter has, and less than the scripts of a job queue. */
+const LARGE_SOURCE_BYTES = 4096;
+
+let noteLargeChunk: () => void;
+/** Resolves when this process first compiles a large chunk, so that its owner can tune the JavaScript engine. */
+export const largeChunkCompiled: Promise<void> = new Promise((resolve) => (noteLargeChunk = resolve));
 
 /** The only bindings that generated code can access. */
 const RUNTIME = {
@@ -84,6 +90,7 @@ export function compile(
   new FunctionCompiler(chunk).write(new Parser(source, nameInSyntaxErrors).chunk());
   const code = chunk.lines.join("");
   if (FOREIGN.test(code)) throw new Error("the Lua compiler wrote code outside its vocabulary");
+  if (source.length >= LARGE_SOURCE_BYTES) noteLargeChunk();
   const link = new Function("K", "S", ...Object.keys(RUNTIME), `"use strict";return ${code}`);
   return link(chunk.strings, chunk.sites, ...Object.values(RUNTIME)) as LuaFunction;
 }
