@@ -5,6 +5,7 @@
 import type { Reply } from "../../core/reply.ts";
 import * as listCalls from "../../api/types/list/calls.ts";
 import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
+import { GRACE_MS } from "../../data/commands/pops/line.ts";
 import type { Actor, ActorContext } from "../actors/actor.ts";
 import { checkPops } from "../checkers/pops.ts";
 import {
@@ -60,6 +61,8 @@ export const pops =
       keys,
       pause: 60,
       comparesReplicas: true,
+      // An element on offer to a waiter that has failed is out of its key until the offer expires.
+      settle: 2 * GRACE_MS,
       plan(random, unique) {
         const key = pick(random, keys);
         if (random.next() < (awaited.includes(key) ? 0.1 : 0.45)) {
