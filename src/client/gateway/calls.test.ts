@@ -58,15 +58,17 @@ test.each(KINDS)("%s: a result comes in the frame of the view that first shows i
   }),
 );
 
+const OFFLINE_MS = extent({ gate: 5_000, soak: 660_000 });
+
 test.each(KINDS)(
   "%s: after a long time offline, an unanswered call is not done twice, and a waiting one is done",
   (kind) =>
-    scene({}, async ({ sim, logIn }) => {
+    scene({ timeLimit: OFFLINE_MS + 60_000 }, async ({ sim, logIn }) => {
       const before = await logIn("ada", kind);
       const call = before.request("say", ["sent"]);
       before.send(call);
       before.listener.onClose();
-      await sim.sleep(extent({ gate: 5_000, soak: 660_000 }));
+      await sim.sleep(OFFLINE_MS);
       await (await logIn("bob", kind)).call("say", ["meanwhile"]);
       const after = await logIn("ada", kind);
       const [outcome] = await after.ask(

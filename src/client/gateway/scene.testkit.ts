@@ -186,6 +186,9 @@ async function sceneOf(sim: Sim, { board, ...options }: Options) {
 
 /** The visitor's id is the token, up to its first dot. */
 export const scene = (
-  options: Options,
+  { timeLimit, ...options }: Options & { readonly timeLimit?: number },
   body: (scene: Awaited<ReturnType<typeof sceneOf>>) => Promise<void>,
-) => simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async (sim) => body(await sceneOf(sim, options)));
+) =>
+  simulate({ keyspaces, seed: 1, faults: [], nodes: 1, ...(timeLimit && { timeLimit }) }, async (sim) =>
+    body(await sceneOf(sim, options)),
+  );
