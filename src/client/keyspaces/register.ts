@@ -311,12 +311,13 @@ export class RegisterKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
       };
       return transact(caller, body, options, this.name);
     }
-    return untilSwapped(caller, options, async (bounds) => {
-      const entry = await this.getEntry(key, { ...bounds(), consistency: "linearizable" });
+    return untilSwapped(caller, options, async (bounds, timer) => {
+      const entry = await timer.request(this.getEntry(key, { ...bounds(), consistency: "linearizable" }));
       const { write, result } = await changed(entry?.value, entry === undefined ? "add" : "set");
       if (write === null) return { result };
       const how = { ...bounds(), ...(fence && { fence }), delivery: "exactly-once" } as const;
-      return (await this.#swap(key, entry?.version ?? null, write, how)).swapped ? { result } : null;
+      const { swapped } = await timer.request(this.#swap(key, entry?.version ?? null, write, how));
+      return swapped ? { result } : null;
     });
   }
 

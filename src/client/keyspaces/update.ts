@@ -4,6 +4,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/machine.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Bounds } from "../calls/options.ts";
+import { AttemptTimer } from "../transactions/attempt-timer.ts";
 import { BACKOFF, limitsOf, type TransactionOptions } from "../transactions/transact.ts";
 
 export interface UpdateOptions extends TransactionOptions {
@@ -21,17 +22,17 @@ export type Updater<In, Out = In> = (value: Out | undefined) => In | undefined |
 export async function untilSwapped<R>(
   caller: Caller,
   options: TransactionOptions,
-  attempt: (bounds: () => Bounds) => Promise<{ readonly result: R } | null>,
+  attempt: (bounds: () => Bounds, timer: AttemptTimer) => Promise<{ readonly result: R } | null>,
 ): Promise<R> {
   const { clock, random } = caller.driver;
-  const { attempts, deadline, bounds } = limitsOf(caller, options);
+  const { timeout, attempts, deadline, bounds } = limitsOf(caller, options);
   for (let made = 1; ; made++) {
-    const began = clock.now();
-    const done = await attempt(bounds);
+    const timer = new AttemptTimer(clock, timeout);
+    const done = await attempt(bounds, timer);
     if (done !== null) return done.result;
     const pause = pauseAfter(made, BACKOFF, random.next());
     // Prefer a definite conflict to a write that the deadline would leave with an unknown outcome.
-    if (made >= attempts || clock.now() + pause + 2 * (clock.now() - began) >= deadline)
+    if (made >= attempts || clock.now() + pause + 2 * timer.usualTimeUntil(clock.now()) >= deadline)
       throw new KvorumError("conflict", `The key was changed by others during each of ${made} attempts.`);
     await caller.driver.sleep(pause);
   }

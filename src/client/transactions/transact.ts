@@ -9,6 +9,7 @@ import type { AbortSignalLike } from "../calls/abort-signal.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Bounds, BOUNDS, WRITE_OPTIONS } from "../calls/options.ts";
 import { Attempt, type CommitSender, type Snapshot } from "./attempt.ts";
+import { AttemptTimer } from "./attempt-timer.ts";
 import type { Fence } from "./fence.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "./scope.ts";
 import { Turns } from "./turns.ts";
@@ -75,23 +76,22 @@ export async function transact<Tx, R>(
   let snapshot: Snapshot | null = null;
   try {
     for (let made = 1; ; made++) {
-      const began = clock.now();
+      const timer = new AttemptTimer(clock, timeout);
       let commitBegan = Infinity;
-      const attempt: Attempt = new Attempt(caller, bounds, snapshot);
+      const attempt: Attempt = new Attempt(caller, bounds, timer, snapshot);
       const outcome = await run(
         attempt,
         () => body(viewOf(caller, attempt) as Tx, attempt.scope(keyspace)),
         () => {
           commitBegan = clock.now();
           // Yield to waiters only if another run is possible: they may belong to a dead client.
-          const mayRunAgain = made < attempts && deadline - commitBegan > 3 * (commitBegan - began);
+          const mayRunAgain = made < attempts && deadline - commitBegan > 3 * (commitBegan - timer.began);
           return attempt.commit(fence, turns, mayRunAgain && turns.areOffered, send);
         },
       );
       if (!(outcome instanceof KvorumError)) return outcome.result;
-      // Prefer a definite conflict to a commit that the deadline would leave with an unknown outcome. A
-      // commit that waited under heavy contention says little about the next one.
-      const took = Math.min(clock.now(), commitBegan + timeout / 10) - began;
+      // Prefer a definite conflict to a commit that the deadline would leave with an unknown outcome.
+      const took = timer.usualTimeUntil(Math.min(clock.now(), commitBegan + timer.longestUsualWait));
       const lastStart = deadline - 2 * took;
       if (made >= attempts || clock.now() >= lastStart) throw outcome;
       const isNewInLine = attempt.writes && turns.areOffered && turns.addOneOf(await attempt.contendedKeys());
