@@ -17,8 +17,8 @@ const IS_LONG = asked > 0 || extent({ gate: false, soak: true });
 const ACCOUNTS = Array.from({ length: IS_LONG ? 1000 : 100 }, (_, i) => `account ${i}`);
 const SHARDS = IS_LONG ? 16 : 4;
 const TELLERS = IS_LONG ? 64 : 8;
-/** Calls wait while all nodes start again. */
-const THROUGH_OUTAGE = { timeout: WAIT_LIMIT_MS };
+/** Starting all nodes again may take the whole wait limit. A transaction then needs time for further attempts. */
+const THROUGH_OUTAGE = { timeout: 2 * WAIT_LIMIT_MS };
 /** A run of a size that was asked for may take any time. */
 const OPTIONS = asked > 0 ? { timeout: 0 } : {};
 

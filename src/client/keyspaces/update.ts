@@ -25,9 +25,9 @@ export async function untilSwapped<R>(
   attempt: (bounds: () => Bounds, timer: AttemptTimer) => Promise<{ readonly result: R } | null>,
 ): Promise<R> {
   const { clock, random } = caller.driver;
-  const { timeout, attempts, deadline, bounds } = limitsOf(caller, options);
+  const { attempts, deadline, bounds } = limitsOf(caller, options);
   for (let made = 1; ; made++) {
-    const timer = new AttemptTimer(clock, timeout);
+    const timer = new AttemptTimer(clock);
     const done = await attempt(bounds, timer);
     if (done !== null) return done.result;
     const pause = pauseAfter(made, BACKOFF, random.next());

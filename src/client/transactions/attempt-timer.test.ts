@@ -4,6 +4,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { passing } from "../cluster.testkit.ts";
 import { register } from "../index.ts";
 import { ClientStory } from "../simulated.testkit.ts";
+import { AttemptTimer } from "./attempt-timer.ts";
 
 /** More than a third of the default timeout. */
 const DELAY_MS = 12_000;
@@ -47,3 +48,16 @@ test.each(REPLICATIONS)(
     });
   },
 );
+
+test.each([
+  [450, 450],
+  [3000, 3000],
+  [20_000, 3000],
+])("two concurrent requests of %i ms count as %i ms", async (waited, counted) => {
+  let now = 0;
+  const timer = new AttemptTimer({ now: () => now });
+  const requests = [timer.request(Promise.resolve()), timer.request(Promise.resolve())];
+  now = waited;
+  await Promise.all(requests);
+  expect(timer.usualTimeUntil(now)).toBe(counted);
+});

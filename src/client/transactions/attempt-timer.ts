@@ -1,17 +1,16 @@
 /** Times an optimistic attempt, to estimate how long the next one would take. */
 import type { Millis } from "../../core/machine.ts";
 
+/** Distance does not explain a longer wait. It was for an outage, and says little about the next request. */
+const LONGEST_USUAL_WAIT_MS = 3000;
+
 export class AttemptTimer {
-  readonly began: Millis;
-  /** A request that waited longer, for an outage or under heavy contention, says little about the next one. */
-  readonly longestUsualWait: Millis;
+  readonly #began: Millis;
   readonly #clock: { now(): Millis };
   #excess = 0;
 
-  /** `timeout` is that of all attempts together. */
-  constructor(clock: { now(): Millis }, timeout: Millis) {
-    this.began = clock.now();
-    this.longestUsualWait = timeout / 10;
+  constructor(clock: { now(): Millis }) {
+    this.#began = clock.now();
     this.#clock = clock;
   }
 
@@ -21,12 +20,12 @@ export class AttemptTimer {
     try {
       return await reply;
     } finally {
-      this.#excess = Math.max(this.#excess, this.#clock.now() - sent - this.longestUsualWait);
+      this.#excess = Math.max(this.#excess, this.#clock.now() - sent - LONGEST_USUAL_WAIT_MS);
     }
   }
 
   /** The time until `end`, without an unusual wait. */
   usualTimeUntil(end: Millis): Millis {
-    return Math.max(0, end - this.began - this.#excess);
+    return Math.max(0, end - this.#began - this.#excess);
   }
 }

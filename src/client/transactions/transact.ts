@@ -76,7 +76,7 @@ export async function transact<Tx, R>(
   let snapshot: Snapshot | null = null;
   try {
     for (let made = 1; ; made++) {
-      const timer = new AttemptTimer(clock, timeout);
+      const timer = new AttemptTimer(clock);
       let commitBegan = Infinity;
       const attempt: Attempt = new Attempt(caller, bounds, timer, snapshot);
       const outcome = await run(
@@ -85,13 +85,15 @@ export async function transact<Tx, R>(
         () => {
           commitBegan = clock.now();
           // Yield to waiters only if another run is possible: they may belong to a dead client.
-          const mayRunAgain = made < attempts && deadline - commitBegan > 3 * (commitBegan - timer.began);
+          const mayRunAgain =
+            made < attempts && deadline - commitBegan > 3 * timer.usualTimeUntil(commitBegan);
           return attempt.commit(fence, turns, mayRunAgain && turns.areOffered, send);
         },
       );
       if (!(outcome instanceof KvorumError)) return outcome.result;
-      // Prefer a definite conflict to a commit that the deadline would leave with an unknown outcome.
-      const took = timer.usualTimeUntil(Math.min(clock.now(), commitBegan + timer.longestUsualWait));
+      // Prefer a definite conflict to a commit that the deadline would leave with an unknown outcome. A
+      // commit that waited under heavy contention says little about the next one.
+      const took = timer.usualTimeUntil(Math.min(clock.now(), commitBegan + timeout / 10));
       const lastStart = deadline - 2 * took;
       if (made >= attempts || clock.now() >= lastStart) throw outcome;
       const isNewInLine = attempt.writes && turns.areOffered && turns.addOneOf(await attempt.contendedKeys());
