@@ -1,7 +1,7 @@
 /** Times an optimistic attempt, to estimate how long the next one would take. */
 import type { Millis } from "../../core/machine.ts";
 
-/** Distance does not explain a longer wait. It was for an outage, and says little about the next request. */
+/** A request that takes longer has probably waited out an outage, which says little about the next one. */
 const LONGEST_USUAL_WAIT_MS = 3000;
 
 export class AttemptTimer {

@@ -30,7 +30,7 @@ const MAX_SOURCE_BYTES = 256 * 1024;
 const LARGE_SOURCE_BYTES = 4096;
 
 let noteLargeChunk: () => void;
-/** Resolves when this process first compiles a large chunk, so that its owner can tune the JavaScript engine. */
+/** Resolves when this process first compiles a large chunk, so that the host can tune the JavaScript engine. */
 export const largeChunkCompiled: Promise<void> = new Promise((resolve) => (noteLargeChunk = resolve));
 
 /** The only bindings that generated code can access. */
