@@ -4,7 +4,7 @@ import type { GossipSpec } from "../core/replication/gossip.ts";
 import type { Ack } from "../core/replication/machine.ts";
 import type { Quorums } from "../core/replication/quorum-sets.ts";
 import type { MinInSync, Replication } from "../core/replication/replications.ts";
-import type { KeyspaceLimits, KeyspaceDeclaration, Locality } from "./keyspaces.ts";
+import type { KeyspaceDeclaration, KeyspaceLimits, Locality, SplitReason } from "./keyspaces.ts";
 import type { Plan } from "./plan.ts";
 import type { Finding, QuarantineOrder } from "./quarantine.ts";
 import type { MaintenanceChange, SettingChange } from "./settings.ts";
@@ -27,7 +27,10 @@ export interface AlterRequest extends Omit<Locality, "leaderRegion">, DryRun {
   readonly replicas?: number;
   /** Left out, a majority stays a majority of `replicas`, and any other number stays as it is. */
   readonly quorum?: Partial<Quorums>;
+  /** Also ends automatic splitting, unless `splitFor` is given. */
   readonly shards?: number;
+  /** The cluster itself asks for `shards`. @internal */
+  readonly splitFor?: SplitReason;
   readonly leaderRegion?: string | null;
 }
 

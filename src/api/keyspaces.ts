@@ -46,6 +46,9 @@ export interface Locality {
   readonly readReplicas?: Readonly<Record<string, number>>;
 }
 
+/** Why the cluster splits a keyspace: it has more nodes than replicas, a shard is large, or a leader is the limit. */
+export type SplitReason = "nodes" | "size" | "load";
+
 export interface KeyspaceSpec extends ReplicationChoice, Locality {
   readonly name: string;
   /** The target for each shard, which has fewer while there are fewer nodes; the N of a quorum. */
@@ -55,6 +58,10 @@ export interface KeyspaceSpec extends ReplicationChoice, Locality {
   /** The quorums that it had before an operator first changed R or W. */
   readonly firstQuorum?: QuorumSpec;
   readonly shards: number;
+  /** The cluster raises `shards` when that helps, up to 8. In a declaration, `shards` is then the least. */
+  readonly autoSplit?: true;
+  /** Why it last did so. */
+  readonly splitFor?: SplitReason;
   readonly limits: KeyspaceLimits;
   readonly placement: Placement;
   /** Only with gossip. Absent: the defaults. */
@@ -77,7 +84,15 @@ export interface KeyspaceDeclaration
     Partial<
       Pick<
         KeyspaceSpec,
-        "replication" | "replicas" | "shards" | "conflicts" | "placement" | "answer" | "order" | "formerly"
+        | "replication"
+        | "replicas"
+        | "shards"
+        | "autoSplit"
+        | "conflicts"
+        | "placement"
+        | "answer"
+        | "order"
+        | "formerly"
       >
     > {
   readonly name: string;

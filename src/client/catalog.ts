@@ -56,12 +56,12 @@ export function missing(declared: Declarations, { keyspaces }: Topology): Keyspa
 function definitionOf(name: string, descriptor: Descriptor): KeyspaceDeclaration {
   const { replication, replicas, limits, quorum, conflicts, placement, ack, answer, order, minInSync } =
     descriptor.options;
-  const shards =
-    descriptor.options.shards ?? (descriptor.kind === "opened" ? descriptor.defaultShards : undefined);
+  const { shards } = descriptor.options;
   const options = { replication, replicas, shards, limits, quorum, conflicts, placement, ack, answer, order };
   const { survives, leaderRegion, regions, readReplicas, gossip } = descriptor.options;
   return {
     name,
+    ...(shards === undefined && descriptor.kind === "opened" && descriptor.sharding),
     ...definedOf({ ...options, minInSync, gossip, survives, leaderRegion, regions, readReplicas }),
   };
 }

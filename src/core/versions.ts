@@ -181,6 +181,8 @@ export const SINCE = {
   yielding: 6,
 
   // Release 0.5.
+  /** The cluster chooses the number of shards, and transactions can hold whole shards whose slots are at rest. */
+  autoSplit: 7,
   /** A shard remembers the keys whose elements it has just handed to waiting pops. */
   deliveries: 7,
   /** A followed backup goes on with copies of shards whose changes no journal has. */

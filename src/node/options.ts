@@ -51,6 +51,17 @@ export interface PlacementOptions {
   readonly replaceAfter: Millis;
   /** The rules for moving leaderships. Not configurable by users. */
   readonly rules: SeatRules;
+  /** When a keyspace is split. Not configurable by users. */
+  readonly splitting: SplitRules;
+}
+
+interface SplitRules {
+  /** Between two checks of the shards that a node leads. */
+  readonly interval: Millis;
+  /** A larger shard takes too long to move. */
+  readonly maxShardBytes: number;
+  /** With fewer writes a second, a shard is not why its leader is busy. */
+  readonly minRate: number;
 }
 
 export interface IntegrityOptions {
@@ -155,6 +166,8 @@ export interface NodeOptions {
   readonly rejoins?: boolean;
   /** The longest delay of the event loop lately, in milliseconds; for the status. */
   readonly loopLag: () => number;
+  /** The share of its time, from 0 to 1, that the event loop has lately spent working. */
+  readonly busyShare: () => number;
   /**
    * A clock that is further off, in milliseconds, is not believed. Default 1000; raised where tests set
    * clocks.
@@ -221,6 +234,7 @@ export const DEFAULT_PLACEMENT: PlacementOptions = {
   snapshotRateBytes: 32 * MIB,
   replaceAfter: 300_000,
   rules: SEAT_RULES,
+  splitting: { interval: 10_000, maxShardBytes: 512 * MIB, minRate: 500 },
 };
 
 export const DEFAULT_NODE_LIMITS: NodeLimits = {

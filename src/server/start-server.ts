@@ -16,7 +16,7 @@ import { peerSockets, plainTcp, type SocketFactory } from "../io/transport/socke
 import { type TlsIdentity, tlsSockets } from "../io/transport/tls-sockets.ts";
 import { noteTime, plausibleTime } from "./last-time.ts";
 import { createdAt } from "../io/world/platform/created-at.ts";
-import { type LoopDelays, measureLoopLag } from "../io/world/loop-lag.ts";
+import { type LoopDelays, type LoopLag, measureLoopLag } from "../io/world/loop-lag.ts";
 import { Holder } from "./backup/cluster/holder.ts";
 import { MachineClock } from "../io/world/machine-clock.ts";
 import { createNodeRandom } from "../io/world/node-random.ts";
@@ -159,7 +159,7 @@ export async function startServer(
     const node = await startNode(
       world,
       {
-        ...nodeOptions({ ...options, zone }, ports, version, lag.lagMilliseconds, box),
+        ...nodeOptions({ ...options, zone }, ports, version, lag, box),
         isDevelopment: options.isDevelopment ?? typeof dev?.port === "number",
         ...engine,
         ...(options.maxClockSkew !== undefined && { maxClockSkew: options.maxClockSkew }),
@@ -303,7 +303,7 @@ function nodeOptions(
   options: ServerOptions,
   ports: Ports,
   version: string,
-  loopLag: () => number,
+  lag: LoopLag,
   box: ProcessBox,
 ): NodeOptions {
   const host = options.advertiseHost ?? options.host;
@@ -363,7 +363,8 @@ function nodeOptions(
       watchHistoryChanges: options.limits.watchHistoryChanges,
       ...options.storage,
     },
-    loopLag,
+    loopLag: lag.lagMilliseconds,
+    busyShare: lag.busyShare,
   };
 }
 

@@ -132,6 +132,8 @@ export class SimulatedHost {
   #armed: ArmedCrash | null = null;
   /** The minimum reported event loop lag, in milliseconds. Turns take no virtual time; only pauses do. */
   loopLag = 0;
+  /** The share of its time that it reports as spent working. */
+  busyShare = 0;
   /** How many callbacks its processes have run. */
   callbacks = 0;
   /** While set, the node hears nothing from the system group. */
@@ -394,6 +396,7 @@ export class SimulatedHost {
       ...this.#options.node,
       box,
       loopLag: () => Math.max(this.loopLag, this.#clock?.stall ?? 0),
+      busyShare: () => this.busyShare,
       observe: this.#setup.observe,
       limits: { ...DEFAULT_NODE_LIMITS, ...SMALL_LIMITS, ...this.#options.limits },
     };

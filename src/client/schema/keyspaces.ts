@@ -3,7 +3,7 @@
  * Only declared settings are compared with the cluster's catalog, and not those that belong to the operator.
  */
 import { COMMAND_IDS } from "../../api/command-ids.ts";
-import type { KeyspaceLimits, Locality, Placement } from "../../api/keyspaces.ts";
+import type { KeyspaceDeclaration, KeyspaceLimits, Locality, Placement } from "../../api/keyspaces.ts";
 import type { GossipSpec } from "../../core/replication/gossip.ts";
 import type { Ack } from "../../core/replication/machine.ts";
 import type {
@@ -29,7 +29,7 @@ import { type ValueOptions, type Values, valuesOf } from "./values.ts";
 interface CommonOptions extends Locality {
   /** The copies that each shard should have. Default: 3. It has fewer while there are fewer nodes. */
   readonly replicas?: number;
-  /** Parts that work independently. Default: 8. */
+  /** Parts that work independently. Default: 8; for objects, as many as the cluster can use. */
   readonly shards?: number;
   readonly limits?: Partial<KeyspaceLimits>;
   /** Which nodes hold a shard. Default: `spread`. */
@@ -245,8 +245,8 @@ type PerKey = PerKeyRegister<never, unknown> | PerKeyCounter | PerKeyBigintCount
 export interface Opened<Handle> {
   readonly kind: "opened";
   readonly options: KeyspaceOptions;
-  /** For `ensure`, unless the options name a number; not compared with the catalog. @internal */
-  readonly defaultShards?: number;
+  /** For `ensure`, unless the options name a number of shards; not compared with the catalog. @internal */
+  readonly sharding?: Pick<KeyspaceDeclaration, "shards" | "autoSplit">;
   /** False for channels, which the catalog does not know. @internal */
   readonly stored?: false;
   /** @internal */

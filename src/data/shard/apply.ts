@@ -44,6 +44,7 @@ import {
 import type { History, HistoryLimits } from "../engine/state/history.ts";
 import { NOT_HERE, type Ownership } from "../engine/state/ownership.ts";
 import type { Prefixes } from "../engine/state/prefixes.ts";
+import { ANY_PREFIXES } from "../engine/state/prefixes.ts";
 import { declaredKeysOf } from "../engine/state/scope.ts";
 import { decodeShardState, encodeShardState, ShardState } from "../engine/state/shard-state.ts";
 import {
@@ -291,10 +292,16 @@ const READS_ALL_KEYS: ReadonlySet<string> = new Set([
   ...INDEXED_TYPES.map(({ index }) => index.list),
 ]);
 
+/** Whether a command that holds whole shards was planned by a layout at rest that this shard has not left. */
+function knowsAllMoves({ step }: Ownership, { args }: CommandCall): boolean {
+  const expected = binaryString(args[1]!);
+  return expected.startsWith(ANY_PREFIXES) && Number(expected.slice(ANY_PREFIXES.length)) > step;
+}
+
 /** By slot, the keys that a script declares may part. By range they are of one unit. */
 const admits = (ownership: Ownership, operation: Operation): boolean =>
   ownership.admits(namedKeys(operation)) &&
-  !callsOf(operation).some(holdsWholeShard) &&
+  callsOf(operation).every((call) => !holdsWholeShard(call) || knowsAllMoves(ownership, call)) &&
   (!ownership.bySlot ||
     callsOf(operation).every(
       ({ spec, args }) =>

@@ -22,6 +22,8 @@ export interface LoopLag {
    * its timers.
    */
   lagMilliseconds(): Millis;
+  /** The share of its time, from 0 to 1, that the loop has spent working in about the last second. */
+  busyShare(): number;
   /** The longest delay since the previous call. */
   takeLongest(): Millis;
   readonly delays: LoopDelays;
@@ -54,6 +56,8 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
   };
   let used = usedMicroseconds();
   let usedSince = now();
+  let utilization = performance.eventLoopUtilization();
+  let busyShare = 0;
 
   const lateness = (): Millis => Math.max(0, now() - expected);
 
@@ -66,7 +70,11 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
       windowEnds = time + WINDOW;
       // Use CPU time, not event-loop utilization, which includes time in which other processes have the CPU.
       const usedNow = usedMicroseconds();
-      period = (usedNow - used) / 1000 > IDLE_SHARE * (time - usedSince) ? PERIOD : IDLE_PERIOD;
+      const cores = (usedNow - used) / 1000 / (time - usedSince);
+      period = cores > IDLE_SHARE ? PERIOD : IDLE_PERIOD;
+      // CPU time includes that of other threads, so each measure bounds the other.
+      busyShare = Math.min(cores, performance.eventLoopUtilization(utilization).utilization);
+      utilization = performance.eventLoopUtilization();
       used = usedNow;
       usedSince = time;
     }
@@ -86,6 +94,7 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
 
   return {
     lagMilliseconds: () => Math.max(lateness(), current, previous),
+    busyShare: () => busyShare,
     takeLongest() {
       const taken = longest;
       longest = 0;

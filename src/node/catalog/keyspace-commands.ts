@@ -26,6 +26,7 @@ import { type Holders, placeNew } from "./planner/planner.ts";
 import { planSystemVoters } from "./planner/system-voters.ts";
 import { changeLayout, type RangeCommand } from "./ranges.ts";
 import { badRequest, contradiction, noKeyspace, type Outcome, type Refusal } from "./refusal.ts";
+import { withAutoSplit } from "./splitting.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -86,7 +87,8 @@ function plannedSpec(catalog: Catalog, wanted: KeyspaceDeclaration): KeyspaceSpe
   const spec =
     (tooMany ? checkReplicas(catalog, wanted.replicas) : null) ??
     keyspaceSpec(wanted, most, clusterVersion(catalog));
-  return "code" in spec ? spec : withLocality(catalog, spec, localityOf(wanted), null);
+  const placed = "code" in spec ? spec : withLocality(catalog, spec, localityOf(wanted), null);
+  return "code" in placed ? placed : withAutoSplit(catalog, placed, wanted);
 }
 
 /** Empty groups for the keyspace's shards from number `first` on, with the catalog's next ids. */

@@ -11,6 +11,7 @@ import { newGroups } from "./keyspace-commands.ts";
 import { checkShards } from "./keyspace.ts";
 import { blockingMigration } from "./migration.ts";
 import { badRequest, changePending, contradiction, type Outcome } from "./refusal.ts";
+import { maySplit, pinned } from "./splitting.ts";
 import {
   type Catalog,
   type CatalogKeyspace,
@@ -20,12 +21,20 @@ import {
 } from "./state.ts";
 
 /** The outcome of a `keyspace-alter`, given that of all else that it asks for. */
-export function withResharding(catalog: Catalog, { name, shards }: AlterRequest, altered: Outcome): Outcome {
+export function withResharding(catalog: Catalog, request: AlterRequest, altered: Outcome): Outcome {
+  const { name, shards, splitFor } = request;
   // Older nodes ignore the number, so it is refused before it is proposed.
   if ("code" in altered || shards === undefined || clusterVersion(catalog) < SINCE.resharding) return altered;
-  const changed = { ...catalog, ...altered.changes };
-  const keyspace = keyspaceNamed(changed, name)!;
-  if (shards === keyspace.shards) return altered;
+  const { keyspaces: all } = { ...catalog, ...altered.changes };
+  const found = keyspaceNamed({ keyspaces: all }, name)!;
+  const isSplit = splitFor !== undefined && clusterVersion(catalog) >= SINCE.autoSplit;
+  // The leader that asks may not have heard of an operator's number, or of another leader's split.
+  if (isSplit && !(maySplit(found) && shards > found.shards))
+    return contradiction(`"${name}" is not to be split now.`);
+  const keyspace = isSplit ? { ...found, splitFor } : pinned(found);
+  const keyspaces = all.map((other) => (other === found ? keyspace : other));
+  if (shards === keyspace.shards) return { ...altered, changes: { ...altered.changes, keyspaces } };
+  const changed = { ...catalog, ...altered.changes, keyspaces };
   const resharded = reshard(changed, keyspace, shards);
   return "code" in resharded
     ? resharded

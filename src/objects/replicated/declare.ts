@@ -81,6 +81,7 @@ export function replicated<T extends object>(
       options,
       (caller, names) => new ReplicatedKeyspace(caller, names, classes, snapshotEvery, trace),
     ),
+    sharding: { autoSplit: true },
     classes,
   };
 }

@@ -50,5 +50,8 @@ export function served<T extends object>(
     ? new Definition(first as ObjectClass, given as ClassOptions<object>, { replicated: false, hooks: HOOKS })
     : null;
   const options = withoutClassOptions(given) as OrderedOptions;
-  return openedBy(options, (caller, names) => new ServedKeyspace<T>(caller, names, definition));
+  return {
+    ...openedBy(options, (caller, names) => new ServedKeyspace<T>(caller, names, definition)),
+    sharding: { autoSplit: true },
+  };
 }

@@ -1,6 +1,9 @@
 /** Stories of resharding that need a certain order, for any seed (src/data/shard/ranges/SPEC.md). */
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
+import { binaryBytes } from "../../core/bytes.ts";
+import { shardOfKey } from "../../core/placement/layout.ts";
 import { PEER_VERSION } from "../../core/world.ts";
+import type { DatabaseCall } from "../../data/engine/database-call.ts";
 import type { CallOptions } from "../../node/api.ts";
 import { type Asked, plain, Story } from "../stories.testkit.ts";
 import { commandCall } from "../workloads/workload.ts";
@@ -15,6 +18,14 @@ export const RESHARDING_STORIES = {
   "repeated-after-resharding": {
     meaning: "writes in sessions and with idempotency keys are repeated after their keys have moved",
     tell: tellRepeated,
+  },
+  "pinned-before-split": {
+    meaning: "an operator names the number of shards, and a leader that has not heard of it asks for more",
+    tell: tellPinned,
+  },
+  "flush-planned-before-split": {
+    meaning: "a transaction flushes the shards that its node knew before a resharding",
+    tell: tellLateFlush,
   },
 } as const satisfies Record<string, { readonly meaning: string; tell(story: Story): readonly string[] }>;
 
@@ -66,6 +77,45 @@ function tellKeysMeanwhile(story: Story): readonly string[] {
   return [...wanted].flatMap(([key, value], i) =>
     found[i] === value ? [] : [`${key} is ${found[i]}, not ${value}`],
   );
+}
+
+/** S2. */
+function tellPinned(story: Story): readonly string[] {
+  story.createKeyspace({ name: "auto", autoSplit: true });
+  story.pass(3000);
+  const leader = story.leaderOf("auto:a");
+  const other = story.othersThan(leader)[0]!.name;
+  const request = { type: "keyspace-alter", name: "auto", limits: {}, shards: 1 } as const;
+  story.admin(other, request);
+  leader.node!.running!.context.change({ ...request, shards: 2, splitFor: "load" }, () => undefined);
+  story.pass(1000);
+  const { shards } = story.statusOf(other).keyspaces.find(({ name }) => name === "auto")!;
+  return shards === 1 ? [] : [`the keyspace has ${shards} shards, although it is pinned to 1`];
+}
+
+/** R5: the flush reaches all keys, or none. */
+function tellLateFlush(story: Story): readonly string[] {
+  const keys = Array.from({ length: 40 }, (_, i) => `k:${i}`);
+  const planFlush = (): DatabaseCall => {
+    const keyspace = keyspaceOf(story);
+    const ofShards = new Map(keys.map((key) => [shardOfKey(keyspace, binaryBytes(key)), key]));
+    return commandCall(
+      ".flush-shards",
+      ...[...ofShards.values()].flatMap((key) => [key, `*${keyspace.layout!.step}`]),
+    );
+  };
+  const countAfter = (flush: DatabaseCall): unknown => {
+    const replies: unknown[] = [];
+    story.host("n1").node!.transaction([flush], [], {}, (reply) => replies.push(reply));
+    story.until("an answer", () => replies.length > 0);
+    return story.do("n1", `exists ${keys.join(" ")}`);
+  };
+  story.do("n1", `mset ${keys.map((key) => `${key} v`).join(" ")}`);
+  reshard(story, 3);
+  const early = planFlush();
+  reshard(story, 4);
+  const left = [early, planFlush()].map(countAfter).join(" and ");
+  return left === "40 and 0" ? [] : [`the old and the new flush leave ${left} of 40 keys`];
 }
 
 /** R3: a reply has one form, whether its home has run the command or has decided it as a transaction. */

@@ -78,6 +78,7 @@ export class SwarmOperator {
     await Promise.all([
       scene.has("upgrade") && this.#rest().then(() => this.#do("upgrade", () => this.#upgrade())),
       scene.has("reshard") && this.#repeat(() => this.#do("reshard", () => this.#reshard())),
+      scene.has("split") && this.#repeat(() => this.#do("split", () => this.#overload())),
       scene.has("migrate") && this.#repeat(() => this.#do("migrate", () => this.#migrate())),
       scene.has("rejoin") && this.#rest().then(() => this.#rejoinOnce()),
       this.#replaceKeyspaces(databases),
@@ -230,33 +231,55 @@ export class SwarmOperator {
   #reshard(): Promise<void> {
     const name = this.#random.pick([...KEYSPACES, ...KEYSPACES, "default"]);
     const shards = this.#random.integer(1, MAX_SHARDS);
-    return this.#change("reshard", { type: "keyspace-alter", name, limits: {}, shards }, "shards");
+    return this.#change("reshard", name, "shards", () =>
+      this.#ask({ type: "keyspace-alter", name, limits: {}, shards }),
+    );
+  }
+
+  /** The leader of a shard reports that it is busy, until the cluster splits the keyspace or has had time to. */
+  async #overload(): Promise<void> {
+    const scene = this.#scene;
+    const name = this.#random.pick(KEYSPACES);
+    const { shardList = [] } = (await this.#look(name)) ?? {};
+    const leader = shardList.length > 0 ? this.#random.pick(shardList).leader : null;
+    const host = scene.cluster.hosts.find(({ node }) => node?.status().id === leader);
+    if (host === undefined) return;
+    await this.#change("split", name, "shards", async () => {
+      host.busyShare = 1;
+      await sleep(MAX_REST_MS);
+      host.busyShare = 0;
+    });
   }
 
   #migrate(): Promise<void> {
     const name = this.#random.pick(this.#scene.keyspaces);
     const to = checkedChoice({ replication: this.#random.pick(PROTOCOLS) });
-    return this.#change("migrate", { type: "migration-start", name, to }, "replication");
+    return this.#change("migrate", name, "replication", () =>
+      this.#ask({ type: "migration-start", name, to }),
+    );
   }
 
-  /** Asks once, since other actions are often in the way, and counts the change only if it comes about. */
+  /** Tries once, since other actions are often in the way, and counts the change only if it comes about. */
   async #change(
-    action: "reshard" | "migrate",
-    request: AdminRequest & { readonly name: string },
+    action: "reshard" | "migrate" | "split",
+    name: string,
     field: "shards" | "replication",
+    cause: () => Promise<unknown>,
   ): Promise<void> {
     const scene = this.#scene;
     const from = scene.now;
-    const look = async (): Promise<KeyspaceInfo | undefined> =>
-      (await this.#bestInformed()).node!.keyspaces().find(({ name }) => name === request.name);
-    const before = await look();
-    await this.#ask(request);
-    let after = await look();
-    for (; after?.resharding !== undefined || isUnderWay(after?.migration); after = await look())
+    const before = await this.#look(name);
+    await cause();
+    let after = await this.#look(name);
+    for (; after?.resharding !== undefined || isUnderWay(after?.migration); after = await this.#look(name))
       await sleep(RETRY_MS);
     if (before === undefined || after === undefined) return;
     if (after.shardList[0]!.group === before.shardList[0]!.group && after[field] !== before[field])
-      scene.done(action, [request.name], from, `from ${before[field]} to ${after[field]}`);
+      scene.done(action, [name], from, `from ${before[field]} to ${after[field]}`);
+  }
+
+  async #look(name: string): Promise<KeyspaceInfo | undefined> {
+    return (await this.#bestInformed()).node!.keyspaces().find((each) => each.name === name);
   }
 
   async #upgrade(): Promise<void> {

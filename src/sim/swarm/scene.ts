@@ -94,7 +94,11 @@ export class Scene {
   specOf(name: string): KeyspaceDeclaration {
     return {
       name,
-      shards: name === DATABASE ? 1 : this.options.shards,
+      ...(name === DATABASE
+        ? { shards: 1 }
+        : this.has("split")
+          ? { autoSplit: true }
+          : { shards: this.options.shards }),
       ...(this.has("limits") && { limits: { maxBytes: MAX_BYTES, eviction: "volatile-lru" } }),
       ...(this.has("pins") && name !== "b" && { regions: [HOME_REGION] }),
     };

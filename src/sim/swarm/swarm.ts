@@ -51,6 +51,8 @@ const featuresOf = (logIn: LogIn, newBackup: NewBackup): Readonly<Record<Feature
   following: following(newBackup),
 });
 
+const EAGER_SPLITTING = { interval: 250, maxShardBytes: Infinity, minRate: 0 };
+
 /** Features work for so long before the first fault or action. */
 const WARM_UP_MS = 1500;
 /** From the end of all faults and actions until every call must succeed. */
@@ -87,6 +89,7 @@ class Swarm {
       peerVersion: PEER_VERSION - Number(swarm.includes("upgrade")),
       ...(swarm.includes("pins") && { siteOf }),
       ...(swarm.includes("rejoin") && { node: { rejoins: true } }),
+      ...(swarm.includes("split") && { placement: { splitting: EAGER_SPLITTING } }),
       ...options.cluster,
       seed,
       nodes,

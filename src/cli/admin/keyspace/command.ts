@@ -31,7 +31,7 @@ import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
 import { bytes, duration, plural } from "../../shared/text/units.ts";
 import { wrap } from "../../shared/text/wrap.ts";
-import { rootsText } from "../../shared/text/shards.ts";
+import { rootsText, shardCountText } from "../../shared/text/shards.ts";
 import { migrate } from "./migrate.ts";
 import { reshardingWarnings } from "./first-resharding.ts";
 import { promote } from "./promote.ts";
@@ -258,7 +258,10 @@ function addAlter(keyspace: Command, context: CliContext): void {
       "Change the replicas, shards, regions, limits or protocol of a keyspace while it serves. Existing values are not affected.",
     )
     .option("--replicas <count>", "copies of each shard; it has fewer until there are enough nodes")
-    .option("--shards <count>", "parts that work independently; keys move between them");
+    .option(
+      "--shards <count>",
+      "parts that work independently; keys move between them, and automatic splitting ends",
+    );
   addLocalityRemoval(addLocality(alter))
     .option(...DRY_RUN_OPTION)
     .option("--no-wait", "return once the change has begun")
@@ -525,7 +528,7 @@ async function describeText(
     ["writes", promise.acknowledged.text],
     ["reads", promise.reads.text],
     ["survives", promise.survives.text],
-    ["shards", String(info.shards)],
+    ["shards", shardCountText(info)],
     ["limits", `values ${bytes(info.limits.maxValueBytes)}, keys ${bytes(info.limits.maxKeyBytes)}`],
     ...(promise.size ? [["size", promise.size.text]] : []),
   ];

@@ -1,4 +1,5 @@
 /** Shards on a terminal: one by one, or summed up by keyspace. */
+import type { KeyspaceSpec, SplitReason } from "../../../api/keyspaces.ts";
 import type { PlacementStatus } from "../../../api/plan.ts";
 import { isExternal } from "../../../core/replication/replications.ts";
 import { outagesOf } from "../../../node/report/availability.ts";
@@ -9,6 +10,17 @@ import { alike, listOf } from "../../../node/report/phrases.ts";
 import { missingCopies } from "../../../node/report/redundancy.ts";
 import type { Style } from "./style.ts";
 import { right, table } from "./table.ts";
+
+const SPLIT_REASONS: Readonly<Record<SplitReason, string>> = {
+  nodes: "to use all nodes",
+  size: "because a shard had grown large",
+  load: "because a leader was busy",
+};
+
+export function shardCountText({ shards, autoSplit, splitFor }: KeyspaceSpec): string {
+  if (splitFor !== undefined) return `${shards}, split automatically ${SPLIT_REASONS[splitFor]}`;
+  return autoSplit === true ? `${shards}, split automatically when that helps` : String(shards);
+}
 
 /** The worst first. */
 const HEALTHS = ["unavailable", "degraded", "healthy"] as const;

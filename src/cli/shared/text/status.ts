@@ -22,7 +22,15 @@ import { memberState } from "./member-state.ts";
 import { migrationText } from "./migration.ts";
 import { printable } from "./printable.ts";
 import { quarantineText } from "./quarantine.ts";
-import { healthText, keyspaceTable, type RatedShard, rateShards, shardTable, worstFirst } from "./shards.ts";
+import {
+  healthText,
+  keyspaceTable,
+  type RatedShard,
+  rateShards,
+  shardCountText,
+  shardTable,
+  worstFirst,
+} from "./shards.ts";
 import { departureText, siteColumns } from "./sites.ts";
 import { type Style, width } from "./style.ts";
 import { right, table, titleOf } from "./table.ts";
@@ -215,6 +223,9 @@ function noteLines(view: ClusterView): string[] {
       .map((keyspace) => migrationText(keyspace, nodes)),
     ...keyspaces.flatMap(({ name, layout }) =>
       layout === undefined || layout.bySlot === true ? [] : `${name}: ${summaryOfLayout(layout)}`,
+    ),
+    ...keyspaces.flatMap((keyspace) =>
+      keyspace.splitFor === undefined ? [] : `Shards of ${keyspace.name}: ${shardCountText(keyspace)}.`,
     ),
     ...(set.length > 0 ? [`Set for all nodes (kvorum settings): ${set.join(", ")}`] : []),
     ...roundTripLines(view),

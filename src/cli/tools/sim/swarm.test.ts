@@ -45,6 +45,15 @@ soakTest(
   },
 );
 
+soakTest("objects and transactions stay correct while their keyspaces split under crashes", async () => {
+  const { pairs } = await check(1, {
+    swarm: ["objects", "transactions", "split"],
+    mix: "crashes",
+    duration: 10_000,
+  });
+  expect(pairs).toContain("objects+split");
+});
+
 soakTest("every pair of features and actions meets in a correct swarm", async () => {
   const counts = new PairCounts();
   for (let seed = 1; seed <= MAX_SEEDS && counts.missing().length > 0; seed++) {

@@ -7,6 +7,7 @@ import { readList, writeList } from "../../../core/encoding/fields.ts";
 import { restOf } from "../../../core/placement/spans.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { Deliveries, storedDeliveries } from "../../commands/pops/deliveries.ts";
 import { WaitQueue } from "../../commands/pops/line.ts";
 import { keyArg } from "../../engine/arguments/arguments.ts";
@@ -99,6 +100,12 @@ function refuseHeld({ shard: { transactions, ownership } }: ShardContext): Failu
   return null;
 }
 
+/** A flush that is prepared here may have ended at the source, and must not remove what was written since. */
+function refuseBeforeFlush({ shard, clusterVersion }: ShardContext): Failure | null {
+  const isHeld = [...shard.transactions.prepared.values()].some(({ claim }) => claim === WHOLE_SHARD);
+  return isHeld && clusterVersion >= SINCE.autoSplit ? failureReply("contended", heldSentence("")) : null;
+}
+
 export type ExportedKeys = readonly [parcels: Args, next: Uint8Array | null, collections: Args];
 
 /** `step bytes from`. The first page brings the waiters along. */
@@ -181,7 +188,7 @@ const exportElements = readCommand({
 function* importParcels(records: RecordWriter, args: Args, context: ShardContext): Work {
   const parts = unlessMalformed("a parcel of records", () => unpack(args.slice(3)));
   if (parts instanceof Failure) return parts;
-  const refusal = refuseWhileAhead(context);
+  const refusal = refuseWhileAhead(context) ?? refuseBeforeFlush(context);
   if (refusal !== null) return refusal;
   const begun = begin(context, args);
   if (begun !== null) {

@@ -27,6 +27,7 @@ export const specSchema = z.object({
   replication: z.enum(REPLICATIONS),
   replicas: count,
   shards: count,
+  autoSplit: z.literal(true).exactOptional(),
   limits: z.object({
     maxKeyBytes: count,
     maxValueBytes: count,

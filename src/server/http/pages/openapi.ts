@@ -105,6 +105,8 @@ const keyspaceInfo = z.looseObject({
   replication: z.string(),
   replicas: z.int(),
   shards: z.int(),
+  autoSplit: z.literal(true).optional().describe("The cluster raises `shards` when that helps."),
+  splitFor: z.enum(["nodes", "size", "load"]).optional().describe("Why it last did so."),
   quorum: z.looseObject({ r: z.int(), w: z.int(), sloppy: z.boolean() }).nullable(),
   conflicts: z.string().nullable(),
   gossip: z

@@ -2,9 +2,10 @@
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { databaseOfKeyspace, DATABASES, isDatabase } from "../../../core/keys/databases.ts";
-import { shardOfKey } from "../../../core/placement/layout.ts";
+import { hasStep, shardOfKey } from "../../../core/placement/layout.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, OK } from "../../../core/reply.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { NO_SUCH_DATABASE } from "../../../data/commands/databases.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { callIn, type DatabaseCall } from "../../../data/engine/database-call.ts";
@@ -37,18 +38,29 @@ function shardsOf(node: KvorumNode, what: string, databases: readonly number[]):
   const all = node.keyspaces();
   const keyspaces = databases.flatMap((each) => all.filter(({ name }) => databaseOfKeyspace(name) === each));
   if (keyspaces.length === 0) return NO_SHARDS;
-  const unfit = keyspaces.find(({ replication, layout }) => {
+  const unfit = keyspaces.find(({ name, replication, layout }) => {
     const { ordered, external } = promisesOf(replication);
-    return !ordered || external === true || layout !== undefined;
+    const mayHaveMoved =
+      layout?.bySlot && name !== DEFAULT_KEYSPACE && (node.clusterVersion ?? 0) >= SINCE.autoSplit;
+    return !ordered || external === true || (layout !== undefined && !mayHaveMoved);
   });
   if (unfit !== undefined) {
     const why = unfit.layout === undefined ? `is a ${unfit.replication} keyspace` : "has keys that move";
     return failureReply("contradiction", `${what} cannot be atomic, because '${unfit.name}' ${why}.`);
   }
+  const moving = keyspaces.find(({ layout }) => layout !== undefined && hasStep(layout));
+  if (moving !== undefined)
+    return failureReply(
+      "contended",
+      `${what} has to wait while keys of '${moving.name}' move between shards.`,
+    );
   const named = all.map(({ name }) => name).filter((name) => name !== DEFAULT_KEYSPACE && !isDatabase(name));
   const placed = keyspaces.flatMap((keyspace) => {
-    const prefixes = binaryBytes(keyspace.name === DEFAULT_KEYSPACE ? prefixList(named) : ANY_PREFIXES);
-    const database = databaseOfKeyspace(keyspace.name);
+    const { name, layout } = keyspace;
+    const prefixes = binaryBytes(
+      name === DEFAULT_KEYSPACE ? prefixList(named) : ANY_PREFIXES + (layout?.step ?? ""),
+    );
+    const database = databaseOfKeyspace(name);
     return keysOfShards(keyspace).flatMap((key) => [key, prefixes].map((arg) => ({ arg, database })));
   });
   return { args: placed.map(({ arg }) => arg), database: placed.map(({ database }) => database) };

@@ -82,4 +82,20 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
     replace: `storable`,
     scenarios: ["story: repeated-after-resharding"],
   },
+  {
+    name: "split-overrides-operator",
+    breaks: "S2: the catalog takes a leader's word that the keyspace may be split.",
+    file: "catalog/resharding.ts",
+    find: `maySplit(found) && shards > found.shards`,
+    replace: `shards > found.shards`,
+    scenarios: ["story: pinned-before-split"],
+  },
+  {
+    name: "flush-misses-new-shards",
+    breaks: "R5: a transaction flushes only the shards that there were before a split.",
+    file: "shard/apply.ts",
+    find: `Number(expected.slice(ANY_PREFIXES.length)) > step`,
+    replace: `step >= 0`,
+    scenarios: ["story: flush-planned-before-split"],
+  },
 ];
