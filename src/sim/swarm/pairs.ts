@@ -45,6 +45,7 @@ export class PairCounts {
   }
 
   missing(): readonly Pair[] {
-    return pairsWhere((one, other) => this.of(one, other) === 0);
+    // Keyspaces from before an upgrade keep their number of shards.
+    return pairsWhere((one, other) => this.of(one, other) === 0).filter((pair) => pair !== "upgrade+split");
   }
 }

@@ -96,7 +96,7 @@ export class Scene {
       name,
       ...(name === DATABASE
         ? { shards: 1 }
-        : this.has("split")
+        : this.has("split") && this.isUpgraded
           ? { autoSplit: true }
           : { shards: this.options.shards }),
       ...(this.has("limits") && { limits: { maxBytes: MAX_BYTES, eviction: "volatile-lru" } }),
