@@ -62,6 +62,8 @@ export interface KeyspaceSpec extends ReplicationChoice, Locality {
   readonly autoSplit?: true;
   /** Why it last did so. */
   readonly splitFor?: SplitReason;
+  /** Scripts, batches and cluster-aware clients are held to eight shards, as it may come to have them. */
+  readonly hasKeyGroups?: true;
   readonly limits: KeyspaceLimits;
   readonly placement: Placement;
   /** Only with gossip. Absent: the defaults. */

@@ -56,6 +56,14 @@ export function shardOfSlot(slot: number, shards: number): number {
   return Math.floor((slot * shards) / SLOTS);
 }
 
+/**
+ * A keyspace that the cluster splits has so many key groups, however many shards hold them. Only the keys of one
+ * group count as being in one shard, so that nothing stops working at a split.
+ */
+export const KEY_GROUPS = 8;
+
+export const keyGroupOf = (key: Uint8Array): number => shardOfSlot(hashSlot(key), KEY_GROUPS);
+
 /** The slots of a shard: the first and the last of them. `shards` is at most `SLOTS`. */
 export function slotsOfShard(
   shard: number,

@@ -12,6 +12,7 @@ import { loadWhole, MAX_ELEMENTS } from "../engine/keys/elements.ts";
 import { headerType, STRING, stringValue } from "../engine/keys/header.ts";
 import { clearKey, EMPTY, findKey } from "../engine/keys/keys.ts";
 import { answering, type Plan, type Words } from "../engine/plans.ts";
+import { NOT_HERE } from "../engine/state/ownership.ts";
 import { refuseKey } from "../engine/state/scope.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
 import { compareBytes } from "../engine/tree/page.ts";
@@ -275,7 +276,9 @@ function cellOf(
   const { scope } = context;
   const key = pattern.prefix + binaryString(element) + pattern.suffix;
   if (scope !== null && key.length > scope.maxKeyBytes) return null;
-  if (scope === null || refuseKey(scope, binaryBytes(key)) !== null)
+  const refusal = scope && refuseKey(scope, binaryBytes(key));
+  if (refusal === NOT_HERE) return refusal;
+  if (scope === null || refusal !== null)
     return new Failure(
       `ERR SORT cannot read ${textOfKey(key)}: patterns must stay in the keyspace and shard of the sorted key. Give the keys one {tag}.`,
     );

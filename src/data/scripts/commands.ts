@@ -15,6 +15,7 @@ import type { Args, CommandCall, CommandSpec, FindCommand, ScriptNaming } from "
 import { readCommand, writeCommand } from "../engine/define.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../engine/failures.ts";
 import { idOf, lowerCaseOf } from "../engine/keys/record-ids.ts";
+import { NOT_HERE } from "../engine/state/ownership.ts";
 import { decodeScope, type Scope } from "../engine/state/scope.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
 import { isWork, PAUSE, type Task } from "../engine/work.ts";
@@ -133,8 +134,10 @@ function* runScript(
   const { prefixes, ownership } = context.shard;
   const known = prefixes === null ? given : { handedOver: prefixes, ...given };
   const scope = ownership?.bySlot === true ? { slots: ownership, ...known } : known;
-  if (form?.undeclaredKeys !== undefined)
-    return [yield* runInScope(records, { spec: form, args }, context, scope), false, [], []];
+  if (form?.undeclaredKeys !== undefined) {
+    const reply = yield* runInScope(records, { spec: form, args }, context, scope);
+    return reply === NOT_HERE ? NOT_HERE : [reply, false, [], []];
+  }
   if (form?.script === undefined) return SYNTAX_ERROR;
   const count = keyCount(form.script, args);
   if (count instanceof Failure) return count;
@@ -169,6 +172,10 @@ function* runScript(
   );
   try {
     const reply = yield* execution.result();
+    if (dispatcher.lacksKeys) {
+      workspace.discard();
+      return NOT_HERE;
+    }
     const changed = scope.listsChanges === true ? context.shard.history.heldBackKeys() : null;
     yield* workspace.commit();
     const outcome = [reply, isNew, dispatcher.messages, execution.logged] as const;
@@ -178,6 +185,7 @@ function* runScript(
   } catch (error) {
     if (!(error instanceof LuaLimit || error instanceof ScriptLimit)) throw error;
     workspace.discard();
+    if (dispatcher.lacksKeys) return NOT_HERE;
     return [limitFailure(error.limit, workspace.limits), isNew, [], execution.logged];
   } finally {
     // Count the script towards the total cost of an enclosing transaction.

@@ -1,6 +1,7 @@
 /** Implements `redis.call`: finds the command, checks it against the script's scope, and starts it. */
 import { binaryString } from "../../core/bytes.ts";
 import { databaseOfKeyspace } from "../../core/keys/databases.ts";
+import { firstSlotsOf } from "../../core/placement/slots.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import { coversChannel } from "../commands/channel-grants.ts";
@@ -11,10 +12,12 @@ import { admitsArguments, optionName } from "../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, FindCommand } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE, WRONG_ARITY_IN_SCRIPT as WRONG_ARITY } from "../engine/failures.ts";
 import { mayGrow, OUT_OF_MEMORY } from "../engine/limits/bound.ts";
+import { NOT_HERE } from "../engine/state/ownership.ts";
 import { refuseKey, type Scope } from "../engine/state/scope.ts";
 import { isTask, type Task } from "../engine/work.ts";
 import { formatNumber, type Value } from "../lua/index.ts";
 import type { Protocol } from "./conversions.ts";
+import { listKeyGroup } from "./key-group.ts";
 import { MAX_OUTPUT_BYTES, ScriptLimit } from "./limits.ts";
 import { info, Listeners, NO_LISTENERS } from "./outside.ts";
 import {
@@ -90,6 +93,8 @@ export class Dispatcher implements Server {
   readOnly = false;
   /** The shard is full. As in Redis, a script that has begun to write may finish all the same. */
   refusesGrowth: boolean;
+  /** The script has needed keys of its group that are moving. It is to be undone, and repeated when they are back. */
+  lacksKeys = false;
   readonly #scope: Scope;
   readonly #names: CommandNames;
   #cursors: Map<string, string> | undefined;
@@ -120,6 +125,7 @@ export class Dispatcher implements Server {
     const call = this.#parse(words);
     if (call instanceof Failure) return call;
     const refusal = this.#refuse(call);
+    if (refusal === NOT_HERE) this.lacksKeys = true;
     if (refusal !== null) return refusal;
     const { command, args } = call;
     if ("name" in command && command.name === "copy" && this.database !== null) {
@@ -143,8 +149,17 @@ export class Dispatcher implements Server {
 
   *perform(name: string, args: Args): Task<Reply> {
     const { spec } = this.#names(name);
-    const { unit, slots } = this.#scope;
-    if ((unit ?? slots) !== undefined && spec?.keys(args).length === 0) return NO_WHOLE_SHARD;
+    const { unit, slots, isKeyGroup, shard, shards } = this.#scope;
+    if (spec?.keys(args).length !== 0) return yield* this.#perform(name, args);
+    if (isKeyGroup !== true)
+      return (unit ?? slots) === undefined ? yield* this.#perform(name, args) : NO_WHOLE_SHARD;
+    this.lacksKeys ||= slots?.takesAllWrites(firstSlotsOf(shard, shards)) === false;
+    if (this.lacksKeys) return NOT_HERE;
+    return yield* listKeyGroup(shard, (...call) => this.#perform(...call), name, args);
+  }
+
+  *#perform(name: string, args: Args): Task<Reply> {
+    const { spec } = this.#names(name);
     const started = spec === undefined ? UNKNOWN : this.records.perform(spec, args);
     return isTask(started) ? yield* started : started;
   }

@@ -31,7 +31,7 @@ export function withResharding(catalog: Catalog, request: AlterRequest, altered:
   // The leader that asks may not have heard of an operator's number, or of another leader's split.
   if (isSplit && !(maySplit(found) && shards > found.shards))
     return contradiction(`"${name}" is not to be split now.`);
-  const keyspace = isSplit ? { ...found, splitFor } : pinned(found);
+  const keyspace = isSplit ? { ...found, splitFor } : pinned(found, shards);
   const keyspaces = all.map((other) => (other === found ? keyspace : other));
   if (shards === keyspace.shards) return { ...altered, changes: { ...altered.changes, keyspaces } };
   const changed = { ...catalog, ...altered.changes, keyspaces };

@@ -1,11 +1,12 @@
 /** The rules for keyspaces whose number of shards is left to the cluster (src/data/shard/ranges/SPEC.md). */
 import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
+import { KEY_GROUPS } from "../../core/placement/hash-slot.ts";
 import { isUnderWay } from "../../core/replication/migration.ts";
 import { isExternal, promisesOf } from "../../core/replication/replications.ts";
 import { SINCE } from "../../core/versions.ts";
 import { hostsOf } from "./planner/hosts.ts";
 import { Rules } from "./planner/rules.ts";
-import { type Catalog, clusterVersion, DEFAULT_SHARDS } from "./state.ts";
+import { type Catalog, clusterVersion } from "./state.ts";
 
 const canSplit = ({ replication, placement }: KeyspaceSpec): boolean =>
   promisesOf(replication).ordered && !isExternal(replication) && placement === "spread";
@@ -13,7 +14,7 @@ const canSplit = ({ replication, placement }: KeyspaceSpec): boolean =>
 /** Whether the cluster may give the keyspace more shards now. */
 export const maySplit = (keyspace: KeyspaceSpec): boolean =>
   keyspace.autoSplit === true &&
-  keyspace.shards < DEFAULT_SHARDS &&
+  keyspace.shards < KEY_GROUPS &&
   keyspace.layout?.resharding === undefined &&
   !isUnderWay(keyspace.migration) &&
   canSplit(keyspace);
@@ -22,7 +23,7 @@ export const maySplit = (keyspace: KeyspaceSpec): boolean =>
 export function shardsForNodes(catalog: Catalog, keyspace: KeyspaceSpec): number {
   const nodes = new Rules(keyspace, hostsOf(catalog)).candidates.length;
   let shards = 1;
-  while (shards < DEFAULT_SHARDS && shards * keyspace.replicas < nodes) shards *= 2;
+  while (shards < KEY_GROUPS && shards * keyspace.replicas < nodes) shards *= 2;
   return shards;
 }
 
@@ -32,11 +33,16 @@ export function withAutoSplit(
   spec: KeyspaceSpec,
   { autoSplit, shards = 1 }: KeyspaceDeclaration,
 ): KeyspaceSpec {
-  const isAsked = autoSplit === true && DEFAULT_SHARDS % shards === 0;
+  const isAsked = autoSplit === true && KEY_GROUPS % shards === 0;
   if (!isAsked || !canSplit(spec) || clusterVersion(catalog) < SINCE.autoSplit) return spec;
-  return { ...spec, autoSplit, shards: Math.max(shards, shardsForNodes(catalog, spec)) };
+  return { ...spec, autoSplit, hasKeyGroups: true, shards: Math.max(shards, shardsForNodes(catalog, spec)) };
 }
 
-/** The keyspace after an operator has named its number of shards. */
-export const pinned = <Spec extends KeyspaceSpec>({ autoSplit: _auto, splitFor: _reason, ...rest }: Spec) =>
-  rest as Spec;
+/** The keyspace once its number of shards is named. It keeps its key groups if each will lie in one shard. */
+export function pinned<Spec extends KeyspaceSpec>(keyspace: Spec, shards: number): Spec {
+  const { autoSplit: _auto, splitFor: _reason, hasKeyGroups, ...rest } = keyspace;
+  // A resharding that turns to a third number ends with other boundaries.
+  const { from = shards } = keyspace.layout?.resharding ?? {};
+  const areWhole = KEY_GROUPS % shards === 0 && (shards === from || shards === keyspace.shards);
+  return { ...rest, ...(hasKeyGroups && areWhole && { hasKeyGroups }) } as Spec;
+}

@@ -346,7 +346,7 @@ export const SYSTEM_KEYSPACE = "(system)";
 export const DEFAULT_KEYSPACE = "default";
 /** One shard, so that all keys of a command or transaction are together, as in a single Redis. */
 export const SHARDS_OF_DEFAULT_KEYSPACE = 1;
-/** The default for keyspaces that users create, and the most that the cluster splits one into. */
+/** The default for keyspaces that users create. */
 export const DEFAULT_SHARDS = 8;
 export const DEFAULT_REPLICAS = 3;
 export const DEFAULT_LIMITS = { maxKeyBytes: 64 * 1024, maxValueBytes: 16 * 1024 * 1024 } as const;

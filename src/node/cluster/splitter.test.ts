@@ -1,8 +1,11 @@
-/** When the cluster splits a keyspace by itself (src/data/shard/ranges/SPEC.md, S1 to S3). */
+/** When the cluster splits a keyspace by itself (src/data/shard/ranges/SPEC.md, S1 to S4). */
 import { expect, test } from "vitest";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
+import { binaryBytes } from "../../core/bytes.ts";
+import { keyGroupOf } from "../../core/placement/hash-slot.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
+import type { Asked } from "../../sim/stories.testkit.ts";
 import { Growth } from "./growth.testkit.ts";
 
 const INTERVAL_MS = 500;
@@ -127,4 +130,50 @@ test("a split waits until its copies fit", () => {
   spare = 2 ** 30;
   scene.eventually("the split", () => scene.shards === "4 for nodes");
   scene.expectKept("k:");
+});
+
+const namesIn = (keyspace: string, count: number): string[] =>
+  Array.from({ length: count }, (_, i) => `${keyspace}:{${i}}`);
+
+test("scripts get the same replies in 1, 2, 4 and 8 shards as in a keyspace that was created with 8", () => {
+  const scene = new Scene();
+  scene.createKeyspace({ name: "e", shards: 8 });
+  const repliesIn = (keyspace: string): string => {
+    const keys = namesIn(keyspace, 24);
+    scene.do("n1", `mset ${keys.map((key) => `${key} 1`).join(" ")}`);
+    const asked = keys.flatMap((key) =>
+      [
+        `eval return(1) 2 ${keys[0]} ${key}`,
+        `eval return(redis.call('get',ARGV[1])) 1 ${keys[0]} ${key}`,
+        `eval return(redis.call('keys','*{*')) 1 ${key}`,
+        `eval return(redis.call('dbsize')-#redis.call('keys','*')) 1 ${key}`,
+        `eval return(redis.call('exists',redis.call('randomkey'))) 1 ${key}`,
+      ].map((text) => scene.ask("n2", text)),
+    );
+    return JSON.stringify(scene.answers(asked)).replaceAll(`${keyspace}:{`, "{");
+  };
+  const wanted = repliesIn("e");
+  expect(wanted).toMatch(/same slot.*non local key/);
+  for (const shards of [1, 2, 4, 8]) {
+    scene.alter("k", { shards });
+    scene.eventually("the split", () => scene.shards === `${shards} pinned`);
+    expect(repliesIn("k")).toBe(wanted);
+  }
+});
+
+test("a script over keys of one group runs whole and once while that group moves in slices", () => {
+  const scene = new Scene({ placement: {} });
+  const keys = namesIn("k", 2400).filter((key) => keyGroupOf(binaryBytes(key)) === 7);
+  // A slice has 128 collections at most.
+  scene.answers(keys.map((key) => scene.ask("n1", `hset ${key} n 0`)));
+  const used = keys.slice(0, 20);
+  const source = "for\ti=1,#ARGV\tdo\tredis.call('hincrby',ARGV[i],'n',1)end\treturn(1)";
+  const asked: Asked[] = [];
+  scene.alter("k", { shards: 2 });
+  for (; scene.shards !== "2 pinned"; scene.pass(10))
+    for (const declared of [`1 ${used[0]}`, `2 ${used[1]} ${used[2]}`])
+      asked.push(scene.ask("n2", `eval ${source} ${declared} ${used.join(" ")}`, { timeout: 20_000 }));
+  expect(new Set(scene.answers(asked))).toEqual(new Set([1]));
+  const counts = scene.answers(used.map((key) => scene.ask("n3", `hget ${key} n`)));
+  expect(new Set(counts)).toEqual(new Set([String(asked.length)]));
 });

@@ -8,12 +8,18 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { reportedNeeds } from "../../core/compat/reasons.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
+import { KEY_GROUPS, keyGroupOf } from "../../core/placement/hash-slot.ts";
 import { keyOrderOf } from "../../core/placement/layout.ts";
 import { commonUnit } from "../../core/placement/spans.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Logger } from "../../core/world.ts";
-import { type DatabaseCall, databaseOfCall, type DatabaseWatch } from "../../data/engine/database-call.ts";
+import {
+  type DatabaseCall,
+  databaseKeysOf,
+  databaseOfCall,
+  type DatabaseWatch,
+} from "../../data/engine/database-call.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { EMPTY } from "../../data/engine/keys/keys.ts";
 import {
@@ -35,7 +41,7 @@ import { isRanged } from "../catalog/ranges.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
 import { guaranteeOf, isBestEffort } from "../network/channels/guarantees.ts";
-import { refuseContradiction, SCRIPT_ACROSS_SHARDS } from "./calls/commands.ts";
+import { areTogether, refuseContradiction, SCRIPT_ACROSS_SHARDS } from "./calls/commands.ts";
 import { onEach } from "./calls/on-each.ts";
 import type { Requests } from "./requests.ts";
 import { ScriptFacts } from "./script-facts.ts";
@@ -62,7 +68,7 @@ export class Scripts {
   readonly #facts: ScriptFacts;
   readonly #logger: Logger;
   readonly #table: () => RoutingTable;
-  /** By group and flags. */
+  /** By group, key group and flags. */
   readonly #scopes = new WeakMap<RoutingTable, Map<number, Uint8Array>>();
 
   constructor(requests: Requests, channels: Channels, logger: Logger, table: () => RoutingTable) {
@@ -114,6 +120,14 @@ export class Scripts {
     const group = groups.find((each) => each instanceof Failure) ?? groups[0]!;
     if (group instanceof Failure) {
       done(group, null);
+      return;
+    }
+    const table = this.#table();
+    if (
+      table.keyspaceOfGroup(group)?.hasKeyGroups &&
+      !areTogether(table, [...calls.flatMap(databaseKeysOf), ...watched])
+    ) {
+      done(SCRIPT_ACROSS_SHARDS, null);
       return;
     }
     const codeOf = ({ spec, args }: DatabaseCall): string =>
@@ -206,10 +220,7 @@ export class Scripts {
     const group = table.groupOf(routingKeyOf(call), databaseOfCall(call));
     if (keyOrderOf(table.keyspaceOfGroup(group)) !== undefined && commonUnit(keysOf(call)) === null)
       return SCRIPT_ACROSS_UNITS;
-    if (
-      table.catalog.groups.length > 1 &&
-      call.spec.keys(call.args).some((at) => table.groupOf(call.args[at]!, databaseOfCall(call)) !== group)
-    )
+    if (table.catalog.groups.length > 1 && !areTogether(table, databaseKeysOf(call)))
       return SCRIPT_ACROSS_SHARDS;
     return refuseContradiction(table, [{ group, call }], {}) ?? group;
   }
@@ -245,11 +256,14 @@ export class Scripts {
 
   #scopeOf(key: Uint8Array, database: number, flags: ScopeFlags): Uint8Array {
     const table = this.#table();
-    const group = table.groupOf(key, database);
-    const id = group * FLAG_VALUES + flagsOf(flags);
+    const keyspace = table.keyspaceOfKey(key, database)!;
+    const group = table.groupOfKey(keyspace, key);
+    const isKeyGroup = keyspace.hasKeyGroups === true;
+    const keyGroup = isKeyGroup ? keyGroupOf(key) : 0;
+    const id = (group * KEY_GROUPS + keyGroup) * FLAG_VALUES + flagsOf(flags);
     const known = this.#scopes.get(table) ?? new Map<number, Uint8Array>();
     if (known.has(id)) return known.get(id)!;
-    const { name, shards, groups, limits, layout } = table.keyspaceOfKey(key, database)!;
+    const { name, shards, groups, limits, layout } = keyspace;
     const isDefault = name === DEFAULT_KEYSPACE;
     const scope = encodeScope({
       keyspace: isDefault ? "" : name,
@@ -262,6 +276,7 @@ export class Scripts {
       shards: layout === undefined ? shards : layout.bySlot === true ? layout.homes! : 0,
       maxKeyBytes: limits.maxKeyBytes,
       ...flags,
+      ...(isKeyGroup && { isKeyGroup, shard: keyGroup, shards: KEY_GROUPS }),
     });
     this.#scopes.set(table, known.set(id, scope));
     return scope;

@@ -5,7 +5,7 @@ import { type ByteReader, type ByteWriter, CodecError } from "../../../core/byte
 import { readList } from "../../../core/encoding/fields.ts";
 import { rangeOf } from "../../../core/placement/ranges.ts";
 import { slotNameOf } from "../../../core/placement/slots.ts";
-import { includes, type Span } from "../../../core/placement/spans.ts";
+import { includes, intersection, isEmpty, type Span } from "../../../core/placement/spans.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { failureReply } from "../failures.ts";
 import { SlotIndex } from "../keys/slot-index.ts";
@@ -73,6 +73,10 @@ export class Ownership {
 
   takesWrites(key: string): boolean {
     return this.owns(key) && !this.isInTransit(key);
+  }
+
+  takesAllWrites(span: Span): boolean {
+    return this.ownsAll(span) && (this.phase === "idle" || isEmpty(intersection(span, this.slice)));
   }
 
   dropIndex(records: RecordWriter): void {

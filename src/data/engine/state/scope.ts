@@ -9,7 +9,7 @@ import { Failure } from "../../../core/reply.ts";
 import { keepingLast } from "../arguments/last-result.ts";
 import type { Args, CommandCall, CommandSpec } from "../contract.ts";
 import { textOfKey } from "../failures.ts";
-import type { Ownership } from "./ownership.ts";
+import { NOT_HERE, type Ownership } from "./ownership.ts";
 import type { Prefixes } from "./prefixes.ts";
 
 export interface ListenerCounts {
@@ -38,10 +38,12 @@ export interface Scope {
    */
   readonly handedOver?: Pick<Prefixes, "stateOf">;
   /** Once slots move, the shard's own log says which it has, in place of `shard` and `shards`. */
-  readonly slots?: Pick<Ownership, "takesWrites">;
+  readonly slots?: Pick<Ownership, "takesWrites" | "takesAllWrites">;
   readonly shard: number;
   /** 0: the keyspace is placed by range. */
   readonly shards: number;
+  /** `shard` and `shards` are of key groups, and count beside `slots`. Only from cluster version 7 on. */
+  readonly isKeyGroup?: boolean;
   /** With range placement, the only keys guaranteed to be in the script's shard. */
   readonly unit?: string;
   readonly maxKeyBytes: number;
@@ -82,16 +84,27 @@ const MAY_PUBLISH = 1;
 const TRANSIENT = 2;
 const REPEATABLE = 4;
 const LISTS_CHANGES = 8;
+const KEY_GROUP = 16;
 /** Flags of a scope are below this. */
-export const FLAG_VALUES = 16;
+export const FLAG_VALUES = 32;
 
-export type ScopeFlags = Pick<Scope, "mayPublish" | "isTransient" | "isRepeatable" | "listsChanges">;
+export type ScopeFlags = Pick<
+  Scope,
+  "mayPublish" | "isTransient" | "isRepeatable" | "listsChanges" | "isKeyGroup"
+>;
 
-export const flagsOf = ({ mayPublish, isTransient, isRepeatable, listsChanges }: ScopeFlags): number =>
+export const flagsOf = ({
+  mayPublish,
+  isTransient,
+  isRepeatable,
+  listsChanges,
+  isKeyGroup,
+}: ScopeFlags): number =>
   (mayPublish ? MAY_PUBLISH : 0) |
   (isTransient === true ? TRANSIENT : 0) |
   (isRepeatable === true ? REPEATABLE : 0) |
-  (listsChanges === true ? LISTS_CHANGES : 0);
+  (listsChanges === true ? LISTS_CHANGES : 0) |
+  (isKeyGroup === true ? KEY_GROUP : 0);
 
 /** Facts follow an encoded scope as a second line, which may be empty, and `publishesTo` as a third, in JSON. */
 export function withFacts(
@@ -129,13 +142,14 @@ function scopeOf(text: string): Scope {
     isTransient: (Number(words[4]) & TRANSIENT) !== 0,
     isRepeatable: (Number(words[4]) & REPEATABLE) !== 0,
     listsChanges: (Number(words[4]) & LISTS_CHANGES) !== 0,
+    isKeyGroup: (Number(words[4]) & KEY_GROUP) !== 0,
     ...(patterns !== undefined && { publishesTo: JSON.parse(patterns) as string[] }),
     ...(facts !== "" && { facts: JSON.parse(facts) as OutsideFacts }),
     others: words.slice(5),
   };
 }
 
-/** Null: the key belongs to the script's shard. */
+/** Null: the key belongs to the script's shard. `NOT_HERE`: it is of the script's key group, which is moving. */
 export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
   const { keyspace, others, shard, shards, maxKeyBytes } = scope;
   if (key.length > maxKeyBytes)
@@ -146,10 +160,12 @@ export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
     return nonLocal(key, `is not in the script's keyspace '${keyspace || "default"}'`);
   if (scope.unit !== undefined && unitOf(binaryString(key)) !== scope.unit)
     return nonLocal(key, "may be in another range; let the script's keys be equal up to the end of a {tag}");
-  const isHere =
-    scope.slots?.takesWrites(binaryString(key)) ??
-    (shards <= 1 || shardOfSlot(hashSlot(key), shards) === shard);
-  return isHere ? null : nonLocal(key, "is in another shard; give the script's keys one {tag}");
+  const isHashedHere = shards <= 1 || shardOfSlot(hashSlot(key), shards) === shard;
+  const isHere = scope.slots?.takesWrites(binaryString(key)) ?? isHashedHere;
+  if (scope.isKeyGroup === true && isHashedHere) return isHere ? null : NOT_HERE;
+  return isHere && scope.isKeyGroup !== true
+    ? null
+    : nonLocal(key, "is in another shard; give the script's keys one {tag}");
 }
 
 function isIn(keyspace: string, key: Uint8Array): boolean {

@@ -6,7 +6,8 @@ import { envelopeProblem } from "../../../api/envelope.ts";
 import { groupBy } from "../../../core/algorithms/maps.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
-import { databaseAt } from "../../../core/keys/databases.ts";
+import { databaseAt, type DatabaseKey } from "../../../core/keys/databases.ts";
+import { keyGroupOf } from "../../../core/placement/hash-slot.ts";
 import type { Ack } from "../../../core/replication/machine.ts";
 import { ACKS, isMerging, promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
@@ -14,8 +15,14 @@ import { MAX_OPERATION_BYTES } from "../../../core/sizes.ts";
 import { plural } from "../../../core/text/plural.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { Args, CommandCall } from "../../../data/engine/contract.ts";
-import { type DatabaseCall, databaseOfCall, type DatabaseWatch } from "../../../data/engine/database-call.ts";
+import {
+  type DatabaseCall,
+  databaseKeysOf,
+  databaseOfCall,
+  type DatabaseWatch,
+} from "../../../data/engine/database-call.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
+import { NOT_HERE } from "../../../data/engine/state/ownership.ts";
 import { refusalOf } from "../../../data/merging/index.ts";
 import { SEVERAL_KEYS } from "../../../data/shard/per-key/refusals.ts";
 import { type CallOptions } from "../../api.ts";
@@ -253,12 +260,28 @@ export function groupsOfTransaction(
     const decider = options.decider ?? deciderOf(table, calls, sorted);
     return refuseAck(table.keyspaceOfGroup(decider), "write", options) ?? [decider];
   }
-  if (groups.size > 1 && calls.some(({ spec }) => spec.task !== undefined)) return SCRIPT_ACROSS_SHARDS;
+  if (groups.size > 1 && calls.some(({ spec }) => spec.task !== undefined)) {
+    // A key group lies in two shards only while it moves.
+    const isMoving =
+      options.decider === undefined && areTogether(table, [...calls.flatMap(databaseKeysOf), ...watched]);
+    return isMoving ? NOT_HERE : SCRIPT_ACROSS_SHARDS;
+  }
   if (groups.size > 1 && (hasKeyless || options.mode === "rehearsal")) return failureReply("cross-shard");
   const keyspaces = sorted.map((group) => table.keyspaceOfGroup(group)!);
   return (
     refuseAck(keyspaces.find(({ ack }) => ack !== undefined) ?? keyspaces[0], "write", options) ?? sorted
   );
+}
+
+/** Whether one script may use all these keys: they are of one key group, or else in one shard. */
+export function areTogether(table: RoutingTable, keys: readonly DatabaseKey[]): boolean {
+  if (keys.length < 2) return true;
+  const placeOf = ({ key, database }: DatabaseKey): string | GroupId => {
+    const keyspace = table.keyspaceOfKey(key, database)!;
+    return keyspace.hasKeyGroups ? `${keyspace.name} ${keyGroupOf(key)}` : table.groupOfKey(keyspace, key);
+  };
+  const first = placeOf(keys[0]!);
+  return keys.every((each) => placeOf(each) === first);
 }
 
 function byKeyspace(

@@ -1,5 +1,6 @@
 /** Several operations as one step, atomic within one shard. */
 import { z } from "zod";
+import { keyGroupOf } from "../../../core/placement/hash-slot.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { WatchedKey } from "../../../api/operation.ts";
 import * as keyCalls from "../../../api/types/key/calls.ts";
@@ -69,10 +70,12 @@ export const batchRoutes: readonly DataRoute[] = [batch];
 type Request = WriteRequest<z.infer<typeof body>>;
 
 function refuseSeveralShards({ incoming, body, keyOf }: Request): void {
+  const { hasKeyGroups, layout } = incoming.keyspace;
+  const keys = [...body.operations, ...body.if].map(({ key }) => keyOf(key));
   const groups = new Set(
-    [...body.operations, ...body.if].map(({ key }) => incoming.node.groupOfKey(keyOf(key), 0)),
+    keys.map((key) => (hasKeyGroups ? keyGroupOf(key) : incoming.node.groupOfKey(key, 0))),
   );
-  if (groups.size > 1 && incoming.keyspace.layout === undefined)
+  if (groups.size > 1 && (hasKeyGroups || layout === undefined))
     throw problem("cross-shard", "The keys of a batch must be in one shard; /v1/transactions takes any.");
 }
 

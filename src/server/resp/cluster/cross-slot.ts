@@ -3,6 +3,7 @@
  * shards.
  */
 import type { DatabaseKey } from "../../../core/keys/databases.ts";
+import { keyGroupOf } from "../../../core/placement/hash-slot.ts";
 import type { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { databaseKeysOf } from "../../../data/engine/database-call.ts";
@@ -38,12 +39,12 @@ export const crossSlotOfTransaction = (
   watches: WatchedKeys,
 ): Failure | null => (client.cluster === null ? null : crossSlot(client, transaction.keys(watches)));
 
-/** A keyspace whose keys move counts as one shard: the client cannot know which of them are together. */
-const crossSlot = ({ server: { node } }: Client, keys: readonly DatabaseKey[]): Failure | null =>
-  new Set(
-    keys.map(
-      ({ key, database }) => node.keyspaceSpec(key, database)?.layout ?? node.groupOfKey(key, database),
-    ),
-  ).size > 1
-    ? CROSS_SLOT
-    : null;
+function crossSlot({ server: { node } }: Client, keys: readonly DatabaseKey[]): Failure | null {
+  const placeOf = ({ key, database }: DatabaseKey): unknown => {
+    const keyspace = node.keyspaceSpec(key, database);
+    if (keyspace?.hasKeyGroups) return `${keyspace.name} ${keyGroupOf(key)}`;
+    // Any other keyspace whose keys move counts as one shard: the client cannot know which of them are together.
+    return keyspace?.layout ?? node.groupOfKey(key, database);
+  };
+  return new Set(keys.map(placeOf)).size > 1 ? CROSS_SLOT : null;
+}
