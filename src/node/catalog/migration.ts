@@ -185,13 +185,15 @@ function start(catalog: Catalog, subject: Subject, target: MigrationTarget): Sub
 }
 
 function whyNever(
-  { name, replication, readReplicas, layout, limits }: CatalogKeyspace,
+  { name, replication, readReplicas, layout, limits, hasKeyGroups, shards, groups }: CatalogKeyspace,
   to: MigrationTarget,
 ): string | null {
   const instead = "Create another keyspace and copy the keys.";
   if (!promisesOf(replication).ordered)
     return `"${name}" cannot migrate: ${replication} has no common log in which a last write could be fixed. ${instead}`;
-  if (isMerging(to.replication) && layout?.bySlot === true)
+  // Merging keyspaces have no layout, so each shard must have the slots that the hash alone would give one.
+  const isEven = hasKeyGroups === true && groups.length === shards && layout?.ranges.length === shards;
+  if (isMerging(to.replication) && layout?.bySlot === true && !isEven)
     return `"${name}" cannot migrate to ${to.replication}: it was resharded. ${instead}`;
   if (isMerging(to.replication) && isBounded(limits))
     return `"${name}" cannot migrate to ${to.replication}, which keeps no size limit. Remove it first: kvorum keyspace alter ${name} --max-bytes 0 --eviction noeviction.`;

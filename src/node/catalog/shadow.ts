@@ -26,14 +26,24 @@ export function withShadow(shards: Shards, keyspace: CatalogKeyspace): Shards {
   const keyspaces = shards.keyspaces.filter((each) => each !== shadow);
   if (migration!.phase !== "done")
     return { ...shards, keyspaces, groups: shards.groups.filter((group) => group.keyspace !== shadow.name) };
+  // The shards of a keyspace that was split are numbered anew, in the order of their slots.
+  const { layout, autoSplit: _auto, splitFor: _reason, hasKeyGroups: _groups, ...rest } = keyspace;
+  const isSplit = layout?.bySlot === true;
+  const groups = isSplit ? layout.ranges.map(({ shard }) => shadow.groups[shard]!) : shadow.groups;
+  const promoted = { ...rest, ...(layout && !isSplit && { layout }), groups };
   return {
     ...shards,
-    keyspaces: keyspaces.map((each) => (each === keyspace ? { ...each, groups: shadow.groups } : each)),
+    keyspaces: keyspaces.map((each) => (each === keyspace ? promoted : each)),
     groups: shards.groups
       .filter((group) => group.keyspace !== name)
       .map((group) =>
         group.keyspace === shadow.name
-          ? { ...group, keyspace: name, replaces: keyspace.groups[group.shard]! }
+          ? {
+              ...group,
+              keyspace: name,
+              shard: groups.indexOf(group.id),
+              replaces: keyspace.groups[group.shard]!,
+            }
           : group,
       ),
   };

@@ -4,6 +4,7 @@ import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { keyGroupOf } from "../../core/placement/hash-slot.ts";
 import { SINCE } from "../../core/versions.ts";
+import { checkedChoice } from "../../sim/checkers/checked-choice.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { Asked } from "../../sim/stories.testkit.ts";
 import { Growth } from "./growth.testkit.ts";
@@ -176,4 +177,21 @@ test("a script over keys of one group runs whole and once while that group moves
   expect(new Set(scene.answers(asked))).toEqual(new Set([1]));
   const counts = scene.answers(used.map((key) => scene.ask("n3", `hget ${key} n`)));
   expect(new Set(counts)).toEqual(new Set([String(asked.length)]));
+});
+
+test("a keyspace that was split can still migrate to a protocol that merges", () => {
+  const scene = new Scene();
+  for (const shards of [2, 4]) {
+    scene.alter("k", { shards });
+    scene.eventually("the split", () => scene.shards === `${shards} pinned`);
+  }
+  const to = checkedChoice({ replication: "gossip" });
+  expect(scene.admin("n1", { type: "migration-start", name: "k", to })).toMatchObject({ ok: true });
+  scene.eventually("the switch", () => scene.statusOf("n3").keyspaces.at(-1)!.replication === "gossip");
+  scene.pass(1000);
+  scene.expectKept("k:");
+  for (const host of scene.cluster.hosts) host.crash();
+  for (const host of scene.cluster.hosts) host.start();
+  scene.ready();
+  scene.expectKept("k:");
 });

@@ -104,8 +104,9 @@ export class ShadowCopier {
   *#copyPage(): Job {
     const scans = this.#scans;
     const [scan] = scans;
+    const { isResharded } = this.source.applier as ShardApplier;
     const [next, keys] =
-      scan === undefined ? [null, this.#takeChanged()] : yield* scanKeys(scan.side, scan.from);
+      scan === undefined ? [null, this.#takeChanged()] : yield* scanKeys(scan.side, scan.from, isResharded);
     const problems = (yield* copyKeys(keys)).map(({ sentence }) => sentence);
     if (problems.length > 0)
       this.problem = `some keys cannot merge: ${problems.slice(0, MAX_NAMED_KEYS).join(", ")}`;

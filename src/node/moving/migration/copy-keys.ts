@@ -72,8 +72,16 @@ function* together<T>(jobs: readonly Job<T>[]): Job<T[]> {
   return steps.map(({ value }) => value as T);
 }
 
-export function* scanKeys(side: Side, from: Uint8Array): Job<Page> {
-  return yield* ask<Page>(side, ".scan", from, SCANNED_KEYS, "", "");
+/** A source that was split refuses a plain scan. */
+export function* scanKeys(side: Side, from: Uint8Array, wasSplit: boolean): Job<Page> {
+  return yield* ask<Page>(
+    side,
+    side === "source" && wasSplit ? ".slot-scan" : ".scan",
+    from,
+    SCANNED_KEYS,
+    "",
+    "",
+  );
 }
 
 export interface UncopiedKey {

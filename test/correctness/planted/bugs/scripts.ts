@@ -6,8 +6,8 @@ export const SCRIPT_BUGS: readonly PlantedBug[] = [
     name: "stopped-script-keeps-writes",
     breaks: "A script that runs into a limit keeps what it has written.",
     file: "commands.ts",
-    find: `workspace.discard();`,
-    replace: `yield* workspace.commit();`,
+    find: `throw error; workspace.discard();`,
+    replace: `throw error; yield* workspace.commit();`,
     scenarios: ["scripts"],
   },
   {
