@@ -18,7 +18,11 @@ export async function recoverFrom(
   const old = [...cluster.hosts];
   for (const host of old) cluster.retire(host);
   cluster.beginNewHistory();
-  const first = cluster.addHost("r1", []);
+  // Should it lose its directory, it joins through the others.
+  const first = cluster.addHost(
+    "r1",
+    old.slice(1).map((_, at) => `r${at + 2}`),
+  );
   const clock = new SimulatedClock(cluster.scheduler);
   const random = cluster.random.fork("recovery");
   const worldOf = ({ disk }: SimulatedHost): OfflineWorld => ({
