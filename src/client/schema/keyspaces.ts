@@ -14,6 +14,7 @@ import type {
   Ordering,
   QuorumSpec,
 } from "../../core/replication/replications.ts";
+import { SINCE } from "../../core/versions.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";
@@ -246,7 +247,7 @@ export interface Opened<Handle> {
   readonly kind: "opened";
   readonly options: KeyspaceOptions;
   /** For `ensure`, unless the options name a number of shards; not compared with the catalog. @internal */
-  readonly sharding?: Pick<KeyspaceDeclaration, "shards" | "autoSplit">;
+  sharding?(clusterVersion: number): Pick<KeyspaceDeclaration, "shards" | "autoSplit">;
   /** False for channels, which the catalog does not know. @internal */
   readonly stored?: false;
   /** @internal */
@@ -276,3 +277,7 @@ export function collectionOf<In, Out>(
   const { schema: _schema, codec: _codec, ...options } = given;
   return openedBy(options, (caller, names) => new Handle(caller, names, valuesOf(given)));
 }
+
+/** Leaves the number of shards to the cluster. Older nodes would refuse that, and make their usual 8. */
+export const splitByCluster = (clusterVersion: number): { readonly autoSplit?: true } =>
+  clusterVersion >= SINCE.autoSplit ? { autoSplit: true } : {};

@@ -1,6 +1,6 @@
 /** Declares a keyspace of served objects. */
 import { checkDeclared } from "../../client/schema/declared-options.ts";
-import { type Opened, openedBy, type OrderedOptions } from "../../client/schema/keyspaces.ts";
+import { type Opened, openedBy, type OrderedOptions, splitByCluster } from "../../client/schema/keyspaces.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { promisesOf } from "../../core/replication/replications.ts";
 import { CLASS_OPTIONS, type ClassOptions, Definition, withoutClassOptions } from "../classes/definition.ts";
@@ -52,6 +52,6 @@ export function served<T extends object>(
   const options = withoutClassOptions(given) as OrderedOptions;
   return {
     ...openedBy(options, (caller, names) => new ServedKeyspace<T>(caller, names, definition)),
-    sharding: { autoSplit: true },
+    sharding: splitByCluster,
   };
 }

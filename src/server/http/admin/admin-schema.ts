@@ -92,6 +92,10 @@ export const adminSchema = z.discriminatedUnion("type", [
       replication: z.enum(ALL_REPLICATIONS).exactOptional().describe("Default `raft`."),
       replicas: count.exactOptional().describe("The target number of copies. Default 3."),
       shards: count.exactOptional().describe("Default 8."),
+      autoSplit: z
+        .literal(true)
+        .exactOptional()
+        .describe("As many shards as the cluster can use, from 1 to 8."),
       limits: someLimits.exactOptional(),
       conflicts: z
         .enum(CONFLICTS)
