@@ -293,9 +293,9 @@ const READS_ALL_KEYS: ReadonlySet<string> = new Set([
 ]);
 
 /** Whether a command that holds whole shards was planned by a layout at rest that this shard has not left. */
-function knowsAllMoves({ step }: Ownership, { args }: CommandCall): boolean {
+function knowsAllMoves({ step, isAtRest }: Ownership, { args }: CommandCall): boolean {
   const expected = binaryString(args[1]!);
-  return expected.startsWith(ANY_PREFIXES) && Number(expected.slice(ANY_PREFIXES.length)) > step;
+  return isAtRest && expected.startsWith(ANY_PREFIXES) && Number(expected.slice(ANY_PREFIXES.length)) > step;
 }
 
 /** By slot, the keys that a script declares may part. By range they are of one unit. */

@@ -113,7 +113,11 @@ function tellLateFlush(story: Story): readonly string[] {
   story.do("n1", `mset ${keys.map((key) => `${key} v`).join(" ")}`);
   reshard(story, 3);
   const early = planFlush();
-  reshard(story, 4);
+  // These are tried and aborted, which must not disturb the index of the keys that are leaving.
+  const changed = [{ key: binaryBytes("other"), version: 2, database: 0 }];
+  reshard(story, 4, () =>
+    story.host("n2").node!.transaction([early], changed, { timeout: 20 }, () => undefined),
+  );
   const left = [early, planFlush()].map(countAfter).join(" and ");
   return left === "40 and 0" ? [] : [`the old and the new flush leave ${left} of 40 keys`];
 }

@@ -44,6 +44,11 @@ export class Ownership {
   /** Its keyspace is placed by range, and has gained shards. */
   hasGrown = false;
 
+  /** Its slots have moved, and none is about to leave or arrive. */
+  get isAtRest(): boolean {
+    return this.bySlot && this.index === null && this.phase === "idle";
+  }
+
   /** What stands for the key in spans. */
   placeOf(key: string): string {
     return this.bySlot ? slotNameOf(key) : key;

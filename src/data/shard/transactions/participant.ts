@@ -52,8 +52,11 @@ export function* extend(
 ): Task<Verdict> {
   const prepared = site.context.shard.transactions.prepared.get(id);
   if (prepared === undefined) return [VERDICT.aborted, 0];
+  const { ownership } = site.context.shard;
+  const isAtRest =
+    ownership === null || (ownership.isAtRest && site.context.clusterVersion >= SINCE.autoSplit);
   // Resharding has begun since. Even the trial of a flush would reset its index of slots.
-  if (prepared.claim === WHOLE_SHARD && site.context.shard.ownership !== null) return [VERDICT.aborted, 0];
+  if (prepared.claim === WHOLE_SHARD && !isAtRest) return [VERDICT.aborted, 0];
   return yield* add(site, part, id, prepared, decodeIntent(prepared.intent));
 }
 
