@@ -45,7 +45,7 @@ export class PairCounts {
   }
 
   missing(): readonly Pair[] {
-    // Keyspaces from before an upgrade keep their number of shards.
-    return pairsWhere((one, other) => this.of(one, other) === 0).filter((pair) => pair !== "upgrade+split");
+    // Other actions often rule a split out, as an upgrade and an operator's number do.
+    return pairsWhere((one, other) => this.of(one, other) === 0 && !(one in ACTIONS && other === "split"));
   }
 }

@@ -3,6 +3,7 @@
  * all under one tag. In the other they keep coming.
  */
 import { register } from "../../../client/keyspaces/declare.ts";
+import type { KvorumError } from "../../../core/errors.ts";
 import { succeeded } from "../../checkers/features/resets.ts";
 import { refusedFor } from "../../checkers/verdict.ts";
 import { KEYSPACES, MAX_BYTES, sleep } from "../scene.ts";
@@ -21,7 +22,13 @@ export const limits: Feature = (team, scene) => {
     const key = `${name}:${PREFIX}`;
     const ids = async (): Promise<number[]> => {
       const found: number[] = [];
-      for await (const each of db[name].keys({ prefix: PREFIX })) found.push(Number(each.split("/")[2]));
+      try {
+        for await (const each of db[name].keys({ prefix: PREFIX })) found.push(Number(each.split("/")[2]));
+      } catch (error) {
+        // The cursor is of a keyspace that has been replaced by one with fewer shards.
+        if ((error as KvorumError).code === "bad-request" && scene.resetsOf(name).length > 0) return ids();
+        throw error;
+      }
       return found;
     };
     const add = (tag: string) => (id: number) => db[name].set(`${PREFIX}${tag}/${id}`, ENTRY, LIFETIME);
