@@ -30,9 +30,9 @@ test("SWAPDB and a flush inside MULTI reach all keys of a keyspace that was spli
     .poll(() => node.keyspaces().some(({ shards, resharding }) => shards === 4 && resharding === undefined))
     .toBe(true);
 
-  expect([await call("SWAPDB 0 1"), await count()]).toEqual(["OK", 0]);
-  expect([await call("SWAPDB 0 1"), await count()]).toEqual(["OK", 40]);
+  expect([await call("SWAPDB 0 1"), await count()]).toEqual(["+OK", 0]);
+  expect([await call("SWAPDB 0 1"), await count()]).toEqual(["+OK", 40]);
   for (const text of ["MULTI", "FLUSHDB", "SET p:1 new"]) await call(text);
-  expect(await call("EXEC")).toEqual(["OK", "OK"]);
+  expect(await call("EXEC")).toEqual(["+OK", "+OK"]);
   expect([await count(), await call("DBSIZE")]).toEqual([1, 1]);
 });
