@@ -45,26 +45,23 @@ function differencesOf(options: KeyspaceOptions, actual: KeyspaceInfo): string[]
     .map(([what, [wanted, found]]) => `${actual.name} has ${what} ${found}, declared is ${wanted}`);
 }
 
-export function missing(
-  declared: Declarations,
-  { keyspaces, clusterVersion = 1 }: Topology,
-): KeyspaceDeclaration[] {
+export function missing(declared: Declarations, { keyspaces }: Topology): KeyspaceDeclaration[] {
   const there = new Set(keyspaces.map(({ name }) => name));
   return Object.entries(declared)
     .filter(([name]) => !there.has(name))
-    .map(([name, descriptor]) => definitionOf(name, descriptor, clusterVersion));
+    .map(([name, descriptor]) => definitionOf(name, descriptor));
 }
 
 /** Copies only the known options, since a JavaScript caller may have added others. */
-function definitionOf(name: string, descriptor: Descriptor, clusterVersion: number): KeyspaceDeclaration {
+function definitionOf(name: string, descriptor: Descriptor): KeyspaceDeclaration {
   const { replication, replicas, limits, quorum, conflicts, placement, ack, answer, order, minInSync } =
     descriptor.options;
-  const { shards } = descriptor.options;
+  const shards =
+    descriptor.options.shards ?? (descriptor.kind === "opened" ? descriptor.defaultShards : undefined);
   const options = { replication, replicas, shards, limits, quorum, conflicts, placement, ack, answer, order };
   const { survives, leaderRegion, regions, readReplicas, gossip } = descriptor.options;
   return {
     name,
-    ...(shards === undefined && descriptor.kind === "opened" && descriptor.sharding?.(clusterVersion)),
     ...definedOf({ ...options, minInSync, gossip, survives, leaderRegion, regions, readReplicas }),
   };
 }

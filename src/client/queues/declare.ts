@@ -62,5 +62,5 @@ export function queue(options: QueueOptions & ValueOptions<unknown, unknown> = {
   const declared = { values, results, defaults: options.defaults };
   const open: Opened<object>["open"] = (caller, names) =>
     new QueueKeyspace(new RemoteQueue(caller, names, DEFAULT_QUEUE), declared);
-  return { ...openedBy(options, open), sharding: () => ({ shards: 1 }), values, results };
+  return { ...openedBy(options, open), defaultShards: 1, values, results };
 }

@@ -3,7 +3,7 @@
  * Only declared settings are compared with the cluster's catalog, and not those that belong to the operator.
  */
 import { COMMAND_IDS } from "../../api/command-ids.ts";
-import type { KeyspaceDeclaration, KeyspaceLimits, Locality, Placement } from "../../api/keyspaces.ts";
+import type { KeyspaceLimits, Locality, Placement } from "../../api/keyspaces.ts";
 import type { GossipSpec } from "../../core/replication/gossip.ts";
 import type { Ack } from "../../core/replication/machine.ts";
 import type {
@@ -14,7 +14,6 @@ import type {
   Ordering,
   QuorumSpec,
 } from "../../core/replication/replications.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Caller } from "../calls/caller.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";
@@ -30,7 +29,7 @@ import { type ValueOptions, type Values, valuesOf } from "./values.ts";
 interface CommonOptions extends Locality {
   /** The copies that each shard should have. Default: 3. It has fewer while there are fewer nodes. */
   readonly replicas?: number;
-  /** Parts that work independently. Default: 8; for objects, as many as the cluster can use. */
+  /** Parts that work independently. Default: as many as the cluster can use, up to 8. */
   readonly shards?: number;
   readonly limits?: Partial<KeyspaceLimits>;
   /** Which nodes hold a shard. Default: `spread`. */
@@ -246,8 +245,8 @@ type PerKey = PerKeyRegister<never, unknown> | PerKeyCounter | PerKeyBigintCount
 export interface Opened<Handle> {
   readonly kind: "opened";
   readonly options: KeyspaceOptions;
-  /** For `ensure`, unless the options name a number of shards; not compared with the catalog. @internal */
-  sharding?(clusterVersion: number): Pick<KeyspaceDeclaration, "shards" | "autoSplit">;
+  /** For `ensure`, unless the options name a number; not compared with the catalog. @internal */
+  readonly defaultShards?: number;
   /** False for channels, which the catalog does not know. @internal */
   readonly stored?: false;
   /** @internal */
@@ -277,7 +276,3 @@ export function collectionOf<In, Out>(
   const { schema: _schema, codec: _codec, ...options } = given;
   return openedBy(options, (caller, names) => new Handle(caller, names, valuesOf(given)));
 }
-
-/** Leaves the number of shards to the cluster. Older nodes would refuse that, and make their usual 8. */
-export const splitByCluster = (clusterVersion: number): { readonly autoSplit?: true } =>
-  clusterVersion >= SINCE.autoSplit ? { autoSplit: true } : {};

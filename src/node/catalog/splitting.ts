@@ -1,5 +1,6 @@
 /** The rules for keyspaces whose number of shards is left to the cluster (src/data/shard/ranges/SPEC.md). */
 import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
+import { isDatabase } from "../../core/keys/databases.ts";
 import { KEY_GROUPS } from "../../core/placement/hash-slot.ts";
 import { isUnderWay } from "../../core/replication/migration.ts";
 import { isExternal, promisesOf } from "../../core/replication/replications.ts";
@@ -8,8 +9,8 @@ import { hostsOf } from "./planner/hosts.ts";
 import { Rules } from "./planner/rules.ts";
 import { type Catalog, clusterVersion } from "./state.ts";
 
-const canSplit = ({ replication, placement }: KeyspaceSpec): boolean =>
-  promisesOf(replication).ordered && !isExternal(replication) && placement === "spread";
+const canSplit = ({ name, replication, placement }: KeyspaceSpec): boolean =>
+  promisesOf(replication).ordered && !isExternal(replication) && placement === "spread" && !isDatabase(name);
 
 /** Whether the cluster may give the keyspace more shards now. */
 export const maySplit = (keyspace: KeyspaceSpec): boolean =>
@@ -31,9 +32,10 @@ export function shardsForNodes(catalog: Catalog, keyspace: KeyspaceSpec): number
 export function withAutoSplit(
   catalog: Catalog,
   spec: KeyspaceSpec,
-  { autoSplit, shards = 1 }: KeyspaceDeclaration,
+  { autoSplit, shards: named }: KeyspaceDeclaration,
 ): KeyspaceSpec {
-  const isAsked = autoSplit === true && KEY_GROUPS % shards === 0;
+  const shards = named ?? 1;
+  const isAsked = (named === undefined || autoSplit === true) && KEY_GROUPS % shards === 0;
   if (!isAsked || !canSplit(spec) || clusterVersion(catalog) < SINCE.autoSplit) return spec;
   return { ...spec, autoSplit, hasKeyGroups: true, shards: Math.max(shards, shardsForNodes(catalog, spec)) };
 }

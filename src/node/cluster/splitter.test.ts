@@ -18,7 +18,7 @@ class Scene extends Growth {
     const splitting = { interval: INTERVAL_MS, maxShardBytes: 100_000, minRate: 10 };
     super({ placement: { splitting, leadersFollowWrites: false }, ...options });
     this.pass(1500);
-    this.createKeyspace({ name: "k", autoSplit: true, ...spec });
+    this.createKeyspace({ name: "k", ...spec });
     this.write("k:");
   }
 

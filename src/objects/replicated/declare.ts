@@ -1,7 +1,7 @@
 /** Declares a keyspace of replicated objects. */
 import type { OptionNames } from "../../client/calls/check-options.ts";
 import { checkDeclared } from "../../client/schema/declared-options.ts";
-import { type Opened, openedBy, type OrderedOptions, splitByCluster } from "../../client/schema/keyspaces.ts";
+import { type Opened, openedBy, type OrderedOptions } from "../../client/schema/keyspaces.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { CLASS_OPTIONS, type ClassOptions, Definition, withoutClassOptions } from "../classes/definition.ts";
 import type { TraceHook } from "../classes/telemetry/trace.ts";
@@ -81,7 +81,6 @@ export function replicated<T extends object>(
       options,
       (caller, names) => new ReplicatedKeyspace(caller, names, classes, snapshotEvery, trace),
     ),
-    sharding: splitByCluster,
     classes,
   };
 }

@@ -1,6 +1,6 @@
 /** Declares a keyspace of served objects. */
 import { checkDeclared } from "../../client/schema/declared-options.ts";
-import { type Opened, openedBy, type OrderedOptions, splitByCluster } from "../../client/schema/keyspaces.ts";
+import { type Opened, openedBy, type OrderedOptions } from "../../client/schema/keyspaces.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { promisesOf } from "../../core/replication/replications.ts";
 import { CLASS_OPTIONS, type ClassOptions, Definition, withoutClassOptions } from "../classes/definition.ts";
@@ -50,8 +50,5 @@ export function served<T extends object>(
     ? new Definition(first as ObjectClass, given as ClassOptions<object>, { replicated: false, hooks: HOOKS })
     : null;
   const options = withoutClassOptions(given) as OrderedOptions;
-  return {
-    ...openedBy(options, (caller, names) => new ServedKeyspace<T>(caller, names, definition)),
-    sharding: splitByCluster,
-  };
+  return openedBy(options, (caller, names) => new ServedKeyspace<T>(caller, names, definition));
 }

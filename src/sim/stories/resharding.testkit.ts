@@ -81,7 +81,7 @@ function tellKeysMeanwhile(story: Story): readonly string[] {
 
 /** S2. */
 function tellPinned(story: Story): readonly string[] {
-  story.createKeyspace({ name: "auto", autoSplit: true });
+  story.createKeyspace({ name: "auto" });
   story.pass(3000);
   const leader = story.leaderOf("auto:a");
   const other = story.othersThan(leader)[0]!.name;

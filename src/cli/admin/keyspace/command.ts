@@ -161,7 +161,7 @@ function addCreate(keyspace: Command, context: CliContext): void {
       "--placement <rule>",
       `which nodes hold a shard: ${PLACEMENTS.join(", ")} (default: spread; ring and rendezvous move shards to nodes that join; range keeps keys in order)`,
     )
-    .option("--shards <count>", "parts that work independently (default: 8)")
+    .option("--shards <count>", "parts that work independently (default: as many as help, up to 8)")
     .option("--max-value-bytes <bytes>", "largest value, such as 1048576 or 1MiB (default: 16MiB)")
     .option("--max-key-bytes <bytes>", "longest key, at most 64KiB (default: 64KiB)")
     .option(...MAX_BYTES)
@@ -184,7 +184,7 @@ function addCreate(keyspace: Command, context: CliContext): void {
       return warnOfShortfalls(context, url, name);
     });
   addHelp(create, [
-    ["kvorum keyspace create carts", "3 replicas, 8 shards"],
+    ["kvorum keyspace create carts", "3 replicas, split when that helps"],
     ["kvorum keyspace create big --replicas 5 --shards 32", ""],
     ["kvorum keyspace create orders --regions eu", "never leaves the region eu"],
     [

@@ -91,11 +91,11 @@ export const adminSchema = z.discriminatedUnion("type", [
       name,
       replication: z.enum(ALL_REPLICATIONS).exactOptional().describe("Default `raft`."),
       replicas: count.exactOptional().describe("The target number of copies. Default 3."),
-      shards: count.exactOptional().describe("Default 8."),
+      shards: count.exactOptional().describe("Default: as many as the cluster can use, up to 8."),
       autoSplit: z
         .literal(true)
         .exactOptional()
-        .describe("As many shards as the cluster can use, from 1 to 8."),
+        .describe("The cluster may raise `shards`, as if they were not named."),
       limits: someLimits.exactOptional(),
       conflicts: z
         .enum(CONFLICTS)
