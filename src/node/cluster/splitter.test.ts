@@ -162,6 +162,26 @@ test("scripts get the same replies in 1, 2, 4 and 8 shards as in a keyspace that
   }
 });
 
+test("commands that carry values between keys have the limits of 8 shards in one", () => {
+  const scene = new Scene();
+  scene.createKeyspace({ name: "e", shards: 8 });
+  const repliesIn = (keyspace: string): string => {
+    const [first, ...others] = namesIn(keyspace, 24);
+    const replies = others.flatMap((key) => [
+      scene.do("n2", `sadd ${first}set a b`),
+      scene.do("n2", `sunionstore ${key}all ${first}set ${key}none`),
+      scene.do("n2", `rename ${key}all ${first}set`),
+      scene.do("n2", `queue.add ${first}jobs x`),
+      scene.do("n2", `rename ${first}jobs ${key}jobs`),
+      scene.do("n2", `del ${first}jobs`),
+    ]);
+    return JSON.stringify(replies);
+  };
+  const wanted = repliesIn("e");
+  expect(wanted).toMatch(/cannot be brought to another shard/);
+  expect(repliesIn("k")).toBe(wanted);
+});
+
 test("a script over keys of one group runs whole and once while that group moves in slices", () => {
   const scene = new Scene({ placement: {} });
   const keys = namesIn("k", 2400).filter((key) => keyGroupOf(binaryBytes(key)) === 7);

@@ -48,6 +48,7 @@ import {
   SESSION_ACROSS_SHARDS,
   splitByShard,
 } from "./calls/commands.ts";
+import { runsApart } from "./calls/key-groups.ts";
 import { RequestMeter } from "./calls/meter.ts";
 import type { Tracer } from "./calls/tracer.ts";
 import { Deadlines } from "./deadlines.ts";
@@ -59,6 +60,7 @@ import { refuseAsSecondCluster } from "./second-cluster.ts";
 import { SeenPositions } from "./seen-positions.ts";
 import type { Commit } from "./transactions/attempt.ts";
 import type { Coordinator } from "./transactions/coordinator.ts";
+import { spansShards } from "./transactions/rounds.ts";
 import type { Shards } from "./transactions/shards.ts";
 import { watchAnew } from "./watch-anew.ts";
 
@@ -403,7 +405,9 @@ export class Requests {
     } as const;
     const { router } = this.#state.running!;
     const groupOfCall: GroupOfCall = (at) => groupOf(databaseKeysOf(calls[at]!)[0]!);
-    if (groups.length === 1) this.#submit(groups[0]!, transaction, true, options, answered);
+    const isApart = (call: DatabaseCall): boolean => spansShards(call, groupOf) || runsApart(table, call);
+    if (groups.length === 1 && !calls.some((call) => runsApart(table, call)))
+      this.#submit(groups[0]!, transaction, true, options, answered);
     else if (!isAdmitted && router.firstDraws.concerns(transaction))
       this.#afterDraws(router, transaction, groupOfCall, options, done, (later) =>
         this.#transaction(calls, watched, later, done, true),
@@ -416,7 +420,10 @@ export class Requests {
         refuseAsSecondCluster(table.catalog, transaction);
       if (refused !== null) this.#answer(refused, done);
       else
-        this.#commit({ transaction, groupOf, groups, decider, deadline, ack, asCommand, shards }, answered);
+        this.#commit(
+          { transaction, groupOf, isApart, groups, decider, deadline, ack, asCommand, shards },
+          answered,
+        );
     }
   }
 

@@ -2,6 +2,7 @@
 import { performance } from "node:perf_hooks";
 import { binaryString } from "../../core/bytes.ts";
 import type { DatabaseKey } from "../../core/keys/databases.ts";
+import { keyGroupOf } from "../../core/placement/hash-slot.ts";
 import { commonUnit } from "../../core/placement/spans.ts";
 import { Failure, flattened, OK, type Reply } from "../../core/reply.ts";
 import type { Args, CommandSpec } from "../../data/engine/contract.ts";
@@ -9,6 +10,7 @@ import { type DatabaseCall, databaseKeysOf } from "../../data/engine/database-ca
 import { failureReply } from "../../data/engine/failures.ts";
 import { lacksCode } from "../../data/scripts/commands.ts";
 import type { CallOptions } from "../../node/api.ts";
+import { carriesValues } from "../../node/requests/calls/key-groups.ts";
 import { guaranteeOf, isBestEffort } from "../../node/network/channels/guarantees.ts";
 import { type Access, type CommandOrder, Operation } from "./order.ts";
 import type { ScriptCalls } from "./script-calls.ts";
@@ -66,6 +68,15 @@ function spansShards({ server: { node } }: OperationClient, keys: readonly Datab
   if (mayPart(node, keys)) return true;
   const group = node.groupOfKey(keys[0]!.key, keys[0]!.database);
   return keys.some(({ key, database }) => node.groupOfKey(key, database) !== group);
+}
+
+/** Also within one shard, such a command takes the way of a transaction if its keys are of several key groups. */
+function runsApart({ server: { node } }: OperationClient, call: DatabaseCall): boolean {
+  if (!carriesValues(call.spec)) return false;
+  const keys = databaseKeysOf(call).filter(
+    ({ key, database }) => node.keyspaceSpec(key, database)?.hasKeyGroups,
+  );
+  return new Set(keys.map(({ key }) => keyGroupOf(key))).size > 1;
 }
 
 /** A sequential read behind a read that asks the leader would overtake it, and could show an older state. */
@@ -144,7 +155,7 @@ export class DataOperation extends RunningCommand {
     const isBarrier =
       spec.apart !== undefined &&
       (spec.acrossShards === undefined
-        ? spansShards(connection, databaseKeysOf(call))
+        ? spansShards(connection, databaseKeysOf(call)) || runsApart(connection, call)
         : spec.access === "write" && mayPart(connection.server.node, databaseKeysOf(call)));
     this.access = isBarrier ? "barrier" : spec.access;
     this.#command = command;
@@ -348,9 +359,10 @@ export class ExecOperation extends RunningCommand {
     watches: WatchedKeys,
   ) {
     super(connection, command, NO_ARGS, transaction.bytes);
-    const access = spansShards(connection, transaction.keys(watches))
-      ? "barrier"
-      : transaction.access(watches);
+    const isBarrier =
+      spansShards(connection, transaction.keys(watches)) ||
+      transaction.calls().some((call) => runsApart(connection, call));
+    const access = isBarrier ? "barrier" : transaction.access(watches);
     this.access = access === "read" ? accessOfLinearizableRead(connection) : access;
     this.#transaction = transaction;
     const options = transaction.options(connection);

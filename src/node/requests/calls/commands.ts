@@ -6,8 +6,7 @@ import { envelopeProblem } from "../../../api/envelope.ts";
 import { groupBy } from "../../../core/algorithms/maps.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
-import { databaseAt, type DatabaseKey } from "../../../core/keys/databases.ts";
-import { keyGroupOf } from "../../../core/placement/hash-slot.ts";
+import { databaseAt } from "../../../core/keys/databases.ts";
 import type { Ack } from "../../../core/replication/machine.ts";
 import { ACKS, isMerging, promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
@@ -28,6 +27,7 @@ import { SEVERAL_KEYS } from "../../../data/shard/per-key/refusals.ts";
 import { type CallOptions } from "../../api.ts";
 import type { RoutingTable } from "../../catalog/routing-table.ts";
 import type { CatalogKeyspace } from "../../catalog/state.ts";
+import { areTogether, runsApart } from "./key-groups.ts";
 
 /** One shard's part of a command, and where its keys stood among all keys. */
 export interface Part {
@@ -159,7 +159,8 @@ export function splitByShard(table: RoutingTable, call: DatabaseCall): readonly 
   if (keys.length === 1) return [{ group, call, positions: [0] }];
 
   const groups = keys.map((at) => table.groupOf(call.args[at]!, databaseAt(call.database, at)));
-  if (groups.every((other) => other === group)) return [{ group, call, positions: keys.map((_, i) => i) }];
+  if (groups.every((other) => other === group) && !runsApart(table, call))
+    return [{ group, call, positions: keys.map((_, i) => i) }];
   if (call.spec.acrossShards === undefined) return null;
   return [...new Set(groups)].map((target) => {
     const positions = groups.flatMap((other, i) => (other === target ? [i] : []));
@@ -266,22 +267,13 @@ export function groupsOfTransaction(
       options.decider === undefined && areTogether(table, [...calls.flatMap(databaseKeysOf), ...watched]);
     return isMoving ? NOT_HERE : SCRIPT_ACROSS_SHARDS;
   }
-  if (groups.size > 1 && (hasKeyless || options.mode === "rehearsal")) return failureReply("cross-shard");
+  const needsOneShard = hasKeyless || options.mode === "rehearsal";
+  if (needsOneShard && (groups.size > 1 || calls.some((call) => runsApart(table, call))))
+    return failureReply("cross-shard");
   const keyspaces = sorted.map((group) => table.keyspaceOfGroup(group)!);
   return (
     refuseAck(keyspaces.find(({ ack }) => ack !== undefined) ?? keyspaces[0], "write", options) ?? sorted
   );
-}
-
-/** Whether one script may use all these keys: they are of one key group, or else in one shard. */
-export function areTogether(table: RoutingTable, keys: readonly DatabaseKey[]): boolean {
-  if (keys.length < 2) return true;
-  const placeOf = ({ key, database }: DatabaseKey): string | GroupId => {
-    const keyspace = table.keyspaceOfKey(key, database)!;
-    return keyspace.hasKeyGroups ? `${keyspace.name} ${keyGroupOf(key)}` : table.groupOfKey(keyspace, key);
-  };
-  const first = placeOf(keys[0]!);
-  return keys.every((each) => placeOf(each) === first);
 }
 
 function byKeyspace(

@@ -32,7 +32,7 @@ import { digestOf } from "../../../data/shard/digest.ts";
 import { completed } from "../../../data/shard/transactions/decider.ts";
 import { isAllOrNothing } from "../../../data/shard/transactions/perform.ts";
 import { keepPinned, type MayHold, resolvePinned } from "./pinned-replies.ts";
-import { type GroupOf, type Assignment, keysOf, TransactionRounds, spansShards } from "./rounds.ts";
+import { type GroupOf, type Assignment, keysOf, TransactionRounds } from "./rounds.ts";
 import { finishAt, retryStep, type Shards, type StepCallback } from "./shards.ts";
 
 export interface Commit {
@@ -41,6 +41,8 @@ export interface Commit {
     readonly watched: readonly DatabaseWatch[];
   };
   readonly groupOf: GroupOf;
+  /** Whether a command is taken apart into commands on one key each. */
+  readonly isApart: (call: DatabaseCall) => boolean;
   /** In ascending order. */
   readonly groups: readonly GroupId[];
   readonly decider: GroupId;
@@ -116,8 +118,8 @@ export class CommitAttempt {
     this.#id = id;
     this.#commit = commit;
     this.#end = end;
-    const { transaction, groups, groupOf } = commit;
-    this.#rounds = new TransactionRounds(transaction.calls, groupOf);
+    const { transaction, groups, groupOf, isApart } = commit;
+    this.#rounds = new TransactionRounds(transaction.calls, groupOf, isApart);
     this.#parts = new Map(
       groups.map((group) => [group, { watched: [], later: { reads: [], writes: [] }, bytes: 0 }]),
     );
@@ -125,7 +127,7 @@ export class CommitAttempt {
   }
 
   start({ inOrder, timeoutMs }: Strategy): void {
-    const { transaction, groups, groupOf, decider } = this.#commit;
+    const { transaction, groups, groupOf, isApart, decider } = this.#commit;
     const assignments = this.#rounds.assign();
     for (const call of this.#rounds.left) {
       for (const each of databaseKeysOf(call)) {
@@ -133,7 +135,7 @@ export class CommitAttempt {
         (call.spec.access === "read" ? later.reads : later.writes).push(binaryString(each.key));
       }
     }
-    const isSimple = !transaction.calls.some((call) => spansShards(call, groupOf));
+    const isSimple = !transaction.calls.some(isApart);
     if (isSimple && (!inOrder || decider === groups.at(-1)))
       this.#own = assignments.get(decider) ?? { calls: [], places: [], replies: [] };
     const asked = groups.filter((group) => this.#own === null || group !== decider);

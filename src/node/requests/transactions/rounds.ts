@@ -63,11 +63,11 @@ export class TransactionRounds {
   #pending: Pending[];
   #collectors: (() => Failure | undefined)[] = [];
 
-  constructor(calls: readonly DatabaseCall[], groupOf: GroupOf) {
+  constructor(calls: readonly DatabaseCall[], groupOf: GroupOf, isApart: (call: DatabaseCall) => boolean) {
     this.#groupOf = groupOf;
     this.replies = calls.map(() => null);
     this.#pending = calls.flatMap((call, place): Pending[] => {
-      if (!spansShards(call, groupOf)) return [{ place, call, plan: null, acts: null }];
+      if (!isApart(call)) return [{ place, call, plan: null, acts: null }];
       this.replies[place] = call.spec.validate?.(call.args) ?? null;
       if (this.replies[place] !== null) return [];
       const plan = call.spec.apart!(call.args, call.database);
