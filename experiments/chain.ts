@@ -72,7 +72,7 @@ function page(rows: readonly (readonly string[])[]): string {
 <!-- Written by \`npm run experiments chain\`. The text is in experiments/chain.ts. -->
 
 This experiment measures how the read throughput of a \`chain\` shard depends on the chain's length and on the
-share of writes. \`npm run experiments chain\` regenerates this page in one to three minutes on two cores.
+share of writes. \`npm run experiments chain\` regenerates this page.
 
 In chain replication (van Renesse and Schneider, OSDI 2004), the tail answers all reads. Terrace and Freedman
 ("Object Storage on CRAQ", USENIX ATC 2009) let every member answer, and ask the tail only during a write to the

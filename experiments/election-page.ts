@@ -39,10 +39,10 @@ figure 16) and the wide-area simulation of Ongaro's thesis (section 9.4), with \
 clock.
 
 \`\`\`sh
-npm run experiments elections     # one to six minutes; writes this page and its plot
+npm run experiments elections     # writes this page and its plot
 \`\`\`
 
-All randomness comes from the seed \`${seed}\`, so the results are the same on every machine.
+All randomness comes from the seed \`${seed}\`.
 
 A setting such as "150-155 ms" is the range of election timeouts, on a local network.
 

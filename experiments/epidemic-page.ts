@@ -24,10 +24,10 @@ This experiment repeats the tables of Demers et al., *Epidemic Algorithms for Re
 1,000 sites, and a site makes one contact per cycle.
 
 \`\`\`sh
-npm run experiments epidemics     # two to six minutes; writes this page and its plot
+npm run experiments epidemics     # writes this page and its plot
 \`\`\`
 
-All randomness comes from the seed \`${seed}\`, so the results are the same on every machine.
+All randomness comes from the seed \`${seed}\`.
 
 Each table covers one variant of the algorithm:
 

@@ -141,8 +141,8 @@ function merklePage(
 
 This experiment measures how many messages and bytes two replicas exchange to find the buckets of keys in
 which they differ. The replicas compare their Merkle trees (\`src/core/algorithms/merkle/tree.ts\`, \`comparison.ts\`),
-and their messages are encoded as bytes (\`codec.ts\`). Nothing is random, so the results are the same on
-every machine. \`npm run experiments merkle\` regenerates this page.
+and their messages are encoded as bytes (\`codec.ts\`). Nothing is random.
+\`npm run experiments merkle\` regenerates this page.
 
 One replica asks and the other answers. A request names up to 64 tree nodes, and the answer contains the
 hashes below them. The asking replica waits for each answer, so the messages cross the network one after

@@ -190,8 +190,7 @@ ${table(["nodes", "mesh", "connected to", "hops", "kill -9 noticed", "power fail
 
 This part runs complete nodes and ${CLIENTS} typed clients. Each client writes three keys per node. In the
 rows for \`subset\`, both the clients and the nodes have that option. The table shows the number of
-connections, the share of writes that a node forwards, and the mean latency of a write. It has no rows for
-1,000 complete nodes, which were not run.
+connections, the share of writes that a node forwards, and the mean latency of a write.
 
 ${table(["nodes", "mesh", "connections of a client", "of a node (median)", "writes passed on", "mean write"], clients)}
 

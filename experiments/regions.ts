@@ -49,7 +49,7 @@ export class Regions extends ClientTrial {
         siteOf: (host) => ({ zone: zoneOf(host), ...(host === "n6" && { mesh: "proxy" }) }),
         placement: { leadersFollowWrites: false },
       },
-      (["raft", "chain", "gossip"] as const).map((name) => ({ name, replication: name })),
+      (["raft", "chain", "gossip"] as const).map((name) => ({ name, replication: name, shards: 8 })),
     );
     const { hosts, network } = this.cluster;
     for (const { name: from } of hosts)

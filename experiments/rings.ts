@@ -182,9 +182,8 @@ function ringsPage(balance: readonly Row[], movement: readonly Row[], hops: read
 <!-- Written by \`npm run experiments rings\`. The text is in experiments/rings.ts. -->
 
 This experiment measures how evenly the hashed placements of \`src/core/placement\` spread keys, how many keys
-move when a node joins, and how many hops a lookup takes. \`npm run experiments rings\` regenerates this page
-in a minute or two on two cores. All hashes come from seeds numbered from 1, so the results are the same on
-every machine.
+move when a node joins, and how many hops a lookup takes. \`npm run experiments rings\` regenerates this page.
+All hashes come from seeds numbered from 1.
 
 ## Balance
 

@@ -190,7 +190,7 @@ function page(rows: readonly (readonly string[])[]): string {
 This experiment checks Kvorum's estimate (\`src/protocols/quorum/staleness.ts\`) of how long a \`quorum\` read
 can miss a write. It compares the estimate with the figures of Bailis, Venkataraman, Franklin, Hellerstein and
 Stoica, "Probabilistically Bounded Staleness for Practical Partial Quorums" (PVLDB 5(8), 2012).
-\`npm run experiments staleness\` regenerates this page in one to three minutes on two cores.
+\`npm run experiments staleness\` regenerates this page.
 
 ## What is measured
 

@@ -109,14 +109,14 @@ function page(detection: Rows, slow: Rows, declared: Rows, loads: Rows): string 
 
 This experiment measures the failure detector behind \`kvorum members\`: how soon it detects a crash, how
 often it declares a live member dead, and how many messages it sends. \`npm run experiments swim\` regenerates
-this page in about two minutes on two cores.
+this page.
 
 \`src/protocols/swim\` runs on a virtual clock, and is compared with the analysis of Das, Gupta and Motivala ("SWIM",
 DSN 2002). It runs with and without the Lifeguard extensions (Dadgar, Phillips and Currey, arXiv:1707.00788, 2017).
 
 Messages take 1 ms, and none is lost. The protocol period is one second, and all options have their defaults.
 Plain SWIM, labelled "SWIM" in the tables, turns off these options: ${off}. All randomness comes from the seed
-\`${SEED}\`, so the results are the same on every machine.
+\`${SEED}\`.
 
 ![Time to first detection, and messages, against the size of the group](swim.svg)
 
