@@ -42,6 +42,19 @@ test("docs/README.md, from which the site takes its navigation, links to every p
   );
 });
 
+test("docs/reference/api.md has a topic for all that the entries export, without which the site fails to build", () => {
+  const sources = textOf("docs/reference/api.md")
+    .match(/^Source: .+/gm)!
+    .flatMap((line) => line.match(/src[^`]+/g)!);
+  const exported = readdirSync(join(ROOT, "src/entries"))
+    .filter((name) => /^[^.]+\.ts$/.test(name))
+    .flatMap((name) => [...textOf(`src/entries/${name}`).matchAll(/^export [^;]+ from "\.\.(.+)";/gm)])
+    .map(([, path]) => `src${path}`);
+  expect(exported).not.toEqual([]);
+  expect(exported.filter((file) => !sources.some((source) => file.startsWith(source)))).toEqual([]);
+  expect(sources.filter((source) => !existsSync(join(ROOT, source)))).toEqual([]);
+});
+
 describe.each(PAGES)("%s", (page) => {
   const links = [...textOf(page).matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].map(([, link]) => link!);
 
