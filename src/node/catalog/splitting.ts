@@ -37,7 +37,12 @@ export function withAutoSplit(
   const shards = named ?? 1;
   const isAsked = (named === undefined || autoSplit === true) && KEY_GROUPS % shards === 0;
   if (!isAsked || !canSplit(spec) || clusterVersion(catalog) < SINCE.autoSplit) return spec;
-  return { ...spec, autoSplit, hasKeyGroups: true, shards: Math.max(shards, shardsForNodes(catalog, spec)) };
+  return {
+    ...spec,
+    autoSplit: true,
+    hasKeyGroups: true,
+    shards: Math.max(shards, shardsForNodes(catalog, spec)),
+  };
 }
 
 /** The keyspace once its number of shards is named. It keeps its key groups if each will lie in one shard. */
