@@ -46,8 +46,11 @@ export interface Locality {
   readonly readReplicas?: Readonly<Record<string, number>>;
 }
 
-/** Why the cluster splits a keyspace: it has more nodes than replicas, a shard is large, or a leader is the limit. */
-export type SplitReason = "nodes" | "size" | "load";
+/**
+ * Why the cluster splits a keyspace: it has more nodes than replicas, a shard is large, a leader is the limit, or it
+ * is to migrate to a protocol under which it could split no more.
+ */
+export type SplitReason = "nodes" | "size" | "load" | "migration";
 
 export interface KeyspaceSpec extends ReplicationChoice, Locality {
   readonly name: string;
@@ -62,8 +65,11 @@ export interface KeyspaceSpec extends ReplicationChoice, Locality {
   readonly autoSplit?: true;
   /** Why it last did so. */
   readonly splitFor?: SplitReason;
-  /** Scripts, batches and cluster-aware clients are held to eight shards, as it may come to have them. */
-  readonly hasKeyGroups?: true;
+  /**
+   * Scripts, batches and cluster-aware clients are held to eight shards, as it may come to have them. False: they
+   * were, until an operator's number of shards cut a group.
+   */
+  readonly hasKeyGroups?: boolean;
   readonly limits: KeyspaceLimits;
   readonly placement: Placement;
   /** Only with gossip. Absent: the defaults. */

@@ -4,7 +4,7 @@ import type { Topology } from "../../api/transport.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
-import { homeOfKey, shardOfKey } from "../../core/placement/layout.ts";
+import { homeOfKey, movesIdempotencyKeys, shardOfKey } from "../../core/placement/layout.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { isMerging, promisesOf } from "../../core/replication/replications.ts";
 import type { Call, PlacedKey, Target } from "./call.ts";
@@ -135,10 +135,13 @@ export class Routes {
   }
 
   #groupOfKey({ keyspace, key }: PlacedKey, atHome = false): GroupId | KvorumError {
-    return this.groupOf({ kind: "keys", keyspace: keyspace ?? this.#keyspaceOf(key), keys: [key] }, atHome);
+    return this.#groupOfKeys(
+      { kind: "keys", keyspace: keyspace ?? this.#keyspaceOf(key), keys: [key] },
+      atHome,
+    );
   }
 
-  /** `atHome`: for a call with an idempotency key, which is remembered where its keys were before resharding. */
+  /** `atHome`: for a call with an idempotency key, which may be remembered where its keys were before resharding. */
   groupOf(target: Target, atHome = false): GroupId | KvorumError {
     if (target.kind === "group") return target.group;
     if (target.kind === "shards") {
@@ -149,6 +152,10 @@ export class Routes {
         ? groupId(Math.max(...groups))
         : this.#groupOfKey({ keyspace: null, key: decider }, atHome);
     }
+    return this.#groupOfKeys(target, atHome && !movesIdempotencyKeys(this.#keyspaces.get(target.keyspace)));
+  }
+
+  #groupOfKeys(target: Extract<Target, { readonly kind: "keys" }>, atHome: boolean): GroupId | KvorumError {
     const keyspace = this.#keyspaces.get(target.keyspace);
     if (keyspace === undefined) {
       return new KvorumError("unknown-keyspace", `There is no keyspace "${target.keyspace}".`);

@@ -85,7 +85,11 @@ export function shardOfKey({ shards, layout }: Placed, key: Uint8Array): number 
   return shardAt(layout, layout.bySlot === true ? nameOfSlot(hashSlot(key)) : binaryString(key));
 }
 
-/** The shard that remembers an idempotency key of a request for this key, wherever the key has moved. */
+/** Whether its idempotency keys lie in slots and move with them. That is so from its creation on, or never. */
+export const movesIdempotencyKeys = (keyspace: { readonly hasKeyGroups?: boolean } | undefined): boolean =>
+  keyspace?.hasKeyGroups !== undefined;
+
+/** The shard that remembers an idempotency key that does not move, in a request for this key. */
 export const homeOfKey = ({ shards, layout }: Placed, key: Uint8Array): number =>
   shardOfSlot(hashSlot(key), layout?.homes ?? shards);
 

@@ -80,7 +80,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   600: ".range-expect .range-freeze .range-release .range-adopt .range-flush .range-keys .range-elements",
   607: ".range-import .range-purge .range-scan .range-sizes .range-sample .range-revisions",
   613: ".slot-order .slot-index .slot-unindex .slot-scan .range-count .slot-advance .range-grown",
-  620: ".slot-begin .slot-list .slot-pack .slot-packed",
+  620: ".slot-begin .slot-list .slot-pack .slot-packed .slot-replies .slot-reply-sizes",
 
   // Log time
   780: ".rewind .advance .postpone",

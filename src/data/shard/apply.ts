@@ -34,6 +34,7 @@ import { amplifiesWrites, hasSmallReply, MAX_ENTRY_BYTES } from "../engine/limit
 import { Meter } from "../engine/limits/meter.ts";
 import { keepsWhole, recall, remember, takesData } from "../engine/sessions/remembered.ts";
 import type { Serial } from "../engine/sessions/serial.ts";
+import { slotOfEnvelope } from "../engine/sessions/slotted-keys.ts";
 import {
   type Batch,
   type BatchObserver,
@@ -43,8 +44,7 @@ import {
 } from "../engine/state/batch.ts";
 import type { History, HistoryLimits } from "../engine/state/history.ts";
 import { NOT_HERE, type Ownership } from "../engine/state/ownership.ts";
-import type { Prefixes } from "../engine/state/prefixes.ts";
-import { ANY_PREFIXES } from "../engine/state/prefixes.ts";
+import { ANY_PREFIXES, type Prefixes } from "../engine/state/prefixes.ts";
 import { declaredKeysOf } from "../engine/state/scope.ts";
 import { decodeShardState, encodeShardState, ShardState } from "../engine/state/shard-state.ts";
 import {
@@ -71,7 +71,7 @@ import { CountedRecords } from "./eviction/counted-records.ts";
 import { refusesGrowth } from "./eviction/refusal.ts";
 import { keysOfOffers, reviewsOffers, WaiterService } from "./serving-waiters.ts";
 import { blockersOfRead, blockerOf } from "./transactions/blockers.ts";
-import { isAllOrNothing } from "./transactions/perform.ts";
+import { isAllOrNothing, mayLackKeys } from "./transactions/perform.ts";
 import { transact } from "./transactions/transact.ts";
 
 export type RunStep =
@@ -298,9 +298,17 @@ function knowsAllMoves({ step, isAtRest }: Ownership, { args }: CommandCall): bo
   return isAtRest && expected.startsWith(ANY_PREFIXES) && Number(expected.slice(ANY_PREFIXES.length)) > step;
 }
 
+/** An idempotency key that lies in a slot is written only where that slot's keys are. */
+function mayRemember(ownership: Ownership, operation: Operation): boolean {
+  const step = operation.kind === "transaction" ? operation.step : undefined;
+  const slot = slotOfEnvelope(step && "receipt" in step ? step.receipt?.envelope : operation.envelope);
+  return slot === null || !ownership.bySlot || ownership.takesWritesInSlot(slot);
+}
+
 /** By slot, the keys that a script declares may part. By range they are of one unit. */
-const admits = (ownership: Ownership, operation: Operation): boolean =>
+const admits = (ownership: Ownership, operation: Operation, { clusterVersion = 1 }: Batch): boolean =>
   ownership.admits(namedKeys(operation)) &&
+  (clusterVersion < SINCE.autoSplit || mayRemember(ownership, operation)) &&
   callsOf(operation).every((call) => !holdsWholeShard(call) || knowsAllMoves(ownership, call)) &&
   (!ownership.bySlot ||
     callsOf(operation).every(
@@ -413,7 +421,7 @@ export class BatchRun {
     const atStart =
       this.#collected.length === 0 && !this.#waiting && this.#work === null && this.#script === null;
     if (atStart && this.#answerFromMemory(operation)) return null;
-    if (atStart && this.#state.ownership !== null && !admits(this.#state.ownership, operation)) {
+    if (atStart && this.#state.ownership !== null && !admits(this.#state.ownership, operation, this.#batch)) {
       this.#replies.push(NOT_HERE);
       return null;
     }
@@ -439,6 +447,7 @@ export class BatchRun {
     }
     if (atStart && (operation.step !== undefined || isAllOrNothing(operation)))
       return this.#goOn(operation, this.#taskOf(operation));
+    if (atStart && mayLackKeys(this.#state, operation)) return this.#goOn(operation, this.#taskOf(operation));
     if (atStart && !this.#unchanged(operation.watched)) {
       this.#finish(operation, NULL_ARRAY);
       return null;
@@ -568,6 +577,8 @@ export class BatchRun {
     // V8 does not inline this `push`, since the array changes its kind of elements.
     this.#replies[this.#replies.length] = reply;
     if (operation.envelope === undefined) return;
+    // A script that lacked keys was undone, and is repeated.
+    if (reply === NOT_HERE && (this.#batch.clusterVersion ?? 1) >= SINCE.autoSplit) return;
     // A transaction that was refused by its watched keys has run no command yet.
     this.#context.begin(this.#batch, this.#position);
     remember(

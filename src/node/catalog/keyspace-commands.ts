@@ -26,7 +26,7 @@ import { type Holders, placeNew } from "./planner/planner.ts";
 import { planSystemVoters } from "./planner/system-voters.ts";
 import { changeLayout, type RangeCommand } from "./ranges.ts";
 import { badRequest, contradiction, noKeyspace, type Outcome, type Refusal } from "./refusal.ts";
-import { withAutoSplit } from "./splitting.ts";
+import { withAutoSplit, withLayout } from "./splitting.ts";
 import {
   type Catalog,
   type CatalogGroup,
@@ -248,7 +248,7 @@ export function changeRanges(catalog: Catalog, command: RangeCommand): Outcome {
   const change = changeLayout(keyspace, command);
   if ("code" in change) return change;
   const keyspaces = catalog.keyspaces.map((other) =>
-    other === keyspace ? { ...other, layout: change.layout } : other,
+    other === keyspace ? withLayout(other, change.layout) : other,
   );
   return { changes: { keyspaces }, detail: change.detail };
 }

@@ -1,7 +1,9 @@
 /** The rules for keyspaces whose number of shards is left to the cluster (src/data/shard/ranges/SPEC.md). */
 import type { KeyspaceDeclaration, KeyspaceSpec } from "../../api/keyspaces.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
-import { KEY_GROUPS } from "../../core/placement/hash-slot.ts";
+import { KEY_GROUPS, SLOTS } from "../../core/placement/hash-slot.ts";
+import type { KeyRange, Layout } from "../../core/placement/layout.ts";
+import { slotNamed } from "../../core/placement/slots.ts";
 import { isUnderWay } from "../../core/replication/migration.ts";
 import { isExternal, promisesOf } from "../../core/replication/replications.ts";
 import { SINCE } from "../../core/versions.ts";
@@ -51,5 +53,12 @@ export function pinned<Spec extends KeyspaceSpec>(keyspace: Spec, shards: number
   // A resharding that turns to a third number ends with other boundaries.
   const { from = shards } = keyspace.layout?.resharding ?? {};
   const areWhole = KEY_GROUPS % shards === 0 && (shards === from || shards === keyspace.shards);
-  return { ...rest, ...(hasKeyGroups && areWhole && { hasKeyGroups }) } as Spec;
+  return { ...rest, ...(hasKeyGroups !== undefined && { hasKeyGroups: hasKeyGroups && areWhole }) } as Spec;
+}
+
+/** The keyspace with a new layout. A resharding that was turned back may end with a key group cut in two. */
+export function withLayout<Spec extends KeyspaceSpec>(keyspace: Spec, layout: Layout): Spec {
+  const isCut = ({ from }: KeyRange): boolean => slotNamed(from) % (SLOTS / KEY_GROUPS) !== 0;
+  const losesGroups = keyspace.hasKeyGroups && layout.resharding === undefined && layout.ranges.some(isCut);
+  return { ...keyspace, layout, ...(losesGroups && { hasKeyGroups: false }) };
 }

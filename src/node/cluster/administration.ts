@@ -31,6 +31,7 @@ import { awaitedVersion, DATABASE, requirementOf, unknownTo } from "../compat/ve
 import type { NodeContext } from "../context.ts";
 import { requestHandover } from "../moving/prefixes/awaiting.ts";
 import { refuseDrop } from "../moving/prefixes/decisions.ts";
+import { afterSplit } from "../moving/ranges/awaiting-split.ts";
 import type { RangeKeeper } from "../moving/ranges/keeper.ts";
 import type { TrafficReport } from "../moving/ranges/traffic.ts";
 import { encodeAdminFrame } from "../network/peers/frames.ts";
@@ -169,8 +170,16 @@ export class Administration {
       );
       return;
     }
-    if (request.type === "keyspace-drop" || request.type === "keyspace-take-over") {
+    if (request.type === "keyspace-drop") {
       this.#handOver(request, request.name, done);
+      return;
+    }
+    if (request.type === "keyspace-take-over" || request.type === "migration-start") {
+      const attempt = (answer: (result: AdminResult) => void): void =>
+        request.type === "keyspace-take-over"
+          ? this.#handOver(request, request.name, answer)
+          : this.#ifItFits(request, answer, () => this.change(request, answer));
+      afterSplit({ ...this.#node, readCatalog: (read) => this.readCatalog(read) }, request, attempt, done);
       return;
     }
     // Checked before proposing too: while no keyspace has ranges, some nodes may not know these commands.

@@ -196,8 +196,14 @@ export class Requests {
       this.#answer(refusal, done);
       return;
     }
-    if (this.#state.table.hasRanges && this.ranges.concerns(call)) this.ranges.execute(call, options, done);
+    if (this.#mayMove(options) && this.ranges.concerns(call, options))
+      this.ranges.execute(call, options, done);
     else this.#route(call, options, done, now);
+  }
+
+  /** False if neither a key nor an idempotency key of the request can be one that moves. */
+  #mayMove({ envelope }: CallOptions): boolean {
+    return this.#state.table.hasRanges || envelope?.kind === "idempotency";
   }
 
   #route(call: DatabaseCall, options: CallOptions, done: ReplyCallback, now?: Millis): void {
@@ -275,7 +281,7 @@ export class Requests {
       return;
     }
     const placed = callIn(this.#state.table.databaseOfGroup(group), call);
-    if (this.ranges.concerns(placed)) this.ranges.execute(placed, options, done);
+    if (this.ranges.concerns(placed, options)) this.ranges.execute(placed, options, done);
     else this.#executeAt(group, call, options, done);
   }
 
@@ -342,9 +348,9 @@ export class Requests {
     if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(calls, options, caller));
     const done = this.meter.start("write", caller);
     if (
-      this.#state.table.hasRanges &&
+      this.#mayMove(options) &&
       this.#refuse() === null &&
-      this.ranges.concernsTransaction(calls, watched)
+      this.ranges.concernsTransaction(calls, watched, options)
     )
       this.ranges.transaction(calls, watched, options, done);
     else this.#transaction(calls, watched, options, done);

@@ -212,7 +212,7 @@ export function checkLogin(answer: HttpAnswer): HttpAnswer {
 
 /** Carries out a request through this node and returns what it says. */
 export async function administer(url: string, request: AdminInput): Promise<string> {
-  const movesKeys = request.type === "keyspace-create" || request.type === "keyspace-take-over";
+  const movesKeys = ["keyspace-create", "keyspace-take-over", "migration-start"].includes(request.type);
   return (await carryOut(url, request, movesKeys ? HANDOVER_TIMEOUT_MS : ADMIN_TIMEOUT_MS)).detail;
 }
 

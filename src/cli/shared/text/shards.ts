@@ -15,6 +15,7 @@ const SPLIT_REASONS: Readonly<Record<SplitReason, string>> = {
   nodes: "to use all nodes",
   size: "because a shard had grown large",
   load: "because a leader was busy",
+  migration: "for a migration",
 };
 
 export function shardCountText({ shards, autoSplit, splitFor }: KeyspaceSpec): string {

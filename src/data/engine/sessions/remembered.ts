@@ -259,6 +259,23 @@ export const LAST_IDEMPOTENCY_KEY: RangeRequest = {
   limit: 1,
 };
 
+/** Stores the record of an idempotency key that comes from another shard, also over one from an earlier stay. */
+export function importIdempotencyKey(
+  records: RecordWriter,
+  context: ShardContext,
+  key: string,
+  record: Uint8Array,
+): void {
+  const { shard } = context;
+  const earlier = records.get(KEYS, key);
+  if (earlier !== undefined) forgetKey(records, shard, expiryId(readU64(earlier, 0), key));
+  const expires = readU64(record, 0);
+  records.put(KEYS, key, record);
+  records.put(KEYS_BY_EXPIRY, expiryId(expires, key), shard.originOf(null));
+  shard.idempotencyKeys++;
+  context.noteExpiry(expires);
+}
+
 function forgetKey(records: RecordWriter, shard: ShardState, id: string): void {
   records.delete(KEYS_BY_EXPIRY, id);
   records.delete(KEYS, splitExpiryId(id).key);

@@ -80,6 +80,10 @@ export class Ownership {
     return this.owns(key) && !this.isInTransit(key);
   }
 
+  takesWritesInSlot(slot: string): boolean {
+    return this.takesAllWrites({ from: slot, to: `${slot}\0` });
+  }
+
   takesAllWrites(span: Span): boolean {
     return this.ownsAll(span) && (this.phase === "idle" || isEmpty(intersection(span, this.slice)));
   }

@@ -1,9 +1,8 @@
 /**
- * Exports and imports the records of a frozen slice: key headers, collection elements, and the wait queues of
- * blocking pops. An export returns null once the slice is released.
+ * Exports and imports the records of a frozen slice: key headers, collection elements, the wait queues of
+ * blocking pops, and the replies under idempotency keys. An export returns null once the slice is released.
  */
-import { binaryBytes, ByteReader, ByteWriter } from "../../../core/bytes.ts";
-import { readList, writeList } from "../../../core/encoding/fields.ts";
+import { binaryBytes } from "../../../core/bytes.ts";
 import { restOf } from "../../../core/placement/spans.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK } from "../../../core/reply.ts";
@@ -14,81 +13,21 @@ import { keyArg } from "../../engine/arguments/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { failureReply, NO_SUCH_KEY, unlessMalformed } from "../../engine/failures.ts";
-import { writeRecord } from "../../engine/keys/backup-pieces.ts";
 import { NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
-import {
-  copyOf,
-  elementSpace,
-  type Header,
-  isCollection,
-  withCollectionId,
-} from "../../engine/keys/header.ts";
+import { elementSpace, type Header, isCollection, withCollectionId } from "../../engine/keys/header.ts";
 import { headerToRemove, purgeKey, storeKeyQuietly } from "../../engine/keys/keys.ts";
 import { isPack, keysOf } from "../../engine/keys/slot-index.ts";
+import { importIdempotencyKey, KEYS } from "../../engine/sessions/remembered.ts";
+import { idsOfSlots, slotOfId } from "../../engine/sessions/slotted-keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { heldSentence, WHOLE_SHARD } from "../../engine/transactions/holds.ts";
-import { endsPiece, inPieces, PIECE, type Work } from "../../engine/work.ts";
+import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
 import { begin, during, numberArg, READ, spanArg, STEP } from "./define.ts";
 import { refuseWhileAhead } from "./leaps.ts";
 import { headersOf, linesOfSlice, orderedSpace, pageBytes, rangesOfLines } from "./order.ts";
+import { MAX_RECORDS, Parcel, PART, type Part, unpack } from "./parcel.ts";
 
-type Entries = LoadedRange["entries"];
-
-const MAX_RECORDS = 8 * PIECE;
 const MAX_PURGED_BYTES = 8 * 1024 * 1024;
-
-/** The kinds of part. A part's owner is nothing, the collection's key, or the wait queue's id. */
-const PART = { headers: 0, elements: 1, places: 2, deliveries: 3 } as const;
-
-/** (kind u8 | owner | count varint | (id | value) × count) to its end, each with its length. */
-class Parcel {
-  readonly #writer = new ByteWriter(1024);
-  #room: number;
-
-  constructor(bytes: number) {
-    this.#room = bytes;
-  }
-
-  /**
-   * Adds as many entries as fit, at least one in an empty parcel. Returns them, and the id to resume from if
-   * some are left.
-   */
-  add(kind: number, owner: string, { entries, more }: LoadedRange): [taken: Entries, next: string | null] {
-    const writer = this.#writer;
-    const left = entries.findIndex(({ id, value }, i) => {
-      this.#room -= id.length + value.length;
-      return this.#room < 0 && i + writer.length > 0;
-    });
-    const taken = left < 0 ? entries : entries.slice(0, left);
-    writer.u8(kind);
-    writer.binary(owner);
-    writeList(writer, taken, writeRecord);
-    return [taken, entries[left]?.id ?? (more ? `${taken.at(-1)!.id}\0` : null)];
-  }
-
-  finish(): Uint8Array {
-    return this.#writer.finish();
-  }
-}
-
-interface Part {
-  readonly kind: number;
-  readonly owner: string;
-  readonly entries: Entries;
-}
-
-/** Throws `CodecError`. */
-function unpack(parcels: Args): readonly Part[] {
-  const parts: Part[] = [];
-  for (const reader of parcels.map((parcel) => new ByteReader(parcel)))
-    while (reader.remaining > 0)
-      parts.push({
-        kind: reader.u8(),
-        owner: reader.binary(),
-        entries: readList(reader, () => ({ id: reader.binary(), value: copyOf(reader.bytes()) })),
-      });
-  return parts;
-}
 
 function refuseHeld({ shard: { transactions, ownership } }: ShardContext): Failure | null {
   for (const { claim } of transactions.prepared.values()) {
@@ -184,6 +123,54 @@ const exportElements = readCommand({
   },
 });
 
+const REPLY_READ = { ...READ, peerVersion: SINCE.autoSplit } as const;
+
+/** Null: no reply is left. */
+export type ExportedReplies = readonly [parcel: Uint8Array, next: Uint8Array | null] | null;
+
+/** `step bytes from`: the replies under the idempotency keys of the slice. The source lets its own expire. */
+const exportReplies = readCommand({
+  ...REPLY_READ,
+  id: 624,
+  name: ".slot-replies",
+  cost: { work: "page", written: "nothing", reply: "values" },
+  arity: 4,
+  ranges(_records, args, context) {
+    const slice = during(context, args, "frozen")?.slice;
+    if (slice === undefined) return NOTHING_TO_LOAD;
+    const { from, to } = idsOfSlots(slice);
+    return [
+      { space: KEYS, from: keyArg(args, 2) || from, to, limit: MAX_RECORDS, bytes: numberArg(args, 1) },
+    ];
+  },
+  run(_records, args, { loaded: [page] }): ExportedReplies {
+    if (page === undefined || page.entries.length === 0) return null;
+    const parcel = new Parcel(numberArg(args, 1));
+    const [, next] = parcel.add(PART.replies, "", page);
+    return [parcel.finish(), next === null ? null : binaryBytes(next)];
+  },
+});
+
+/** `from to limit bytes`: the slot down to which the span has so many replies; null if it has fewer. */
+const measureReplies = readCommand({
+  ...REPLY_READ,
+  id: 625,
+  name: ".slot-reply-sizes",
+  cost: { work: "page", written: "nothing", reply: "small" },
+  arity: 5,
+  ranges: (_records, args) => [
+    {
+      space: KEYS,
+      ...idsOfSlots(spanArg(args, 0)),
+      reverse: true,
+      limit: numberArg(args, 2),
+      bytes: numberArg(args, 3),
+    },
+  ],
+  run: (_records, _args, { loaded: [page] }) =>
+    page!.more ? binaryBytes(slotOfId(page!.entries.at(-1)!.id)) : null,
+});
+
 /** `step from to parcel [parcel ...]` */
 function* importParcels(records: RecordWriter, args: Args, context: ShardContext): Work {
   const parts = unlessMalformed("a parcel of records", () => unpack(args.slice(3)));
@@ -212,6 +199,8 @@ function importPart(
   const { shard } = context;
   if (kind === PART.places) return WaitQueue.named(records, owner).replace(records, entries);
   if (kind === PART.deliveries) return new Deliveries(records, context).import(entries);
+  if (kind === PART.replies)
+    return inPieces(entries, ({ id, value }) => importIdempotencyKey(records, context, id, value));
   if (kind === PART.elements) {
     const space = elementSpace(records.get(shard.keySpace, owner)!);
     return inPieces(entries, ({ id, value }) => records.put(space, id, value));
@@ -280,6 +269,8 @@ function* purge(records: RecordWriter, _args: Args, context: ShardContext): Work
 export const sliceCommands: readonly CommandSpec[] = [
   exportKeys,
   exportElements,
+  exportReplies,
+  measureReplies,
   writeCommand({
     ...STEP,
     id: 607,

@@ -4,6 +4,7 @@
  */
 import { binaryString } from "../../../core/bytes.ts";
 import { changedKeyText } from "../../../core/compat/reasons.ts";
+import { firstSlotsOf } from "../../../core/placement/slots.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
 import { OperationContext } from "../../commands/operation-context.ts";
@@ -13,7 +14,9 @@ import { countRead } from "../../engine/keys/key-counts.ts";
 import { isAbsentVersion, isUnchanged, keyVersion } from "../../engine/keys/keys.ts";
 import { OUT_OF_MEMORY } from "../../engine/limits/bound.ts";
 import type { BatchHeader, Transaction } from "../../engine/state/batch.ts";
-import type { ShardContext } from "../../engine/state/shard-state.ts";
+import { NOT_HERE } from "../../engine/state/ownership.ts";
+import { decodeScope } from "../../engine/state/scope.ts";
+import type { ShardContext, ShardState } from "../../engine/state/shard-state.ts";
 import { TrialRecords } from "../../engine/transactions/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../../engine/work.ts";
 import { refusesGrowth } from "../eviction/refusal.ts";
@@ -38,6 +41,14 @@ export const numbered = (
 /** Whether the first failure rolls back the whole transaction. */
 export const isAllOrNothing = ({ mode, calls }: Transaction): boolean =>
   mode !== undefined || calls.some(({ spec }) => spec.guard);
+
+/** Whether one of its scripts is of a key group that is moving, and so may find that a key is not here. */
+export const mayLackKeys = ({ ownership }: ShardState, { calls }: Transaction): boolean =>
+  ownership?.bySlot === true &&
+  calls.some(({ spec, args }) => {
+    const scope = spec.task === undefined ? null : decodeScope(args[1]!, args[0]!);
+    return scope?.isKeyGroup === true && !ownership.takesAllWrites(firstSlotsOf(scope.shard, scope.shards));
+  });
 
 /** The reply of a transaction one of whose watched keys has changed; null: none has. */
 export function refuseChanged(
@@ -142,6 +153,11 @@ export function* performWhole(site: TransactionContext, transaction: Transaction
     const tried = yield* perform(site, calls, { keeps: false, stops });
     if (tried instanceof Failure) return tried;
     site.context.meter.beginTried();
+  } else if (mayLackKeys(site.context.shard, transaction)) {
+    // The other commands must not take effect, as the whole transaction is repeated.
+    const tried = yield* perform(site, calls, { keeps: false, stops });
+    if ([tried].flat().includes(NOT_HERE)) return NOT_HERE;
+    site.context.meter.begin(site.context.meter.inForce);
   }
   return yield* perform(site, calls, { keeps: true, stops });
 }

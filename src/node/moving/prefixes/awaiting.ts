@@ -7,7 +7,7 @@ import type { CatalogResult } from "../../catalog/refusal.ts";
 import type { ReadCatalog } from "../../catalog/state.ts";
 import type { NodeContext } from "../../context.ts";
 
-type Context = NodeContext & { readonly readCatalog: ReadCatalog };
+export type Context = NodeContext & { readonly readCatalog: ReadCatalog };
 
 const FIRST_POLL_MS = 1;
 const LAST_POLL_MS = 50;
@@ -73,7 +73,7 @@ function awaitOutcome(
 }
 
 /** Polls the condition. `done(false)`: the node is stopping, or cut off from the catalog. */
-function until(node: Context, condition: () => boolean, done: (came: boolean) => void): void {
+export function until(node: Context, condition: () => boolean, done: (came: boolean) => void): void {
   let checkAt = node.clock.now() + CHECK_MS;
   const began = node.clock.now();
   const look = (): void => {

@@ -4,7 +4,12 @@
  */
 import { binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
-import { hasGrownRanges, homeOfShard, type Move } from "../../../core/placement/layout.ts";
+import {
+  hasGrownRanges,
+  homeOfShard,
+  type Move,
+  movesIdempotencyKeys,
+} from "../../../core/placement/layout.ts";
 import { lowestLeaving } from "../../../core/placement/resharding.ts";
 import { firstSlotsOf, slotNameOf } from "../../../core/placement/slots.ts";
 import { intersection, isEmpty, type Span, unitOf } from "../../../core/placement/spans.ts";
@@ -15,7 +20,7 @@ import type { Args } from "../../../data/engine/contract.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { NO_KEYS } from "../../../data/engine/state/ownership.ts";
 import type { Advanced } from "../../../data/shard/ranges/slots.ts";
-import type { ExportedElements, ExportedKeys } from "../../../data/shard/ranges/transfer.ts";
+import type { ExportedElements, ExportedKeys, ExportedReplies } from "../../../data/shard/ranges/transfer.ts";
 import type { RangedKeyspace } from "../../catalog/ranges.ts";
 import { awaitArrival } from "./arrival.ts";
 import { ask, change, type BackgroundTask, askUntilAnswered, paced, sleep } from "./background-task.ts";
@@ -38,6 +43,8 @@ interface SliceTransfer {
   /** The size limit of a slice, and of one export. */
   readonly bytes: number;
   readonly keys: number;
+  /** The replies under idempotency keys move too. */
+  readonly hasReplies: boolean;
   /** The place of a key in the order in which keys move. */
   readonly placeOf: (key: string) => string;
   /** Where a slice that has this key may begin. */
@@ -80,17 +87,16 @@ export function* takeStep(
 }
 
 /** True: the step's slice is empty, which gives the move up. */
-function* moveSlice(
-  { name, groups, limits, layout: { step, bySlot, resharding } }: RangedKeyspace,
-  move: Move,
-  isFull: boolean,
-): BackgroundTask<boolean> {
+function* moveSlice(keyspace: RangedKeyspace, move: Move, isFull: boolean): BackgroundTask<boolean> {
+  const { name, groups, limits, layout } = keyspace;
+  const { step, bySlot, resharding } = layout;
   const transfer = {
     step,
     source: groups[move.source]!,
     target: groups[move.target]!,
     bytes: Math.min(SLICE.bytes, Math.ceil((limits.maxRangeBytes ?? Infinity) / 8)),
     keys: resharding === undefined ? SLICE.keys : RESHARDING_SLICE_KEYS,
+    hasReplies: movesIdempotencyKeys(keyspace),
     placeOf: (key: string): string => (bySlot === true ? slotNameOf(key) + key : key),
     startOf: bySlot === true ? slotNameOf : unitOf,
   };
@@ -161,7 +167,9 @@ function* freeze(
   { from, reached }: Move,
   isFull: boolean,
 ): BackgroundTask<Span | null> {
-  const wanted = isFull ? NO_KEYS : yield* lastSlice(transfer, { from, to: reached });
+  const wanted = isFull
+    ? NO_KEYS
+    : yield* lastSlice(transfer, yield* withFewReplies(transfer, { from, to: reached }));
   const [frozen] = yield* askUntilAnswered<Args | null>(
     transfer.source,
     ".range-freeze",
@@ -170,6 +178,17 @@ function* freeze(
     wanted.to,
   );
   return frozen && { from: binaryString(frozen[0]!), to: binaryString(frozen[1]!) };
+}
+
+/** The end of the span that has no more replies than fit into a slice. */
+function* withFewReplies(
+  { source, bytes, keys, hasReplies }: SliceTransfer,
+  span: Span,
+): BackgroundTask<Span> {
+  if (!hasReplies) return span;
+  const question = [source, ".slot-reply-sizes", span.from, span.to, keys, bytes] as const;
+  const [lowest] = yield* askUntilAnswered<Uint8Array | null>(...question);
+  return lowest === null ? span : { from: binaryString(lowest), to: span.to };
 }
 
 /** Ends before the key that would make it too large, so that nobody else waits for a large collection. */
@@ -206,7 +225,7 @@ function* lastSlice(
 /**
  * Afterwards the target has all of it: an export is refused only after another mover has copied everything.
  */
-function* copy({ step, source, target, bytes }: SliceTransfer, slice: Span): BackgroundTask {
+function* copy({ step, source, target, bytes, hasReplies }: SliceTransfer, slice: Span): BackgroundTask {
   const store = (...parcels: Args): BackgroundTask<unknown> =>
     askUntilAnswered(target, ".range-import", step, slice.from, slice.to, ...parcels);
   for (let from: Uint8Array | null = EMPTY; from !== null;) {
@@ -234,6 +253,18 @@ function* copy({ step, source, target, bytes }: SliceTransfer, slice: Span): Bac
       yield* store(elements[0]);
       for (const [i, next] of elements[1].entries()) if (next !== null) open.push([asked[i]![0]!, next]);
     }
+  }
+  for (let from: Uint8Array | null = EMPTY; hasReplies && from !== null;) {
+    const page: ExportedReplies = (yield* askUntilAnswered<ExportedReplies>(
+      source,
+      ".slot-replies",
+      step,
+      bytes,
+      from,
+    ))[0];
+    if (page === null) return;
+    yield* store(page[0]);
+    from = page[1];
   }
 }
 

@@ -6,19 +6,31 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { mayPass } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { databaseAt, type DatabaseKey } from "../../../core/keys/databases.ts";
-import { hasStep, homeOfKey, keyOrderOf } from "../../../core/placement/layout.ts";
+import {
+  hasStep,
+  homeOfKey,
+  keyOrderOf,
+  movesIdempotencyKeys,
+  shardAt,
+} from "../../../core/placement/layout.ts";
+import { shardOfSlot } from "../../../core/placement/hash-slot.ts";
+import { slotNamed } from "../../../core/placement/slots.ts";
 import { commonUnit } from "../../../core/placement/spans.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Clock } from "../../../core/world.ts";
 import { type DatabaseCall, databaseKeysOf, type DatabaseWatch } from "../../../data/engine/database-call.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
+import { slotOfEnvelope, slottedBeside } from "../../../data/engine/sessions/slotted-keys.ts";
+import { NOT_HERE } from "../../../data/engine/state/ownership.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../../api.ts";
 import { isRanged } from "../../catalog/ranges.ts";
 import type { RoutingTable } from "../../catalog/routing-table.ts";
+import type { CatalogKeyspace } from "../../catalog/state.ts";
 import { deciderOf, mergeReplies, type Part, splitByShard } from "../../requests/calls/commands.ts";
 import { onEach } from "../../requests/calls/on-each.ts";
 import { TrafficSampler } from "./traffic.ts";
+import { forPresentShards } from "./whole-shards.ts";
 import { WriteLines } from "./write-lines.ts";
 
 /** `execute`, `executeOn` and `transaction` make a single attempt, routed by the current table. */
@@ -43,6 +55,10 @@ export const DROPPED = failureReply("unknown-keyspace");
 
 const codeOf = (reply: Reply): Failure["code"] => (reply instanceof Failure ? reply.code : null);
 
+/** Whether the keyspace's keys may move, or the request's idempotency key. */
+const mayMoveIn = (keyspace: CatalogKeyspace | undefined, { envelope }: CallOptions): boolean =>
+  isRanged(keyspace) || (envelope?.kind === "idempotency" && movesIdempotencyKeys(keyspace));
+
 export class RangeRouting {
   readonly traffic: TrafficSampler;
   readonly #host: RoutingHost;
@@ -62,17 +78,22 @@ export class RangeRouting {
   }
 
   /** Asked for the commands of all keyspaces, so it makes no closures or lists of its own. */
-  concerns({ spec, args, database }: DatabaseCall): boolean {
+  concerns({ spec, args, database }: DatabaseCall, options: CallOptions): boolean {
     const table = this.#host.table();
     for (const at of spec.keys(args))
-      if (isRanged(table.keyspaceOfKey(args[at]!, databaseAt(database, at)))) return true;
+      if (mayMoveIn(table.keyspaceOfKey(args[at]!, databaseAt(database, at)), options)) return true;
     return false;
   }
 
-  concernsTransaction(calls: readonly DatabaseCall[], watched: readonly DatabaseWatch[]): boolean {
+  concernsTransaction(
+    calls: readonly DatabaseCall[],
+    watched: readonly DatabaseWatch[],
+    options: CallOptions,
+  ): boolean {
     const table = this.#host.table();
-    const mayMove = ({ key, database }: DatabaseKey): boolean => isRanged(table.keyspaceOfKey(key, database));
-    return calls.some((call) => this.concerns(call)) || watched.some(mayMove);
+    const mayMove = ({ key, database }: DatabaseKey): boolean =>
+      mayMoveIn(table.keyspaceOfKey(key, database), options);
+    return calls.some((call) => this.concerns(call, options)) || watched.some(mayMove);
   }
 
   execute(call: DatabaseCall, options: CallOptions, done: ReplyCallback): void {
@@ -107,15 +128,20 @@ export class RangeRouting {
    * A command of a resharded keyspace is remembered as it was before: as a command, at its home. If its keys
    * have left, the home decides a transaction, and remembers that in the same form.
    */
-  #atHome({ group: home, call }: Part, given: CallOptions, done: ReplyCallback): void {
+  #atHome({ group, call }: Part, given: CallOptions, done: ReplyCallback): void {
     const host = this.#host;
     const keys = databaseKeysOf(call);
-    const attempt: Attempt = (options, answered) => {
+    const attempt: Attempt = (unplaced, answered) => {
       const table = host.table();
+      const [home, options] = whereRemembered(table, group, keys, unplaced);
       const isSession = given.envelope!.kind === "session";
+      // No position tells a typed client that its layout is old. It names a home that stays on purpose.
+      const elsewhere = options === unplaced ? 0 : null;
       const isAtHome = ({ key, database }: DatabaseKey): boolean => table.groupOf(key, database) === home;
       if (keys.every(isAtHome))
-        host.execute(call, options, (reply, seen) => answered(reply, home === given.decider ? seen : 0));
+        host.execute(call, options, (reply, seen) =>
+          answered(reply, home === given.decider ? seen : elsewhere),
+        );
       else
         host.transaction([call], [], { ...options, decider: home, asCommand: true }, (reply, seen) =>
           answered(reply, home === given.decider && keys.some(isAtHome) ? seen : isSession ? null : 0),
@@ -130,7 +156,12 @@ export class RangeRouting {
     const isRead = call.spec.access === "read";
     const attempt: Attempt = (options, answered) => {
       const table = host.table();
-      const parts = keys.length > 1 ? splitByShard(table, call) : null;
+      const present = keys.length > 1 ? forPresentShards(table, call) : call;
+      if (present === null) {
+        answered(NOT_HERE, null);
+        return;
+      }
+      const parts = keys.length > 1 ? splitByShard(table, present) : null;
       if (parts !== null && !(parts instanceof Failure) && parts.length > 1) {
         // Retry each part separately: a completed part must not be repeated along with a refused one.
         const ask = (part: Part, next: (reply: Reply) => void): void =>
@@ -139,7 +170,7 @@ export class RangeRouting {
         return;
       }
       const group = table.groupOf(keys[0]!.key, keys[0]!.database);
-      host.execute(call, isRead ? this.reading(group, options) : options, (reply, seen) =>
+      host.execute(present, isRead ? this.reading(group, options) : options, (reply, seen) =>
         answered(reply, group === (given.decider ?? group) ? seen : null),
       );
     };
@@ -148,16 +179,21 @@ export class RangeRouting {
   }
 
   transaction(
-    calls: readonly DatabaseCall[],
+    asked: readonly DatabaseCall[],
     watched: readonly DatabaseWatch[],
     given: CallOptions,
     done: ReplyCallback,
   ): void {
     const host = this.#host;
-    const keys = [...calls.flatMap(databaseKeysOf), ...watched];
-    for (const call of calls) this.#count(call);
-    const attempt: Attempt = (options, answered) => {
+    const keys = [...asked.flatMap(databaseKeysOf), ...watched];
+    for (const call of asked) this.#count(call);
+    const attempt: Attempt = (unplaced, answered) => {
       const table = host.table();
+      const calls = asked.flatMap((call) => forPresentShards(table, call) ?? []);
+      if (calls.length < asked.length) {
+        answered(NOT_HERE, null);
+        return;
+      }
       const groups = [...new Set(keys.map(({ key, database }) => table.groupOf(key, database)))].sort(
         (a, b) => a - b,
       );
@@ -166,10 +202,11 @@ export class RangeRouting {
       let decider =
         named !== undefined && (isRight || envelope !== undefined) ? named : deciderOf(table, calls, groups);
       if (envelope?.kind === "idempotency") decider = homeOf(table.homes, calls, keys, named);
+      const [home, options] = whereRemembered(table, decider, keys, unplaced);
       // A position in another shard's log is of no use to a typed client. None at all tells it that its
       // layout is old.
-      host.transaction(calls, watched, { ...options, decider }, (reply, seen) =>
-        answered(reply, !isRight ? null : decider === named ? seen : 0),
+      host.transaction(calls, watched, { ...options, decider: home }, (reply, seen) =>
+        answered(reply, !isRight ? null : home === named ? seen : 0),
       );
     };
     if (given.envelope === undefined) this.#write(keys, this.#unlessDropped(keys, attempt), given, done);
@@ -203,9 +240,14 @@ export class RangeRouting {
   }
 
   /** Repeats the attempt while it meets keys that move. */
-  retryWhileMoving(attempt: Attempt, options: CallOptions, done: ReplyCallback): void {
+  retryWhileMoving(
+    attempt: Attempt,
+    options: CallOptions,
+    done: ReplyCallback,
+    written: readonly DatabaseKey[] = [],
+  ): void {
     const { clock } = this.#host;
-    const deadline = this.#deadlineOf(options);
+    const deadline = this.#deadlineOf(options, written);
     let unknownOutcome: Reply = null;
     const answered: ReplyCallback = (reply, seen) => {
       const code = codeOf(reply);
@@ -218,7 +260,7 @@ export class RangeRouting {
       else done(reply, seen);
     };
     const again = (): void => {
-      const timeout = deadline - clock.now();
+      const timeout = deadline() - clock.now();
       if (timeout > RETRY_MS) attempt({ ...options, timeout }, answered);
       else done(unknownOutcome ?? MOVING, null);
     };
@@ -229,12 +271,12 @@ export class RangeRouting {
   #write(keys: readonly DatabaseKey[], attempt: Attempt, options: CallOptions, done: ReplyCallback): void {
     const unit = commonUnit(keys.map(({ key }) => key));
     if (unit === null) {
-      this.retryWhileMoving(attempt, options, done);
+      this.retryWhileMoving(attempt, options, done, keys);
       return;
     }
-    const deadline = this.#deadlineOf(options);
+    const deadline = this.#deadlineOf(options, keys);
     const isExtensible = options.isExtensible ?? options.timeout === undefined;
-    const left = (): Millis => Math.max(1, deadline - this.#host.clock.now());
+    const left = (): Millis => Math.max(1, deadline() - this.#host.clock.now());
     this.#lines.add(unit, {
       deadline,
       giveUp: () => done(MOVING, null),
@@ -275,8 +317,24 @@ export class RangeRouting {
     });
   }
 
-  #deadlineOf({ timeout = this.#host.requestTimeout() }: CallOptions): Millis {
-    return this.#host.clock.now() + timeout;
+  /**
+   * A script may wait for all slices of its key group, and SWAPDB for a whole split. Unless the caller has set a
+   * timeout, theirs begins anew with each slice that arrives.
+   */
+  #deadlineOf(
+    { timeout, isExtensible = timeout === undefined }: CallOptions,
+    written: readonly DatabaseKey[],
+  ): () => Millis {
+    const host = this.#host;
+    let deadline = host.clock.now() + (timeout ?? host.requestTimeout());
+    let known = host.table();
+    return () => {
+      const table = host.table();
+      if (isExtensible && table !== known && slicesMoved(table, written) > slicesMoved(known, written))
+        deadline = Math.max(deadline, host.clock.now() + host.requestTimeout());
+      known = table;
+      return deadline;
+    };
   }
 
   #count(call: DatabaseCall): void {
@@ -288,6 +346,33 @@ export class RangeRouting {
         this.traffic.note(keyspace, binaryString(key), written / keys.length);
     }
   }
+}
+
+/** Counts the slices that the splits of these keys' keyspaces have moved. */
+const slicesMoved = (table: RoutingTable, keys: readonly DatabaseKey[]): number =>
+  keys.reduce((sum, { key, database }) => {
+    const keyspace = table.keyspaceOfKey(key, database);
+    return sum + (keyspace?.hasKeyGroups ? (keyspace.layout?.totals.moves ?? 0) : 0);
+  }, 0);
+
+/**
+ * The shard that remembers the request's envelope now, and the options to send there. That is its home, unless the
+ * home's keyspace moves idempotency keys with the key group of the request's first key.
+ */
+function whereRemembered(
+  table: RoutingTable,
+  home: GroupId,
+  keys: readonly DatabaseKey[],
+  options: CallOptions,
+): readonly [GroupId, CallOptions] {
+  const keyspace = table.keyspaceOfGroup(home);
+  if (options.envelope?.kind !== "idempotency" || !movesIdempotencyKeys(keyspace)) return [home, options];
+  const first = keys.find(({ key, database }) => table.keyspaceOfKey(key, database) === keyspace)!;
+  const envelope = slottedBeside(first.key, options.envelope);
+  const slot = slotOfEnvelope(envelope)!;
+  const { layout, shards, groups } = keyspace!;
+  const shard = layout === undefined ? shardOfSlot(slotNamed(slot), shards) : shardAt(layout, slot);
+  return [groups[shard]!, { ...options, envelope }];
 }
 
 /**

@@ -7,7 +7,7 @@ import type { GroupId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 
 export interface QueuedWrite {
-  readonly deadline: Millis;
+  readonly deadline: () => Millis;
   /** Calls back once. Unless it was `refused`, its caller has been answered. */
   send(answered: (outcome: "taken" | "refused" | "failed") => void): void;
   giveUp(): void;
@@ -63,8 +63,8 @@ export class WriteLines {
         line.acceptedBy = null;
         line.unsent = [...line.writes];
       }
-      const late = line.unsent.filter(({ deadline }) => deadline <= limit);
-      line.unsent = line.unsent.filter(({ deadline }) => deadline > limit);
+      const late = line.unsent.filter(({ deadline }) => deadline() <= limit);
+      line.unsent = line.unsent.filter(({ deadline }) => deadline() > limit);
       this.waiting -= late.length;
       for (const write of late) line.writes.delete(write);
       this.#advance(line);

@@ -21,6 +21,7 @@ import {
   type DatabaseWatch,
 } from "../../../data/engine/database-call.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
+import { slotOfEnvelope } from "../../../data/engine/sessions/slotted-keys.ts";
 import { NOT_HERE } from "../../../data/engine/state/ownership.ts";
 import { refusalOf } from "../../../data/merging/index.ts";
 import { SEVERAL_KEYS } from "../../../data/shard/per-key/refusals.ts";
@@ -263,8 +264,8 @@ export function groupsOfTransaction(
   }
   if (groups.size > 1 && calls.some(({ spec }) => spec.task !== undefined)) {
     // A key group lies in two shards only while it moves.
-    const isMoving =
-      options.decider === undefined && areTogether(table, [...calls.flatMap(databaseKeysOf), ...watched]);
+    const staysBehind = options.envelope !== undefined && slotOfEnvelope(options.envelope) === null;
+    const isMoving = !staysBehind && areTogether(table, [...calls.flatMap(databaseKeysOf), ...watched]);
     return isMoving ? NOT_HERE : SCRIPT_ACROSS_SHARDS;
   }
   const needsOneShard = hasKeyless || options.mode === "rehearsal";

@@ -39,7 +39,9 @@ export function retryStep(
     deadline,
     undefined,
     (answer, seen) => {
-      const mayPass = answer instanceof Failure && !shards.isClosing() && !shards.isGone(group);
+      // `wrong-shard`: the idempotency key of a receipt is moving, and the whole request is routed anew.
+      const isPassing = answer instanceof Failure && answer.code !== "wrong-shard";
+      const mayPass = isPassing && !shards.isClosing() && !shards.isGone(group);
       if (mayPass && clock.now() + RETRY_MS < deadline)
         clock.setTimer(RETRY_MS, () => retryStep(shards, group, step, done, deadline));
       else done(answer, seen);

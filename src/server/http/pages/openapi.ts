@@ -106,7 +106,7 @@ const keyspaceInfo = z.looseObject({
   replicas: z.int(),
   shards: z.int(),
   autoSplit: z.literal(true).optional().describe("The cluster raises `shards` when that helps."),
-  splitFor: z.enum(["nodes", "size", "load"]).optional().describe("Why it last did so."),
+  splitFor: z.enum(["nodes", "size", "load", "migration"]).optional().describe("Why it last did so."),
   quorum: z.looseObject({ r: z.int(), w: z.int(), sloppy: z.boolean() }).nullable(),
   conflicts: z.string().nullable(),
   gossip: z

@@ -1,8 +1,5 @@
 /** SWAPDB, and flushes inside MULTI: transactions that hold all shards of their databases. */
-import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
-import { binaryBytes } from "../../../core/bytes.ts";
 import { databaseOfKeyspace, DATABASES, isDatabase } from "../../../core/keys/databases.ts";
-import { hasStep, shardOfKey } from "../../../core/placement/layout.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, OK } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
@@ -10,26 +7,16 @@ import { NO_SUCH_DATABASE } from "../../../data/commands/databases.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { callIn, type DatabaseCall } from "../../../data/engine/database-call.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
-import { ANY_PREFIXES, prefixList } from "../../../data/engine/state/prefixes.ts";
+import { prefixList } from "../../../data/engine/state/prefixes.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { argumentsForShards, isMoving } from "../../../node/moving/ranges/whole-shards.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import { notInClusterMode } from "../databases.ts";
 import type { OrderedCommand, Session, TranslatedRead } from "../session.ts";
 import { integer } from "../values.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";
-
-/** For each shard, a key that is routed to it. */
-function keysOfShards(keyspace: KeyspaceInfo): Uint8Array[] {
-  const { name, shards } = keyspace;
-  const found = new Map<number, Uint8Array>();
-  for (let number = 0; found.size < shards; number++) {
-    const key = binaryBytes(name === DEFAULT_KEYSPACE ? String(number) : `${name}:${number}`);
-    found.set(shardOfKey(keyspace, key), key);
-  }
-  return [...found.values()];
-}
 
 type Shards = Pick<DatabaseCall, "args" | "database">;
 
@@ -48,7 +35,8 @@ function shardsOf(node: KvorumNode, what: string, databases: readonly number[]):
     const why = unfit.layout === undefined ? `is a ${unfit.replication} keyspace` : "has keys that move";
     return failureReply("contradiction", `${what} cannot be atomic, because '${unfit.name}' ${why}.`);
   }
-  const moving = keyspaces.find(({ layout }) => layout !== undefined && hasStep(layout));
+  // The node waits for a split by itself.
+  const moving = keyspaces.find((keyspace) => isMoving(keyspace) && !keyspace.hasKeyGroups);
   if (moving !== undefined)
     return failureReply(
       "contended",
@@ -56,12 +44,9 @@ function shardsOf(node: KvorumNode, what: string, databases: readonly number[]):
     );
   const named = all.map(({ name }) => name).filter((name) => name !== DEFAULT_KEYSPACE && !isDatabase(name));
   const placed = keyspaces.flatMap((keyspace) => {
-    const { name, layout } = keyspace;
-    const prefixes = binaryBytes(
-      name === DEFAULT_KEYSPACE ? prefixList(named) : ANY_PREFIXES + (layout?.step ?? ""),
-    );
-    const database = databaseOfKeyspace(name);
-    return keysOfShards(keyspace).flatMap((key) => [key, prefixes].map((arg) => ({ arg, database })));
+    const expected = keyspace.name === DEFAULT_KEYSPACE ? prefixList(named) : undefined;
+    const database = databaseOfKeyspace(keyspace.name);
+    return argumentsForShards(keyspace, expected).map((arg) => ({ arg, database }));
   });
   return { args: placed.map(({ arg }) => arg), database: placed.map(({ database }) => database) };
 }
