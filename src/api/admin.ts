@@ -31,6 +31,8 @@ export interface AlterRequest extends Omit<Locality, "leaderRegion">, DryRun {
   readonly shards?: number;
   /** The cluster itself asks for `shards`. @internal */
   readonly splitFor?: SplitReason;
+  /** With `splitFor`: the split is only noted as held back by this slot. @internal */
+  readonly crowdedSlot?: number;
   readonly leaderRegion?: string | null;
 }
 

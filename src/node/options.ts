@@ -53,6 +53,8 @@ export interface PlacementOptions {
   readonly rules: SeatRules;
   /** When a keyspace is split. Not configurable by users. */
   readonly splitting: SplitRules;
+  /** A collection with more records is copied ahead of its slice. Not configurable by users. */
+  readonly copyAheadRecords: number;
 }
 
 interface SplitRules {
@@ -235,6 +237,7 @@ export const DEFAULT_PLACEMENT: PlacementOptions = {
   replaceAfter: 300_000,
   rules: SEAT_RULES,
   splitting: { interval: 10_000, maxShardBytes: 512 * MIB, minRate: 500 },
+  copyAheadRecords: 4000,
 };
 
 export const DEFAULT_NODE_LIMITS: NodeLimits = {

@@ -81,6 +81,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   607: ".range-import .range-purge .range-scan .range-sizes .range-sample .range-revisions",
   613: ".slot-order .slot-index .slot-unindex .slot-scan .range-count .slot-advance .range-grown",
   620: ".slot-begin .slot-list .slot-pack .slot-packed .slot-replies .slot-reply-sizes",
+  626: ".slot-track .slot-ahead .slot-stage",
 
   // Log time
   780: ".rewind .advance .postpone",

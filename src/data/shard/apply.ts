@@ -35,6 +35,7 @@ import { Meter } from "../engine/limits/meter.ts";
 import { keepsWhole, recall, remember, takesData } from "../engine/sessions/remembered.ts";
 import type { Serial } from "../engine/sessions/serial.ts";
 import { slotOfEnvelope } from "../engine/sessions/slotted-keys.ts";
+import { TrackedRecords } from "../engine/state/ahead.ts";
 import {
   type Batch,
   type BatchObserver,
@@ -331,6 +332,8 @@ export class BatchRun {
   #records: RecordWriter;
   /** Stands in for the records once the shard has a size limit. */
   #counted: CountedRecords | null = null;
+  /** They are wrapped likewise once the shard tracks collections. */
+  #isTracked = false;
   readonly #state: ShardState;
   readonly #context: OperationContext;
   readonly #batch: Batch;
@@ -386,6 +389,10 @@ export class BatchRun {
         const operation = operations[this.#replies.length]!;
         if (this.#counted === null && this.#state.bound?.size)
           this.#records = this.#counted = new CountedRecords(this.#records, this.#state);
+        if (this.#state.ownership?.tracking && !this.#isTracked) {
+          this.#records = new TrackedRecords(this.#records, this.#state.ownership);
+          this.#isTracked = true;
+        }
         const step = this.#advance(operation);
         if (step !== null) return step;
         this.#counted?.settle();

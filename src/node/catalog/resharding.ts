@@ -22,7 +22,7 @@ import {
 
 /** The outcome of a `keyspace-alter`, given that of all else that it asks for. */
 export function withResharding(catalog: Catalog, request: AlterRequest, altered: Outcome): Outcome {
-  const { name, shards, splitFor } = request;
+  const { name, shards, splitFor, crowdedSlot } = request;
   // Older nodes ignore the number, so it is refused before it is proposed.
   if ("code" in altered || shards === undefined || clusterVersion(catalog) < SINCE.resharding) return altered;
   const { keyspaces: all } = { ...catalog, ...altered.changes };
@@ -31,9 +31,16 @@ export function withResharding(catalog: Catalog, request: AlterRequest, altered:
   // The leader that asks may not have heard of an operator's number, or of another leader's split.
   if (isSplit && !(maySplit(found) && shards > found.shards))
     return contradiction(`"${name}" is not to be split now.`);
-  const keyspace = isSplit ? { ...found, splitFor } : pinned(found, shards);
+  const isHeldBack = isSplit && crowdedSlot !== undefined;
+  const { crowdedSlot: _earlier, ...rest } = found;
+  const keyspace = isHeldBack
+    ? { ...rest, crowdedSlot }
+    : isSplit
+      ? { ...rest, splitFor }
+      : pinned(rest, shards);
   const keyspaces = all.map((other) => (other === found ? keyspace : other));
-  if (shards === keyspace.shards) return { ...altered, changes: { ...altered.changes, keyspaces } };
+  if (isHeldBack || shards === keyspace.shards)
+    return { ...altered, changes: { ...altered.changes, keyspaces } };
   const changed = { ...catalog, ...altered.changes, keyspaces };
   const resharded = reshard(changed, keyspace, shards);
   return "code" in resharded

@@ -133,6 +133,18 @@ test("a split waits until its copies fit", () => {
   scene.expectKept("k:");
 });
 
+test("a split is held back, and says so, while it would stop many keys of one tag", () => {
+  const scene = new Scene();
+  const members = Array.from({ length: 3900 }, (_, i) => i).join(" ");
+  for (let i = 0; i < 7; i++) scene.do("n1", `sadd k:{a}${i} ${members}`);
+  const crowdedSlot = (): number | undefined => scene.statusOf("n1").keyspaces.at(-1)!.crowdedSlot;
+  scene.eventually("the note", () => crowdedSlot() === 15_495);
+  expect(scene.shards).toBe("1");
+  scene.do("n1", "del k:{a}0");
+  scene.eventually("the split", () => scene.shards !== "1");
+  expect(crowdedSlot()).toBeUndefined();
+});
+
 const namesIn = (keyspace: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${keyspace}:{${i}}`);
 

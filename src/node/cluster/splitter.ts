@@ -11,10 +11,13 @@ import { whyChangeDoesNotFit } from "./unfit-changes.ts";
 import type { NodeContext } from "../context.ts";
 import type { MeasuredDisk } from "../replicas/fit.ts";
 import { awaited, type BackgroundTask, change, runBackgroundTask } from "../moving/ranges/background-task.ts";
+import { crowdedSlotOf } from "../moving/ranges/crowded-slot.ts";
 
 const BUSY_TOPIC = "busy-share";
 /** A reason must hold in so many checks in a row: a burst is none, nor is a node that replaces another. */
 const CHECKS = 4;
+/** After a crowded slot was found, since looking for one reads all keys. */
+const CHECKS_WHEN_CROWDED = 60;
 /** The share of its time from which a node is the limit, and the share below which it can take more. */
 const BUSY = 0.85;
 const HAS_CAPACITY = 0.7;
@@ -80,7 +83,8 @@ export class Splitter {
       observation.checks = last?.reason === reason ? last.checks + 1 : 1;
       if (reason === null || observation.checks < CHECKS || !this.#isHealthy(keyspace)) continue;
       observation.checks = 0;
-      yield* this.#split(keyspace, reason);
+      if ((yield* this.#split(keyspace, reason)) === "crowded")
+        observation.checks = CHECKS - CHECKS_WHEN_CROWDED;
     }
   }
 
@@ -125,14 +129,39 @@ export class Splitter {
   }
 
   /** A split that does not fit, or is refused, is tried again after as many checks. */
-  *#split(keyspace: CatalogKeyspace, reason: SplitReason): BackgroundTask {
+  *#split(keyspace: CatalogKeyspace, reason: SplitReason): BackgroundTask<"crowded" | void> {
     const { table, logger } = this.#node;
     const { name } = keyspace;
     const shards = Math.max(2 * keyspace.shards, shardsForNodes(table().catalog, keyspace));
     const command = { type: "keyspace-alter", name, limits: {}, shards, splitFor: reason } as const;
     const problem = yield* awaited<string | null>((node, done) => whyChangeDoesNotFit(node, command, done));
     if (problem !== null) return logger.warn({ keyspace: name, problem }, "a keyspace has no room to split");
+    const crowdedSlot = yield* this.#crowdedSlotOf(keyspace, shards);
+    if (crowdedSlot === undefined) return undefined;
+    if (crowdedSlot !== null) {
+      if (crowdedSlot !== keyspace.crowdedSlot) yield* change({ ...command, crowdedSlot });
+      return "crowded";
+    }
     logger.info({ keyspace: name, shards, reason }, "asking to split a keyspace");
     return yield* change(command);
+  }
+
+  /** Undefined: the keyspace has changed meanwhile, or lost a replica. */
+  #crowdedSlotOf(keyspace: CatalogKeyspace, shards: number): BackgroundTask<number | null | undefined> {
+    const node = this.#node;
+    let found: number | null | undefined;
+    function* search(): BackgroundTask {
+      found = yield* crowdedSlotOf(node, keyspace, shards);
+    }
+    const isWanted = (): boolean => {
+      const present = node.table().keyspaceOfGroup(keyspace.groups[0]!);
+      return (
+        !node.isStopped() &&
+        present?.shards === keyspace.shards &&
+        maySplit(present) &&
+        this.#isHealthy(present)
+      );
+    };
+    return awaited((_, done) => runBackgroundTask(node, search(), isWanted, () => done(found)));
   }
 }

@@ -89,7 +89,7 @@ class Swarm {
       peerVersion: PEER_VERSION - Number(swarm.includes("upgrade")),
       ...(swarm.includes("pins") && { siteOf }),
       ...(swarm.includes("rejoin") && { node: { rejoins: true } }),
-      ...(swarm.includes("split") && { placement: { splitting: EAGER_SPLITTING } }),
+      placement: { copyAheadRecords: 2, ...(swarm.includes("split") && { splitting: EAGER_SPLITTING }) },
       ...options.cluster,
       seed,
       nodes,

@@ -225,7 +225,9 @@ function noteLines(view: ClusterView): string[] {
       layout === undefined || layout.bySlot === true ? [] : `${name}: ${summaryOfLayout(layout)}`,
     ),
     ...keyspaces.flatMap((keyspace) =>
-      keyspace.splitFor === undefined ? [] : `Shards of ${keyspace.name}: ${shardCountText(keyspace)}.`,
+      (keyspace.splitFor ?? keyspace.crowdedSlot) === undefined
+        ? []
+        : `Shards of ${keyspace.name}: ${shardCountText(keyspace)}.`,
     ),
     ...(set.length > 0 ? [`Set for all nodes (kvorum settings): ${set.join(", ")}`] : []),
     ...roundTripLines(view),

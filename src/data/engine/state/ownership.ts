@@ -10,6 +10,7 @@ import type { RecordWriter } from "../../../core/records.ts";
 import { failureReply } from "../failures.ts";
 import { SlotIndex } from "../keys/slot-index.ts";
 import type { Claim } from "../transactions/transaction-steps.ts";
+import { stagedSpaces, type Staging, type Tracking } from "./ahead.ts";
 
 const PHASES = ["idle", "frozen", "released", "receiving"] as const;
 
@@ -25,6 +26,7 @@ export const NO_KEYS: Span = { from: "", to: "" };
 const SPANS = { unknown: 0, ofKeys: 1, ofSlots: 2 } as const;
 /** Added to that. */
 const HAS_GROWN = 128;
+const COPIES_AHEAD = 64;
 const INDEX = { none: 0, growing: 1, complete: 2 } as const;
 
 export class Ownership {
@@ -43,10 +45,13 @@ export class Ownership {
   unmixedUpTo = 0;
   /** Its keyspace is placed by range, and has gained shards. */
   hasGrown = false;
+  /** With `bySlot`: of the large collections that are about to leave, and of those about to arrive. */
+  tracking: Tracking | null = null;
+  staging: Staging | null = null;
 
   /** Its slots have moved, and none is about to leave or arrive. */
   get isAtRest(): boolean {
-    return this.bySlot && this.index === null && this.phase === "idle";
+    return this.bySlot && this.index === null && this.phase === "idle" && this.staging === null;
   }
 
   /** What stands for the key in spans. */
@@ -93,6 +98,18 @@ export class Ownership {
     this.index = null;
   }
 
+  /** Ends the copying ahead for all steps before this one. */
+  dropAhead(records: RecordWriter, step = Infinity): void {
+    if (this.tracking !== null && this.tracking.step < step) {
+      records.drop(this.tracking.changes);
+      this.tracking = null;
+    }
+    if (this.staging !== null && this.staging.step < step) {
+      for (const space of stagedSpaces(this.staging)) records.drop(space);
+      this.staging = null;
+    }
+  }
+
   /**
    * Whether the shard accepts this logged operation. Keys that it only reads count too, as a transaction
    * would hold them.
@@ -106,7 +123,9 @@ export class Ownership {
     for (const number of [this.step, PHASES.indexOf(this.phase), this.imported, this.purged])
       writer.varint(number);
     const kind = this.bySlot ? SPANS.ofSlots : this.owned === null ? SPANS.unknown : SPANS.ofKeys;
-    writer.u8(kind + (this.hasGrown ? HAS_GROWN : 0));
+    const copiesAhead = (this.tracking ?? this.staging) !== null;
+    writer.u8(kind + (this.hasGrown ? HAS_GROWN : 0) + (copiesAhead ? COPIES_AHEAD : 0));
+    if (copiesAhead) writer.binary(JSON.stringify([this.tracking, this.staging]));
     const spans = [this.slice, ...(this.owned ?? [])];
     writer.varint(spans.length);
     for (const { from, to } of spans) {
@@ -131,8 +150,13 @@ export class Ownership {
     ownership.imported = reader.varint();
     ownership.purged = reader.varint();
     const flags = reader.u8();
-    const spans = flags % HAS_GROWN;
+    const spans = flags % COPIES_AHEAD;
     ownership.hasGrown = flags >= HAS_GROWN;
+    if ((flags & COPIES_AHEAD) !== 0)
+      [ownership.tracking, ownership.staging] = JSON.parse(reader.binary()) as [
+        Tracking | null,
+        Staging | null,
+      ];
     const [slice, ...owned] = readList(reader, () => ({ from: reader.binary(), to: reader.binary() }));
     if (phase === undefined || slice === undefined) throw new CodecError("shard meta has a malformed move");
     ownership.bySlot = spans === SPANS.ofSlots;

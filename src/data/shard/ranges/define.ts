@@ -1,5 +1,6 @@
 /** Shared parts of the internal commands that move key ranges. Their first argument is the step number. */
 import type { Span } from "../../../core/placement/spans.ts";
+import type { RecordWriter } from "../../../core/records.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { keyArg } from "../../engine/arguments/arguments.ts";
 import type { Args } from "../../engine/contract.ts";
@@ -28,10 +29,11 @@ export const spanArg = (args: Args, at: number): Span => ({
 });
 
 /** Null: the shard has begun this step before, or a later one. */
-export function begin({ shard }: ShardContext, args: Args): Ownership | null {
+export function begin(records: RecordWriter, { shard }: ShardContext, args: Args): Ownership | null {
   const ownership = (shard.ownership ??= new Ownership());
   if (numberArg(args, 0) <= ownership.step) return null;
   ownership.step = numberArg(args, 0);
+  ownership.dropAhead(records, ownership.step);
   return ownership;
 }
 

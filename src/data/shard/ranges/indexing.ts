@@ -76,14 +76,16 @@ export const indexCommands: readonly CommandSpec[] = [
       return Number(page.more);
     },
   }),
-  /** `step` drops the index. It is a step of its own, so that a late mover cannot begin another. */
+  /** `step` drops the index, and what was copied ahead in vain. It is a step of its own, so that a late mover cannot begin another. */
   writeCommand({
     ...SLOT_STEP,
     id: 615,
     name: ".slot-unindex",
     arity: 2,
     run(records, args, context) {
-      begin(context, args)?.dropIndex(records);
+      const ownership = begin(records, context, args);
+      ownership?.dropIndex(records);
+      ownership?.dropAhead(records);
       return OK;
     },
   }),

@@ -1,11 +1,14 @@
 import { expect, test } from "vitest";
+import { binaryString } from "../../../core/bytes.ts";
 import { groupId, nodeId } from "../../../core/ids.ts";
 import { call, type Plain, Shard } from "../../data.testkit.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
+import { END } from "../../engine/state/ahead.ts";
 import { NOT_HERE } from "../../engine/state/ownership.ts";
 import { NO_CLAIM } from "../../engine/transactions/holds.ts";
 import { attemptId, type Step } from "../../engine/transactions/transaction-steps.ts";
+import type { PageAhead } from "./ahead.ts";
 import type { ExportedElements, ExportedKeys } from "./transfer.ts";
 
 const REFUSED = { error: NOT_HERE.message };
@@ -105,6 +108,86 @@ test("a slice is not copied while a transaction holds one of its keys, and nothi
   expect(order({ ...prepare, id: attemptId(2, nodeId(1), 1) }, call("get", "o"))).toEqual(REFUSED);
   order({ type: "finish", id, commit: true });
   expect(source.run(".range-keys", "1", "1000", "")).toHaveLength(3);
+});
+
+/** The hash `{a}` is tracked in step 1, and copied ahead with a field or two in each page. */
+function tracked() {
+  const shards = { source: new Shard(), target: new Shard() };
+  const send = (side: keyof typeof shards, ...words: Parameters<typeof call>): Plain => {
+    shards[side] = restarted(shards[side]);
+    return shards[side].run(...words);
+  };
+  const slots = [Uint8Array.of(32, 0), Uint8Array.of(64, 0)] as const;
+  send("source", "hset", "{a}", "f", "1", "g", "1", "h", "1");
+  send("source", ".slot-order", Uint8Array.of(0, 0), slots[1]);
+  send("target", ".slot-order", slots[1], slots[1]);
+  send("source", ".slot-index", "1", slots[0]);
+  send("source", ".slot-track", "1", "0", "{a}");
+  let position: Uint8Array = new Uint8Array(5);
+  /** Returns the command that it has sent to the target. */
+  const copyPage = (): Parameters<typeof call> => {
+    const [parcel, next] = shards.source.read(call(".slot-ahead", "1", "4", position)) as Exclude<
+      PageAhead,
+      0 | null
+    >;
+    const words: Parameters<typeof call> = [".slot-stage", "1", position, next, parcel];
+    send("target", ...words);
+    position = next;
+    return words;
+  };
+  const importKeys = (): Plain => {
+    const [parcels] = shards.source.read(call(".range-keys", "1", "1000", "")) as ExportedKeys;
+    return send("target", ".range-import", "1", ...slots, ...parcels);
+  };
+  const handOver = (): Plain => {
+    send(
+      "target",
+      ".range-adopt",
+      "1",
+      "7",
+      ...(send("source", ".range-release", "1") as number[]).map(String),
+    );
+    send("source", ".range-purge", "1");
+    for (const shard of Object.values(shards)) checkRecords(shard);
+    return send("target", "hmget", "{a}", "f", "g", "h", "i");
+  };
+  const freeze = (): Plain => send("source", ".range-freeze", "1", ...slots);
+  return {
+    shards,
+    send,
+    slots,
+    copyPage,
+    freeze,
+    importKeys,
+    handOver,
+    isAtEnd: () => binaryString(position) === END,
+  };
+}
+
+test("a collection that is copied ahead arrives as it was frozen, in spite of restarts and late pages", () => {
+  const { send, copyPage, freeze, importKeys, handOver, isAtEnd } = tracked();
+  const first = copyPage();
+  send("source", "hset", "{a}", "f", "2", "i", "2");
+  send("source", ".slot-track", "1", "1");
+  send("source", "hdel", "{a}", "g");
+  freeze();
+  while (!isAtEnd()) copyPage();
+  send("target", ...first);
+  expect([importKeys(), importKeys()]).toEqual([[0], [0]]);
+  expect(handOver()).toEqual(["2", null, "1", "2"]);
+});
+
+test("a copy that is incomplete when its header arrives is not used, also if another mover goes on with it", () => {
+  const { shards, send, slots, copyPage, freeze, importKeys, handOver, isAtEnd } = tracked();
+  copyPage();
+  send("source", "hdel", "{a}", "f");
+  freeze();
+  importKeys();
+  while (!isAtEnd()) copyPage();
+  expect(importKeys()).toEqual([]);
+  const [elements] = shards.source.read(call(".range-elements", "1", "1000", "{a}", "")) as ExportedElements;
+  send("target", ".range-import", "1", ...slots, elements);
+  expect(handOver()).toEqual([null, "1", "1", null]);
 });
 
 const DAY = 86_400_000;

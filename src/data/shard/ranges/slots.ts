@@ -12,6 +12,7 @@ import { isLeftOver, matcher, matching, parseStep, stepSize } from "../../engine
 import { Ownership } from "../../engine/state/ownership.ts";
 import type { Work } from "../../engine/work.ts";
 import { countKeys, rangesOfCount } from "../shard-commands.ts";
+import { aheadCommands } from "./ahead.ts";
 import { numberArg, READ, SLOT_STEP, spanArg } from "./define.ts";
 import { indexCommands } from "./indexing.ts";
 
@@ -79,6 +80,7 @@ export const slotCommands: readonly CommandSpec[] = [
     },
   }),
   ...indexCommands,
+  ...aheadCommands,
   scan,
   /** Answers `.dbsize` and the shard's last step, by which a node can tell that it has asked all shards. */
   readCommand({

@@ -28,17 +28,18 @@ export const stepCommands: readonly CommandSpec[] = [
     name: ".range-freeze",
     cost: { work: "page", written: "arguments", reply: "small" },
     arity: 4,
-    run(_records, args, context) {
+    run(records, args, context) {
       const refusal = refuseWhileAhead(context);
       if (refusal !== null) return refusal;
       const wanted = spanArg(args, 1);
       const { ownership } = context.shard;
       // Another mover may have begun the index anew since this one has built it.
       const lacksIndex = ownership?.bySlot === true && ownership.index?.covers(wanted.from) !== true;
-      const begun = lacksIndex && !isEmpty(wanted) ? null : begin(context, args);
+      const begun = lacksIndex && !isEmpty(wanted) ? null : begin(records, context, args);
       if (begun !== null) {
         begun.slice = wanted;
         begun.phase = isEmpty(begun.slice) ? "idle" : "frozen";
+        if (isEmpty(wanted)) begun.dropAhead(records);
       }
       const { step, slice } = context.shard.ownership!;
       return step === numberArg(args, 0) ? [binaryBytes(slice.from), binaryBytes(slice.to)] : null;
@@ -51,11 +52,12 @@ export const stepCommands: readonly CommandSpec[] = [
     name: ".range-release",
     cost: { work: "page", written: "arguments", reply: "small" },
     arity: 2,
-    run(_records, args, context) {
+    run(records, args, context) {
       const ownership = during(context, args, "frozen") ?? during(context, args, "released");
       if (ownership === null) return null;
       ownership.owned = without(ownership.owned ?? [ALL_KEYS], ownership.slice);
       ownership.phase = "released";
+      ownership.dropAhead(records);
       context.shard.history.noteCrossing({ revision: context.version, changes: [] });
       return [context.version, context.time];
     },
@@ -67,13 +69,14 @@ export const stepCommands: readonly CommandSpec[] = [
     name: ".range-adopt",
     cost: { work: "page", written: "arguments", reply: "small" },
     arity: 5,
-    run(_records, args, context) {
+    run(records, args, context) {
       const ownership = during(context, args, "receiving");
       if (ownership === null) return null;
       const { shard } = context;
       const follows = { group: groupId(numberArg(args, 1)), revision: numberArg(args, 2) };
       ownership.owned = joined(ownership.owned ?? [], ownership.slice);
       ownership.phase = "idle";
+      ownership.dropAhead(records);
       shard.version = Math.max(shard.version, follows.revision + 1);
       // Advance past the source's time, so that TIME never repeats in a script.
       const time = numberArg(args, 3) + 1;
@@ -92,6 +95,7 @@ export const stepCommands: readonly CommandSpec[] = [
     cost: { work: "page", written: "arguments", reply: "small" },
     arity: 2,
     ranges: rangesOfFlush,
-    run: (records, args, context) => (begin(context, args) === null ? null : flush(records, args, context)),
+    run: (records, args, context) =>
+      begin(records, context, args) === null ? null : flush(records, args, context),
   }),
 ];

@@ -19,6 +19,7 @@ import { headerToRemove, purgeKey, storeKeyQuietly } from "../../engine/keys/key
 import { isPack, keysOf } from "../../engine/keys/slot-index.ts";
 import { importIdempotencyKey, KEYS } from "../../engine/sessions/remembered.ts";
 import { idsOfSlots, slotOfId } from "../../engine/sessions/slotted-keys.ts";
+import { END, type Staging } from "../../engine/state/ahead.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { heldSentence, WHOLE_SHARD } from "../../engine/transactions/holds.ts";
 import { endsPiece, inPieces, type Work } from "../../engine/work.ts";
@@ -29,7 +30,7 @@ import { MAX_RECORDS, Parcel, PART, type Part, unpack } from "./parcel.ts";
 
 const MAX_PURGED_BYTES = 8 * 1024 * 1024;
 
-function refuseHeld({ shard: { transactions, ownership } }: ShardContext): Failure | null {
+export function refuseHeld({ shard: { transactions, ownership } }: ShardContext): Failure | null {
   for (const { claim } of transactions.prepared.values()) {
     const held = [...claim.reads, ...claim.writes].find(
       (key) => claim === WHOLE_SHARD || ownership!.isInTransit(key),
@@ -40,7 +41,7 @@ function refuseHeld({ shard: { transactions, ownership } }: ShardContext): Failu
 }
 
 /** A flush that is prepared here may have ended at the source, and must not remove what was written since. */
-function refuseBeforeFlush({ shard, clusterVersion }: ShardContext): Failure | null {
+export function refuseBeforeFlush({ shard, clusterVersion }: ShardContext): Failure | null {
   const isHeld = [...shard.transactions.prepared.values()].some(({ claim }) => claim === WHOLE_SHARD);
   return isHeld && clusterVersion >= SINCE.autoSplit ? failureReply("contended", heldSentence("")) : null;
 }
@@ -171,24 +172,53 @@ const measureReplies = readCommand({
     page!.more ? binaryBytes(slotOfId(page!.entries.at(-1)!.id)) : null,
 });
 
-/** `step from to parcel [parcel ...]` */
+/** The complete copy of this header's collection, if that has come ahead of the slice. */
+function copyAheadOf(
+  { shard: { ownership } }: ShardContext,
+  header: Header,
+): Staging["copies"][number] | undefined {
+  const { staging, step } = ownership!;
+  if (staging?.step !== step || staging.position !== END) return undefined;
+  return staging.copies.find(({ source }) => source === elementSpace(header));
+}
+
+/** Counts the bytes that a task stores as those of a copy, which the keyspace's size limit leaves out. */
+export function* countedAsCopy(
+  step: number,
+  { shard: { bound } }: ShardContext,
+  storing: Work<void>,
+): Work<void> {
+  const before = bound?.size?.bytes ?? 0;
+  yield* storing;
+  if (bound?.size) bound.loans?.noteCopy(step, bound.size.bytes - before);
+}
+
+/**
+ * `step from to parcel [parcel ...]`. Where collections were copied ahead, it answers which of those in the parcels
+ * need no elements, by their places.
+ */
 function* importParcels(records: RecordWriter, args: Args, context: ShardContext): Work {
   const parts = unlessMalformed("a parcel of records", () => unpack(args.slice(3)));
   if (parts instanceof Failure) return parts;
   const refusal = refuseWhileAhead(context) ?? refuseBeforeFlush(context);
   if (refusal !== null) return refusal;
-  const begun = begin(context, args);
+  const begun = begin(records, context, args);
   if (begun !== null) {
     begun.owned ??= [];
     begun.slice = spanArg(args, 1);
     begun.phase = "receiving";
   }
   if (during(context, args, "receiving") === null) return null;
-  const { bound } = context.shard;
-  const before = bound?.size?.bytes ?? 0;
+  yield* countedAsCopy(numberArg(args, 0), context, importParts(records, parts, context));
+  if (context.shard.ownership!.staging === null) return OK;
+  return parts
+    .flatMap(({ kind, entries }) => (kind === PART.headers ? entries : []))
+    .filter(({ value }) => isCollection(value))
+    .flatMap(({ value }, place) => (copyAheadOf(context, value) === undefined ? [] : place));
+}
+
+function* importParts(records: RecordWriter, parts: readonly Part[], context: ShardContext): Work<void> {
   for (const part of parts) yield* importPart(records, part, context);
-  if (bound?.size) bound.loans?.noteCopy(numberArg(args, 0), bound.size.bytes - before);
-  return OK;
 }
 
 function importPart(
@@ -207,7 +237,9 @@ function importPart(
   }
   return inPieces(entries, ({ id, value }) => {
     if (records.firstByte(shard.keySpace, id) >= 0) return;
-    const header = isCollection(value) ? withCollectionId(value, ++shard.version) : value;
+    const copy = isCollection(value) ? copyAheadOf(context, value) : undefined;
+    if (copy !== undefined) copy.isUsed = true;
+    const header = isCollection(value) ? withCollectionId(value, copy?.id ?? ++shard.version) : value;
     storeKeyQuietly(records, context, id, undefined, header);
     shard.ownership!.imported++;
   });

@@ -136,8 +136,8 @@ async function halfCopied(shard: OrderedShard, claim: Ownership): Promise<Span[]
 
 const own = (shard: OrderedShard, fields: Partial<Ownership>): void =>
   shard.edit((state) => {
-    const { bySlot = false, index = null } = state.ownership ?? {};
-    state.ownership = Object.assign(new Ownership(), { bySlot, index }, fields);
+    const { bySlot = false, index = null, tracking = null, staging = null } = state.ownership ?? {};
+    state.ownership = Object.assign(new Ownership(), { bySlot, index, tracking, staging }, fields);
   });
 
 const overlap = (a: Span, b: Span): boolean => !isEmpty(intersection(a, b));

@@ -21,7 +21,7 @@ const BULKY = { bytes: 32 * 1024 * 1024, records: 100_000 } as const;
 /** The middle is found to within this share of the size. */
 const PRECISION = 0.01;
 
-interface SizedKey {
+export interface SizedKey {
   readonly key: string;
   readonly bytes: number;
   /** Besides its header. */

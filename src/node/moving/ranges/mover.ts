@@ -14,18 +14,21 @@ import { lowestLeaving } from "../../../core/placement/resharding.ts";
 import { firstSlotsOf, slotNameOf } from "../../../core/placement/slots.ts";
 import { intersection, isEmpty, type Span, unitOf } from "../../../core/placement/spans.ts";
 import { indexOf } from "../../../core/replication/seen.ts";
-import { Failure } from "../../../core/reply.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { NO_KEYS } from "../../../data/engine/state/ownership.ts";
+import { MAX_TRACKED } from "../../../data/shard/ranges/ahead.ts";
 import type { Advanced } from "../../../data/shard/ranges/slots.ts";
 import type { ExportedElements, ExportedKeys, ExportedReplies } from "../../../data/shard/ranges/transfer.ts";
 import type { RangedKeyspace } from "../../catalog/ranges.ts";
+import type { NodeContext } from "../../context.ts";
 import { awaitArrival } from "./arrival.ts";
-import { ask, change, type BackgroundTask, askUntilAnswered, paced, sleep } from "./background-task.ts";
+import { ask, askUntilAnswered, type BackgroundTask, change, paced, sleep } from "./background-task.ts";
+import { completeCopies, copyAhead, largeCollectionsOf, mayLoseWrites } from "./copy-ahead.ts";
 import { indexPage, indexRun } from "./indexer.ts";
-import { lastKeys } from "./measure.ts";
+import { lastKeys, type SizedKey } from "./measure.ts";
 
 const SLICE = { bytes: 1024 * 1024, keys: 1000, records: 4000, collections: 128 } as const;
 /** A step takes a dozen round trips whatever its size, and resharding moves most keys of a shard. */
@@ -45,18 +48,28 @@ interface SliceTransfer {
   readonly keys: number;
   /** The replies under idempotency keys move too. */
   readonly hasReplies: boolean;
+  /** Tells the collections that are copied ahead of the freeze. Null: none are. */
+  readonly isLarge: ((key: SizedKey) => boolean) | null;
   /** The place of a key in the order in which keys move. */
   readonly placeOf: (key: string) => string;
   /** Where a slice that has this key may begin. */
   readonly startOf: (key: string) => string;
 }
 
+interface Slice extends Span {
+  /** The keys of its large collections. */
+  readonly large: readonly string[];
+}
+
+const NO_SLICE: Slice = { ...NO_KEYS, large: [] };
+
 /** Ends early on a failure or if another mover is ahead; the caller then rereads the layout. */
 export function* takeStep(
+  node: Pick<NodeContext, "table" | "options">,
   keyspace: RangedKeyspace,
-  clusterVersion: number,
   hasRoomFor: (target: GroupId) => boolean,
 ): BackgroundTask {
+  const { clusterVersion } = node.table();
   const { name, groups, layout } = keyspace;
   const { step, move, flushes, bySlot = false, resharding } = layout;
   const hasGrown = hasGrownRanges(keyspace) && clusterVersion >= SINCE.grownRanges;
@@ -79,29 +92,57 @@ export function* takeStep(
           : roomAt(groups[move.target]!, ".range-expect");
     if (room === "unknown") return yield* sleep(RETRY_MS);
     if (hasGrown) yield* warnHomes(keyspace, move);
-    const isGivenUp = yield* moveSlice(keyspace, move, room === "full");
+    const isFlushWaiting = (): boolean => (node.table().keyspace(name)?.layout?.flushes.length ?? 0) > 0;
+    const mustStop = (): boolean => isFlushWaiting() || !hasRoomFor(groups[move.target]!);
+    const transfer = transferOf(node, keyspace, move);
+    const wanted = room === "full" ? NO_SLICE : yield* nextSlice(transfer, move, mustStop);
+    const isGivenUp = yield* moveSlice(keyspace, transfer, wanted);
     if (!isGivenUp) return undefined;
-    if (resharding !== undefined) yield* sleep(FULL_RETRY_MS);
+    if (resharding !== undefined && !isFlushWaiting()) yield* sleep(FULL_RETRY_MS);
   }
   return yield* change({ type: "range-stepped", name, group: groups[0]!, step });
 }
 
-/** True: the step's slice is empty, which gives the move up. */
-function* moveSlice(keyspace: RangedKeyspace, move: Move, isFull: boolean): BackgroundTask<boolean> {
-  const { name, groups, limits, layout } = keyspace;
+function transferOf(
+  node: Pick<NodeContext, "table" | "options">,
+  keyspace: RangedKeyspace,
+  move: Move,
+): SliceTransfer {
+  const { groups, limits, layout } = keyspace;
   const { step, bySlot, resharding } = layout;
-  const transfer = {
+  return {
     step,
     source: groups[move.source]!,
     target: groups[move.target]!,
     bytes: Math.min(SLICE.bytes, Math.ceil((limits.maxRangeBytes ?? Infinity) / 8)),
     keys: resharding === undefined ? SLICE.keys : RESHARDING_SLICE_KEYS,
     hasReplies: movesIdempotencyKeys(keyspace),
+    isLarge: largeCollectionsOf(node, keyspace),
     placeOf: (key: string): string => (bySlot === true ? slotNameOf(key) + key : key),
     startOf: bySlot === true ? slotNameOf : unitOf,
   };
-  const slice = yield* freeze(transfer, move, isFull);
+}
+
+/** Chooses the step's slice, and copies its large collections. It is empty if that had to stop. */
+function* nextSlice(
+  transfer: SliceTransfer,
+  { from, reached }: Move,
+  mustStop: () => boolean,
+): BackgroundTask<Slice> {
+  const slice = yield* lastSlice(transfer, yield* withFewReplies(transfer, { from, to: reached }));
+  return slice.large.length === 0 || (yield* copyAhead(transfer, slice.large, mustStop)) ? slice : NO_SLICE;
+}
+
+/** True: the step's slice is empty, which gives the move up. */
+function* moveSlice(
+  { name, groups }: RangedKeyspace,
+  transfer: SliceTransfer,
+  wanted: Slice,
+): BackgroundTask<boolean> {
+  const { step } = transfer;
+  const slice = yield* freeze(transfer, wanted);
   if (slice !== null && isEmpty(slice)) return true;
+  if (slice !== null && wanted.large.length > 0) yield* completeCopies(transfer);
   if (slice !== null) yield* copy(transfer, slice);
   const index = slice && (yield* handOver(transfer));
   if (slice === null || index === null) yield* sleep(RETRY_MS);
@@ -138,18 +179,15 @@ function* roomAt(...question: Parameters<typeof ask>): BackgroundTask<Room> {
 }
 
 /** Has the source index its keys by slot, and asks last whether the target has room. */
-function* prepareSlots(
-  { shards, groups, layout, ack, answer }: RangedKeyspace,
-  clusterVersion: number,
-): BackgroundTask<Room> {
+function* prepareSlots(keyspace: RangedKeyspace, clusterVersion: number): BackgroundTask<Room> {
+  const { shards, groups, layout } = keyspace;
   const { source, target } = layout.move!;
   const order = (shard: number): Parameters<typeof ask> => {
     const { from, to } = firstSlotsOf(shard, layout.homes!);
     return [groups[shard]!, ".slot-order", from, to];
   };
   // A listing would lack a key whose removal is then lost in a failover.
-  const mayLoseWrites = ack !== undefined || answer !== undefined;
-  const index = clusterVersion >= SINCE.slotPacks && !mayLoseWrites ? indexRun : indexPage;
+  const index = clusterVersion >= SINCE.slotPacks && !mayLoseWrites(keyspace) ? indexRun : indexPage;
   const addKeys = (): BackgroundTask<number | null> =>
     index(groups[source]!, layout.step, lowestLeaving(layout, shards));
   let left = yield* addKeys();
@@ -162,14 +200,7 @@ function* prepareSlots(
   return yield* roomAt(...order(target));
 }
 
-function* freeze(
-  transfer: SliceTransfer,
-  { from, reached }: Move,
-  isFull: boolean,
-): BackgroundTask<Span | null> {
-  const wanted = isFull
-    ? NO_KEYS
-    : yield* lastSlice(transfer, yield* withFewReplies(transfer, { from, to: reached }));
+function* freeze(transfer: SliceTransfer, wanted: Span): BackgroundTask<Span | null> {
   const [frozen] = yield* askUntilAnswered<Args | null>(
     transfer.source,
     ".range-freeze",
@@ -191,11 +222,11 @@ function* withFewReplies(
   return lowest === null ? span : { from: binaryString(lowest), to: span.to };
 }
 
-/** Ends before the key that would make it too large, so that nobody else waits for a large collection. */
+/** Ends before the unit that would make it too large, so that nobody else waits for a large one. */
 function* lastSlice(
-  { source, bytes, keys: most, placeOf, startOf }: SliceTransfer,
+  { source, bytes, keys: most, isLarge, placeOf, startOf }: SliceTransfer,
   span: Span,
-): BackgroundTask<Span> {
+): BackgroundTask<Slice> {
   const room: Record<keyof typeof SLICE, number> = {
     bytes,
     keys: most,
@@ -203,8 +234,9 @@ function* lastSlice(
     collections: SLICE.collections,
   };
   let lowest: string | null = null;
+  const large: string[] = [];
   // Where the index was dropped meanwhile, the keys may be of any slot.
-  const downTo = (key: string): Span => intersection(span, { from: startOf(key), to: span.to });
+  const downTo = (from: string): Slice => ({ ...intersection(span, { from, to: span.to }), large });
   // Page by page: each holds up the source, and collections fill a slice within the first.
   for (let rest = span; ;) {
     const { keys, more, last } = yield* lastKeys(source, rest);
@@ -212,13 +244,16 @@ function* lastSlice(
       room.bytes -= key.bytes;
       room.records -= key.records;
       if (key.records > 0) room.collections--;
-      if (lowest !== null && Math.min(room.bytes, room.records, room.collections) < 0) return downTo(lowest);
+      const isFull = Math.min(room.bytes, room.records, room.collections, --room.keys) < 0;
+      if (isFull && lowest !== null && startOf(key.key) !== startOf(lowest)) return downTo(startOf(lowest));
       lowest = key.key;
-      if (--room.keys === 0) return downTo(lowest);
+      if (isLarge?.(key) === true && large.length < MAX_TRACKED) large.push(lowest);
+      // The rest of the unit is read only to find its large collections.
+      if (isLarge === null && (isFull || room.keys === 0)) return downTo(startOf(lowest));
     }
-    if (!more) return span;
+    if (!more) return downTo(span.from);
     rest = { from: span.from, to: last ?? placeOf(lowest!) };
-    if (isEmpty(rest)) return span;
+    if (isEmpty(rest)) return downTo(span.from);
   }
 }
 
@@ -226,7 +261,7 @@ function* lastSlice(
  * Afterwards the target has all of it: an export is refused only after another mover has copied everything.
  */
 function* copy({ step, source, target, bytes, hasReplies }: SliceTransfer, slice: Span): BackgroundTask {
-  const store = (...parcels: Args): BackgroundTask<unknown> =>
+  const store = (...parcels: Args): BackgroundTask<[Reply, unknown]> =>
     askUntilAnswered(target, ".range-import", step, slice.from, slice.to, ...parcels);
   for (let from: Uint8Array | null = EMPTY; from !== null;) {
     const page: ExportedKeys | null = (yield* askUntilAnswered<ExportedKeys | null>(
@@ -237,9 +272,10 @@ function* copy({ step, source, target, bytes, hasReplies }: SliceTransfer, slice
       from,
     ))[0];
     if (page === null) return;
-    yield* store(...page[0]);
+    const [complete] = yield* store(...page[0]);
     from = page[1];
-    const open: Args[] = page[2].map((key) => [key, EMPTY]);
+    const lacking = page[2].filter((_, place) => !Array.isArray(complete) || !complete.includes(place));
+    const open: Args[] = lacking.map((key) => [key, EMPTY]);
     while (open.length > 0) {
       const asked = open.splice(0, COLLECTIONS_AT_A_TIME);
       const [elements] = yield* askUntilAnswered<ExportedElements | null>(

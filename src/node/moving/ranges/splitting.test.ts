@@ -1,14 +1,16 @@
 /** What a program and an operator see of a split (src/data/shard/ranges/SPEC.md, S4 to S7). */
 import { expect, test } from "vitest";
 import type { AdminRequest, AdminResult } from "../../../api/admin.ts";
-import { binaryBytes } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { keyGroupOf } from "../../../core/placement/hash-slot.ts";
 import type { DatabaseCall } from "../../../data/engine/database-call.ts";
+import type { ShardState } from "../../../data/engine/state/shard-state.ts";
 import { checkedChoice } from "../../../sim/checkers/checked-choice.ts";
 import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
 import { type Asked, plain } from "../../../sim/stories.testkit.ts";
 import { commandCall } from "../../../sim/workloads/workload.ts";
 import type { CallOptions } from "../../api.ts";
+import { shardStateOf } from "../../replicas/shard-applier.ts";
 import { Resharded } from "./resharding.testkit.ts";
 
 class Split extends Resharded {
@@ -83,7 +85,7 @@ test("an idempotency key holds through splits and an operator's resharding, and 
 });
 
 test("a transaction with a script waits for its key group beyond the usual timeout, and runs whole and once", () => {
-  const story = new Split({ node: { requestTimeout: 1000 } });
+  const story = new Split({ requestTimeout: 1000 });
   const used = story.fillLastGroup().slice(0, 20);
   const source = "for\ti=1,#ARGV\tdo\tredis.call('hincrby',ARGV[i],'n',1)end\treturn(1)";
   const { context } = story.cluster.hosts.find(({ node }) => node!.running!.context.leadsSystemGroup())!.node!
@@ -103,6 +105,76 @@ test("a transaction with a script waits for its key group beyond the usual timeo
   expect(story.answers(asked)).toEqual(asked.map(() => [expect.any(Number), 1]));
   const counts = story.answers(used.slice(0, 4).map((key) => story.ask("n3", `hmget ${key} n m`)));
   expect(counts).toEqual(counts.map(() => [`${asked.length}`, `${asked.length / 4}`]));
+});
+
+/** Writes to large collections of one slot, and to a twin of each in a keyspace that stays as it is. */
+function writeToBoth(story: Split, turn: number): Asked[][] {
+  const writes = [
+    `hset X:{a}h f${(turn * 7919) % 30_000} ${turn}`,
+    `hdel X:{a}h f${(turn * 104_729) % 30_000}`,
+    `lpop X:{a}l`,
+    `rpush X:{a}l ${turn}`,
+    turn === 12 ? "rename X:{a}z X:{a}y" : `zadd X:{a}${turn < 12 ? "z" : "y"} ${-turn} m${turn}`,
+    turn === 8 ? "del X:{a}s" : `sadd X:{a}s ${turn}`,
+  ];
+  return ["k", "twin"].map((name) => writes.map((write) => story.ask("n2", write.replaceAll("X", name))));
+}
+
+function withLargeCollections(): Split {
+  const story = new Split({ placement: { copyAheadRecords: 3 } });
+  story.createKeyspace({ name: "twin", shards: 1 });
+  const words = (count: number, word: (i: number) => string): string =>
+    Array.from({ length: count }, (_, i) => word(i)).join(" ");
+  for (const name of ["k", "twin"]) {
+    story.do("n1", `hset ${name}:{a}h ${words(20_000, (i) => `f${i} v`)}`);
+    story.do("n1", `rpush ${name}:{a}l ${words(2000, String)}`);
+    story.do("n1", `zadd ${name}:{a}z ${words(500, (i) => `${i} m${i}`)}`);
+    story.do("n1", `sadd ${name}:{a}s ${words(500, String)}`);
+  }
+  return story;
+}
+
+const stateOf = (story: Split, shard: number, host = "n1"): ShardState | undefined =>
+  shardStateOf(story.host(host).node!.running!.replicas.get(story.keyspace.shardList[shard]!.group)) ??
+  undefined;
+
+test("large collections take writes while they are copied, and only their last changes wait for the freeze", () => {
+  const story = withLargeCollections();
+  const sent: string[] = [];
+  for (const { node } of story.cluster.hosts) {
+    const { context } = node!.running!;
+    const askShard = context.askShard.bind(context);
+    context.askShard = (...asked) => {
+      sent.push(asked[1].spec.name);
+      if (asked[1].spec.name === ".range-elements")
+        sent.push(...asked[1].args.map((arg) => binaryString(arg)));
+      askShard(...asked);
+    };
+  }
+  const asked: Asked[][][] = [];
+  story.reshard(2, () => void asked.push(writeToBoth(story, asked.length)));
+  const [replies, wanted] = [0, 1].map((side) => story.answers(asked.flatMap((turn) => turn[side]!)));
+  expect(replies).toEqual(wanted);
+  const reads = ["hgetall X:{a}h", "lrange X:{a}l 0 -1", "zrange X:{a}y 0 -1", "smembers X:{a}s"];
+  const contents = (name: string): string =>
+    JSON.stringify(reads.map((read) => story.do("n3", read.replace("X", name))));
+  expect(contents("k") === contents("twin")).toBe(true);
+  expect(story.stored()).toEqual([0, 4]);
+  const whileFrozen = sent.slice(sent.indexOf(".range-freeze"));
+  expect(whileFrozen.filter((word) => word === ".slot-ahead")).toHaveLength(1);
+  expect(whileFrozen).not.toContain("k:{a}h");
+  expect(compareReplicas(story.cluster)).toEqual([]);
+});
+
+test("a flush does not wait for collections that are being copied ahead, and leaves nothing of them", () => {
+  const story = withLargeCollections();
+  story.alter(2);
+  story.until("a first page", () => stateOf(story, 1)?.ownership?.staging?.copies.length === 1);
+  expect(story.at(0, ".flush")).toBe("OK");
+  expect(story.keyspace.layout!.totals.moves).toBe(0);
+  story.reshard(2);
+  expect([0, 1].map((shard) => stateOf(story, shard)!.ownership!.isAtRest)).toEqual([true, true]);
+  expect(story.stored()).toEqual([0, 0]);
 });
 
 test("a flush inside a transaction waits for a split, and reaches the new shards", () => {

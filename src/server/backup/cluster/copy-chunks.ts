@@ -2,6 +2,8 @@
 import type { LoadedRange } from "../../../core/records.ts";
 import { OFFER_RECORDS } from "../../../data/commands/pops/offers.ts";
 import { elementSpace, isCollection } from "../../../data/engine/keys/header.ts";
+import { stagedSpaces } from "../../../data/engine/state/ahead.ts";
+import type { ShardState } from "../../../data/engine/state/shard-state.ts";
 import { ITEMS } from "../../../data/merging/items.ts";
 import { stagedSpace, STAGES } from "../../../data/shard/backup/commands.ts";
 import { type Change, encodeChanges } from "../changes.ts";
@@ -18,7 +20,7 @@ async function* spaceOf(ranges: Ranges, space: string, first?: LoadedRange): Bat
     yield records.map(({ id, value }) => [space, id, value]);
 }
 
-async function* orderedRecords(ranges: Ranges, keySpace: string): Batches {
+async function* orderedRecords(ranges: Ranges, { keySpace, ownership }: ShardState): Batches {
   for await (const headers of pages(ranges, keySpace)) {
     yield headers.map(({ id, value }) => [keySpace, id, value]);
     for (const collections = headers.filter(({ value }) => isCollection(value)); collections.length > 0;) {
@@ -29,14 +31,15 @@ async function* orderedRecords(ranges: Ranges, keySpace: string): Batches {
   }
   for await (const stages of pages(ranges, STAGES))
     for (const { value } of stages) yield* spaceOf(ranges, stagedSpace(value));
+  for (const space of stagedSpaces(ownership?.staging)) yield* spaceOf(ranges, space);
   yield (await offerRecords(ranges)).map(({ id, value }) => [OFFER_RECORDS.space, id, value]);
 }
 
-/** `keySpace`: null if the replicas merge. */
-export async function* copyChunks(ranges: Ranges, id: number, keySpace: string | null): Chunks {
+/** `state`: null if the replicas merge. */
+export async function* copyChunks(ranges: Ranges, id: number, state: ShardState | null): Chunks {
   const waiting: Change[] = [];
   let bytes = 0;
-  for await (const batch of keySpace === null ? spaceOf(ranges, ITEMS) : orderedRecords(ranges, keySpace)) {
+  for await (const batch of state === null ? spaceOf(ranges, ITEMS) : orderedRecords(ranges, state)) {
     for (const change of batch) {
       waiting.push(change);
       bytes += change[0].length + change[1].length + change[2]!.length;

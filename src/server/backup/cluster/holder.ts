@@ -3,6 +3,7 @@ import { invariant } from "../../../core/assert.ts";
 import { ByteWriter } from "../../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
+import { stagedSpaces } from "../../../data/engine/state/ahead.ts";
 import { encodeShardState } from "../../../data/engine/state/shard-state.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { ShardSnapshot } from "../../../node/cluster/backup/access.ts";
@@ -125,7 +126,7 @@ const rangesOf =
 
 async function* chunksOfCopy(id: number, snapshot: ShardSnapshot, merges: boolean): Chunks {
   if (!merges) yield* encodeChanges(id, [[META, "", withoutReplies(snapshot.meta)]]);
-  yield* copyChunks(rangesOf(snapshot), id, merges ? null : stateOf(snapshot.meta).keySpace);
+  yield* copyChunks(rangesOf(snapshot), id, merges ? null : stateOf(snapshot.meta));
 }
 
 async function* chunksOf(group: number, { source, meta }: Held, wanted: Wanted): Chunks {
@@ -138,7 +139,7 @@ async function* chunksOf(group: number, { source, meta }: Held, wanted: Wanted):
   invariant(wanted.type !== "changes", "changes are read from a journal");
   const ranges = rangesOf(source);
   if (wanted.type === "origin") {
-    yield* hiddenChunks(ranges, group, wanted);
+    yield* hiddenChunks(ranges, group, wanted, stagedSpaces(stateOf(meta).ownership?.staging));
     yield* encodeChanges(group, await changesToReopenOffers(ranges, stateOf(meta)));
   } else if (wanted.type === "keys")
     yield* snapshotChunks(await withOffersReturned(ranges, stateOf(meta)), wanted);

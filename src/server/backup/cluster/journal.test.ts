@@ -107,18 +107,27 @@ test("when the memory is used up, the largest journal fails, and not the one tha
 });
 
 test("the base copy of a backup log includes a key range that is moving in, with its elements", async () => {
-  const spaces = { [KEYS]: ["a", "b", "c"], [newElementSpace(7)]: ["member"] };
+  const spaces = {
+    [KEYS]: ["a", "b", "c"],
+    [newElementSpace(7)]: ["member"],
+    [newElementSpace(8)]: ["ahead"],
+  };
   const value = newCollectionHeader(SET, 7, 1);
   const ranges: Ranges = async ({ space, from }) => ({
     entries: (spaces[space] ?? []).filter((id) => id >= from).map((id) => ({ id, value })),
     more: false,
   });
   const ids: string[] = [];
-  for await (const chunk of hiddenChunks(ranges, 1, {
-    type: "origin",
-    space: KEYS,
-    arriving: { from: "b", to: "c" },
-  }))
+  for await (const chunk of hiddenChunks(
+    ranges,
+    1,
+    {
+      type: "origin",
+      space: KEYS,
+      arriving: { from: "b", to: "c" },
+    },
+    [newElementSpace(8)],
+  ))
     ids.push(...decodeChanges(chunk).map(([, id]) => id));
-  expect(ids).toEqual(["b", "member"]);
+  expect(ids).toEqual(["ahead", "b", "member"]);
 });

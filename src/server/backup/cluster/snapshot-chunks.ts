@@ -114,12 +114,13 @@ export async function* snapshotChunks(ranges: Ranges, content: Content): Chunks 
 
 /**
  * Yields, as change chunks, the records that are not yet keys of the shard but that later changes may turn
- * into keys.
+ * into keys. `staged`: the spaces of collections that are being copied ahead of their slice.
  */
 export async function* hiddenChunks(
   ranges: Ranges,
   group: number,
   { space, arriving, bySlot }: Origin,
+  staged: readonly string[],
 ): Chunks {
   const encoded = (name: string, records: readonly LoadedRecord[]) =>
     encodeChanges(
@@ -131,6 +132,7 @@ export async function* hiddenChunks(
   }
   for await (const stages of pages(ranges, STAGES))
     for (const { value } of stages) yield* whole(stagedSpace(value));
+  for (const name of staged) yield* whole(name);
   if (arriving === null) return;
   for await (const records of pages(ranges, space, await page(ranges, space, bySlot ? "" : arriving.from))) {
     const headers = records.filter(({ id }) => includes(arriving, bySlot ? slotNameOf(id) : id));
