@@ -1,17 +1,16 @@
 /** An operator's commands that need keys to stay where they are wait for a split that the cluster has begun. */
-import type { AdminRequest } from "../../../api/admin.ts";
+import type { AdminRequest, AdminResult } from "../../../api/admin.ts";
 import { KEY_GROUPS } from "../../../core/placement/hash-slot.ts";
 import { isMerging } from "../../../core/replication/replications.ts";
 import { applyCatalogCommand } from "../../catalog/commands.ts";
-import type { CatalogResult } from "../../catalog/refusal.ts";
 import { maySplit } from "../../catalog/splitting.ts";
 import { whyChangeDoesNotFit } from "../../cluster/unfit-changes.ts";
 import { type Context, until } from "../prefixes/awaiting.ts";
 
 type Request = Extract<AdminRequest, { readonly type: "migration-start" | "keyspace-take-over" }>;
-type Done = (result: CatalogResult) => void;
+type Done = (result: AdminResult) => void;
 
-const LOST_TRACK: CatalogResult = {
+const LOST_TRACK: AdminResult = {
   ok: false,
   code: "no-leader",
   message: "This node has lost the cluster while it waited for a split of the keyspace. Ask again.",

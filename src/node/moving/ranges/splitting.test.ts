@@ -4,13 +4,13 @@ import type { AdminRequest, AdminResult } from "../../../api/admin.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { keyGroupOf } from "../../../core/placement/hash-slot.ts";
 import type { DatabaseCall } from "../../../data/engine/database-call.ts";
-import type { ShardState } from "../../../data/engine/state/shard-state.ts";
+import type { Ownership } from "../../../data/engine/state/ownership.ts";
+import { decodeShardState } from "../../../data/engine/state/shard-state.ts";
 import { checkedChoice } from "../../../sim/checkers/checked-choice.ts";
 import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
 import { type Asked, plain } from "../../../sim/stories.testkit.ts";
 import { commandCall } from "../../../sim/workloads/workload.ts";
 import type { CallOptions } from "../../api.ts";
-import { shardStateOf } from "../../replicas/shard-applier.ts";
 import { Resharded } from "./resharding.testkit.ts";
 
 class Split extends Resharded {
@@ -134,9 +134,11 @@ function withLargeCollections(): Split {
   return story;
 }
 
-const stateOf = (story: Split, shard: number, host = "n1"): ShardState | undefined =>
-  shardStateOf(story.host(host).node!.running!.replicas.get(story.keyspace.shardList[shard]!.group)) ??
-  undefined;
+function ownershipOf(story: Split, shard: number): Ownership | null {
+  const replica = story.host("n1").node!.running!.replicas.get(story.keyspace.shardList[shard]!.group);
+  if (replica?.kind !== "ordered" || replica.records.meta.length === 0) return null;
+  return decodeShardState(replica.records.meta, replica.records).ownership;
+}
 
 test("large collections take writes while they are copied, and only their last changes wait for the freeze", () => {
   const story = withLargeCollections();
@@ -169,11 +171,11 @@ test("large collections take writes while they are copied, and only their last c
 test("a flush does not wait for collections that are being copied ahead, and leaves nothing of them", () => {
   const story = withLargeCollections();
   story.alter(2);
-  story.until("a first page", () => stateOf(story, 1)?.ownership?.staging?.copies.length === 1);
+  story.until("a first page", () => ownershipOf(story, 1)?.staging?.copies.length === 1);
   expect(story.at(0, ".flush")).toBe("OK");
   expect(story.keyspace.layout!.totals.moves).toBe(0);
   story.reshard(2);
-  expect([0, 1].map((shard) => stateOf(story, shard)!.ownership!.isAtRest)).toEqual([true, true]);
+  expect([0, 1].map((shard) => ownershipOf(story, shard)!.isAtRest)).toEqual([true, true]);
   expect(story.stored()).toEqual([0, 0]);
 });
 
