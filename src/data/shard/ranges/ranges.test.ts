@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
-import { binaryString } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { groupId, nodeId } from "../../../core/ids.ts";
 import { call, type Plain, Shard } from "../../data.testkit.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
+import { slottedBeside } from "../../engine/sessions/slotted-keys.ts";
 import { END } from "../../engine/state/ahead.ts";
 import { NOT_HERE } from "../../engine/state/ownership.ts";
 import { NO_CLAIM } from "../../engine/transactions/holds.ts";
@@ -188,6 +189,20 @@ test("a copy that is incomplete when its header arrives is not used, also if ano
   const [elements] = shards.source.read(call(".range-elements", "1", "1000", "{a}", "")) as ExportedElements;
   send("target", ".range-import", "1", ...slots, elements);
   expect(handOver()).toEqual([null, "1", "1", null]);
+});
+
+test("no reply is remembered in a frozen slot, also for keys that stay, and an earlier one is still given", () => {
+  const { shards, freeze } = tracked();
+  const under = (name: string) =>
+    slottedBeside(binaryBytes("{a}"), { kind: "idempotency", key: binaryBytes(name), lifetime: 1000 });
+  const increment = (name: string): Plain =>
+    shards.source.order({ kind: "command", ...call("incr", "{b}"), envelope: under(name) });
+  expect(increment("early")).toBe(1);
+  freeze();
+  const receipt = { envelope: under("late"), digest: "", reply: null, places: [] };
+  const step = { type: "refuse", receipt } as const;
+  const refusal = shards.source.order({ kind: "transaction", watched: [], calls: [], step });
+  expect([increment("early"), increment("late"), refusal]).toEqual([1, REFUSED, REFUSED]);
 });
 
 const DAY = 86_400_000;

@@ -290,7 +290,7 @@ function* copy({ step, source, target, bytes, hasReplies }: SliceTransfer, slice
       for (const [i, next] of elements[1].entries()) if (next !== null) open.push([asked[i]![0]!, next]);
     }
   }
-  for (let from: Uint8Array | null = EMPTY; hasReplies && from !== null;) {
+  for (let from: Uint8Array | null = hasReplies ? EMPTY : null; from !== null;) {
     const page: ExportedReplies = (yield* askUntilAnswered<ExportedReplies>(
       source,
       ".slot-replies",
