@@ -1,5 +1,6 @@
 /** What a program and an operator see of a split (src/data/shard/ranges/SPEC.md, S4 to S7). */
 import { expect, test } from "vitest";
+import { extent, seeds } from "../../../../test/extent.ts";
 import type { AdminRequest, AdminResult } from "../../../api/admin.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { keyGroupOf } from "../../../core/placement/hash-slot.ts";
@@ -8,6 +9,7 @@ import type { Ownership } from "../../../data/engine/state/ownership.ts";
 import { decodeShardState } from "../../../data/engine/state/shard-state.ts";
 import { checkedChoice } from "../../../sim/checkers/checked-choice.ts";
 import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
+import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { type Asked, plain } from "../../../sim/stories.testkit.ts";
 import { commandCall } from "../../../sim/workloads/workload.ts";
 import type { CallOptions } from "../../api.ts";
@@ -167,6 +169,45 @@ test("large collections take writes while they are copied, and only their last c
   expect(whileFrozen).not.toContain("k:{a}h");
   expect(compareReplicas(story.cluster)).toEqual([]);
 });
+
+test.each(seeds(extent({ gate: 1, soak: 10 })))(
+  "writes with idempotency keys reach collections once, while nodes crash during a split (seed %i)",
+  (seed) => {
+    const story = new Split({ seed, placement: { copyAheadRecords: 3 } });
+    const random = story.cluster.random.fork("test");
+    const lists = ["a", "b", "c", "d", "e", "f"].map((tag) => `k:{${tag}}`);
+    for (const list of lists) story.do("n1", `rpush ${list} - - - - -`);
+    const isUp = ({ node }: SimulatedHost): boolean => node?.ready === true;
+    const writes: Asked[][] = [];
+    const send = (i: number): void => {
+      const { name } = random.pick(story.cluster.hosts.filter(isUp));
+      (writes[i] ??= []).push(story.ask(name, `rpush ${lists[i % lists.length]} ${i}`, under(`${i}`)));
+    };
+    story.alter(8);
+    const isOver = (): boolean =>
+      story.cluster.hosts.every(
+        (host) => isUp(host) && host.node!.keyspaces().every((each) => !each.resharding),
+      );
+    for (let turn = 0, crashes = 0; !isOver(); turn++, story.pass(20)) {
+      expect(turn).toBeLessThan(3000);
+      for (const i of [writes.length, random.integer(0, writes.length)]) send(i);
+      const mover = story.cluster.hosts.find(
+        (host) => isUp(host) && host.node!.running!.context.leadsSystemGroup(),
+      );
+      if (crashes === 4 || !story.cluster.hosts.every(isUp) || random.next() > 0.1) continue;
+      const victim = (crashes++ % 2 === 0 ? mover : undefined) ?? random.pick(story.cluster.hosts);
+      victim.crash();
+      victim.start();
+    }
+    for (const i of writes.keys()) send(i);
+    const lengths = story.answers(writes.map((copies) => copies.at(-1)!));
+    const stored = lists.map((list) => story.do("n1", `lrange ${list} 0 -1`) as readonly string[]);
+    expect(stored.flat()).toHaveLength(5 * lists.length + writes.length);
+    expect(lengths).toEqual(writes.map((_, i) => stored[i % lists.length]!.indexOf(`${i}`) + 1));
+    story.pass(1000);
+    expect(compareReplicas(story.cluster)).toEqual([]);
+  },
+);
 
 test("a flush does not wait for collections that are being copied ahead, and leaves nothing of them", () => {
   const story = withLargeCollections();
