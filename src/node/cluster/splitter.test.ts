@@ -141,6 +141,7 @@ test("a split is held back, and says so, while it would stop many keys of one ta
   scene.eventually("the note", () => crowdedSlot() === 15_495);
   expect(scene.shards).toBe("1");
   scene.do("n1", "del k:{a}0");
+  scene.pass(60 * INTERVAL_MS);
   scene.eventually("the split", () => scene.shards !== "1");
   expect(crowdedSlot()).toBeUndefined();
 });

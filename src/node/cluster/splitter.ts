@@ -17,7 +17,7 @@ const BUSY_TOPIC = "busy-share";
 /** A reason must hold in so many checks in a row: a burst is none, nor is a node that replaces another. */
 const CHECKS = 4;
 /** After a crowded slot was found, since looking for one reads all keys. */
-const CHECKS_WHEN_CROWDED = 60;
+const CHECKS_WHEN_CROWDED = 30;
 /** The share of its time from which a node is the limit, and the share below which it can take more. */
 const BUSY = 0.85;
 const HAS_CAPACITY = 0.7;

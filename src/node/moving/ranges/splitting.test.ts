@@ -173,7 +173,7 @@ test("large collections take writes while they are copied, and only their last c
 test.each(seeds(extent({ gate: 1, soak: 10 })))(
   "writes with idempotency keys reach collections once, while nodes crash during a split (seed %i)",
   (seed) => {
-    const story = new Split({ seed, placement: { copyAheadRecords: 3 } });
+    const story = new Split({ seed, placement: { copyAheadRecords: 0 } });
     const random = story.cluster.random.fork("test");
     const lists = ["a", "b", "c", "d", "e", "f"].map((tag) => `k:{${tag}}`);
     for (const list of lists) story.do("n1", `rpush ${list} - - - - -`);
