@@ -164,7 +164,7 @@ const measureReplies = readCommand({
       space: KEYS,
       ...idsOfSlots(spanArg(args, 0)),
       reverse: true,
-      limit: numberArg(args, 2),
+      limit: Math.max(1, Math.min(numberArg(args, 2), MAX_RECORDS)),
       bytes: numberArg(args, 3),
     },
   ],
