@@ -34,8 +34,6 @@ export type Envelope = SessionEnvelope | IdempotencyEnvelope;
 export const SESSION_WINDOW = 1024;
 /** An idempotency key is at most so long. */
 export const MAX_IDEMPOTENCY_KEY_BYTES = 256;
-/** A node puts this byte, which no text has, and the name of a slot before a key that moves with that slot. */
-export const SLOT_MARK = 0xff;
 /** A week. */
 export const MAX_IDEMPOTENCY_LIFETIME_MS = 7 * 24 * 3_600_000;
 
@@ -79,7 +77,7 @@ export function envelopeProblem(envelope: Envelope): string | null {
     return sequence < acknowledged ? `Number ${sequence} is acknowledged already (${acknowledged}).` : null;
   }
   const { key, lifetime } = envelope;
-  if (key.length === 0 || key.length > MAX_IDEMPOTENCY_KEY_BYTES + (key[0] === SLOT_MARK ? 3 : 0))
+  if (key.length === 0 || key.length > MAX_IDEMPOTENCY_KEY_BYTES)
     return `An idempotency key has 1 to ${MAX_IDEMPOTENCY_KEY_BYTES} bytes; this one has ${key.length}.`;
   if (!Number.isSafeInteger(lifetime) || lifetime < 1 || lifetime > MAX_IDEMPOTENCY_LIFETIME_MS)
     return `An idempotency key lives for 1 to ${MAX_IDEMPOTENCY_LIFETIME_MS} ms; ${lifetime} was asked for.`;

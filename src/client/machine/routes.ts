@@ -4,7 +4,7 @@ import type { Topology } from "../../api/transport.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
-import { homeOfKey, movesIdempotencyKeys, shardOfKey } from "../../core/placement/layout.ts";
+import { homeOfKey, shardOfKey } from "../../core/placement/layout.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { isMerging, promisesOf } from "../../core/replication/replications.ts";
 import type { Call, PlacedKey, Target } from "./call.ts";
@@ -135,14 +135,19 @@ export class Routes {
   }
 
   #groupOfKey({ keyspace, key }: PlacedKey, atHome = false): GroupId | KvorumError {
-    return this.#groupOfKeys(
+    return this.groupOf(
       { kind: "keys", keyspace: keyspace ?? this.#keyspaceOf(key), keys: [key] },
       atHome,
+      true,
     );
   }
 
-  /** `atHome`: for a call with an idempotency key, which may be remembered where its keys were before resharding. */
-  groupOf(target: Target, atHome = false): GroupId | KvorumError {
+  /**
+   * `atHome`: for a call with an idempotency key, which is remembered where its keys were before resharding, unless
+   * their keyspace has had key groups. A transaction (`isPart`) names a home there too, so that every repetition
+   * chooses the same keyspace.
+   */
+  groupOf(target: Target, atHome = false, isPart?: true): GroupId | KvorumError {
     if (target.kind === "group") return target.group;
     if (target.kind === "shards") {
       const groups = this.groupsOf(target.keys, atHome);
@@ -152,10 +157,6 @@ export class Routes {
         ? groupId(Math.max(...groups))
         : this.#groupOfKey({ keyspace: null, key: decider }, atHome);
     }
-    return this.#groupOfKeys(target, atHome && !movesIdempotencyKeys(this.#keyspaces.get(target.keyspace)));
-  }
-
-  #groupOfKeys(target: Extract<Target, { readonly kind: "keys" }>, atHome: boolean): GroupId | KvorumError {
     const keyspace = this.#keyspaces.get(target.keyspace);
     if (keyspace === undefined) {
       return new KvorumError("unknown-keyspace", `There is no keyspace "${target.keyspace}".`);
@@ -166,8 +167,8 @@ export class Routes {
       if (actual !== target.keyspace) {
         return new KvorumError("bad-request", `This key of "${target.keyspace}" would lie in "${actual}".`);
       }
-      const isResharded = keyspace.layout?.homes !== undefined;
-      const index = atHome && isResharded ? homeOfKey(keyspace, key) : shardOfKey(keyspace, key);
+      const hasHomes = keyspace.layout?.homes && (isPart ?? keyspace.hasKeyGroups === undefined);
+      const index = atHome && hasHomes ? homeOfKey(keyspace, key) : shardOfKey(keyspace, key);
       const shard = keyspace.shardList.find((shard) => shard.shard === index);
       if (shard === undefined) {
         return new KvorumError("no-leader", `Shard ${index} of "${target.keyspace}" does not exist yet.`);

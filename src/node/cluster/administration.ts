@@ -31,7 +31,6 @@ import { awaitedVersion, DATABASE, requirementOf, unknownTo } from "../compat/ve
 import type { NodeContext } from "../context.ts";
 import { requestHandover } from "../moving/prefixes/awaiting.ts";
 import { refuseDrop } from "../moving/prefixes/decisions.ts";
-import { afterSplit } from "../moving/ranges/awaiting-split.ts";
 import type { RangeKeeper } from "../moving/ranges/keeper.ts";
 import type { TrafficReport } from "../moving/ranges/traffic.ts";
 import { encodeAdminFrame } from "../network/peers/frames.ts";
@@ -43,6 +42,7 @@ import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
 import { NO_OPERATION, Request } from "../replicas/request.ts";
 import type { Deadlines } from "../requests/deadlines.ts";
 import { settingAt } from "../settings.ts";
+import { afterSplit } from "./awaiting-split.ts";
 import type { Leaderships } from "./leaderships.ts";
 import { transferAsAsked } from "./manual-transfer.ts";
 import { untilFollowed } from "./setting-notices.ts";

@@ -1,11 +1,13 @@
 /** Idempotency keys that lie in a slot, and move with it (data/shard/ranges/SPEC.md, S5). */
-import { type Envelope, type IdempotencyEnvelope, SLOT_MARK } from "../../../api/envelope.ts";
+import type { Envelope, IdempotencyEnvelope } from "../../../api/envelope.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { fnv1a } from "../../../core/encoding/fnv.ts";
 import { KEY_GROUPS, keyGroupOf, SLOTS } from "../../../core/placement/hash-slot.ts";
 import { nameOfSlot } from "../../../core/placement/slots.ts";
 import type { Span } from "../../../core/placement/spans.ts";
 
+/** A node puts this byte, which no text has, and the name of the slot before the key. */
+const SLOT_MARK = 0xff;
 const MARK = String.fromCharCode(SLOT_MARK);
 const GROUP_SLOTS = SLOTS / KEY_GROUPS;
 
@@ -28,6 +30,12 @@ export const slotOfEnvelope = (envelope: Envelope | undefined): string | null =>
   envelope?.kind === "idempotency" && envelope.key[0] === SLOT_MARK
     ? slotOfId(binaryString(envelope.key))
     : null;
+
+/** The envelope as its caller gave it. */
+export const unslotted = (envelope: Envelope): Envelope =>
+  envelope.kind === "idempotency" && envelope.key[0] === SLOT_MARK
+    ? { ...envelope, key: envelope.key.subarray(3) }
+    : envelope;
 
 /** The ids of the replies that are remembered in these slots. */
 export const idsOfSlots = ({ from, to }: Span): Span => ({ from: MARK + from, to: MARK + to });

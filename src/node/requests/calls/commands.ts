@@ -21,7 +21,7 @@ import {
   type DatabaseWatch,
 } from "../../../data/engine/database-call.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
-import { slotOfEnvelope } from "../../../data/engine/sessions/slotted-keys.ts";
+import { slotOfEnvelope, unslotted } from "../../../data/engine/sessions/slotted-keys.ts";
 import { NOT_HERE } from "../../../data/engine/state/ownership.ts";
 import { refusalOf } from "../../../data/merging/index.ts";
 import { SEVERAL_KEYS } from "../../../data/shard/per-key/refusals.ts";
@@ -42,7 +42,7 @@ export function refuseEnvelope(access: "read" | "write", { envelope }: CallOptio
   if (envelope === undefined) return null;
   if (access === "read")
     return failureReply("bad-request", "A read needs no session and no idempotency key.");
-  const problem = envelopeProblem(envelope);
+  const problem = envelopeProblem(unslotted(envelope));
   return problem === null ? null : failureReply("bad-request", problem);
 }
 
