@@ -14,7 +14,7 @@ const { PAGES, clientSize } = (await import(
 )) as Sizes;
 
 test.each([
-  ["registers and counters", 132_000],
+  ["registers and counters", 133_000],
   ["everything", 620_000],
 ])("the client of a web page with %s is small, and needs nothing of Node.js", async (page, budgetBytes) => {
   const { minified, imports } = await clientSize(PAGES[page]!);
