@@ -32,7 +32,7 @@ describe.skipIf(lacks("redis-cli"))("on a new cluster", () => {
       const { code } = blocksOf(pageOf(id)).find(({ language }) => language === "console")!;
       for (const { command, output } of exchangesOf(code)) {
         const printed = (): string => type(withPorts(command, base));
-        if (code.includes(`${command}    # fails`)) expect(printed()).toMatch(/^\(error\)/);
+        if (output === "" && code.includes(`${command}    # fails`)) expect(printed()).toMatch(/^\(error\)/);
         else if (code.includes(`${command}    # a moment later\n${output}`))
           await expect.poll(printed).toBe(output);
         else if (output === "") expect(`${command}\n${printed()}`).not.toContain("\n(error)");
