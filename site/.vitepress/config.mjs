@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { slug } from "github-slugger";
 import { defineConfig } from "vitepress";
 import { searchOf } from "./search.mjs";
+import { labelWideTables } from "./tables.mjs";
 
 const read = (name) => readFileSync(new URL(`../pages/${name}`, import.meta.url), "utf8");
 const { base, description, version, sidebar } = JSON.parse(read("site.json"));
@@ -20,6 +21,7 @@ function lessonHtml(md, line) {
 }
 
 function plainMarkdown(md) {
+  md.core.ruler.push("wide-tables", labelWideTables);
   const { rules } = md.renderer;
   const { fence } = rules;
   rules.html_inline = (tokens, index) => {
