@@ -1,7 +1,7 @@
 /** The playground's start page, which lists the lessons. */
 import type { ReactNode } from "react";
 import { type OwnReplication, REPLICATIONS } from "../../../src/core/replication/replications.ts";
-import { LESSONS } from "../../../src/sim/playground/lessons/lessons.ts";
+import { CHAPTERS, LESSONS } from "../../../src/sim/playground/lessons/lessons.ts";
 import { chapterOf } from "./chapters.ts";
 import { Prose } from "./controls.tsx";
 import { freePlayLink, lessonLink } from "./route.ts";
@@ -35,11 +35,11 @@ export const Home = (): ReactNode => (
     </ul>
     <h2>Lessons</h2>
     <ol className="cards">
-      {LESSONS.map(({ id, title, question }, i) => (
+      {LESSONS.map(({ id, title, question }) => (
         <li key={id}>
           <a href={lessonLink(id)}>
             <small>
-              {i + 1} · {chapterOf(id).title}
+              {CHAPTERS.indexOf(chapterOf(id)) + 1} · {chapterOf(id).title}
             </small>{" "}
             <strong>{title}</strong>{" "}
             <span>

@@ -55,7 +55,8 @@ function* script(scene: Scene): Script {
     task: task("Heal the network", { type: "heal" }),
     speed: "fast",
     until: () => scene.allHold("mail", "draft"),
-    outcome: () => `No. ${primary} returns as a backup, and takes over the log of the new primary.`,
+    outcome: () =>
+      `No. ${primary} returns as a learner, and copies the log of the new primary to become a backup.`,
   };
   return {
     answer: 1,
