@@ -3,11 +3,13 @@
  * text, so they can use nothing outside of their own bodies.
  */
 
-/** Keeps "back up" and "log in" together, and indexes `no-leader` both whole and by its parts. */
+/** Keeps "back up" and "log in" together, and indexes `no-leader` or "master slave" both whole and by its parts. */
 function tokenize(text) {
-  const joined = text.replace(/\b(back up|roll back|log in|log out|fail over|time out)\b/gi, (verb) =>
-    verb.replace(" ", ""),
-  );
+  const joined = text
+    .replace(/\b(back up|roll back|log in|log out|fail over|time out|block chains?)\b/gi, (pair) =>
+      pair.replace(" ", ""),
+    )
+    .replace(/\b(master|multi) (master|slave)\b/gi, "$1-$2");
   const words = joined.match(/[\p{L}\p{N}]+(-[\p{L}\p{N}]+)*/gu) ?? [];
   return words.flatMap((word) => (word.includes("-") ? [...word.split("-"), word] : word));
 }
@@ -15,7 +17,7 @@ function tokenize(text) {
 /** Drops filler words, and reduces synonyms and inflections to one term. */
 function processTerm(word) {
   const FILLER = /^(an?|and|are|be|for|from|i|if|in|is|it|my|of|on|or|that|the|there|to|with|you|your)$/;
-  const QUESTION = /^(can|do|does|enable|happens|how|make|should|use|what|when|where|which|why|works?)$/;
+  const QUESTION = /^(can|do|does|enable|happens|how|make|should|use|what|when|where|which|why|will|works?)$/;
   const term = word.toLowerCase();
   if (FILLER.test(term) || QUESTION.test(term)) return null;
   return term
@@ -60,7 +62,7 @@ function indexedHtml(source, env, md, contents) {
         purpose === undefined ? " " : ` (${md.utils.escapeHtml(purpose.replaceAll("`", ""))}) `,
       )
       // A row with an anchor, such as an error code, is a result of its own.
-      .replace(/<td><a id="([^"]+)"><\/a>(.*?)<\/td>/g, '<h3>$2<a href="#$1"></a></h3>')
+      .replace(/<td[^>]*><a id="([^"]+)"><\/a>(.*?)<\/td>/g, '<h3>$2<a href="#$1"></a></h3>')
   );
 }
 
