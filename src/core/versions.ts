@@ -185,6 +185,8 @@ export const SINCE = {
   autoSplit: 7,
   /** A shard remembers the keys whose elements it has just handed to waiting pops. */
   deliveries: 7,
+  /** Short replies lie in the record of their session. */
+  inlineReplies: 7,
   /** A followed backup goes on with copies of shards whose changes no journal has. */
   shardCopies: 7,
   /** `.hrange`, by which served objects read their tables. */

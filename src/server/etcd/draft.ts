@@ -10,15 +10,18 @@ import { ByteReader } from "../../core/bytes.ts";
 import { readU64 } from "../../core/encoding/big-endian.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { OperationContext } from "../../data/commands/operation-context.ts";
 import { elementSpace, expireAt, isCollection, withCollectionId } from "../../data/engine/keys/header.ts";
-import { KEYS, SESSIONS } from "../../data/engine/sessions/remembered.ts";
+import { KEYS } from "../../data/engine/sessions/remembered.ts";
+import { SESSIONS } from "../../data/engine/sessions/session.ts";
 import type { Operation } from "../../data/engine/state/batch.ts";
 import { ShardState } from "../../data/engine/state/shard-state.ts";
 import { BatchRun } from "../../data/shard/apply.ts";
 import { encodeRow, keyOfRow, type Row, type RowName, STEPS } from "./layout.ts";
 import type { Found, Snapshot, Update } from "./store.ts";
+
+/** Nodes of earlier releases may share the rows, so these keep the formats of this cluster version. */
+const ROW_VERSION = 6;
 
 class Records implements RecordWriter {
   readonly #spaces = new Map<string, Map<string, Uint8Array>>();
@@ -89,7 +92,7 @@ export class RowDraft {
       time: state.logTime,
       seed: 0,
       maxValueBytes,
-      clusterVersion: PEER_VERSION,
+      clusterVersion: ROW_VERSION,
       operations: [operation],
     };
     const run = new BatchRun(this.#records, state, this.#context, batch, undefined, ignore);

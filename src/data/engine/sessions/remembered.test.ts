@@ -66,6 +66,51 @@ describe("a session", () => {
     expect(shard.run("get", "hits")).toBe("6");
   });
 
+  test("answers every retry and runs nothing twice, wherever the replies are kept", () => {
+    const step = fc.record({
+      sequence: fc.integer({ min: 1, max: 12 }),
+      acknowledged: fc.integer({ min: 1, max: 12 }),
+      length: fc.constantFrom(1, 300, 1000),
+    });
+    const property = fc.property(
+      fc.constantFrom(6, 7),
+      fc.array(step, { size: "medium" }),
+      (opened, steps) => {
+        const shard = new Shard();
+        shard.clusterVersion = opened;
+        const token = open(shard);
+        shard.clusterVersion = 7;
+        const replies = new Map<number, string>();
+        let forgotten = 1;
+        for (const [at, { sequence, acknowledged, length }] of steps.entries()) {
+          const value = String(at).padEnd(length);
+          shard.run("set", "key", value);
+          forgotten = Math.max(forgotten, Math.min(sequence, acknowledged));
+          if (!replies.has(sequence)) replies.set(sequence, value);
+          const envelope = inSession(token, sequence, Math.min(sequence, acknowledged));
+          const reply = one(shard, envelope, "getset", "key", "");
+          expect(reply instanceof Uint8Array ? plain(reply) : reply).toBe(
+            sequence < forgotten ? "acknowledged" : replies.get(sequence),
+          );
+          checkRecords(shard);
+        }
+      },
+    );
+    fc.assert(property, tries());
+  });
+
+  test.each([
+    [6, 3],
+    [7, 0],
+  ])("of cluster version %i has %i records for three short replies", (clusterVersion, count) => {
+    const shard = new Shard();
+    shard.clusterVersion = clusterVersion;
+    const token = open(shard);
+    for (let number = 1; number <= 1000; number++)
+      expect(one(shard, inSession(token, number, Math.max(1, number - 2)), "incr", "hits")).toBe(number);
+    expect(Object.keys(shard.records.dump()).filter((id) => id.startsWith("r"))).toHaveLength(count);
+  });
+
   test("refuses numbers beyond its window until earlier ones are acknowledged", () => {
     const shard = new Shard();
     const token = open(shard);

@@ -25,6 +25,7 @@ import { copyOf, expiryId, splitExpiryId, u64 } from "../keys/header.ts";
 import { allocate } from "../keys/slab.ts";
 import type { Operation } from "../state/batch.ts";
 import type { ShardContext, ShardState } from "../state/shard-state.ts";
+import { Session, SESSIONS } from "./session.ts";
 
 /** A session that is not used for so long (log time) ends. */
 export const SESSION_LIFETIME_MS = 15 * 60_000;
@@ -36,13 +37,9 @@ export const MAX_REMEMBERED_REPLY_BYTES = 64 * 1024;
 const MAX_DUE = 200;
 
 /** Spaces of data/RECORDS.md. */
-export const SESSIONS = "s";
 const SESSIONS_BY_EXPIRY = "i";
 export const KEYS = "d";
 const KEYS_BY_EXPIRY = "j";
-
-/** The replies of one session. */
-const repliesOf = (token: number): string => `r${u64(token)}`;
 
 const EXPIRED = failureReply("session-expired");
 const ACKNOWLEDGED = failureReply("acknowledged");
@@ -106,10 +103,12 @@ export function remember(
 ): void {
   const maxBytes = maxKeptBytes(keepsWhole(holdsTakenData, context.clusterVersion));
   if (envelope.kind === "session") {
+    const session = Session.read(records, envelope.token);
     // The operation itself may have ended the session.
-    if (readSession(records, envelope.token) === undefined) return;
-    records.put(repliesOf(envelope.token), u64(envelope.sequence), encodeKept("", reply, maxBytes, allocate));
-    renew(records, context, envelope.token);
+    if (session === undefined) return;
+    session.acknowledge(envelope.acknowledged);
+    const isRenewed = renew(records, context, envelope.token, session);
+    session.keep(envelope.sequence, encodeKept("", reply, maxBytes, allocate), isRenewed);
     return;
   }
   const key = binaryString(envelope.key);
@@ -121,26 +120,6 @@ export function remember(
 }
 
 // Sessions
-
-/** A session's record: when it expires, and up to where replies are forgotten. */
-interface Session {
-  readonly expires: number;
-  readonly acknowledged: number;
-}
-
-function readSession(records: RecordWriter, token: number): Session | undefined {
-  const bytes = records.get(SESSIONS, u64(token));
-  if (bytes === undefined) return undefined;
-  const reader = new ByteReader(bytes);
-  return { expires: reader.varint(), acknowledged: reader.varint() };
-}
-
-function writeSession(records: RecordWriter, token: number, { expires, acknowledged }: Session): void {
-  const writer = new ByteWriter(16);
-  writer.varint(expires);
-  writer.varint(acknowledged);
-  records.put(SESSIONS, u64(token), writer.finish());
-}
 
 /** The ranges that `openSession` needs when the session limit is reached. */
 export const rangesOfOpening = (context: ShardContext): readonly RangeRequest[] =>
@@ -154,7 +133,7 @@ export const rangesOfOpening = (context: ShardContext): readonly RangeRequest[] 
 function newToken(records: RecordWriter, context: ShardContext): number {
   if (context.clusterVersion < SINCE.randomTokens) return context.version;
   let token = (context.version % 2 ** 21) * 2 ** 31 + Math.floor(context.random() * 2 ** 31) + 1;
-  while (readSession(records, token) !== undefined) token++;
+  while (Session.read(records, token) !== undefined) token++;
   return token;
 }
 
@@ -165,7 +144,10 @@ export function openSession(records: RecordWriter, context: ShardContext): numbe
   const oldest = context.loaded[0]?.entries[0];
   if (oldest !== undefined) endSession(records, shard, oldest.id);
   const expires = time + SESSION_LIFETIME_MS;
-  writeSession(records, token, { expires, acknowledged: 1 });
+  const session = new Session(records, u64(token));
+  session.expires = expires;
+  session.hasInlineReplies = context.clusterVersion >= SINCE.inlineReplies;
+  session.write();
   records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(token)), shard.originOf(time));
   shard.sessions++;
   context.noteExpiry(expires);
@@ -174,7 +156,7 @@ export function openSession(records: RecordWriter, context: ShardContext): numbe
 
 /** Closes the session and returns whether it existed. */
 export function closeSession(records: RecordWriter, { shard }: ShardContext, token: number): boolean {
-  const session = readSession(records, token);
+  const session = Session.read(records, token);
   if (session !== undefined) endSession(records, shard, expiryId(session.expires, u64(token)));
   return session !== undefined;
 }
@@ -188,30 +170,35 @@ function endSession(records: RecordWriter, shard: ShardState, id: string): void 
 }
 
 function recallInSession(records: RecordWriter, envelope: SessionEnvelope): Reply | undefined {
-  const { token, sequence } = envelope;
-  const session = readSession(records, token);
+  const session = Session.read(records, envelope.token);
   if (session === undefined) return EXPIRED;
-  const acknowledged = Math.max(session.acknowledged, envelope.acknowledged);
-  if (acknowledged > session.acknowledged) {
-    // Only numbers within the window can have replies.
-    const end = Math.min(acknowledged, session.acknowledged + SESSION_WINDOW);
-    for (let done = session.acknowledged; done < end; done++) records.delete(repliesOf(token), u64(done));
-    writeSession(records, token, { expires: session.expires, acknowledged });
-  }
+  const reply = earlierReply(
+    session,
+    envelope.sequence,
+    Math.max(session.acknowledged, envelope.acknowledged),
+  );
+  // Otherwise the acknowledgement is written with the operation's reply.
+  const writesNow = reply !== undefined || !session.hasInlineReplies;
+  if (writesNow && session.acknowledge(envelope.acknowledged)) session.write();
+  return reply;
+}
+
+function earlierReply(session: Session, sequence: number, acknowledged: number): Reply | undefined {
   if (sequence < acknowledged) return ACKNOWLEDGED;
   if (sequence >= acknowledged + SESSION_WINDOW) return WINDOW_FULL;
-  const remembered = records.get(repliesOf(token), u64(sequence));
+  const remembered = session.replyTo(sequence);
   return remembered === undefined ? undefined : decodeKept(remembered, 0);
 }
 
-function renew(records: RecordWriter, context: ShardContext, token: number): void {
-  const session = readSession(records, token)!;
+/** Returns whether the session's expiry has moved, and is to be written. */
+function renew(records: RecordWriter, context: ShardContext, token: number, session: Session): boolean {
   const expires = context.time + SESSION_LIFETIME_MS;
   // It ends later than a new one would only if the log time was set back.
-  if (expires >= session.expires && expires < session.expires + RENEWAL_STEP_MS) return;
+  if (expires >= session.expires && expires < session.expires + RENEWAL_STEP_MS) return false;
   records.delete(SESSIONS_BY_EXPIRY, expiryId(session.expires, u64(token)));
   records.put(SESSIONS_BY_EXPIRY, expiryId(expires, u64(token)), context.shard.originOf(context.time));
-  writeSession(records, token, { expires, acknowledged: session.acknowledged });
+  session.expires = expires;
+  return true;
 }
 
 // Idempotency keys
@@ -305,8 +292,9 @@ export function postponeSession(
   length: number,
 ): number {
   const { expiry, key } = splitExpiryId(id);
-  const token = readU64(binaryBytes(key), 0);
-  writeSession(records, token, { ...readSession(records, token)!, expires: expiry + length });
+  const session = Session.read(records, readU64(binaryBytes(key), 0))!;
+  session.expires = expiry + length;
+  session.write();
   records.delete(SESSIONS_BY_EXPIRY, id);
   records.put(SESSIONS_BY_EXPIRY, expiryId(expiry + length, key), shard.originOf(time + length));
   return 0;

@@ -95,7 +95,12 @@ export const DATA_BUGS: readonly PlantedBug[] = [
     breaks: "A snapshot has the sessions and not the replies that they remember.",
     file: "snapshot-export.ts",
     find: `writer.add(space, idOf(key), value);`,
-    replace: `if (!space.startsWith("r")) writer.add(space, idOf(key), value);`,
+    replace: `if (space === "s") {
+      // Keeps the expiry and the acknowledged number, two varints.
+      let end = 0;
+      for (let left = 2; left > 0; end++) if (value[end]! < 0x80) left--;
+      writer.add(space, idOf(key), value.subarray(0, end));
+    } else if (!space.startsWith("r")) writer.add(space, idOf(key), value);`,
     scenarios: ["retries", "snapshots"],
   },
   {
