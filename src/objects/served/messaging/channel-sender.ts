@@ -114,6 +114,9 @@ export class ChannelSender {
     const first = outcomes[0]!;
     if (first.status === "rejected") throw first.reason;
     this.#lastReported = "";
+    const ranAll = errors.length === channel.waiting.length && errors.every((error) => error === null);
+    // No message waits for these receipts, so they commit with the next one, or with the channel's closing.
+    if (ranAll && channel.end === undefined) return void this.#sent.settle(channel, errors);
     await this.#object.update(() => {
       if (first.value.kind === "too-old")
         this.#sent.restamp(channel, Math.max(host.time(), first.value.horizon + 1));
