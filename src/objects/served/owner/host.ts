@@ -32,7 +32,8 @@ import { Liveness, WATCHED_LEASE_MS } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
 import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
-import { DueIndex, wakeDueObjects } from "../schedule/due-index.ts";
+import { DueIndex } from "../schedule/due-index.ts";
+import { DueSearch } from "../schedule/due-search.ts";
 import { CLOSE } from "../sockets/connection.ts";
 import { SocketIndex } from "../sockets/socket-index.ts";
 import { Commits } from "../storage/commits.ts";
@@ -111,6 +112,7 @@ export class ServerHost implements HostServices {
   readonly #terms: ServerTerms;
   readonly #network: PeerNetwork;
   readonly #liveness: Liveness;
+  readonly #dueSearch: DueSearch;
   /** The objects that wait for the next heartbeat before they start a call. */
   readonly #stalled = new Set<string>();
   readonly #objects = new Map<string, LiveObject>();
@@ -120,7 +122,6 @@ export class ServerHost implements HostServices {
   /** Told when the network opens, or why it does not. */
   #opening: ((error?: KvorumError) => void) | null = null;
   #queuedBytes = 0;
-  #isWaking = false;
   #timer: TimerHandle | null = null;
   #lastProblem = "";
 
@@ -142,6 +143,7 @@ export class ServerHost implements HostServices {
     this.methodTimeout = terms.methodTimeout;
     this.#terms = terms;
     this.commits = new Commits(caller, names.keyspace);
+    this.#dueSearch = new DueSearch(this, (error) => this.#reportOnce(error));
     this.#liveness = new Liveness(this, terms, {
       onServers: (others) => this.#network.expect(others),
       onBeat: () => {
@@ -237,6 +239,7 @@ export class ServerHost implements HostServices {
   shutDown(): Promise<void> {
     this.#timer?.cancel();
     this.#liveness.stop();
+    this.#dueSearch.stopWatching();
     this.deploys.stop();
     this.streams.close();
     this.#forgetClient();
@@ -363,17 +366,8 @@ export class ServerHost implements HostServices {
       const detail = `A method of ${JSON.stringify(live.name)} did not end within methodTimeout (${methodTimeout} ms).`;
       live.runner.abort(new KvorumError("aborted", `${detail} It has changed nothing.`));
     }
-    if (this.serving.status === "up") this.socketIndex.tick();
-    if (!this.#isWaking && this.serving.status === "up") void this.#wake();
-  }
-
-  async #wake(): Promise<void> {
-    this.#isWaking = true;
-    try {
-      await wakeDueObjects(this);
-    } catch (error) {
-      if (!isTransient(error)) this.#reportOnce(error);
-    }
-    this.#isWaking = false;
+    if (this.serving.status !== "up") return;
+    this.socketIndex.tick();
+    this.#dueSearch.tick();
   }
 }

@@ -14,12 +14,14 @@ import type { Caller } from "../../../client/calls/caller.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { canMakeRoom } from "../../compat/served/old-nodes.ts";
-import { takeFromOldServers } from "../../compat/served/old-servers.ts";
-import { event, type ObjectHost } from "../owner/tasks.ts";
-import { ALARM } from "../timers/table.ts";
+import type { ObjectHost } from "../owner/tasks.ts";
 
 /** The owners of one page can be looked up at once. */
 const PAGE = BATCH;
+
+export type DueKind = "alarm" | "wake";
+
+const BASES: Record<DueKind, number> = { alarm: 0, wake: WAKE_OFFSET };
 
 export interface IndexEntry {
   readonly object: string;
@@ -46,6 +48,7 @@ function entriesOnlyIn(
 }
 
 export class DueIndex {
+  readonly key: Uint8Array;
   readonly #caller: Caller;
   readonly #target: {
     readonly kind: "keys";
@@ -57,7 +60,8 @@ export class DueIndex {
 
   constructor(caller: Caller, names: Names) {
     this.#caller = caller;
-    this.#target = { kind: "keys", keyspace: names.keyspace, keys: [names.inside(ALARMS_KEY)] };
+    this.key = names.inside(ALARMS_KEY);
+    this.#target = { kind: "keys", keyspace: names.keyspace, keys: [this.key] };
   }
 
   /** Writes the entries that `next` has and `stored` lacks. Null if there are none. `frees`: as for the commit. */
@@ -90,13 +94,10 @@ export class DueIndex {
   }
 
   /** The entries that are due at this time. Some are missed if others are removed meanwhile. */
-  async *due(kind: "alarm" | "wake", time: number): AsyncGenerator<readonly DueEntry[], void, undefined> {
-    const base = kind === "wake" ? WAKE_OFFSET : 0;
+  async *due(kind: DueKind, time: number): AsyncGenerator<readonly DueEntry[], void, undefined> {
+    const base = BASES[kind];
     for (let offset = 0; ; offset += PAGE) {
-      const call = sortedSetCalls.rangeByScore([base, base + time], { reverse: false, offset, limit: PAGE });
-      const entries = call.decode(
-        await this.#caller.read(this.#target, this.#command(call), { consistency: "linearizable" }),
-      );
+      const entries = await this.#read([base, base + time], offset, PAGE);
       yield entries.map(({ member, score }) => {
         const text = textOf(member);
         return {
@@ -107,6 +108,20 @@ export class DueIndex {
       });
       if (entries.length < PAGE) return;
     }
+  }
+
+  /** When the first entry is due; infinity if there is none. */
+  async earliest(kind: DueKind): Promise<number> {
+    const base = BASES[kind];
+    const [first] = await this.#read([base, base + WAKE_OFFSET - 1], 0, 1);
+    return first === undefined ? Infinity : first.score - base;
+  }
+
+  async #read(scores: [number, number], offset: number, limit: number) {
+    const call = sortedSetCalls.rangeByScore(scores, { reverse: false, offset, limit });
+    return call.decode(
+      await this.#caller.read(this.#target, this.#command(call), { consistency: "linearizable" }),
+    );
   }
 
   #command({ name, rest }: Call<unknown>) {
@@ -131,17 +146,4 @@ export class DueIndex {
   }
 }
 
-/** By then the owner of a loaded object has run its timer, and removed the entry. */
-const GRACE_MS = 100;
-
 export type IndexedHost = ObjectHost & { readonly dueIndex: DueIndex };
-
-/** Every server reads all entries that are due, and wakes those objects that the directory gives it. */
-export async function wakeDueObjects(host: IndexedHost): Promise<void> {
-  for (const kind of host.definition.has(ALARM) ? (["alarm", "wake"] as const) : (["wake"] as const)) {
-    for await (const entries of host.dueIndex.due(kind, host.time() - GRACE_MS)) {
-      for (const { object, id, at } of entries) host.take(object, { kind: "due", ...event(id, at) });
-      if (kind === "wake") await takeFromOldServers(host, entries);
-    }
-  }
-}

@@ -1,5 +1,5 @@
 /** Messages, timers and the time of a second run, on a whole node in virtual time. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { servedKey } from "../../../api/objects/served.ts";
 import {
   bytes,
@@ -13,6 +13,7 @@ import {
   type TimerOptions,
 } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
+import { DueIndex } from "./due-index.ts";
 
 const seen = { errors: [] as string[], times: [] as number[] };
 
@@ -301,6 +302,30 @@ describe("timers", () => {
       const periods = seen.times.map((time) => Math.floor((time - first.at) / 1000));
       expect(periods.map((period) => period - periods[0]!)).toEqual([0, 1, 2]);
     }),
+  );
+
+  test(
+    "are not polled for while none is near",
+    play(async ({ shop, sleep }) => {
+      await shop.set("_tick", { after: 50_000 });
+      await sleep(5000);
+      const polls = vi.spyOn(DueIndex.prototype, "due");
+      onTestFinished(() => polls.mockRestore());
+      await sleep(40_000);
+      expect(polls).not.toHaveBeenCalled();
+    }),
+  );
+
+  test.each([1000, 5000, 100_000])(
+    "wake a sleeping object on time after %i ms, although its server was not polling",
+    (after) =>
+      play(async ({ shop, sleep }) => {
+        await sleep(5000);
+        const { at } = (await shop.set("_tick", { after }))!;
+        await sleep(after + 1000);
+        expect(seen.times).toHaveLength(1);
+        expect(seen.times[0]! - at).toBeLessThan(500);
+      })(),
   );
 
   test(
