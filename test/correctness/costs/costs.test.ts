@@ -5,7 +5,9 @@ import { expect, test } from "vitest";
 import { passing } from "../../../src/client/cluster.testkit.ts";
 import type { Keyspaces } from "../../../src/client/connect.ts";
 import { Failure, type Reply } from "../../../src/core/reply.ts";
-import { counter, type Job, queue, replicated, served } from "../../../src/entries/client.ts";
+import { counter, type Job, queue, replicated, served, servedContext } from "../../../src/entries/client.ts";
+import { gateway } from "../../../src/entries/gateway.ts";
+import { HELLO, RawPage } from "../../../src/objects/gateway/scene.testkit.ts";
 import type { SimulatedHost } from "../../../src/sim/simulated-host.ts";
 import { NO_CLIENT_FAULTS } from "../../../src/sim/typed/client-network.ts";
 import { commandCall } from "../../../src/sim/workloads/workload.ts";
@@ -31,6 +33,15 @@ class Tally {
 
   read(): number {
     return this.count;
+  }
+
+  tell(name: string): void {
+    const { db, send } = servedContext();
+    send(db.owned, name).add();
+  }
+
+  addLater(): void {
+    servedContext().timers.set("add", { after: 200 });
   }
 }
 
@@ -100,7 +111,8 @@ async function measureAll(meter: Meter): Promise<Table> {
 
   const copy = await db.copied.open("a");
   await row("a call of a replicated object", () => copy.call.add());
-  await (await meter.open({ keyspaces }, NETWORK)).db.owned.serve();
+  const { db: serving } = await meter.open({ keyspaces }, NETWORK);
+  await serving.owned.serve();
   await row("a call of a served object", () => db.owned.get("a").call.add());
   await row("a read of a served object", () => db.owned.get("a").call.read());
 
@@ -108,13 +120,32 @@ async function measureAll(meter: Meter): Promise<Table> {
     await create(meter, { [`wide${shards}`]: counter({ shards }) });
     await row(`100 pipelined writes, ${shards} shards`, () => pipeline(`wide${shards}:`));
   }
+
+  const { call } = db.owned.get("a");
+  table.set("a call and its lone message", await meter.measureWrites(() => call.tell("b")));
+  table.set("a call and its timer", await meter.measureWrites(() => call.addLater()));
+
+  const app = await gateway(serving, {
+    authenticate: () => ({ id: "ada" }),
+    objects: { owned: { expose: ["add"], allow: () => true, view: ({ count }) => ({ count }) } },
+  });
+  const page = Object.assign(new RawPage(meter, app), { keyspace: "owned" });
+  page.send({ ...HELLO, token: "ada" });
+  await page.open();
+  let acknowledged = 0;
+  await row("a page's call, with its view", () => page.call("add", [], { acknowledged: ++acknowledged }));
   return table;
 }
 
 function format(table: Table): string {
   const line = (name: string, cells: readonly (string | number)[]): string =>
     `${name.padEnd(32)}${cells.map((cell) => String(cell).padStart(12)).join("")}\n`;
-  const rows = [...table].map(([name, costs]) => line(name, Object.values(costs)));
+  const rows = [...table].map(([name, costs]) =>
+    line(
+      name,
+      Object.values(costs).map((count) => (Number.isNaN(count) ? "-" : count)),
+    ),
+  );
   return line("sums over three nodes", COLUMNS) + rows.join("");
 }
 

@@ -24,6 +24,8 @@ const WARM_UP_ROUNDS = 2;
 const ROUNDS = 3;
 /** For the followers that the answer does not wait for. */
 const SETTLE_MS = 40;
+/** Covers a timer, and the end of a channel of messages. */
+const FOLLOW_UP_MS = 1000;
 
 const PERIODIC = new Set<PeerFrame["kind"]>(["membership", "load", "clock", "disk", "marks", "echo"]);
 
@@ -83,6 +85,16 @@ export class Meter extends ClientStory {
       if (round >= 0) least = costsBy((column) => Math.min(least[column], after[column] - before[column]));
     }
     return least;
+  }
+
+  /** With the writes that follow later. That takes too long to be free of periodic messages and reads, so those are NaN. */
+  async measureWrites(operation: () => Promise<unknown>): Promise<Costs> {
+    const costs = await this.measure(() => operation().then(() => this.sleep(FOLLOW_UP_MS)));
+    return costsBy((column) => (column === "entries" || column === "records" ? costs[column] : NaN));
+  }
+
+  async until(_what: string, holds: () => boolean): Promise<void> {
+    while (!holds()) await this.sleep(1);
   }
 
   #read(): Costs {
