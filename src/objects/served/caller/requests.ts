@@ -56,6 +56,7 @@ const MAX_REPEATED_BYTES = 1024;
 interface Pending {
   readonly number: number;
   readonly outgoing: Outgoing;
+  args: Uint8Array;
   readonly sequence: number;
   readonly line: CallLine;
   readonly startedAt: Millis;
@@ -170,6 +171,7 @@ export class RequestSender {
     const call: Pending = {
       number,
       outgoing,
+      args: outgoing.args,
       sequence: (identity ?? madeBy)?.sequence ?? number,
       line,
       startedAt,
@@ -250,7 +252,8 @@ export class RequestSender {
     if (this.#oldServers.holdsBack(owner.name, from, now) || !this.#network.reaches(owner.name)) return;
     for (let call: Pending | null = from; call !== null; call = call.next) {
       if (call.isSent || call.deadline <= now) continue;
-      const { args, madeBy } = call.outgoing;
+      const { args } = call;
+      const { madeBy } = call.outgoing;
       call.server = owner.name;
       const hasArgs = call.lease === owner.lease && args.length > MAX_REPEATED_BYTES;
       writeRequest(
@@ -321,6 +324,8 @@ export class RequestSender {
   #onAnswer(number: number, answer: Answer): void {
     const call = this.#pending.get(number);
     if (call === undefined) return;
+    const args = answer.kind === "returned" ? call.outgoing.onPart?.(answer) : null;
+    if (args) return this.#keepOpen(call, args);
     if (answer.kind === "returned" || answer.kind === "threw") return this.#settle(call, answer);
     if (answer.kind !== "lost") call.unanswered--;
     if (answer.kind === "refused") return this.#fail(call, refusalOf(answer));
@@ -332,6 +337,14 @@ export class RequestSender {
       call.stamp = Math.max(this.#network.time, Number(binaryString(answer.body)) + 1);
     }
     this.#sendAgain(call);
+  }
+
+  /** It is repeated like a request that has just been sent. */
+  #keepOpen(call: Pending, args: Uint8Array): void {
+    call.args = args;
+    call.unanswered = 1;
+    call.line.failures = 0;
+    call.repeatAt = this.#driver.clock.now() + REPEATS.base;
   }
 
   /** After a pause and a look-up. */

@@ -1,4 +1,4 @@
-/** A read-only copy of a served object's committed state, which asks the owner for one update after another. */
+/** A read-only copy of a served object's committed state, to which the owner sends one update after another. */
 import type { Answer } from "../../../api/objects/messages.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
@@ -11,7 +11,7 @@ import { ObjectState } from "../../classes/object-state.ts";
 import type { Signature } from "../../classes/signatures/signature.ts";
 import type { RequestSender } from "../caller/requests.ts";
 import { DEFAULT_CALL_TIMEOUT_MS } from "../options.ts";
-import { BEAT_MS, cursorBytes, markOf, MAX_CALLERS, type Update, updateOf } from "./wire.ts";
+import { BEAT_MS, cursorBytes, markOf, MAX_CALLERS, placeOf, type Update, updateOf } from "./wire.ts";
 
 export const MAX_SILENCE_MS = BEAT_MS + 3_000;
 export const RETRY_MS = 1_000;
@@ -47,11 +47,7 @@ export class ServedFollower implements ObjectFollower {
   constructor(followed: Followed, onChange: () => void) {
     this.#followed = followed;
     this.#onChange = () => (this.#closing.signal.aborted ? undefined : onChange());
-    this.#follow().catch((error: unknown) => {
-      this.error = error as Error;
-      this.#onSilence();
-      this.close();
-    });
+    this.#follow().catch((error: unknown) => this.#fail(error));
   }
 
   latestPosition(): Promise<number> {
@@ -72,8 +68,10 @@ export class ServedFollower implements ObjectFollower {
     const signature = JSON.stringify([definition.version, 0, "", [], []] satisfies Signature);
     const { signal } = this.#closing;
     while (!signal.aborted) {
-      const args = cursorBytes(this.#mark, this.position);
-      this.#silence = driver.clock.setTimer(MAX_SILENCE_MS, () => this.#onSilence());
+      const asked = this.#place;
+      // A copy that has to be migrated applies its updates in slices, and so takes one at a time.
+      const args = cursorBytes(asked, this.#copy?.isCurrent === true);
+      this.#awaitUpdate();
       const answer = await new Promise<Answer | KvorumError>((settle) =>
         requests.send(
           {
@@ -85,21 +83,51 @@ export class ServedFollower implements ObjectFollower {
             timeout: DEFAULT_CALL_TIMEOUT_MS,
             signal,
             madeBy: null,
+            onPart: (part) => this.#onPart(part),
           },
           settle,
         ),
       );
-      this.#silence.cancel();
+      this.#silence?.cancel();
       if (signal.aborted) return;
       if (answer instanceof KvorumError) {
         if (driver.closed || !passes(answer)) throw answer;
         this.#onSilence();
         await driver.sleep(RETRY_MS);
-      } else await this.#apply(updateOf(answer));
+        continue;
+      }
+      const update = updateOf(answer);
+      // Otherwise an update was lost, or this one answers an earlier copy of the request.
+      if ((update.from ?? asked) === this.#place) await this.#apply(update);
     }
   }
 
-  async #apply({ snapshot, patches, calls, position }: Update): Promise<void> {
+  get #place(): string {
+    return placeOf(this.#mark, this.position);
+  }
+
+  /** Null ends the request with this answer. */
+  #onPart(answer: Answer): Uint8Array | null {
+    if (this.#copy?.isCurrent !== true) return null;
+    try {
+      const update = updateOf(answer);
+      if (update.hasMore !== true || update.from !== this.#place) return null;
+      this.#awaitUpdate();
+      if (update.patches.length > 0) this.state = this.#patch(this.#copy, update.patches).view;
+      this.#advance(update, update.patches.length > 0);
+    } catch (error) {
+      this.#fail(error);
+    }
+    return cursorBytes(this.#place, true);
+  }
+
+  #awaitUpdate(): void {
+    this.#silence?.cancel();
+    this.#silence = this.#followed.driver.clock.setTimer(MAX_SILENCE_MS, () => this.#onSilence());
+  }
+
+  async #apply(update: Update): Promise<void> {
+    const { snapshot, patches } = update;
     const { definition, name, driver } = this.#followed;
     const pause = (): Promise<void> => driver.sleep(1);
     const restored = async (text: string): Promise<ObjectState> => {
@@ -108,24 +136,38 @@ export class ServedFollower implements ObjectFollower {
       return definition.migrate === undefined ? state.asCurrentVersion() : state;
     };
     const hasChanged = snapshot !== "" || patches.length > 0;
-    if (!hasChanged && this.isCurrent && position === this.position) return;
     if (hasChanged) {
-      const copy = snapshot === "" ? this.#copy! : await restored(snapshot);
-      this.#removeNewFields?.();
-      this.#copy = copy;
-      for (const patch of patches) copy.applyPatch(patch);
-      this.#mark = markOf({ version: this.#ownersVersion, digest: copy.digest });
-      // During a deploy, views get the fields that they expect. The owner's patches apply only without them.
-      this.#removeNewFields = copy.addFields()?.undo;
+      const copy = this.#patch(snapshot === "" ? this.#copy! : await restored(snapshot), patches);
       // `migrate` is any function of the whole state, so it runs again until a newer server owns the object.
       this.state = (
         copy.isCurrent || !definition.canConstruct ? copy : await copy.migratedInSlices(pause)
       ).view;
     }
+    this.#advance(update, hasChanged);
+  }
+
+  #patch(copy: ObjectState, patches: readonly string[]): ObjectState {
+    this.#removeNewFields?.();
+    this.#copy = copy;
+    for (const patch of patches) copy.applyPatch(patch);
+    this.#mark = markOf({ version: this.#ownersVersion, digest: copy.digest });
+    // During a deploy, views get the fields that they expect. The owner's patches apply only without them.
+    this.#removeNewFields = copy.addFields()?.undo;
+    return copy;
+  }
+
+  #advance({ calls, position }: Update, hasChanged: boolean): void {
+    if (!hasChanged && this.isCurrent && position === this.position) return;
     for (const [origin, sequence] of calls) this.#lastCalls.set(origin, sequence);
     this.position = position;
     this.isCurrent = true;
     this.#onChange();
+  }
+
+  #fail(error: unknown): void {
+    this.error = error as Error;
+    this.#onSilence();
+    this.close();
   }
 
   #onSilence(): void {

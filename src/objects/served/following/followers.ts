@@ -6,10 +6,32 @@ import { isOutdatedFollower, outdatedFollower } from "../../compat/served/old-fo
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { answerOf, BEAT_MS, type Cursor, cursorOf, markOf, MAX_CALLERS, type Update } from "./wire.ts";
+import {
+  answerOf,
+  BEAT_MS,
+  type Cursor,
+  cursorBytes,
+  cursorOf,
+  markOf,
+  MAX_CALLERS,
+  placeOf,
+  type Update,
+} from "./wire.ts";
 
 /** A follower that lags by more than this, and by more than the state's size, gets a snapshot. */
 const MIN_KEPT_LENGTH = 32 * 1024;
+/** A standing request ends after so many updates, which bounds what a slow follower is sent, or after a beat's time. */
+const MAX_UPDATES = 32;
+
+interface Waiting {
+  /** After the updates that were sent. */
+  readonly cursor: Cursor;
+  readonly updatesLeft: number;
+  readonly askedAt: Millis;
+}
+
+const fromOf = ({ mark, position, isStanding }: Cursor): string | undefined =>
+  isStanding ? placeOf(mark, position) : undefined;
 
 interface Entry {
   /** Of the state before the patch. */
@@ -26,7 +48,7 @@ export class Followers {
   readonly #unpin: () => void;
   /** The last ones may be uncommitted. */
   readonly #entries: Entry[] = [];
-  readonly #waiting = new Map<CallTask, Cursor>();
+  readonly #waiting = new Map<CallTask, Waiting>();
   #length = 0;
   /** Of the state after all entries. */
   #mark: string;
@@ -46,10 +68,20 @@ export class Followers {
   resumes(task: CallTask): boolean {
     const cursor = cursorOf(task.args!);
     this.#wasAsked = true;
-    if (cursor.position !== this.#object.store.position) return this.#answer(task, cursor);
+    const waiting = { cursor, updatesLeft: cursor.isStanding ? MAX_UPDATES : 1, askedAt: this.#now };
+    if (cursor.position !== this.#object.store.position) return this.#answer(task, waiting);
     if (this.#indexOf(cursor) < 0) return false;
-    this.#waiting.set(task, cursor);
+    this.#waiting.set(task, waiting);
     return true;
+  }
+
+  /** A repeated request has the follower's present cursor, and so tells of an update that it has missed. */
+  onRepeated(task: CallTask): void {
+    const waiting = this.#waiting.get(task);
+    if (waiting === undefined || task.request.args === null) return;
+    const cursor = cursorOf(task.request.args);
+    if (cursor.position !== waiting.cursor.position)
+      this.#answer(task, { ...waiting, cursor, updatesLeft: 1 });
   }
 
   /** Of the calls that have ended. It must not leave before they are committed. */
@@ -59,7 +91,7 @@ export class Followers {
     if (isOutdatedFollower(cursor, format)) return outdatedFollower();
     const calls = this.#callsSince({ ...cursor, position: 0 }, position);
     const snapshot = await state.snapshotInSlices(() => this.#object.host.caller.driver.sleep(1));
-    return answerOf({ snapshot, patches: [], calls, position });
+    return answerOf({ snapshot, patches: [], calls, position, from: fromOf(cursor) });
   }
 
   onPatch(patch: string, position: number): void {
@@ -78,9 +110,15 @@ export class Followers {
 
   /** Answers all that wait. */
   onCommitted(): void {
-    this.#answeredAt = this.#object.host.caller.driver.clock.now();
-    const behind = [...this.#waiting].flatMap(([task, cursor]) => (this.#answer(task, cursor) ? [] : [task]));
-    this.#waiting.clear();
+    this.#answeredAt = this.#now;
+    const behind: CallTask[] = [];
+    for (const [task, waiting] of this.#waiting) {
+      if (this.#answer(task, waiting)) continue;
+      const from = fromOf(waiting.cursor);
+      if (from !== undefined) task.args = cursorBytes(from, true);
+      this.#waiting.delete(task);
+      behind.push(task);
+    }
     if (behind.length > 0) this.#object.retry(behind);
   }
 
@@ -100,14 +138,30 @@ export class Followers {
       : this.#entries.findLastIndex((entry) => entry.mark === mark);
   }
 
-  #answer(task: CallTask, cursor: Cursor): boolean {
-    const { position } = this.#object.store;
+  get #now(): Millis {
+    return this.#object.host.caller.driver.clock.now();
+  }
+
+  #answer(task: CallTask, { cursor, updatesLeft, askedAt }: Waiting): boolean {
+    const { store, host, queue } = this.#object;
+    const { position } = store;
     const from = this.#indexOf(cursor);
     if (from < 0 || !(cursor.position <= position)) return false;
     const committed = this.#entries.slice(from).filter((entry) => entry.position <= position);
     const patches = committed.map(({ patch }) => patch);
     const calls = this.#callsSince(cursor, position);
-    this.#object.queue.settle(task, answerOf({ snapshot: "", patches, calls, position }));
+    const hasMore = updatesLeft > 1 && this.#now - askedAt < BEAT_MS;
+    const answer = answerOf({ snapshot: "", patches, calls, position, from: fromOf(cursor), hasMore });
+    if (hasMore) {
+      const mark = this.#entries[from + committed.length]?.mark ?? this.#mark;
+      const next = { mark, position, wantsCalls: cursor.wantsCalls, isStanding: true };
+      this.#waiting.set(task, { cursor: next, updatesLeft: updatesLeft - 1, askedAt });
+      this.#wasAsked = true;
+      host.answer(task.from, task.request.number, answer);
+    } else {
+      this.#waiting.delete(task);
+      queue.settle(task, answer);
+    }
     return true;
   }
 
@@ -123,7 +177,7 @@ export class Followers {
   async #beat(): Promise<void> {
     if (!this.#wasAsked && this.#waiting.size === 0) return this.close();
     // A commit has told them as much. The margin leaves them time to ask again before the next beat.
-    const left = this.#answeredAt + BEAT_MS - this.#object.host.caller.driver.clock.now();
+    const left = this.#answeredAt + BEAT_MS - this.#now;
     this.#wasAsked = false;
     if (left > BEAT_MS / 2) return void (this.#timer = this.#nextBeat(left));
     const isCurrent = await this.#object.confirm(this.#loaded);

@@ -1,4 +1,4 @@
-/** What followers and owners exchange. A follower asks with its cursor, and waits for the next update. */
+/** What followers and owners exchange. A follower asks with its cursor, and waits for the next updates. */
 import { type Answer, bytesOfText, textOf, writeText } from "../../../api/objects/messages.ts";
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { ObjectState } from "../../classes/object-state.ts";
@@ -10,6 +10,9 @@ export const BEAT_MS = 4_000;
 export const MAX_CALLERS = 4_096;
 /** Begins the text after the patches that names them. No patch begins so. */
 const CALLS = "@";
+/** Begin the last text of an answer to a standing request, which is its `from`: more answers follow, or none. */
+const MORE = "+";
+const LAST = "=";
 
 export interface Cursor {
   /** From `markOf`; empty without a state. */
@@ -17,6 +20,8 @@ export interface Cursor {
   readonly position: number;
   /** Whether the update is to have `calls`. */
   readonly wantsCalls: boolean;
+  /** Whether the request may stay open for several updates. */
+  readonly isStanding: boolean;
 }
 
 export interface Update {
@@ -26,25 +31,37 @@ export interface Update {
   /** Of the calls since the cursor.  */
   readonly calls: readonly (readonly [origin: string, sequence: number])[];
   readonly position: number;
+  /** For a standing request: the cursor that it continues, from `placeOf`. An earlier update may have been lost. */
+  readonly from?: string | undefined;
+  /** The request stays open. */
+  readonly hasMore?: boolean;
 }
 
 /** Names a state by its history, and so means the same at every owner. */
 export const markOf = ({ version, digest }: Pick<ObjectState, "version" | "digest">): string =>
   `${version}.${digest}`;
 
-export const cursorBytes = (mark: string, position: number): Uint8Array =>
-  bytesOfText(`${mark} ${position} calls`);
+export const placeOf = (mark: string, position: number): string => `${mark} ${position}`;
+
+export const cursorBytes = (place: string, isStanding: boolean): Uint8Array =>
+  bytesOfText(isStanding ? `${place} calls standing` : `${place} calls`);
 
 export function cursorOf(bytes: Uint8Array): Cursor {
-  const [mark = "", position, calls] = textOf(bytes).split(" ");
-  return { mark, position: Number(position), wantsCalls: calls !== undefined };
+  const [mark = "", position, calls, standing] = textOf(bytes).split(" ");
+  return {
+    mark,
+    position: Number(position),
+    wantsCalls: calls !== undefined,
+    isStanding: standing !== undefined,
+  };
 }
 
-export function answerOf({ snapshot, patches, calls, position }: Update): Answer {
+export function answerOf({ snapshot, patches, calls, position, from, hasMore }: Update): Answer {
   const writer = new ByteWriter();
   writer.bytes(bytesOfText(snapshot));
   for (const patch of patches) writeText(writer, patch);
   if (calls.length > 0) writeText(writer, CALLS + JSON.stringify(calls));
+  if (from !== undefined) writeText(writer, (hasMore === true ? MORE : LAST) + from);
   return { kind: "returned", body: writer.finish(), position };
 }
 
@@ -53,6 +70,10 @@ export function updateOf({ body, position = 0 }: Answer): Update {
   const snapshot = textOf(reader.bytes());
   const patches: string[] = [];
   while (reader.remaining > 0) patches.push(textOf(reader.bytes()));
-  const calls = patches.at(-1)?.startsWith(CALLS) === true ? patches.pop()!.slice(CALLS.length) : "[]";
-  return { snapshot, patches, calls: JSON.parse(calls) as Update["calls"], position };
+  const take = (sign: string): string | undefined =>
+    patches.at(-1)?.startsWith(sign) === true ? patches.pop()!.slice(sign.length) : undefined;
+  const hasMore = patches.at(-1)?.startsWith(MORE) === true;
+  const from = take(hasMore ? MORE : LAST);
+  const calls = JSON.parse(take(CALLS) ?? "[]") as Update["calls"];
+  return { snapshot, patches, calls, position, from, hasMore };
 }

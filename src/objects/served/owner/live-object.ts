@@ -83,6 +83,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   add(task: Task): void {
     const open = this.queue.add(task);
     if (open?.kind === "call") this.runner.breakCircle(open);
+    if (open?.kind === "call" && open !== task) this.followers?.onRepeated(open);
     this.resume();
   }
 

@@ -42,7 +42,7 @@ export interface CallTask extends Queued, CallIdentity {
   /** The latest copy and its sender, which gets the answer. */
   request: Request;
   from: string;
-  readonly args: Uint8Array | null;
+  args: Uint8Array | null;
   readonly deadline: Millis;
   /** It has run here, and its commit has not been confirmed. */
   hasRun: boolean;

@@ -1,0 +1,54 @@
+/** Requests of followers that stay open for several updates, in virtual time. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ACCESS } from "../../classes/access.ts";
+import { RequestSender } from "../caller/requests.ts";
+import { ServerHost } from "../owner/host.ts";
+import { play, type Room } from "../room.testkit.ts";
+
+type Scene = Parameters<Parameters<typeof play>[0]>[0];
+
+async function following({ db, serve, until }: Scene) {
+  await serve();
+  const { call } = db.rooms.get("room");
+  const follower = db.rooms[ACCESS]().follow("room", () => undefined);
+  await until("it is loaded", () => follower.isCurrent);
+  await call.say("first");
+  await until("it has the first", () => follower.position === 1);
+  return { call, follower, texts: () => (follower.state as Room).texts() };
+}
+
+/** The answer to a call comes just before its update. */
+function loseNextUpdate(): void {
+  const original = Reflect.get(ServerHost.prototype, "answer");
+  const answer = vi.spyOn(ServerHost.prototype, "answer");
+  onTestFinished(() => answer.mockRestore());
+  answer.mockImplementationOnce(original).mockImplementationOnce(() => undefined);
+}
+
+test(
+  "a follower asks once for 32 updates",
+  play(async (scene) => {
+    const { call, texts } = await following(scene);
+    const send = vi.spyOn(RequestSender.prototype, "send");
+    onTestFinished(() => send.mockRestore());
+    for (let count = 0; count < 70; count++) await call.say("a");
+    await scene.until("it has all", () => texts().length === 71);
+    expect(send.mock.calls.filter(([{ kind }]) => kind === "follow")).toHaveLength(2);
+  }),
+);
+
+test.each([
+  { revealedBy: "the next one", later: ["b"], wait: 100 },
+  { revealedBy: "the repeated request", later: [], wait: 800 },
+])("a lost update is revealed by $revealedBy", ({ later, wait }) =>
+  play(async (scene) => {
+    const { call, follower, texts } = await following(scene);
+    loseNextUpdate();
+    await call.say("a");
+    await scene.sleep(50);
+    expect(texts()).toEqual(["first"]);
+    for (const text of later) await call.say(text);
+    await scene.sleep(wait);
+    expect([texts(), follower.error]).toEqual([["first", "a", ...later], null]);
+  })(),
+);
