@@ -6,7 +6,7 @@
  *             after some polls, if no entry is near
  *   polling ────────────────────────────────────────▶ watching
  *      ▲                                                  │
- *      └──────────────────────────────────────────────────┘ an entry is due, the index has changed, or may have
+ *      └──────────────────────────────────────────────────┘ an entry is due, the index has changed, or the watch fails
  * ```
  */
 import { isTransient, newWaits } from "../../../client/watch/waiting.ts";
@@ -23,8 +23,6 @@ const POLLS_BEFORE_WATCH = 8;
 const NEAR_MS = 2_000;
 /** In case this clock drifts from the cluster's, or that one leaps. */
 const MAX_WATCH_MS = 60_000;
-/** One before the watch, and one when it has started. Any further attempt has a cause. */
-const READS_PER_WATCH = 2;
 
 export class DueSearch {
   readonly #host: IndexedHost;
@@ -72,16 +70,24 @@ export class DueSearch {
 
   #watch(): void {
     const { caller, dueIndex } = this.#host;
-    const waits = (this.#waits = newWaits(caller.driver));
-    let attempts = 0;
+    // Later, since the watch is in the middle of a step.
+    const stop = (): void => queueMicrotask(() => (this.#waits === waits ? this.stopWatching() : undefined));
+    const waits: KeyWaits = newWaits(
+      caller.driver,
+      (events) => {
+        if (events.length > 0) stop();
+        return [];
+      },
+      (_group, isLive) => (isLive ? undefined : stop()),
+    );
+    this.#waits = waits;
     waits.wait({
       keys: [dueIndex.key],
       line: null,
       timeout: MAX_WATCH_MS,
       // The polls that follow a failure report it.
-      attempt: (tried) =>
-        ++attempts > READS_PER_WATCH ? tried(null) : void this.#untilNext().then(tried, () => tried(null)),
-      ended: () => (this.#waits === waits ? this.stopWatching() : undefined),
+      attempt: (tried) => void this.#untilNext().then(tried, () => tried(null)),
+      ended: stop,
     });
   }
 
