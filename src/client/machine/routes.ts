@@ -1,7 +1,7 @@
 /** Which shard a call goes to, and which node should be asked. */
 import type { KeyspaceInfo, ShardInfo } from "../../api/keyspaces.ts";
 import type { Topology } from "../../api/transport.ts";
-import { binaryString } from "../../core/bytes.ts";
+import { binaryStringOfPart } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
 import { homeOfKey, shardOfKey } from "../../core/placement/layout.ts";
@@ -90,7 +90,7 @@ export class Routes {
   #keyspaceOf(key: Uint8Array): string {
     const colon = key.indexOf(COLON);
     if (colon > 0) {
-      const name = binaryString(key.subarray(0, colon));
+      const name = binaryStringOfPart(key, 0, colon);
       if (this.#keyspaces.has(name)) return name;
     }
     return DEFAULT_KEYSPACE;
@@ -130,7 +130,7 @@ export class Routes {
   #asDeclared(placed: PlacedKey): PlacedKey {
     if (placed.keyspace !== null) return placed;
     const { key } = placed;
-    const keyspace = binaryString(key.subarray(0, Math.max(0, key.indexOf(COLON))));
+    const keyspace = binaryStringOfPart(key, 0, Math.max(0, key.indexOf(COLON)));
     return this.#declared.has(keyspace) ? { keyspace, key } : placed;
   }
 

@@ -81,7 +81,7 @@ interface Placed {
 }
 
 export function shardOfKey({ shards, layout }: Placed, key: Uint8Array): number {
-  if (layout === undefined) return shardOfSlot(hashSlot(key), shards);
+  if (layout === undefined) return shards === 1 ? 0 : shardOfSlot(hashSlot(key), shards);
   return shardAt(layout, layout.bySlot === true ? nameOfSlot(hashSlot(key)) : binaryString(key));
 }
 

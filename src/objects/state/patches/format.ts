@@ -105,8 +105,8 @@ export function* snapshotText(
     }
     if (pieces.length >= VALUES_PER_STEP) yield flush(pieces, done);
   }
-  const header = JSON.stringify({ format, version, fields, nextId, digest });
-  return `${header.slice(0, -1)},"parts":[${done.join("")}${pieces.join("")}]]}`;
+  const header = `"format":${format},"version":${version},"fields":${JSON.stringify(fields)},"nextId":${nextId}`;
+  return `{${header},"digest":"${digest}","parts":[${done.join("")}${pieces.join("")}]]}`;
 }
 
 function flush(pieces: string[], done: string[]): number {
