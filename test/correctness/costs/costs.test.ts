@@ -129,7 +129,9 @@ async function measureAll(meter: Meter): Promise<Table> {
     authenticate: () => ({ id: "ada" }),
     objects: { owned: { expose: ["add"], allow: () => true, view: ({ count }) => ({ count }) } },
   });
-  const page = Object.assign(new RawPage(meter, app), { keyspace: "owned" });
+  const until = (_what: string, holds: () => unknown): Promise<void> =>
+    meter.sleepUntil(() => holds() === true);
+  const page = Object.assign(new RawPage({ until }, app), { keyspace: "owned" });
   page.send({ ...HELLO, token: "ada" });
   await page.open();
   let acknowledged = 0;

@@ -93,7 +93,7 @@ export class Meter extends ClientStory {
     return costsBy((column) => (column === "entries" || column === "records" ? costs[column] : NaN));
   }
 
-  async until(_what: string, holds: () => boolean): Promise<void> {
+  async sleepUntil(holds: () => boolean): Promise<void> {
     while (!holds()) await this.sleep(1);
   }
 
