@@ -272,11 +272,6 @@ export class ByteReader {
     }
   }
 
-  skip(length: number): void {
-    this.#need(length);
-    this.#offset += length;
-  }
-
   /** `length` raw bytes as a view into the source, not a copy. */
   raw(length: number): Uint8Array {
     this.#need(length);

@@ -80,8 +80,9 @@ export class Session {
     this.acknowledged = acknowledged;
     // A reply that was written out of order stays until those before it have gone.
     for (const reader = this.#replies(); reader.remaining > 0 && reader.varint() < acknowledged;) {
-      reader.skip(reader.varint());
-      this.#offset = reader.offset;
+      // Skips it, at less cost than a view.
+      reader.binary();
+      this.#offset = this.#record.length - reader.remaining;
     }
     return true;
   }
@@ -123,8 +124,6 @@ export class Session {
   }
 
   #replies(): ByteReader {
-    const reader = new ByteReader(this.#record);
-    reader.skip(this.#offset);
-    return reader;
+    return new ByteReader(restOf(this.#record, this.#offset));
   }
 }
