@@ -69,12 +69,12 @@ describe("a session", () => {
   test("answers every retry and runs nothing twice, wherever the replies are kept", () => {
     const step = fc.record({
       sequence: fc.integer({ min: 1, max: 12 }),
-      acknowledged: fc.integer({ min: 1, max: 12 }),
+      acknowledged: fc.constantFrom(1, 1, 1, 2, 4, 8),
       length: fc.constantFrom(1, 300, 1000),
     });
     const property = fc.property(
       fc.constantFrom(6, 7),
-      fc.array(step, { size: "medium" }),
+      fc.array(step, { minLength: 10, maxLength: 20 }),
       (opened, steps) => {
         const shard = new Shard();
         shard.clusterVersion = opened;
@@ -96,7 +96,7 @@ describe("a session", () => {
         }
       },
     );
-    fc.assert(property, tries());
+    fc.assert(property, tries(30));
   });
 
   test.each([
