@@ -136,8 +136,17 @@ export class Dispatcher implements Server {
     if (this.refusesGrowth && mayGrow(command)) return OUT_OF_MEMORY;
     if (command.access === "write") this.refusesGrowth = false;
     const started = this.records.perform(command, args);
+    if (command.undeclaredKeys !== undefined && this.#scope.isKeyGroup === true)
+      return this.#notingLack(started);
     if (!command.pairs || protocol === 3) return started;
     return isTask(started) ? inResp2(started) : flattened(started);
+  }
+
+  /** SORT finds out only as it runs which keys its patterns name. */
+  *#notingLack(started: Reply | Task<Reply>): Task<Reply> {
+    const reply = isTask(started) ? yield* started : started;
+    if (reply === NOT_HERE) this.lacksKeys = true;
+    return reply;
   }
 
   mayCall(words: readonly Value[]): boolean | Failure {

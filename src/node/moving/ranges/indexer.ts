@@ -15,8 +15,13 @@ const RUN_BYTES = 16 * 1024 * 1024;
 /** The size of one command. */
 const BATCH = { packs: 1000, bytes: 128 * 1024 } as const;
 
-/** Indexes a run of keys. Returns 0 if none was left, and null if the source awaits `.slot-order`. */
-export function* indexRun(source: GroupId, step: number, wanted: string): BackgroundTask<number | null> {
+/** Indexes a run of keys, unless it has to stop. Returns 0 if none was left, and null if the source awaits `.slot-order`. */
+export function* indexRun(
+  source: GroupId,
+  step: number,
+  wanted: string,
+  mustStop: () => boolean,
+): BackgroundTask<number | null> {
   const [progress] = yield* askUntilAnswered<IndexProgress>(source, ".slot-begin", step, wanted);
   if (progress === null || progress === 0) return progress;
   const [id, lowest, unread] = progress;
@@ -24,6 +29,7 @@ export function* indexRun(source: GroupId, step: number, wanted: string): Backgr
   let next = unread;
   let bytes = 0;
   do {
+    if (mustStop()) return 1;
     const [page] = yield* paced(askUntilAnswered<ListedKeys>(source, ".slot-list", next));
     for (const key of keysOfPack(page[1])) packer.add(key);
     bytes += page[1].length;

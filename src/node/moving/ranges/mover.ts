@@ -84,18 +84,19 @@ export function* takeStep(
     const purge = untilDone(groups[move.source]!, ".range-purge", step);
     yield* resharding === undefined ? purge : paced(purge);
   } else {
+    // Indexing and copying ahead may take minutes, so they give the step up for a flush.
+    const isFlushWaiting = (): boolean => (node.table().keyspace(name)?.layout?.flushes.length ?? 0) > 0;
     const isShort = !hasRoomFor(groups[move.target]!);
     const room = isShort
       ? "full"
       : yield* bySlot
-          ? prepareSlots(keyspace, clusterVersion)
+          ? prepareSlots(keyspace, clusterVersion, isFlushWaiting)
           : roomAt(groups[move.target]!, ".range-expect");
     if (room === "unknown") return yield* sleep(RETRY_MS);
     if (hasGrown) yield* warnHomes(keyspace, move);
-    const isFlushWaiting = (): boolean => (node.table().keyspace(name)?.layout?.flushes.length ?? 0) > 0;
     const mustStop = (): boolean => isFlushWaiting() || !hasRoomFor(groups[move.target]!);
     const transfer = transferOf(node, keyspace, move);
-    const wanted = room === "full" ? NO_SLICE : yield* nextSlice(transfer, move, mustStop);
+    const wanted = room !== "enough" ? NO_SLICE : yield* nextSlice(transfer, move, mustStop);
     const isGivenUp = yield* moveSlice(keyspace, transfer, wanted);
     if (!isGivenUp) return undefined;
     if (resharding !== undefined && !isFlushWaiting()) yield* sleep(FULL_RETRY_MS);
@@ -179,7 +180,11 @@ function* roomAt(...question: Parameters<typeof ask>): BackgroundTask<Room> {
 }
 
 /** Has the source index its keys by slot, and asks last whether the target has room. */
-function* prepareSlots(keyspace: RangedKeyspace, clusterVersion: number): BackgroundTask<Room> {
+function* prepareSlots(
+  keyspace: RangedKeyspace,
+  clusterVersion: number,
+  mustStop: () => boolean,
+): BackgroundTask<Room | "stopped"> {
   const { shards, groups, layout } = keyspace;
   const { source, target } = layout.move!;
   const order = (shard: number): Parameters<typeof ask> => {
@@ -187,16 +192,17 @@ function* prepareSlots(keyspace: RangedKeyspace, clusterVersion: number): Backgr
     return [groups[shard]!, ".slot-order", from, to];
   };
   // A listing would lack a key whose removal is then lost in a failover.
-  const index = clusterVersion >= SINCE.slotPacks && !mayLoseWrites(keyspace) ? indexRun : indexPage;
+  const index: typeof indexRun =
+    clusterVersion >= SINCE.slotPacks && !mayLoseWrites(keyspace) ? indexRun : indexPage;
   const addKeys = (): BackgroundTask<number | null> =>
-    index(groups[source]!, layout.step, lowestLeaving(layout, shards));
+    index(groups[source]!, layout.step, lowestLeaving(layout, shards), mustStop);
   let left = yield* addKeys();
   if (left === null) {
     // Nothing can be indexed on a full disk: the step is given up, so that a flush can follow.
     const room = yield* roomAt(...order(source));
     if (room !== "enough") return room;
   }
-  while (left !== 0) left = yield* addKeys();
+  for (; left !== 0; left = yield* addKeys()) if (mustStop()) return "stopped";
   return yield* roomAt(...order(target));
 }
 

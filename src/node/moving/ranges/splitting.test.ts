@@ -220,6 +220,38 @@ test("a flush does not wait for collections that are being copied ahead, and lea
   expect(story.stored()).toEqual([0, 0]);
 });
 
+test("a flush does not wait for the index of a split", () => {
+  const story = new Split();
+  story.fill(4500);
+  const { context } = story.cluster.hosts.find(({ node }) => node!.running!.context.leadsSystemGroup())!.node!
+    .running!;
+  const askShard = context.askShard.bind(context);
+  let pages = 0;
+  context.askShard = (...asked) => {
+    const isListing = asked[1].spec.name === ".slot-list";
+    pages += Number(isListing);
+    context.clock.setTimer(isListing ? 500 : 0, () => askShard(...asked));
+  };
+  story.alter(2);
+  story.until("the first page", () => pages === 1);
+  expect([story.at(0, ".flush"), pages]).toEqual(["OK", 1]);
+  story.fill(50);
+  story.reshard(2);
+  expect(story.at(0, ".scan", "", "100", "", "")).toHaveProperty("1.length", 50);
+});
+
+test("a script whose SORT reads keys of its group by a pattern is undone and repeated while they move", () => {
+  const story = new Split();
+  const used = story.fillLastGroup().slice(0, 20);
+  const list = `k:{${used[0]}}`;
+  story.do("n1", `rpush ${list} ${used.map((key) => key.slice(2)).join(" ")}`);
+  const source = "redis.call('incr',KEYS[1]..'n')return#redis.call('sort',KEYS[1],'get','k:*->n')";
+  const asked: Asked[] = [];
+  story.reshard(2, () => void asked.push(story.ask("n2", `eval ${source} 1 ${list}`)));
+  expect(new Set(story.answers(asked))).toEqual(new Set([20]));
+  expect(story.do("n1", `get ${list}n`)).toBe(`${asked.length}`);
+});
+
 test("a flush inside a transaction waits for a split, and reaches the new shards", () => {
   const story = new Split();
   story.fill(50);
