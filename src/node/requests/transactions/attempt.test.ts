@@ -21,6 +21,7 @@ function stepsOfRefusedAttempt(): { readonly type: string; readonly answer: Step
   const commit = {
     transaction: { kind: "transaction", calls, watched: [] },
     groupOf: ({ key }: DatabaseKey) => Number(String.fromCharCode(...key)) as GroupId,
+    isApart: () => false,
     groups,
     decider: groups[2]!,
     deadline: 5000,
