@@ -187,6 +187,8 @@ export const SINCE = {
   deliveries: 7,
   /** Short replies lie in the record of their session. */
   inlineReplies: 7,
+  /** Nodes report that they are saturated, so the leaders of a keyspace can stay together until then. */
+  saturation: 7,
   /** A followed backup goes on with copies of shards whose changes no journal has. */
   shardCopies: 7,
   /** `.hrange`, by which served objects read their tables. */

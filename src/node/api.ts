@@ -91,6 +91,8 @@ export interface CallOptions {
    * after an unknown outcome. A session's operations lie in, or are decided by, the shard of its token.
    */
   readonly envelope?: Envelope;
+  /** The caller sends to the shard's leader wherever that is, so the request does not keep the leader here. */
+  readonly isDirect?: boolean;
   /** For `executeOn`: a monitoring request, excluded from throughput and latency metrics. */
   readonly unmetered?: boolean;
   /** The caller's span, in the W3C format. Ignored if it is malformed, or tracing is off. */

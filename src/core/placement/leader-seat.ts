@@ -70,13 +70,17 @@ export interface SeatDecision extends Omit<LeaderChoice, "reason"> {
   readonly rates: ReadonlyMap<NodeId, number>;
 }
 
-type Look = Omit<LeaderView, "rates">;
+/** The origin of requests whose clients send to the leader, wherever it is. No node has this id. */
+export const DIRECT = 0 as NodeId;
+
+type Look = Omit<LeaderView, "rates" | "directRate" | "staysApart">;
 
 export class LeaderSeat {
   readonly #rules: SeatRules;
   #leadership: Leadership | null = null;
   /** When this node last gave the leadership away because of requests, and which cool-down it had kept. */
   #gave: { readonly at: Millis; readonly coolDown: Millis } | null = null;
+  #apartUntil: Millis = -Infinity;
 
   constructor(rules: SeatRules = SEAT_RULES) {
     this.#rules = rules;
@@ -87,8 +91,14 @@ export class LeaderSeat {
     const leadership = (this.#leadership ??= new Leadership(now, view.self, this.#rules.halfLife));
     leadership.rates.add(now, counts);
     const rates = leadership.rates.rates();
+    const directRate = rates.get(DIRECT) ?? 0;
+    if (rates.delete(DIRECT)) rates.set(view.self, (rates.get(view.self) ?? 0) + directRate);
     if (view.isDisplaced === true) leadership.heldAt = null;
-    const choice = this.#linger(now, leadership, chooseLeader({ rates, ...view }, this.#rules));
+    const staysApart = now < this.#apartUntil;
+    const chosen = chooseLeader({ rates, directRate, staysApart, ...view }, this.#rules);
+    const isIdle = chosen.costs.size === 0 && now - leadership.ledSince >= MIN_WINDOW_MS;
+    if (isIdle || (view.siblings?.saturated.size ?? 0) > 0) this.#apartUntil = -Infinity;
+    const choice = this.#linger(now, leadership, chosen);
     if (!isSame(choice, leadership.choice)) leadership.since = now;
     leadership.choice = choice;
     const restsUntil =
@@ -113,6 +123,14 @@ export class LeaderSeat {
   /** Records a completed transfer that was influenced by requests. */
   gaveAway(now: Millis): void {
     this.#gave = { at: now, coolDown: this.#coolDown(now) };
+  }
+
+  /**
+   * The next leadership here does not join its siblings, until it is idle, a node is saturated, or that is
+   * forgotten. It is for one that an operator places, or that comes back from them.
+   */
+  keepApart(now: Millis): void {
+    this.#apartUntil = now + this.#rules.forgotten;
   }
 
   /** Records that this node is not the leader. */
@@ -149,10 +167,11 @@ type Chosen = Omit<LeaderChoice, "reason"> & { readonly reason: SeatReason };
 
 /**
  * Whether the choice is unchanged. A node chosen for its requests may lag briefly without restarting the
- * wait; the preferred node must be fit throughout.
+ * wait; the preferred node must be fit throughout. A saturated node spreads to one node after the other.
  */
 const isSame = (one: Chosen, other: Chosen): boolean =>
-  one.ideal === other.ideal && (one.node === other.node || one.costs.size > 0);
+  (one.reason === "spread" && other.reason === "spread") ||
+  (one.ideal === other.ideal && (one.node === other.node || one.costs.size > 0));
 
 /** One uninterrupted leadership of this node. */
 class Leadership {
@@ -204,7 +223,7 @@ class DecayingRates {
   }
 
   /** Events per second, by node. */
-  rates(): ReadonlyMap<NodeId, number> {
+  rates(): Map<NodeId, number> {
     const seconds = Math.max(this.#time, MIN_WINDOW_MS) / 1000;
     return new Map([...this.#sums].map(([node, sum]) => [node, sum / seconds]));
   }

@@ -90,7 +90,7 @@ const INQUIRY_MS = 1500;
 
 export interface AdministrationParts {
   readonly deadlines: Pick<Deadlines, "watch" | "answered">;
-  readonly leaderships: Pick<Leaderships, "describe">;
+  readonly leaderships: Pick<Leaderships, "describe" | "onManualTransfer">;
 
   readonly ranges: Pick<RangeKeeper, "onTraffic">;
 }
@@ -460,8 +460,12 @@ export class Administration {
 
   #decide(replica: OrderedReplica, remote: Decided, done: (result: CatalogResult) => void): void {
     if (remote.type === "transfer") {
-      if (remote.to === this.#node.self) done({ ok: true, detail: "it leads already" });
-      else transferAsAsked(replica, remote.to, (node) => this.#node.transport.isUp(node), done);
+      const moved = (result: CatalogResult): void => {
+        if (result.ok) this.#parts.leaderships.onManualTransfer(remote.group, remote.to);
+        done(result);
+      };
+      if (remote.to === this.#node.self) moved({ ok: true, detail: "it leads already" });
+      else transferAsAsked(replica, remote.to, (node) => this.#node.transport.isUp(node), moved);
       return;
     }
     if (remote.type === "range-traffic") {

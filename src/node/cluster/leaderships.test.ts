@@ -5,6 +5,8 @@ import { PEER_VERSION } from "../../core/world.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { LeadershipInfo } from "../../api/status.ts";
 import { type ExplainedLeader, explainLeaders } from "../report/explain-leader.ts";
+import { SEAT_RULES } from "../../core/placement/leader-seat.ts";
+import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../sim/world/network-faults.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
@@ -52,7 +54,12 @@ function explained(story: Story, host: string): readonly ExplainedLeader[] {
 const isSpread = (story: Story) => [...leading(story)].sort().join() === "2,3,3";
 
 /** Closed loops of increments on all shards through one node, until stopped. Counts what was acknowledged. */
-function load(story: Story, host: string, command: "incr" | "get" = "incr") {
+function load(
+  story: Story,
+  host: string,
+  command: "incr" | "get" = "incr",
+  pause = command === "get" ? 25 : 150,
+) {
   const counted = { acknowledged: new Map<string, number>(), refused: [] as string[], stopped: false };
   const node = story.host(host).node!;
   for (const key of keysOf(story)) {
@@ -62,7 +69,7 @@ function load(story: Story, host: string, command: "incr" | "get" = "incr") {
         if (reply instanceof Error || (typeof reply !== "number" && command === "incr"))
           counted.refused.push(JSON.stringify(reply));
         else counted.acknowledged.set(key, (counted.acknowledged.get(key) ?? 0) + 1);
-        story.cluster.scheduler.after(command === "get" ? 25 : 150, again);
+        story.cluster.scheduler.after(pause, again);
       });
     };
     again();
@@ -221,12 +228,101 @@ describe("requests through one node", () => {
     ]);
   });
 
-  test("with even traffic, leaders stay spread, and return after a failure", () => {
+  test("with light and even traffic, leaders stay spread", () => {
     const story = new Story();
     story.pass(10_000);
     const before = leading(story);
-    for (const host of ["n1", "n2", "n3"]) load(story, host);
+    for (const host of ["n1", "n2", "n3"]) load(story, host, "incr", 1000);
     story.pass(20_000);
     expect(leading(story)).toEqual(before);
+  });
+});
+
+describe("the shards of one keyspace", () => {
+  const SIBLINGS = 4;
+  const rules = { ...SEAT_RULES, togetherRate: 20 };
+
+  function started(): Story {
+    const story = new Story({ defaultShards: SIBLINGS, peerVersion: PEER_VERSION, placement: { rules } });
+    story.pass(10_000);
+    expect(leading(story).sort()).toEqual([1, 1, 2]);
+    return story;
+  }
+
+  /** Eight writes a second to each shard, through the node that `through` names. */
+  function write(story: Story, through: (key: string) => SimulatedHost | undefined, isDirect: boolean): void {
+    for (const key of keysOf(story, "", SIBLINGS)) {
+      const again = (): void => {
+        through(key)?.node!.execute(commandCall("incr", key), { isDirect }, (reply) =>
+          expect(reply).toBeTypeOf("number"),
+        );
+        story.cluster.scheduler.after(250, again);
+      };
+      again();
+    }
+  }
+
+  const atLeaders = (story: Story): void => write(story, (key) => story.findLeader(key), true);
+  const moves = (story: Story): number =>
+    story.cluster.hosts.reduce(
+      (sum, { node }) => sum + node!.metrics().counters["leader_moves_requests_total"]!,
+      0,
+    );
+
+  test("share a leader until it is saturated, and again once the load has fallen", () => {
+    const story = started();
+    const home = story.cluster.hosts[leading(story).indexOf(2)]!;
+    atLeaders(story);
+    story.pass(7500);
+    expect(explained(story, "n1").map(({ text }) => text)).toContainEqual(
+      expect.stringContaining(`to ${home.name}, which leads most shards of the keyspace`),
+    );
+    story.pass(5000);
+    expect(leading(story).sort()).toEqual([0, 0, 4]);
+
+    home.busyShare = 0.9;
+    story.pass(12_000);
+    expect(leading(story).sort()).toEqual([1, 1, 2]);
+    // The relief is no reason to gather again.
+    home.busyShare = 0.5;
+    story.pass(40_000);
+    expect(moves(story)).toBe(4);
+
+    home.busyShare = 0.2;
+    story.pass(40_000);
+    expect(leading(story).sort()).toEqual([0, 0, 4]);
+  });
+
+  test("leave a saturated node, though all requests come through it", () => {
+    const story = started();
+    write(story, () => story.host("n2"), false);
+    expect(settled(story, "0,4,0", 12_000)).toBe("0,4,0");
+    story.host("n2").busyShare = 1;
+    story.pass(40_000);
+    expect(leading(story)).toEqual([1, 2, 1]);
+  });
+
+  test.each([
+    ["never leave clients that stay at their nodes", false, 0],
+    ["come back for good to typed clients that cannot follow", true, 4],
+  ])("%s", (_title, isDirect, expected) => {
+    const story = started();
+    const before = leading(story);
+    const hosts = new Map(keysOf(story, "", SIBLINGS).map((key) => [key, story.leaderOf(key)]));
+    write(story, (key) => hosts.get(key), isDirect);
+    story.pass(50_000);
+    expect([leading(story), moves(story)]).toEqual([before, expected]);
+  });
+
+  test("stay where an operator has put them", () => {
+    const story = started();
+    const { group } = explained(story, "n1")[0]!;
+    atLeaders(story);
+    story.pass(12_000);
+    const other = story.cluster.hosts[leading(story).indexOf(0)]!;
+    const request = { type: "transfer-leader", group: group as GroupId, to: other.name } as const;
+    expect(story.admin("n1", request)).toMatchObject({ ok: true });
+    story.pass(25_000);
+    expect(leading(story).sort()).toEqual([0, 1, 3]);
   });
 });

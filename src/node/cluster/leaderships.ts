@@ -4,9 +4,17 @@
  */
 import type { LeadershipInfo } from "../../api/status.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { Distance, LeaderCandidate, LeaderView } from "../../core/placement/leader-choice.ts";
+import {
+  type Distance,
+  type LeaderCandidate,
+  type LeaderView,
+  type Siblings,
+  sumOf,
+} from "../../core/placement/leader-choice.ts";
 import { LeaderSeat, type SeatDecision, type SeatRules } from "../../core/placement/leader-seat.ts";
 import { zoneDistance } from "../../core/placement/zones.ts";
+import { SINCE } from "../../core/versions.ts";
+import type { CatalogKeyspace } from "../catalog/state.ts";
 import type { NodeContext } from "../context.ts";
 import type { Elections } from "../replicas/log/elections.ts";
 import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
@@ -28,6 +36,14 @@ interface Seat {
 /** Transfers to preferred nodes per round; shards without requests can wait. */
 const MAX_TRANSFERS_TO_PREFERRED = 5;
 
+const MANUAL_TOPIC = "manual-leader";
+
+const MESSAGES = {
+  requests: "handing a leadership over to the node that receives most of its requests",
+  together: "handing a leadership over to the node that leads most shards of its keyspace",
+  spread: "handing a leadership over: this node is saturated",
+} as const;
+
 const NOTHING: ReadonlyMap<NodeId, number> = new Map();
 
 export class Leaderships {
@@ -36,6 +52,8 @@ export class Leaderships {
   readonly #elections: Elections;
   readonly #distance: Distance;
   readonly #seats = new Map<GroupId, Seat>();
+  /** This round's leaders of keyspaces in use: how many shards each node leads, by the shards' replicas. */
+  readonly #leads = new Map<CatalogKeyspace, Map<string, Map<NodeId, number>>>();
   /**
    * At most one transfer of an active shard per round: the shard is unavailable for the time of an election.
    */
@@ -49,11 +67,20 @@ export class Leaderships {
     this.#loads = loads;
     this.#elections = elections;
     this.#distance = zoneDistance((id) => node.table().catalog.nodes.find((each) => each.id === id)?.zone);
+    node.inquiries.serve(MANUAL_TOPIC, (group: GroupId) =>
+      this.#seatOf(group, node.options.placement.rules).seat.keepApart(node.clock.now()),
+    );
+  }
+
+  /** Tells the node that an operator has made it the group's leader. */
+  onManualTransfer(group: GroupId, to: NodeId): void {
+    this.#node.inquiries.ask(to, MANUAL_TOPIC, group, () => undefined);
   }
 
   /** A new round of looking at all replicas begins. */
   begin(): void {
     this.#mayFollow = true;
+    this.#leads.clear();
     // Each transfer adds an election, so none is made while elections queue or an event loop lags.
     const isCalm = !this.#elections.isBacklogged && this.#loads.lateness(this.#node.clock.now()) === 0;
     this.#toPreferred = isCalm ? MAX_TRANSFERS_TO_PREFERRED : 0;
@@ -86,16 +113,17 @@ export class Leaderships {
     held.decision = held.seat.look(now, follow ? counts : NOTHING, {
       self,
       distance: this.#distance,
+      siblings: (held.decision?.costs.size ?? 0) > 0 ? this.#siblingsOf(replica.group) : undefined,
       ...field,
     });
-    const { node, reason, movesAt, costs } = held.decision;
+    const { movesAt, costs } = held.decision;
     if (movesAt === null || now < movesAt || !mayMove) return;
     if (costs.size > 0) {
       if (!this.#mayFollow) return;
       this.#mayFollow = false;
     } else if (--this.#toPreferred < 0) return;
     held.seat.tried(now);
-    this.#handOver(replica, held, node, reason === "requests" ? "requests" : "preferred");
+    this.#handOver(replica, held.seat, held.decision);
   }
 
   /** The leader cannot go on. */
@@ -153,6 +181,44 @@ export class Leaderships {
     return next === undefined ? field : { preferred: next.node, others, isDisplaced: true };
   }
 
+  /** Only shards with the same replicas count, so that all their leaders see the same numbers. */
+  #siblingsOf(group: GroupId): Siblings | undefined {
+    const { self, clock } = this.#node;
+    const table = this.#node.table();
+    const keyspace = table.keyspaceOfGroup(group);
+    if (keyspace === undefined || table.clusterVersion < SINCE.saturation) return undefined;
+    const all = this.#leadsOf(keyspace).get(this.#replicasOf(group));
+    const { replicas } = table.group(group)!;
+    const regionOf = (id: NodeId): string | undefined =>
+      table.catalog.nodes.find((node) => node.id === id)?.region;
+    const near = replicas.filter((node) => regionOf(node) === regionOf(self));
+    if (!near.includes(self)) return undefined;
+    return {
+      leads: new Map(near.map((node) => [node, all?.get(node) ?? 0])),
+      saturated: new Set(
+        near.filter((node) => this.#loads.isSaturated(clock.now(), node === self ? null : node)),
+      ),
+    };
+  }
+
+  #leadsOf(keyspace: CatalogKeyspace): ReadonlyMap<string, ReadonlyMap<NodeId, number>> {
+    let leads = this.#leads.get(keyspace);
+    if (leads !== undefined) return leads;
+    this.#leads.set(keyspace, (leads = new Map()));
+    for (const group of keyspace.groups) {
+      const leader = this.#node.replicas.ordered(group)?.leader ?? null;
+      if (leader === null) continue;
+      const replicas = this.#replicasOf(group);
+      const counts = leads.get(replicas) ?? new Map<NodeId, number>();
+      leads.set(replicas, counts.set(leader, (counts.get(leader) ?? 0) + 1));
+    }
+    return leads;
+  }
+
+  #replicasOf(group: GroupId): string {
+    return [...(this.#node.table().group(group)?.replicas ?? [])].sort((a, b) => a - b).join();
+  }
+
   #candidates(replica: OrderedReplica): LeaderCandidate[] {
     const { self } = this.#node;
     return replica.configuration.voters
@@ -164,22 +230,23 @@ export class Leaderships {
       }));
   }
 
-  #handOver(replica: OrderedReplica, held: Seat, to: NodeId, reason: "requests" | "preferred"): void {
+  #handOver(
+    replica: OrderedReplica,
+    seat: LeaderSeat,
+    { node: to, reason, rates, costs }: SeatDecision,
+  ): void {
     const { group } = replica;
-    if (reason === "requests") {
-      const { rates } = held.decision!;
-      const all = [...rates.values()].reduce((sum, rate) => sum + rate, 0);
+    const { clock, logger } = this.#node;
+    const isForRequests = reason === "requests" || reason === "together" || reason === "spread";
+    if (isForRequests) {
+      const all = sumOf(rates);
       const percent = Math.round((100 * (rates.get(to) ?? 0)) / all);
-      this.#node.logger.info(
-        { group, to, percent, rate: Math.round(all) },
-        "handing a leadership over to the node that receives most of its requests",
-      );
-    } else {
-      this.#node.logger.info({ group, to }, "handing a leadership over to the preferred node");
-    }
-    const followsRequests = held.decision!.costs.size > 0;
-    this.#transfer(replica, to, reason, () => {
-      if (followsRequests) held.seat.gaveAway(this.#node.clock.now());
+      logger.info({ group, to, percent, rate: Math.round(all) }, MESSAGES[reason]);
+    } else logger.info({ group, to }, "handing a leadership over to the preferred node");
+    this.#transfer(replica, to, isForRequests ? "requests" : "preferred", () => {
+      if (costs.size > 0) seat.gaveAway(clock.now());
+      // If requests bring it back, their clients do not follow the leader after all.
+      if (reason === "together") seat.keepApart(clock.now());
     });
   }
 
@@ -208,7 +275,7 @@ function describe(
   const follow = settingAt({ options, table }, "placement.leadersFollowWrites");
   const now = clock.now();
   const { node, reason, ideal, since, ledSince, restsUntil, movesAt, rates, costs } = decision;
-  const rate = [...rates.values()].reduce((sum, each) => sum + each, 0);
+  const rate = sumOf(rates);
   return {
     group,
     leader: self,

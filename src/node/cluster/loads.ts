@@ -1,6 +1,7 @@
 /**
  * Tracks which nodes are much busier than this one. A node whose event loop has lagged for a while reports
- * that once a second, and is given no further leaderships; a node that keeps up sends nothing.
+ * that once a second, and is given no further leaderships; a node that keeps up sends nothing. Likewise
+ * for saturation: a node whose event loop keeps up but has no time to spare spreads its leaderships.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
@@ -21,6 +22,12 @@ const FORGOTTEN_MS = 2500;
  */
 const MAX_STALL_LAG_MS = 250;
 
+/** The share of its time from which a node is the limit. */
+export const SATURATED_SHARE = 0.85;
+/** A node that has spread its leaderships still applies every write, so only less load takes it below this. */
+const RELAXED_SHARE = 0.4;
+const SECONDS_TO_RELAX = 30;
+
 interface Heard {
   readonly at: Millis;
   readonly lag: Millis;
@@ -33,6 +40,10 @@ export class Loads {
   readonly #lag: () => Millis;
   /** The number of consecutive reports in which this node lagged. */
   #reports = 0;
+  #isSaturated = false;
+  /** The number of consecutive seconds that contradict `#isSaturated`. */
+  #contrarySeconds = 0;
+  readonly #saturatedAt = new Map<NodeId, Millis>();
 
   /** `lag`: how late the event loop of this node runs. */
   constructor(lag: () => Millis) {
@@ -52,6 +63,28 @@ export class Loads {
 
   onReport(now: Millis, from: NodeId, lag: Millis): void {
     this.#heard.set(from, { at: now, lag, reports: (this.#current(now, from)?.reports ?? 0) + 1 });
+  }
+
+  /** Called once a second with this node's busy share. Returns whether to report saturation. */
+  reportSaturation(share: number): boolean {
+    const isContrary = this.#isSaturated ? share < RELAXED_SHARE : share >= SATURATED_SHARE;
+    this.#contrarySeconds = isContrary ? this.#contrarySeconds + 1 : 0;
+    if (this.#contrarySeconds >= (this.#isSaturated ? SECONDS_TO_RELAX : REPORTS_OF_OVERLOAD)) {
+      this.#isSaturated = !this.#isSaturated;
+      this.#contrarySeconds = 0;
+    }
+    return this.#isSaturated;
+  }
+
+  onSaturated(now: Millis, from: NodeId): void {
+    this.#saturatedAt.set(from, now);
+  }
+
+  /** `node` null: this one. */
+  isSaturated(now: Millis, node: NodeId | null): boolean {
+    return node === null
+      ? this.#isSaturated
+      : now - (this.#saturatedAt.get(node) ?? -Infinity) <= FORGOTTEN_MS;
   }
 
   isBusy(now: Millis, node: NodeId): boolean {

@@ -7,6 +7,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { maySplit, shardsForNodes } from "../catalog/splitting.ts";
 import { type CatalogKeyspace, sameNodes } from "../catalog/state.ts";
+import { SATURATED_SHARE } from "./loads.ts";
 import { whyChangeDoesNotFit } from "./unfit-changes.ts";
 import type { NodeContext } from "../context.ts";
 import type { MeasuredDisk } from "../replicas/fit.ts";
@@ -18,8 +19,7 @@ const BUSY_TOPIC = "busy-share";
 const CHECKS = 4;
 /** After a crowded slot was found, since looking for one reads all keys. */
 const CHECKS_WHEN_CROWDED = 30;
-/** The share of its time from which a node is the limit, and the share below which it can take more. */
-const BUSY = 0.85;
+/** The share of its time below which a node can take more. */
 const HAS_CAPACITY = 0.7;
 /** Of all writes that a node leads. A node that leads both halves of a shard gains nothing by another split. */
 const DOMINANT = 0.6;
@@ -105,7 +105,7 @@ export class Splitter {
   *#isLimitedByLeader(group: GroupId): BackgroundTask<boolean> {
     const { self, table, options, inquiries } = this.#node;
     const { rate } = this.#observed.get(group)!;
-    if (options.busyShare() < BUSY || rate < options.placement.splitting.minRate) return false;
+    if (options.busyShare() < SATURATED_SHARE || rate < options.placement.splitting.minRate) return false;
     const total = [...this.#observed.values()].reduce((sum, each) => sum + Math.max(0, each.rate), 0);
     if (rate < DOMINANT * total) return false;
     for (const other of table().group(group)?.replicas ?? []) {

@@ -106,6 +106,8 @@ export class Request {
   /** Tells the node that forwarded the request of that. */
   onAdvance: (() => void) | null = null;
   readonly origin: NodeId | null;
+  /** As `CallOptions.isDirect`. */
+  isDirect = false;
   /** The request may have been ordered somewhere, so a timeout is now indefinite. */
   exposed = false;
   /** The write is encoded in a batch or frame, which leaves at the end of the turn even if it times out first. */

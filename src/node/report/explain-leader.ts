@@ -58,6 +58,10 @@ function reasonText(info: LeadershipInfo, nameOf: (node: NodeId) => string): str
   switch (reason) {
     case "requests":
       return `The requests come ${through}: the leadership ${moves(info)} to ${nameOf(wanted)}.`;
+    case "together":
+      return `The requests come ${through}: the leadership ${moves(info)} to ${nameOf(wanted)}, which leads most shards of the keyspace, so that they share messages and syncs.`;
+    case "spread":
+      return `The requests come ${through}, but ${nameOf(leader)} has no time to spare: the leadership ${moves(info)} to ${nameOf(wanted)}.`;
     case "near":
       return origins[0]?.node === leader
         ? `The requests come ${through}: most of them come through this node.`

@@ -22,8 +22,16 @@ export type ClientRequest = ShardRequest<Operation>;
 /** Caps the timeout that a client may request. */
 const MAX_TIMEOUT_MS = 600_000;
 
-/** Calls back exactly once, possibly before returning. The endpoint must have checked authorization. */
-export function runClientRequest(node: KvorumNode, request: ClientRequest, done: ReplyCallback): void {
+/**
+ * Calls back exactly once, possibly before returning. The endpoint must have checked authorization.
+ * `isDirect`: as in `CallOptions`.
+ */
+export function runClientRequest(
+  node: KvorumNode,
+  request: ClientRequest,
+  done: ReplyCallback,
+  isDirect = true,
+): void {
   const { group, operation, timeout, consistency, atLeast, maxStaleness, quorum, ack } = request;
   const refusal = refuseArity(request) ?? refuse(node, request);
   if (refusal !== null) {
@@ -35,6 +43,7 @@ export function runClientRequest(node: KvorumNode, request: ClientRequest, done:
     consistency,
     atLeast,
     decider: group,
+    isDirect,
     traceparent: request.traceparent,
     timeout: Math.min(timeout, MAX_TIMEOUT_MS),
   };

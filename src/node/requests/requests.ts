@@ -587,6 +587,7 @@ export class Requests {
     );
     request.caller = { done, counts, positions, group, wanted };
     request.leaderOnly = leaderOnly;
+    request.isDirect = options.isDirect === true;
     request.isExtensible = counts && (options.isExtensible ?? options.timeout === undefined);
     request.keepsOrder = wanted > 0 || (consistency === "sequential" && options.positions !== undefined);
     // Steps and clients' sessions have retries of their own, and must not wait in line with other writes.

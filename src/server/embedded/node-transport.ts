@@ -17,7 +17,7 @@ import { clusterTag, type GroupId, type NodeId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
 import type { Clock } from "../../core/world.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
-import type { KvorumNode } from "../../node/api.ts";
+import type { KvorumNode, ReplyCallback } from "../../node/api.ts";
 import { RelaySession } from "../../node/network/call-relay/session.ts";
 import { ChannelSession } from "../../node/requests/channel-session.ts";
 import { catalogStateOf, runClientRequest } from "../../node/requests/client-request.ts";
@@ -71,11 +71,12 @@ export class NodeTransport implements ClientTransport {
   send(_node: NodeId, request: ClientRequest, done: ReplyListener): void {
     const { group } = request;
     let returned = false;
-    runClientRequest(this.#node, toForwarded(request, commandNamed), (reply, seen) => {
+    const answered: ReplyCallback = (reply, seen) => {
       const answer = (): void => done(reply, this.#node.leaderOf(group), seen);
       if (returned) answer();
       else this.#clock.defer(answer);
-    });
+    };
+    runClientRequest(this.#node, toForwarded(request, commandNamed), answered, false);
     returned = true;
   }
 

@@ -127,6 +127,7 @@ export const KNOBS = {
           ...DEFAULT_PLACEMENT.rules,
           halfLife: random.integer(100, 500),
           minimalRate: 0.2,
+          togetherRate: 4,
           clearlyLess: 0.95,
           sustained: 0,
           lingering: 500,

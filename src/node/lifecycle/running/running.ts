@@ -42,6 +42,7 @@ import type { LocationMessage } from "../../network/call-relay/locations.ts";
 import {
   decodePeerFrame,
   encodeLoadFrame,
+  SATURATED_FRAME,
   type PeerFrame,
   encodeJsonFrame,
 } from "../../network/peers/frames.ts";
@@ -440,6 +441,9 @@ export class Running {
       case "load":
         this.#host.loads.onReport(this.#host.world.clock.now(), from, frame.lag);
         break;
+      case "saturated":
+        this.#host.loads.onSaturated(this.#host.world.clock.now(), from);
+        break;
     }
   }
 
@@ -582,12 +586,17 @@ export class Running {
     return this.#peers.newest();
   }
 
-  /** Reports this node's event-loop lag to its peers. */
+  /** Reports this node's event-loop lag and saturation to its peers. */
   tellLoad(inTrouble: boolean): void {
-    const { self, table, isUp, send } = this.context;
-    const lag = this.#host.loads.report(inTrouble);
-    if (lag === null) return;
-    for (const { id } of table().catalog.nodes) if (id !== self && isUp(id)) send(id, encodeLoadFrame(lag));
+    const { self, table, isUp, send, options } = this.context;
+    const { loads } = this.#host;
+    const tell = (frame: Uint8Array): void => {
+      for (const { id } of table().catalog.nodes) if (id !== self && isUp(id)) send(id, frame);
+    };
+    const lag = loads.report(inTrouble);
+    if (lag !== null) tell(encodeLoadFrame(lag));
+    if (loads.reportSaturation(options.busyShare()) && table().clusterVersion >= SINCE.saturation)
+      tell(SATURATED_FRAME);
   }
 
   #tendShards(): void {

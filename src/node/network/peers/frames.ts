@@ -8,6 +8,7 @@
  *   membership   failure detection: a message of src/protocols/swim
  *   channel      publish/subscribe: a message of src/protocols/broadcast, and its guarantee
  *   load         the sender's event-loop lag
+ *   saturated    the sender's event loop has no time to spare (cluster/loads.ts); from version 7 on
  *   room         the sender's free disk space, while it is near its reserve; from version 5 on
  *   disk         the latency of the sender's disk (storage/slow-disks.ts), as JSON; from version 6 on
  *   clock        clock readings (cluster/cluster-clock.ts), as JSON; from version 5 on
@@ -54,6 +55,7 @@ const KIND = {
   marks: 53,
   relay: 54,
   locations: 55,
+  saturated: 56,
 } as const;
 
 /** Taken apart by src/node/network/mesh, before the node sees it. */
@@ -65,6 +67,7 @@ export const toleratesLoss = (frame: Uint8Array): boolean =>
   frame[0] === KIND.protocolOfEra ||
   frame[0] === KIND.membership ||
   frame[0] === KIND.load ||
+  frame[0] === KIND.saturated ||
   frame[0] === KIND.clock ||
   frame[0] === KIND.room ||
   frame[0] === KIND.disk ||
@@ -124,6 +127,7 @@ export type PeerFrame =
   | { readonly kind: "membership"; readonly message: Uint8Array }
   | { readonly kind: "channel"; readonly guarantee: number; readonly message: Uint8Array }
   | { readonly kind: "load"; readonly lag: Millis }
+  | { readonly kind: "saturated" }
   | { readonly kind: "room"; readonly report: RoomReport }
   | {
       readonly kind: JsonKind;
@@ -173,6 +177,8 @@ export function encodeLoadFrame(lag: Millis): Uint8Array {
   writer.varint(lag);
   return writer.finish();
 }
+
+export const SATURATED_FRAME: Uint8Array = Uint8Array.of(KIND.saturated);
 
 /** From cluster version 5 on. */
 export function encodeRoomFrame({ bytes, isOverloaded }: RoomReport): Uint8Array {
@@ -344,6 +350,9 @@ export function decodePeerFrame(bytes: Uint8Array): PeerFrame {
       reader.end();
       return { kind: "load", lag };
     }
+    case KIND.saturated:
+      reader.end();
+      return { kind: "saturated" };
     case KIND.clock:
       return { kind: "clock", message: parseJson(decoder.decode(reader.raw(reader.remaining))) };
     case KIND.marks:

@@ -11,6 +11,7 @@
 import { InvariantError } from "../../../core/assert.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
 import type { GroupId, NodeId, RequestId, WriteId } from "../../../core/ids.ts";
+import { DIRECT } from "../../../core/placement/leader-seat.ts";
 import type { Effect, Input, LogIndex, Millis } from "../../../core/replication/machine.ts";
 import type { GroupMembers } from "../../../core/replication/merging.ts";
 import type {
@@ -243,11 +244,12 @@ export class OrderedReplica extends HostedReplica {
     const origin = request.origin ?? this.host.self;
     // The forwarding member has woken up, and would consider a leader that stays quiesced to be lost.
     if (origin !== this.host.self && this.isQuiesced && this.#expectsLeader(origin)) this.wake();
+    const source = request.isDirect ? DIRECT : origin;
     if (request.write) {
-      this.demand.write(origin);
+      this.demand.write(source);
       this.#writes.propose(request);
     } else if (asksGroup(this, request)) {
-      this.demand.read(origin, this.#turn);
+      this.demand.read(source, this.#turn);
       this.read(request);
     } else if (asksForChanges(request) && (this.cutOff !== null || !this.getsChanges))
       // A watcher at another node would take this replica's silence for that of the shard.

@@ -31,7 +31,7 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   leader_changes_total:
     "Times that a replica here learned of a new leader, or lost the one it had. Steady growth without restarts points to an unstable network or overloaded nodes.",
   leader_moves_requests_total:
-    "Leaderships handed over to the node that receives most of the shard's requests.",
+    "Leaderships handed over to follow a shard's requests, to join its keyspace's other leaders, or to spread load.",
   leader_moves_preferred_total:
     "Leaderships handed over to the node that the catalog prefers, to spread idle leaders.",
   leader_moves_disk_full_total:
