@@ -55,6 +55,8 @@ import { Deadlines } from "./deadlines.ts";
 import type { GroupOfCall } from "./first-draws.ts";
 import { ShardProgress } from "./progress.ts";
 import type { RecentLifetimes } from "./recent-lifetimes.ts";
+import { argumentBytes } from "../replicas/storage/space-admission.ts";
+import type { Writer } from "./write-pacing.ts";
 import type { Router } from "./router.ts";
 import { refuseAsSecondCluster } from "./second-cluster.ts";
 import { SeenPositions } from "./seen-positions.ts";
@@ -90,7 +92,13 @@ interface SubmitFlags {
   readonly isStep?: boolean;
   /** A write has passed `FirstDraws`, a read `ReadOrder`. */
   readonly isAdmitted?: boolean;
+  /** A write has passed `WritePacing`, which comes first. */
+  readonly isPaced?: boolean;
 }
+
+/** A RESP connection, or the session of a typed client. Such a client's writes without one share a line. */
+const writerOf = ({ positions, envelope, decider }: CallOptions): Writer =>
+  positions ?? (envelope?.kind === "session" ? envelope.token : decider);
 
 /** As many as a failover takes, so that a request outlasts one at any distance. */
 const TIMEOUT_ROUND_TRIPS = 6;
@@ -531,7 +539,7 @@ export class Requests {
     write: boolean,
     options: CallOptions,
     done: ReplyCallback,
-    { leaderOnly = false, isStep = false, isAdmitted = false }: SubmitFlags = NO_FLAGS,
+    { leaderOnly = false, isStep = false, isAdmitted = false, isPaced = isAdmitted }: SubmitFlags = NO_FLAGS,
     now: Millis = this.#clock.now(),
   ): void {
     const counts = !isStep && (operation.kind === "command" || operation.step === undefined);
@@ -545,6 +553,15 @@ export class Requests {
     const { router, lifetimes } = this.#state.running!;
     const timeout = options.timeout ?? this.defaultTimeout();
     const deadline = now + timeout;
+    if (
+      write &&
+      counts &&
+      !isPaced &&
+      router.pacing.concerns(group, argumentBytes(operation), writerOf(options))
+    ) {
+      this.#submitPaced(router, group, operation, options, done);
+      return;
+    }
     if (write && counts && !isAdmitted && router.firstDraws.concerns(operation)) {
       this.#submitAfterDraws(router, group, operation, options, done);
       return;
@@ -630,6 +647,23 @@ export class Requests {
     return typeof atLeast === "number" ? Math.max(atLeast, takenOver?.index ?? 0, moved ?? 0) : atLeast;
   }
 
+  #submitPaced(
+    router: Router,
+    group: GroupId,
+    write: Operation,
+    options: CallOptions,
+    done: ReplyCallback,
+  ): void {
+    const resume = this.#hold(options, "It waited behind large writes.");
+    router.pacing.admit(group, argumentBytes(write), writerOf(options), (answered) => {
+      const end: ReplyCallback = (reply, seen) => {
+        answered();
+        done(reply, seen);
+      };
+      resume(end, (left) => this.#submit(group, write, true, left, end, { isPaced: true }));
+    });
+  }
+
   #submitAfterDraws(
     router: Router,
     group: GroupId,
@@ -655,9 +689,18 @@ export class Requests {
     done: ReplyCallback,
     submit: (left: CallOptions) => void,
   ): void {
+    const resume = this.#hold(options, "A large collection was being counted for a random draw.");
+    router.firstDraws.admit(write, groupOf, options.positions, () => resume(done, submit));
+  }
+
+  /** Counts a write as in flight while it waits. The result submits it with the time that is left, or fails it. */
+  #hold(
+    options: CallOptions,
+    why: string,
+  ): (done: ReplyCallback, submit: (left: CallOptions) => void) => void {
     const began = this.#clock.now();
     this.inFlight++;
-    router.firstDraws.admit(write, groupOf, options.positions, () => {
+    return (done, submit) => {
       this.inFlight--;
       // A write must not begin after a deadline that its caller has set.
       const isFixed = options.timeout !== undefined && options.isExtensible !== true;
@@ -665,13 +708,9 @@ export class Requests {
         ? { ...options, timeout: options.timeout! - (this.#clock.now() - began) }
         : options;
       if (this.#state.closing || this.#state.running === null) this.#answer(failureReply("closing"), done);
-      else if (isFixed && left.timeout! <= 0)
-        this.#answer(
-          failureReply("overloaded", "A large collection was being counted for a random draw."),
-          done,
-        );
+      else if (isFixed && left.timeout! <= 0) this.#answer(failureReply("overloaded", why), done);
       else submit(left);
-    });
+    };
   }
 
   #readInOrder(

@@ -36,13 +36,14 @@ import type { Space } from "../replicas/storage/space.ts";
 import { Answers } from "./answers.ts";
 import type { Deadlines } from "./deadlines.ts";
 import { FirstDraws } from "./first-draws.ts";
+import { WritePacing } from "./write-pacing.ts";
 import { NumberedWrites } from "./numbered-writes.ts";
 import { OwnWrites } from "./own-writes.ts";
 
 export interface RouterParts {
   readonly loop: Pick<TurnLoop, "schedule" | "noteWrite">;
   readonly quarantine: Pick<Quarantine, "refuses" | "delays">;
-  readonly space: Pick<Space, "admission" | "canLog" | "refusesWrite">;
+  readonly space: Pick<Space, "admission" | "canLog" | "refusesWrite" | "storeLag">;
   readonly short: Pick<ShortShards, "of">;
   readonly external: ExternalEngine;
   readonly deadlines: Pick<Deadlines, "watch" | "answered" | "failed">;
@@ -100,6 +101,7 @@ const CANNOT_SERVE: ReadonlySet<ErrorCode> = new Set([
 
 export class Router {
   readonly firstDraws: FirstDraws;
+  readonly pacing: WritePacing;
   readonly #node: NodeContext;
   readonly #parts: RouterParts;
   readonly #forwards: PeerQuestions<Forward>;
@@ -139,6 +141,11 @@ export class Router {
     this.#numbered = new NumberedWrites(node, (group, requests) => this.#repeat(group, requests));
     this.#ownWrites = new OwnWrites(node, (request, to) => this.#askReplica(request, to));
     this.firstDraws = new FirstDraws(node, (request, to) => this.#askReplica(request, to));
+    this.pacing = new WritePacing({
+      clock,
+      storeLag: () => parts.space.storeLag,
+      roundTrip: () => node.roundTrips.farthest,
+    });
     this.#forwards = new PeerQuestions<Forward>(clock, epoch, (forward) => {
       this.#leaveLane(forward);
       // Requests sent there may have been executed: writes become indefinite, reads are simply retried.
@@ -589,6 +596,7 @@ export class Router {
   onRequests(from: NodeId, epoch: number, requests: readonly ForwardedRequest[]): void {
     const now = this.#node.clock.now();
     const takesProgress = this.#node.table().clusterVersion >= SINCE.forwardProgress;
+    this.pacing.noteForwarded();
     for (const asked of requests) {
       const { id, write, timeout } = asked;
       if (!this.#seen.isNew(from, epoch, id)) continue;

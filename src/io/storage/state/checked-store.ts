@@ -25,7 +25,7 @@ import type {
   StoreSnapshot,
 } from "../../../core/world.ts";
 import { OperationQueue } from "../disk/operation-queue.ts";
-import { Pacer } from "../pacer.ts";
+import { Pacer, pieceOf } from "../pacer.ts";
 import { CHECKED_KEY, RECORD_PREFIX_LENGTH, successor } from "./keys.ts";
 
 const CHECKSUM_BYTES = 4;
@@ -162,7 +162,7 @@ export class CheckedStore implements Store {
       return;
     }
     this.#pacer.run((finish, records) => {
-      for (const operation of operations.slice(made.length, made.length + records))
+      for (const operation of pieceOf(operations, made.length, records))
         made.push(
           operation.type === "put" && isChecked(operation.key, this.#boundary)
             ? checkedPut(operation)

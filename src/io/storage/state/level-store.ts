@@ -30,7 +30,7 @@ import { Scrubber } from "../leveldb/scrubber.ts";
 import { TableWatch } from "../leveldb/table-watch.ts";
 import { findDamage, findTornList, noteDamage, tablesInUse } from "../leveldb/verify.ts";
 import type { FileDamage } from "../leveldb/verify.ts";
-import { Pacer } from "../pacer.ts";
+import { Pacer, pieceOf } from "../pacer.ts";
 import { NodeClock } from "../../world/node-clock.ts";
 import { LEVELDB_FLUSHES_DRIVE } from "../../world/platform/files.ts";
 import { volumeOf } from "../../world/platform/volume.ts";
@@ -332,7 +332,7 @@ class LevelStore implements Store {
     const batch = this.#db.batch();
     for (let from = 0; from < operations.length;) {
       const { finish, records } = await this.#nextPiece();
-      const piece = operations.slice(from, from + records);
+      const piece = pieceOf(operations, from, records);
       for (const operation of piece) {
         if (operation.type === "put") batch.put(operation.key, operation.value);
         else {

@@ -35,9 +35,9 @@ function twoWrites(bytes: number, lag: number, lagsUntil = Infinity) {
 }
 
 test.each([
-  { bytes: MIB, lag: 0, pause: 0 },
-  { bytes: MIB, lag: 0.5, pause: 50 },
-  { bytes: MIB / 4, lag: 1, pause: 25 },
+  { bytes: MIB, lag: 1, pause: 0 },
+  { bytes: MIB, lag: 1.5, pause: 50 },
+  { bytes: MIB / 4, lag: 2, pause: 25 },
   { bytes: 1000, lag: 7, pause: 0 },
   { bytes: 8 * MIB, lag: 7, pause: 1000 },
 ])("after $bytes bytes at a lag of $lag the next append waits $pause ms", ({ bytes, lag, pause }) => {
@@ -52,7 +52,7 @@ test("the pause ends soon after the state has caught up", () => {
   expect(durableAt).toEqual([SYNC_MS, 2 * SYNC_MS + 100]);
 });
 
-test.each([0, 1])("a log that is being closed gets no further append, at a lag of %d", (lag) => {
+test.each([0, 2])("a log that is being closed gets no further append, at a lag of %d", (lag) => {
   const { scheduler, persister, durableAt } = twoWrites(MIB, lag);
   persister.close();
   scheduler.run(1000);

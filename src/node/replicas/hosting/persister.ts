@@ -2,9 +2,9 @@
  * Group commit: the records that all replicas of the node emit in one turn become one append to the shared
  * log, with one sync. Each replica is notified when its writes are durable.
  *
- * The log accepts large values faster than the state store does. While the store lags, each append is
- * therefore followed by a pause proportional to its size. This backpressure slows clients down, instead of
- * filling memory until writes are refused.
+ * The log accepts writes faster than the state store does. Large ones are paced where they enter
+ * (requests/write-pacing.ts). If the store falls far behind all the same, each append is followed by a pause
+ * proportional to its size. This slows all clients down, instead of filling memory until writes are refused.
  */
 import type { Bytes } from "../../../core/encoding/pieces.ts";
 import type { GroupId, WriteId } from "../../../core/ids.ts";
@@ -44,7 +44,9 @@ interface Batch {
 }
 
 const RETRY_FULL_MS = 250;
-/** At a lag of 1, the log takes 10 MiB a second. */
+/** Up to this lag, pacing large writes is left to work alone. */
+const TOLERATED_LAG = 1;
+/** At a lag of 1 beyond that, the log takes 10 MiB a second. */
 const PAUSE_PER_BYTE: Millis = 100 / (1024 * 1024);
 /** Caps the pause, which delays votes and small writes too. */
 const MAX_PAUSE_MS: Millis = 1000;
@@ -146,7 +148,8 @@ export class Persister {
 
   #pauseAfter(bytes: number, since: Millis): void {
     const { clock } = this.#host;
-    const left = since + Math.min(MAX_PAUSE_MS, bytes * PAUSE_PER_BYTE * this.#host.stateLag()) - clock.now();
+    const lag = this.#host.stateLag() - TOLERATED_LAG;
+    const left = since + Math.min(MAX_PAUSE_MS, bytes * PAUSE_PER_BYTE * lag) - clock.now();
     this.#isPaused = left >= 1;
     if (!this.#isPaused) return;
     clock.setTimer(Math.min(left, PAUSE_STEP), () => {

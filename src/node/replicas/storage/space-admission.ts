@@ -182,7 +182,7 @@ const amplifying = ({ spec }: CommandCall): boolean => amplifiesWrites(spec.cost
 const isAmplifying = (operation: Operation): boolean =>
   operation.kind === "command" ? amplifying(operation) : operation.calls.some(amplifying);
 
-function argumentBytes(operation: Operation): number {
+export function argumentBytes(operation: Operation): number {
   if (operation.kind === "command") return bytesOf(operation);
   let bytes = 0;
   for (const call of operation.calls) bytes += bytesOf(call);

@@ -110,6 +110,12 @@ export class Space {
     return !this.#own.isLow && this.refusesWrite(NO_OPERATION) === null;
   }
 
+  /** As `StateStore.lag`, while waiting helps. Otherwise writes are refused, which need not wait. */
+  get storeLag(): number {
+    const state = this.#state;
+    return state.overloaded || state.problem !== null ? 0 : state.lag;
+  }
+
   /** Why this node does not accept the write for now, or null. */
   refusesWrite(operation: Operation): { error: ErrorCode; detail: string } | null {
     const persister = this.#persister;
