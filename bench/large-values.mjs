@@ -2,18 +2,22 @@
 /**
  * What large values cost: how often each byte of them is written to the disk, how much processor time they take, how many get through, and what small writes beside them feel.
  *
- *   npm run build && node bench/large-values.mjs [--sizes 10,100,1024] [--mib 300] [--nodes 1,3] [--seconds 10] [--port 8500] [--only disk,cpu,load]
+ *   npm run build && node bench/large-values.mjs [--sizes 10,100,1024] [--mib 300] [--nodes 1,3] [--seconds 10] [--port 8500] [--only disk,cpu,load,beside] [--rate 12] [--prof FOLDER]
  *
  * Bytes are what /proc/PID/io has once nothing more is written, on one node; values are random, keys too: each is written twice on average.
  * Processor time is that of all nodes, with their background work, for 100 MiB of values; the sizes take turns, as a machine's speed varies.
+ * `beside`: large values come at `--rate` MB/s, and small writes at a fixed rate, timed from when each was due. That takes turns with
+ * the disk alone: the same values are appended and synced to a file for each node, and small writes to another.
  * `KVORUM_DIST` names the `dist` folder of another build.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { randomFillSync } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { open, rm } from "node:fs/promises";
 import { connect } from "node:net";
-import { Cluster, sleep } from "./lib/cluster.mjs";
+import { join } from "node:path";
+import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { mib, table } from "./lib/table.mjs";
@@ -24,7 +28,9 @@ const flags = readFlags({
   nodes: "1,3",
   seconds: 10,
   port: 8500,
-  only: "disk,cpu,load",
+  only: "disk,cpu,load,beside",
+  rate: 12,
+  prof: undefined,
 });
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -32,6 +38,7 @@ const CLIENTS = 8;
 /** So long without a byte: the background work has ended. */
 const QUIET_MS = unlessSmoke(6000, 100);
 const SMALL_PAUSE_MS = 3;
+const SMALL_PER_SECOND = 100;
 const RETRY_MS = 20;
 const STORED_BYTES = unlessSmoke(100 * MIB, MIB);
 const ROUNDS = unlessSmoke(4, 1);
@@ -55,8 +62,8 @@ class Client {
     for (;;) {
       const reply = await this.#ask(key, value);
       if (reply.startsWith("+")) return;
-      // Neither is a failure of the measurement: the disk does not keep up.
-      if (!/^-(OVERLOADED|TIMEOUT)/.test(reply)) throw new Error(reply);
+      // None is a failure of the measurement: the disk does not keep up.
+      if (!/^-(OVERLOADED|TIMEOUT|CLUSTERDOWN)/.test(reply)) throw new Error(reply);
       refused++;
       await sleep(RETRY_MS);
     }
@@ -161,7 +168,7 @@ async function writtenInTheEnd(node) {
 }
 
 async function withCluster(nodes, run) {
-  const cluster = new Cluster({ nodes, port: flags.port });
+  const cluster = new Cluster({ nodes, port: flags.port, nodeFlags: profileFlags(flags.prof) });
   await cluster.start();
   try {
     return await run(cluster);
@@ -224,3 +231,107 @@ if (loads.length > 0)
   console.log(
     `\n${table(["nodes", "MiB/s of 1 MiB values", "small writes: p50", "p99", "refused or late"], loads)}`,
   );
+
+/** Calls `write` so often a second, with one call under way in each lane. Returns the times from due to done. */
+async function atRate(perSecond, lanes, seconds, write) {
+  const from = performance.now();
+  const times = [];
+  let next = 0;
+  const run = async (lane) => {
+    while (next < perSecond * seconds) {
+      const due = from + (1000 * next++) / perSecond;
+      if (due > performance.now()) await sleep(due - performance.now());
+      await write(lane);
+      times.push(performance.now() - due);
+    }
+  };
+  await Promise.all(lanes.map(run));
+  return times;
+}
+
+const SMALL = Buffer.alloc(100, "x");
+
+/** The times of small writes to the large values' shard and to another keyspace. `bytes` 0: no large values. */
+async function besideInCluster(cluster, bytes, seconds) {
+  const clients = [];
+  const lanes = (count) =>
+    Array.from({ length: count }, () => clients[clients.push(new Client(cluster.nodes[0].resp)) - 1]);
+  const small = (prefix) =>
+    atRate(SMALL_PER_SECOND, lanes(2 * CLIENTS), seconds, (client) =>
+      client.set(`${prefix}${anyOf(1000)}`, SMALL),
+    );
+  const [same, other] = await Promise.all([
+    small("small "),
+    small("other:"),
+    atRate(bytes && (flags.rate * 1e6) / bytes, lanes(CLIENTS), seconds, (client) =>
+      client.set(`key ${anyOf(STORED_BYTES / bytes)}`, randomValue(bytes)),
+    ),
+  ]);
+  for (const client of clients) client.close();
+  return { same, other };
+}
+
+/** One sync takes everything that has come meanwhile, as in a log. */
+async function bareLog(path) {
+  const file = await open(path, "w");
+  let waiting = [];
+  let last = Promise.resolve();
+  const flush = async () => {
+    const batch = waiting;
+    waiting = [];
+    await file.writev(batch);
+    await file.datasync();
+  };
+  return {
+    append: (bytes) => (waiting.push(bytes) > 1 ? last : (last = last.then(flush))),
+    remove: () => file.close().then(() => rm(path)),
+  };
+}
+
+async function besideOnDisk({ nodes, directory }, bytes, seconds) {
+  const [small, ...large] = await Promise.all(
+    ["small", ...nodes.map(({ name }) => name)].map((name) => bareLog(join(directory, `${name}.bare`))),
+  );
+  const lanes = (count) => Array.from({ length: count });
+  const [times] = await Promise.all([
+    atRate(SMALL_PER_SECOND, lanes(2 * CLIENTS), seconds, () => small.append(SMALL)),
+    atRate((flags.rate * 1e6) / bytes, lanes(CLIENTS), seconds, () =>
+      Promise.all(large.map((log) => log.append(randomValue(bytes)))),
+    ),
+  ]);
+  for (const log of [small, ...large]) await log.remove();
+  return times;
+}
+
+function percentiles(times) {
+  times.sort((a, b) => a - b);
+  return [0.5, 0.99].map((share) => times[Math.floor(times.length * share)].toFixed(1)).join("; ");
+}
+
+const waits = [];
+for (const nodes of wanted.includes("beside") ? nodeCounts : []) {
+  await withCluster(nodes, async (cluster) => {
+    await cluster.createKeyspace({ name: "other" });
+    const seconds = flags.seconds / 2;
+    for (const bytes of sizes) {
+      await besideInCluster(cluster, bytes, seconds);
+      const [alone, disk, same, other] = [[], [], [], []];
+      for (let round = 0; round < unlessSmoke(2, 1); round++) {
+        const beside = await besideInCluster(cluster, bytes, seconds);
+        same.push(...beside.same);
+        other.push(...beside.other);
+        await sleep(FLUSHED_MS);
+        alone.push(...(await besideInCluster(cluster, 0, seconds / 2)).same);
+        disk.push(...(await besideOnDisk(cluster, bytes, seconds)));
+      }
+      waits.push([nodes, `${bytes / KIB} KiB`, ...[alone, disk, other, same].map(percentiles)]);
+    }
+  });
+}
+const WAITS = [
+  "small writes alone: p50; p99, ms",
+  "on the bare disk",
+  "to another keyspace",
+  "to the same shard",
+];
+if (waits.length > 0) console.log(`\n${table(["nodes", `${flags.rate} MB/s of`, ...WAITS], waits)}`);
