@@ -188,11 +188,14 @@ export function onPeerUnreachable(r: Replica, lead: Leadership, peer: NodeId): v
   flushDeferred(r, lead);
 }
 
-/** Delays the commit notification, so that it does not wake followers in the middle of the next write. */
+/**
+ * Delays the commit notification, so that it does not wake followers in the middle of the next write.
+ * The `spare` timer serves for it where it runs anyway.
+ */
 function spreadCommitSoon(r: Replica, lead: Leadership): void {
   const { commitDelay } = r.options;
   if (commitDelay === 0) spreadCommit(r, lead);
-  else if (!lead.commitTimerSet && hasUnsentCommit(r, lead)) {
+  else if (!lead.commitTimerSet && !lead.deferTimerSet && hasUnsentCommit(r, lead)) {
     lead.commitTimerSet = true;
     r.setTimer("commit", commitDelay, commitDelay);
   }
@@ -202,6 +205,7 @@ export function onSpareTimer(r: Replica): void {
   if (r.lead === null) return;
   r.lead.deferTimerSet = false;
   flushDeferred(r, r.lead);
+  spreadCommit(r, r.lead);
 }
 
 export function onCommitTimer(r: Replica): void {

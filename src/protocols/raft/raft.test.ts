@@ -137,7 +137,7 @@ describe("a follower that rejects what it had acknowledged", () => {
 describe("of two followers, one makes a majority with the leader", () => {
   /** Both have answered the first entry; 2 is the quicker one. */
   const sparing = (): Bench => {
-    const bench = new Bench({ spareDelay: 10 }).lead();
+    const bench = new Bench({ spareDelay: 10, commitDelay: 5 }).lead();
     bench.now += 5;
     bench.from(three, { type: "append-accepted", term: bench.raft.term, round: 1, match: 1 });
     look(bench);
@@ -149,6 +149,15 @@ describe("of two followers, one makes a majority with the leader", () => {
   };
   const accept = (bench: Bench, match: number): readonly RaftEffect[] =>
     bench.from(two, { type: "append-accepted", term: bench.raft.term, round: 1, match });
+
+  test("the timer of the deferred follower also announces the commit to the other one", () => {
+    const bench = sparing();
+    bench.step({ type: "timer", timer: "commit" });
+    const effects = [...bench.propose(1), ...bench.sync(), ...accept(bench, 2), ...look(bench)];
+    expect(effects.filter((effect) => effect.type === "set-timer" && effect.timer === "commit")).toEqual([]);
+    const commit = { type: "commit", term: bench.raft.term, commit: 2 };
+    expect(effects.at(-1)).toMatchObject({ to: two, message: commit });
+  });
 
   test("the deferred follower gets accumulated entries in one append, a little later", () => {
     const bench = sparing();

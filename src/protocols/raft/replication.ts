@@ -236,11 +236,15 @@ export function noteHeartbeatResponse(
   }
 }
 
-/** Whether some peer has not been sent the commit index yet. */
+/** Whether the peer lacks the commit index, and no append or answer is due that would bring it. */
+const awaitsCommit = (r: Replica, progress: Progress): boolean =>
+  progress.sentCommit < r.commitIndex &&
+  progress.state === "replicate" &&
+  (progress.inflight.count === 0 || progress.isReader) &&
+  progress.next > r.log.lastIndex;
+
 export function hasUnsentCommit(r: Replica, lead: Leadership): boolean {
-  for (const progress of lead.progress.values()) {
-    if (progress.sentCommit < r.commitIndex && progress.state === "replicate") return true;
-  }
+  for (const progress of lead.progress.values()) if (awaitsCommit(r, progress)) return true;
   return false;
 }
 
@@ -251,8 +255,7 @@ export function hasUnsentCommit(r: Replica, lead: Leadership): boolean {
  */
 export function spreadCommit(r: Replica, lead: Leadership): void {
   for (const [peer, progress] of lead.progress) {
-    if (progress.sentCommit >= r.commitIndex || progress.state !== "replicate") continue;
-    if ((progress.inflight.count > 0 && !progress.isReader) || progress.next <= r.log.lastIndex) continue;
+    if (!awaitsCommit(r, progress)) continue;
     progress.sentCommit = r.commitIndex;
     r.out.send(peer, { type: "commit", term: r.term, commit: r.commitIndex });
   }
