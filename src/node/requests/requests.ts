@@ -96,9 +96,14 @@ interface SubmitFlags {
   readonly isPaced?: boolean;
 }
 
-/** A RESP connection, or the session of a typed client. Such a client's writes without one share a line. */
-const writerOf = ({ positions, envelope, decider }: CallOptions): Writer =>
-  positions ?? (envelope?.kind === "session" ? envelope.token : decider);
+/** Callers that cannot be told apart may pipeline too, so they count as one. */
+const ANONYMOUS = {};
+
+/** A RESP connection, or the session of a typed client. */
+const writerOf = ({ positions, envelope, isIndependent }: CallOptions): Writer =>
+  isIndependent === true
+    ? undefined
+    : (positions ?? (envelope?.kind === "session" ? envelope.token : ANONYMOUS));
 
 /** As many as a failover takes, so that a request outlasts one at any distance. */
 const TIMEOUT_ROUND_TRIPS = 6;

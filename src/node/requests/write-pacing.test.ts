@@ -4,6 +4,7 @@ import { Scheduler } from "../../sim/scheduler.ts";
 import { SimulatedClock } from "../../sim/simulated-clock.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
+import type { CallOptions } from "../api.ts";
 import { SeenPositions } from "./seen-positions.ts";
 import { type Writer, WritePacing } from "./write-pacing.ts";
 
@@ -66,18 +67,25 @@ test("while the store lags, shards take turns at its pace, and small writes do n
   expect(times()).toEqual([0, 190, 460, 390, 460, 0]);
 });
 
-test("in a cluster, a small write overtakes the large ones of other connections, but not of its own", () => {
-  const story = new Story({ defaultShards: 1 });
-  const leader = story.leaderOf("k");
-  story.do(leader.name, "set k 0");
-  const answered: string[] = [];
-  const set = (name: string, value: string, positions: SeenPositions): void =>
-    leader.node!.execute(commandCall("set", "k", value), { positions }, () => answered.push(name));
-  const uploader = new SeenPositions();
-  for (const name of ["first", "second"]) set(name, "x".repeat(0.5 * MIB), uploader);
-  set("own", "last", uploader);
-  set("other", "early", new SeenPositions());
-  story.until("the answers", () => answered.length === 4);
-  expect(answered).toEqual(["first", "other", "second", "own"]);
-  expect(story.do(leader.name, "get k")).toBe("last");
-});
+test.each<[string, () => CallOptions]>([
+  ["a connection", () => ({ positions: new SeenPositions() })],
+  ["callers without one", () => ({})],
+])(
+  "in a cluster, the writes of %s keep their order, and those of others overtake them",
+  (_title, optionsOf) => {
+    const story = new Story({ defaultShards: 1 });
+    const leader = story.leaderOf("k");
+    story.do(leader.name, "set k 0");
+    const answered: string[] = [];
+    const set = (name: string, value: string, options: CallOptions): void =>
+      leader.node!.execute(commandCall("set", "k", value), options, () => answered.push(name));
+    const uploader = optionsOf();
+    for (const name of ["first", "second"]) set(name, "x".repeat(0.5 * MIB), uploader);
+    set("own", "last", uploader);
+    set("other", "early", { positions: new SeenPositions() });
+    set("independent", "early", { isIndependent: true });
+    story.until("the answers", () => answered.length === 5);
+    expect(answered).toEqual(["first", "other", "independent", "second", "own"]);
+    expect(story.do(leader.name, "get k")).toBe("last");
+  },
+);

@@ -145,6 +145,7 @@ function writeOptions(request: WriteRequest): CallOptions {
   const { ack } = request.query;
   return {
     keyspace: request.incoming.keyspace.name,
+    isIndependent: true,
     ...traceOf(request),
     ...timeoutOf(request),
     ...(ack === undefined ? {} : { ack }),
