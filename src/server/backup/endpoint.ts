@@ -52,6 +52,10 @@ export const cursorSchema = z
     ),
     others: z.array(z.string()).meta({ description: "Keyspaces that are known, and not followed." }),
     halfRestored: z.array(z.string()).meta({ description: "Keyspaces that a restore was writing." }),
+    linked: z
+      .array(z.array(z.string()))
+      .exactOptional()
+      .meta({ description: "Sets of keyspaces that are restored only to a common moment." }),
     scope: z
       .object({ cluster: z.string(), keyspaces: z.array(z.string()) })
       .exactOptional()

@@ -97,6 +97,12 @@ async function load(
   }
 }
 
+const whyEarlier = ({ spec, heldBackBy }: KeptKeyspace): string =>
+  heldBackBy.length === 0
+    ? "its later changes are not kept"
+    : `later moments lack ${heldBackBy.join(" or ")}, with which it may share transactions; ` +
+      `--keyspace ${spec.name} restores its later changes`;
+
 class Replay {
   readonly #source: Repository;
   readonly #into: Repository;
@@ -112,7 +118,7 @@ class Replay {
 
   async run(level: Level, { manifest, time, only }: Moment): Promise<Manifest> {
     const outlines = await this.#source.outlines(manifest, time);
-    const wanted = [...(await outlines.at(time))].filter(([name]) => only?.includes(name) ?? true);
+    const wanted = [...(await outlines.at(time, (name) => only?.includes(name) ?? true))];
     const kept = wanted.flatMap(([, each]) => each ?? []);
     for (const each of kept) await this.#rebuild(level, each, manifest, outlines);
     const notes = await this.#applyLog(manifest, time, kept, outlines);
@@ -129,8 +135,7 @@ class Replay {
         await this.#copy(saved!.shards.flat());
         keyspaces.push(saved!);
       } else {
-        if (each.time < time)
-          notes.add(`${name} is as of ${timeText(each.time)}: its later changes are not kept`);
+        if (each.time < time) notes.add(`${name} is as of ${timeText(each.time)}: ${whyEarlier(each)}`);
         keyspaces.push(await this.#save(each, saved?.keys));
       }
     }

@@ -124,7 +124,7 @@ test("accounts balance in every backup and restore point, and are restored uncha
           );
         });
         const times = new Set([manifest.time]);
-        // A stall may end it early.
+        // A stall may end it early, or keep a keyspace out of a moment.
         while (
           times.add(follower!.reached).size < 3 &&
           (await Promise.race([follower!.ended, sleep(20)])) === undefined

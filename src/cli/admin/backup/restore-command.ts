@@ -179,7 +179,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           );
 
         const isWhole = (keyspace ?? prefix ?? as) === undefined;
-        const kept = await (await repository.outlines(point.manifest, point.time)).at(point.time);
+        const kept = await (await repository.outlines(point.manifest, point.time)).at(point.time, isNeeded);
         const chosen = chosenOf(
           [...kept.values()].filter((each) => each !== null),
           flags,

@@ -8,6 +8,7 @@ import type { Replication } from "../../../core/replication/replications.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { Backups } from "../../../server/backup/cluster/backups.ts";
 import { Cutter } from "../../../server/backup/cluster/cut.ts";
+import { Suppliers } from "../../../server/backup/cluster/suppliers.ts";
 import { Interruption } from "../../../server/backup/errors.ts";
 import type { ChangeFollower } from "../../../server/backup/follower.ts";
 import { withPoint } from "../../../server/backup/point.ts";
@@ -17,7 +18,9 @@ import { withVirtualGlobals } from "../../../sim/application/globals.ts";
 import { Incarnation } from "../../../sim/application/incarnation.ts";
 import type { SimulationOptions } from "../../../sim/simulate.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
+import { send } from "../../../sim/swarm/raw-client.ts";
 import { Scene, sleep, until } from "../../../sim/swarm/scene.ts";
+import { commandCall } from "../../../sim/workloads/workload.ts";
 import { choosePoint } from "../../admin/backup/choose.ts";
 import { inMemory } from "./backups.ts";
 import { SimulatedFollowing } from "./following.ts";
@@ -57,6 +60,19 @@ class Followed extends Story {
     expect(await new Promise((done) => this.host("n2").node!.admin(request, done))).toMatchObject({
       ok: true,
     });
+  }
+
+  /** Creates the keys in one transaction. */
+  async createTogether(...keys: string[]): Promise<void> {
+    await send(this.#scene, ...keys.map((key) => commandCall("set", key, "v")));
+  }
+
+  /** Which of the keys each moment restores, without repetitions. */
+  async restoredOf(...keys: string[]): Promise<string[]> {
+    const moments = (await this.backup.restoreAll()).map(({ keyspaces }) =>
+      [...keyspaces.values()].flatMap((each) => each?.keys.map(([key]) => key) ?? []),
+    );
+    return [...new Set(moments.map((all) => keys.filter((key) => all.includes(key)).join(" ")))];
   }
 
   /** Throws if the follower ends first. */
@@ -206,6 +222,76 @@ test.each([
   );
   expect(times).toEqual([reached, complete, count === 3 ? complete : reached]);
   expect(reached - complete).toBeLessThan((count + 4) * 500 + 3000);
+});
+
+/** The keyspace goes on serving, and answers too late for all further moments. */
+function delayProbesOf(name: string): void {
+  const { warmUp } = Suppliers.prototype;
+  const spy = vi.spyOn(Suppliers.prototype, "warmUp").mockImplementation(async function (
+    this: Suppliers,
+    ...args
+  ) {
+    if (args[0].name === name) await sleep(60_000);
+    return warmUp.apply(this, args);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
+test.each(["q", "r"])("moments that lack %s tear none of its transactions, however long", async (late) => {
+  const story = new Followed("raft");
+  for (const name of ["q", "r"]) story.createKeyspace({ name, shards: 1 });
+  const other = late === "q" ? "r" : "q";
+  const [replayed] = await story.through(async () => {
+    delayProbesOf(late);
+    await story.createTogether("q:half", "r:half");
+    await story.moments(18);
+  });
+  expect(replayed.keyspaces.slice(2).map(({ keys }) => keys)).toEqual([0, 0]);
+  const { reached, complete } = story.follower;
+  const asOf = `is as of ${new Date(complete).toISOString()}`;
+  expect(replayed.notes.toSorted()).toEqual(
+    [
+      `${late} ${asOf}: its later changes are not kept`,
+      `${other} ${asOf}: later moments lack ${late}, with which it may share transactions; ` +
+        `--keyspace ${other} restores its later changes`,
+    ].toSorted(),
+  );
+  await story.backup.withRepository(async (repository) => {
+    const timesOf = async (names: string[]) => {
+      const { manifest, time } = await choosePoint(repository, names, undefined);
+      const kept = await (await repository.outlines(manifest)).at(time, (name) => names.includes(name));
+      return names.map((name) => kept.get(name)!.time);
+    };
+    expect(await timesOf(["p", "q", "r"])).toEqual([reached, complete, complete]);
+    expect(await timesOf(["p", other])).toEqual([reached, reached]);
+  });
+});
+
+test("a transaction is not torn when the only replica that could report it restarts", async () => {
+  const story = new Followed("raft");
+  story.createKeyspace({ name: "q", shards: 1, replicas: 1 });
+  story.do("n1", "set q:a 1");
+  const host = story.leaderOf("q:a");
+  await story.through(async () => {
+    delayProbesOf("p");
+    await story.moments(2);
+    await story.createTogether("p:half", "q:half");
+    await new Promise<void>((done) => host.stop(done));
+    host.start();
+    await story.moments(2);
+    await until(() => !story.follower.trouble!.includes("of q"));
+  });
+  expect(await story.restoredOf("p:half", "q:half")).toEqual([""]);
+});
+
+test("keys that a new keyspace takes from default are in every moment before its copy is stored", async () => {
+  const story = new Followed("raft");
+  story.do("n1", "set q:a 1");
+  await story.through(async () => {
+    delayProbesOf("q");
+    await story.change({ type: "keyspace-create", spec: { name: "q", shards: 1 } });
+  });
+  expect(await story.restoredOf("q:a")).toEqual(["q:a"]);
 });
 
 test("a backup log resumes a keyspace when its only replica is back", async () => {

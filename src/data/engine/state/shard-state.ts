@@ -318,6 +318,7 @@ export function decodeShardState(
   if ((first & HAS_BOUND) !== 0) state.bound = Bound.decode(reader);
   if (first >= HAS_REWINDS) state.rewinds = decodeRewinds(reader);
   reader.end();
+  state.transactions.partners.isComplete = false;
   state.history.begin(state.version);
   state.timeline.note(state.version, state.logTime);
   return state;

@@ -42,6 +42,11 @@ export class OpenTransactions {
   /** An attempt up to this stamp may have been committed and forgotten without its coordinator. */
   forgottenUpTo = 0;
   readonly holds = new Holds<AttemptId>();
+  /**
+   * The deciders and participants of its transactions, for backups. They are not stored, so a shard that was loaded
+   * from its meta lacks the earlier ones.
+   */
+  readonly partners = { groups: new Set<GroupId>(), isComplete: true };
   readonly #prepared = new Map<AttemptId, Prepared>();
   readonly #committed = new Map<AttemptId, Committed>();
 
@@ -71,6 +76,7 @@ export class OpenTransactions {
     if (prepared.claim === WHOLE_SHARD) writer.u8(1);
     records.put(PREPARED, id, writer.finish());
     this.#hold(id, prepared);
+    this.partners.groups.add(prepared.decider);
   }
 
   #hold(id: AttemptId, prepared: Prepared): void {
@@ -90,6 +96,7 @@ export class OpenTransactions {
     writer.bytes(committed.replies);
     records.put(COMMITTED, id, writer.finish());
     this.#committed.set(id, committed);
+    for (const group of committed.participants) this.partners.groups.add(group);
   }
 
   forget(records: RecordWriter, id: AttemptId): void {

@@ -29,6 +29,13 @@ export interface ReplicaRecords {
   tap(tap: RecordTap): () => void;
 }
 
+/** The shards with which one has had transactions. */
+export interface Partners {
+  readonly groups: Iterable<GroupId>;
+  /** False: only those since the replica was loaded. */
+  readonly isComplete: boolean;
+}
+
 export interface BackupAccess {
   readonly catalog: Catalog;
   readonly room: CopyRoom;
@@ -37,6 +44,8 @@ export interface BackupAccess {
   snapshot(group: GroupId, done: Done<ShardSnapshot>): void;
   /** Null: there is no working replica here. */
   records(group: GroupId): ReplicaRecords | null;
+  /** Null: there is no replica of an ordered shard here. */
+  partners(group: GroupId): Partners | null;
   /** Asks exactly this shard, whatever the keys and their sizes. */
   ask(group: GroupId, call: CommandCall, done: (reply: Reply) => void): void;
   /** Closes keys to clients, or opens them. */

@@ -12,6 +12,7 @@ import type { BackupAccess } from "../../cluster/backup/access.ts";
 import type { NodeContext } from "../../context.ts";
 import { askContext, askCoverage } from "../../moving/prefixes/coverage.ts";
 import { askEach } from "../../network/peers/questions.ts";
+import { shardStateOf } from "../../replicas/shard-applier.ts";
 import type { Requests } from "../../requests/requests.ts";
 import type { Running } from "./running.ts";
 
@@ -30,6 +31,7 @@ export const backupAccess = (requests: Requests, running: Running, catalog: Cata
   },
   records: (group) =>
     running.replicas.get(group)?.failure === null ? running.storage.state.openGroup(group) : null,
+  partners: (group) => shardStateOf(running.replicas.get(group))?.transactions.partners ?? null,
   ask: (group, call, done) => requests.askShard(group, call, {}, done),
   setClosed: (keys, isClosed, done) =>
     running.context.change({ type: isClosed ? "restore-close" : "restore-open", keys }, done),

@@ -43,6 +43,16 @@ interface Survey {
 
 const isFollowable = ({ replication }: KeyspaceInfo): boolean => promisesOf(replication).perKey !== true;
 
+/** Joins the sets that overlap, and leaves out those of fewer than two names. */
+function merged(sets: readonly (readonly string[])[]): string[][] {
+  const setOf = new Map<string, string[]>();
+  for (const set of sets) {
+    const joined = [...new Set([...new Set(set)].flatMap((name) => setOf.get(name) ?? name))].sort();
+    for (const name of joined) setOf.set(name, joined);
+  }
+  return [...new Set(setOf.values())].filter((names) => names.length > 1);
+}
+
 /** `suppliers`: the snapshots whose replicas have opened journals. */
 export function firstCursor(
   moment: Omit<Cursor, "followed" | "others">,
@@ -190,16 +200,50 @@ export class CursorFeed {
           ? before.halfRestored.includes(name)
           : wasRestoring(accessOf(this.#holder.node).catalog, name, since),
       );
-    return { ...before, time, followed, others, halfRestored };
+    const linked = merged([...(before.linked ?? []), ...this.#links(keyspaces, marks)]);
+    return { ...before, time, followed, others, halfRestored, ...(before.takesCopies && { linked }) };
   }
 
-  #outlineOf(keyspace: KeyspaceInfo, { followed }: Cursor, { handedOver }: Survey): OutlinedKeyspace {
+  /** Sets of keyspaces that may share transactions, or between which keys have moved (B19). */
+  #links(keyspaces: readonly KeyspaceInfo[], marks: readonly Supplied[]): string[][] {
+    const { followed } = this.#cursor;
+    const { groups } = accessOf(this.#holder.node).catalog;
+    const names = new Map<number, string>([
+      ...followed.flatMap(({ name, shards }) => shards.map(({ group }) => [group, name] as const)),
+      ...keyspaces.flatMap(({ name, shardList }) => shardList.map(({ group }) => [group, name] as const)),
+    ]);
+    const known = marks.map(({ shard, partners }) => [
+      shard.keyspace,
+      ...[...(partners?.groups ?? [])].flatMap((group) => names.get(group) ?? []),
+    ]);
+    // A replica that was loaded before its copy began has forgotten partners. Those in the moment report themselves.
+    const forgetful = marks.flatMap(({ shard, partners, stored }) =>
+      partners?.isComplete === false && stored.index === AT_SNAPSHOT && stored.copy !== undefined
+        ? shard.keyspace
+        : [],
+    );
+    const absent = keyspaces.flatMap(({ name, replication }) =>
+      this.troubles.has(name) && promisesOf(replication).ordered ? name : [],
+    );
+    const takers = groups.flatMap(({ keyspace, takenOver }) =>
+      takenOver === undefined || followed.some(({ name }) => name === keyspace) ? [] : keyspace,
+    );
+    return [...known, forgetful.length > 0 ? [...forgetful, ...absent] : [], [DEFAULT_KEYSPACE, ...takers]];
+  }
+
+  #outlineOf(
+    keyspace: KeyspaceInfo,
+    { followed, linked = [] }: Cursor,
+    { handedOver }: Survey,
+  ): OutlinedKeyspace {
     const spec = specSchema.parse(keyspace);
-    if (this.troubles.has(spec.name)) return { spec, shards: null };
+    const linkedTo = linked.find((names) => names.includes(spec.name))?.filter((name) => name !== spec.name);
+    if (this.troubles.has(spec.name)) return { spec, shards: null, ...(linkedTo && { linkedTo }) };
     const shards = followed.find(({ name }) => name === spec.name)?.shards ?? [];
     return {
       spec,
       shards: shards.map(({ group, copy }) => copy ?? group),
+      ...(linkedTo && { linkedTo }),
       ...(spec.name === DEFAULT_KEYSPACE && handedOver.length > 0 && { handedOver }),
     };
   }

@@ -10,7 +10,9 @@ import { joined, type Span } from "../../../core/placement/spans.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { decodeShardState, ShardState } from "../../../data/engine/state/shard-state.ts";
+import { readGroups } from "../../../data/engine/transactions/transaction-steps.ts";
 import type { Position } from "../../../data/shard/backup/commands.ts";
+import type { Partners } from "../../../node/cluster/backup/access.ts";
 import { inParallel } from "../attempts.ts";
 import type { ShardCursor } from "../endpoint.ts";
 import { Interruption } from "../errors.ts";
@@ -41,6 +43,8 @@ export interface OrderedSnapshot extends Snapshot {
 /** A mark in the journal of a feed with a cursor. */
 export interface IndexedMark extends Snapshot {
   readonly index: number;
+  /** Null if the replicas merge, or the node is older than cluster version 7. */
+  readonly partners: Partners | null;
 }
 
 export interface Moment<Taken = OrderedSnapshot> {
@@ -177,7 +181,10 @@ export class Cutter {
     const mark = await this.#call({ type: "continue", after, isShared }, shard, at, copy);
     if (mark.meta.length === 0) return null;
     const reader = new ByteReader(mark.meta);
-    return { ...mark, index: reader.varint(), meta: reader.bytes() };
+    const [index, meta] = [reader.varint(), reader.bytes()];
+    const partners =
+      reader.remaining === 0 ? null : { groups: readGroups(reader), isComplete: reader.u8() === 1 };
+    return { ...mark, index, meta, partners };
   }
 
   /** Finds a moment at which `take` gives all shards as they are. `warm`: what it has just given. */

@@ -1,6 +1,7 @@
 /** Each node's part in a cut: pauses writes, and holds snapshots and journals for the coordinator. */
 import { invariant } from "../../../core/assert.ts";
 import { ByteWriter } from "../../../core/bytes.ts";
+import { writeNumbers } from "../../../core/encoding/fields.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { stagedSpaces } from "../../../data/engine/state/ahead.ts";
@@ -52,7 +53,7 @@ export type Wanted =
 /**
  * `take` returns the snapshot's meta, and replaces the cut's earlier snapshot of the group; `serial`
  * distinguishes them. `follow` opens a journal, and `mark` is the journal's equivalent of `take`.
- * `continue` is a `mark` that returns the index and the meta, or nothing unless `Journal.continues`.
+ * `continue` is a `mark` that returns the index, the meta and the partners, or nothing unless `Journal.continues`.
  * `copy` takes the one snapshot of a copy.
  */
 export type Order =
@@ -223,6 +224,11 @@ export class Holder {
     const writer = new ByteWriter(meta.length + 16);
     writer.varint(index);
     writer.bytes(this.#hold(call, journal, meta));
+    const partners = accessOf(this.node).partners(call.group);
+    if (partners !== null) {
+      writeNumbers(writer, [...partners.groups]);
+      writer.u8(Number(partners.isComplete));
+    }
     return writer.finish();
   }
 

@@ -20,6 +20,10 @@ export const outlinedKeyspaceSchema = z.object({
     .array(z.int())
     .nullable()
     .meta({ description: "Their ids in the log. Empty: it is not followed. Null: this moment lacks it." }),
+  linkedTo: z
+    .array(z.string())
+    .exactOptional()
+    .meta({ description: "With these keyspaces, it is restored only to a common moment." }),
   handedOver: z
     .array(z.string())
     .exactOptional()
@@ -49,7 +53,11 @@ export interface KeptKeyspace extends OutlinedKeyspace {
   readonly shards: number[];
   /** The moment of that state. */
   readonly time: number;
+  /** The linked keyspaces for whose sake a later state of it is passed over. */
+  readonly heldBackBy: readonly string[];
 }
+
+type IsNeeded = (name: string) => boolean;
 
 export class Outlines {
   readonly #outlines: readonly Outline[];
@@ -79,12 +87,11 @@ export class Outlines {
     return [...new Set(this.#outlines.flatMap(({ keyspaces }) => keyspaces.map(({ spec }) => spec.name)))];
   }
 
-  /** The keyspaces that existed at a moment, by name. Null: no state of it is kept. */
-  async at(time: number): Promise<Map<string, KeptKeyspace | null>> {
-    const index = this.#indexOf(time);
+  /** The needed keyspaces that existed at a moment, by name. Null: no state of it can be restored with the others. */
+  async at(time: number, isNeeded: IsNeeded = () => true): Promise<Map<string, KeptKeyspace | null>> {
     const kept = new Map<string, KeptKeyspace | null>();
-    for (const { spec } of this.#outlines[index]!.keyspaces)
-      kept.set(spec.name, await this.#lastKept(spec.name, index, time));
+    for (const { spec } of this.#outlines[this.#indexOf(time)]!.keyspaces)
+      if (isNeeded(spec.name)) kept.set(spec.name, await this.#lastKept(spec.name, time, isNeeded));
     return kept;
   }
 
@@ -97,8 +104,9 @@ export class Outlines {
 
   /** The last moment up to `time` that has a state of all these keyspaces; null if there is none. */
   async lastWith(names: readonly string[], time: number): Promise<number | null> {
-    moments: for (const [index, moment] of this.#backFrom(time)) {
-      for (const name of names) if ((await this.#lastKept(name, index, moment)) === null) continue moments;
+    const isNeeded = (name: string): boolean => names.includes(name);
+    moments: for (const [, moment] of this.#backFrom(time)) {
+      for (const name of names) if ((await this.#lastKept(name, moment, isNeeded)) === null) continue moments;
       return moment;
     }
     return null;
@@ -108,7 +116,7 @@ export class Outlines {
    * The moment to restore for `time`: the last one that lacks none of the needed keyspaces. If one has been missing
    * for long, the last that has any of them.
    */
-  async bestFor(isNeeded: (name: string) => boolean, time: number): Promise<number> {
+  async bestFor(isNeeded: IsNeeded, time: number): Promise<number> {
     for (const [index, moment] of this.#backFrom(time)) {
       const { keyspaces, time: since } = this.#outlines[index]!;
       const needed = keyspaces.filter(({ spec }) => isNeeded(spec.name));
@@ -116,9 +124,11 @@ export class Outlines {
       if (!haves.includes(false)) return moment;
       if (time - since > MAX_STEP_BACK_MS) break;
     }
-    const times = [...(await this.at(time))].flatMap(([name, kept]) =>
-      isNeeded(name) && kept ? kept.time : [],
+    const names = this.#outlines[this.#indexOf(time)]!.keyspaces.map(({ spec }) => spec.name);
+    const latest = await Promise.all(
+      names.filter(isNeeded).map((name) => this.#lastKept(name, time, () => false)),
     );
+    const times = latest.flatMap((kept) => kept?.time ?? []);
     return times.length === 0 ? time : Math.max(...times);
   }
 
@@ -156,11 +166,22 @@ export class Outlines {
     return this.#outlines[index]!.keyspaces.find(({ spec }) => spec.name === name);
   }
 
-  async #lastKept(name: string, from: number, time: number): Promise<KeptKeyspace | null> {
-    for (let index = from, moment = time; index >= 0; moment = this.#outlines[index--]!.after) {
+  /** The keyspace in the last moment that has it, and lacks none of the needed ones that are linked to it (B19). */
+  async #lastKept(name: string, time: number, isNeeded: IsNeeded): Promise<KeptKeyspace | null> {
+    const from = this.#indexOf(time);
+    const { linkedTo = [] } = this.#entryOf(name, from) ?? {};
+    const linked = new Set(linkedTo.filter((each) => isNeeded(each) && this.#entryOf(each, from)));
+    const heldBackBy = new Set<string>();
+    for (const [index, moment] of this.#backFrom(time)) {
       const entry = this.#entryOf(name, index);
       if (entry === undefined) break;
-      if (await this.#has(entry, index)) return { ...entry, shards: entry.shards!, time: moment };
+      if (!(await this.#has(entry, index))) continue;
+      const lacking: string[] = [];
+      for (const each of this.#outlines[index]!.keyspaces)
+        if (linked.has(each.spec.name) && !(await this.#has(each, index))) lacking.push(each.spec.name);
+      if (lacking.length === 0)
+        return { ...entry, shards: entry.shards!, time: moment, heldBackBy: [...heldBackBy] };
+      for (const each of lacking) heldBackBy.add(each);
     }
     return null;
   }

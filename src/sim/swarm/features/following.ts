@@ -153,7 +153,7 @@ const readingsOf = (moment: RestoredMoment): Operation[] =>
     return auditOf(key, keyspace, ids);
   });
 
-/** The keys of one moment have no write from after it, and no part of a transaction. */
+/** The keys of one moment have no write from after it, and no part of a transaction, even if it lacks a keyspace. */
 function checkOneInstant(
   readings: readonly Operation[],
   appends: readonly Operation[],
@@ -169,7 +169,7 @@ function checkOneInstant(
     const torn = parts.find((each) => {
       const keyspace = /^(\w+):/.exec(String(each.key))?.[1] ?? "default";
       const resets = scene.resetsOf(keyspace).filter(({ from }) => from <= each.completed);
-      return each.invoked === found.invoked && !has(each, append) && !mayBeLost(resets, append);
+      return !has(each, append) && !mayBeLost(resets, append);
     });
     if (torn !== undefined) return refusedFor("a moment has half a transaction", [append, found, torn]);
   }
