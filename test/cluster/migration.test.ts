@@ -24,7 +24,7 @@ test("the manual's migration commands work, and open typed clients keep working"
   const open = () => connect(cluster.url, { keyspaces: { carts: counter() } });
   const [create, chain, primary, gossip, describe, cancel] = page.match(/^kvorum .*/gm)!;
 
-  await says(create, /8 shards/);
+  await says(create, /1 shard/);
   const db = await open();
   onTestFinished(() => db.close());
   await db.carts.increment("a");

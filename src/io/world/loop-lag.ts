@@ -1,5 +1,5 @@
 /** Measures event-loop lag. */
-import { createHistogram } from "node:perf_hooks";
+import { createHistogram, performance as nodePerformance } from "node:perf_hooks";
 import { untilNextPeriod } from "../../core/algorithms/periods.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 
@@ -56,7 +56,7 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
   };
   let used = usedMicroseconds();
   let usedSince = now();
-  let utilization = performance.eventLoopUtilization();
+  let utilization = nodePerformance.eventLoopUtilization();
   let busyShare = 0;
 
   const lateness = (): Millis => Math.max(0, now() - expected);
@@ -73,8 +73,8 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
       const cores = (usedNow - used) / 1000 / (time - usedSince);
       period = cores > IDLE_SHARE ? PERIOD : IDLE_PERIOD;
       // CPU time includes that of other threads, so each measure bounds the other.
-      busyShare = Math.min(cores, performance.eventLoopUtilization(utilization).utilization);
-      utilization = performance.eventLoopUtilization();
+      busyShare = Math.min(cores, nodePerformance.eventLoopUtilization(utilization).utilization);
+      utilization = nodePerformance.eventLoopUtilization();
       used = usedNow;
       usedSince = time;
     }

@@ -141,7 +141,7 @@ test("given nodes of two zones, the two replicas of each shard are in both, also
     zone: "west",
   });
   await third.ready();
-  await third.connect({ keyspaces: { carts: counter({ replicas: 2 }) }, ensure: true });
+  await third.connect({ keyspaces: { carts: counter({ replicas: 2, shards: 8 }) }, ensure: true });
   const { keyspaces } = third.status();
   const carts = keyspaces.find(({ name }) => name === "carts")!;
   const west = third.status().id!;

@@ -52,7 +52,8 @@ export const DATA_BUGS: readonly PlantedBug[] = [
     name: "transaction-in-pieces",
     breaks: "The commands of a transaction are ordered one by one: others come between them.",
     file: "requests.ts",
-    find: `if (groups.length === 1) this.#submit(groups[0]!, transaction, true, options, answered);`,
+    find: `if (groups.length === 1 && !calls.some((call) => runsApart(table, call)))
+      this.#submit(groups[0]!, transaction, true, options, answered);`,
     replace: `const replies = [];
     const next = () => {
       if (replies.length === calls.length) return done(replies, null);
@@ -62,7 +63,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
         next();
       });
     };
-    if (groups.length === 1) next();`,
+    if (groups.length === 1 && !calls.some((call) => runsApart(table, call))) next();`,
     scenarios: ["transactions"],
   },
   {
