@@ -112,3 +112,11 @@ test("the choice is stable: with the same traffic, the new leader chooses itself
     tries(2000),
   );
 });
+
+test.each([
+  [32, "n2 together"],
+  [33, "n1 near"],
+])("of %i siblings with typed clients, the choice is %s", (shards, expected) => {
+  const leads = new Map([n1, n2, n3].map((node) => [node, node === n2 ? shards - 2 : 1]));
+  expect(chosen([100], { directRate: 100, siblings: { leads, saturated: new Set() } })).toBe(expected);
+});

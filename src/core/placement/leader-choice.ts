@@ -147,6 +147,9 @@ function reliefOf({ self, others }: LeaderView, { leads, saturated }: Siblings):
     .sort((a, b) => leads.get(a.node)! - leads.get(b.node)! || a.node - b.node)[0];
 }
 
+/** A node that led more would exceed its limit of active groups, and quiesce them after each lone write. */
+const MAX_TOGETHER = 32;
+
 /** The other node at which the siblings gather, unless that takes this shard away from its requests. */
 function homeOf(
   { self, others, rates, directRate = 0, staysApart, distance }: LeaderView,
@@ -154,7 +157,7 @@ function homeOf(
   costs: LeaderChoice["costs"],
   { aboutTheSame }: ChoiceRules,
 ): LeaderCandidate | undefined {
-  if (staysApart === true || saturated.size > 0) return undefined;
+  if (staysApart === true || saturated.size > 0 || sumOf(leads) > MAX_TOGETHER) return undefined;
   const [most] = [...leads].sort(([a, ofA], [b, ofB]) => ofB - ofA || a - b)[0]!;
   const home = others.find(({ node }) => node === most);
   if (home === undefined) return undefined;

@@ -514,7 +514,7 @@ describe("a request passes to the node", () => {
     await endpoint.ask("GET", "/default/keys/a?consistency=stale&maxStaleness=250ms");
     expect(node.lastOptions).toEqual({ consistency: "stale", maxStaleness: 250 });
     await endpoint.ask("POST", "/default/counters/c/increment?ack=all");
-    expect(node.lastOptions).toEqual({ keyspace: "default", ack: "all" });
+    expect(node.lastOptions).toEqual({ keyspace: "default", isIndependent: true, ack: "all" });
     const wrong = await endpoint.ask("POST", "/default/counters/c/increment?ack=most");
     expect([wrong.status, wrong.text]).toEqual([400, expect.stringContaining("ack")]);
     const contradiction = await endpoint.ask("GET", "/default/keys/a?maxStaleness=250ms");
