@@ -39,6 +39,7 @@ test("a call is run with its options, and its reply comes back whole", async () 
   expect(plain(await send(node, group, command("set", "a", "1")))).toEqual({ status: "OK" });
   expect(plain(await send(node, group, command("get", "a"), false))).toBe("1");
   expect(node.lastOptions).toEqual({
+    isDirect: true,
     consistency: "stale",
     atLeast: 3,
     decider: group,

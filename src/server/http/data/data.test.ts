@@ -530,6 +530,7 @@ describe("a request passes to the node", () => {
     });
     expect(node.lastOptions).toEqual({
       keyspace: "default",
+      isIndependent: true,
       envelope: { kind: "idempotency", key: binaryBytes("k-1"), lifetime: 86_400_000 },
     });
   });
