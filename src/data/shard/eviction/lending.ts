@@ -4,6 +4,7 @@ import { SINCE } from "../../../core/versions.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { noKeys, readCommand, writeCommand } from "../../engine/define.ts";
 import { Loans } from "../../engine/limits/loans.ts";
+import { stagedSpaces } from "../../engine/state/ahead.ts";
 import { numberArg } from "../ranges/define.ts";
 
 const LENDING = {
@@ -33,8 +34,13 @@ export const lendingCommands: readonly CommandSpec[] = [
     id: 940,
     name: ".share",
     arity: 2,
-    run(_records, args, { shard: { bound } }) {
-      if (bound?.size) (bound.loans ??= new Loans()).noteStep(numberArg(args, 0));
+    run(_records, args, { shard: { bound, ownership } }) {
+      if (!bound?.size) return OK;
+      const loans = (bound.loans ??= new Loans());
+      const step = numberArg(args, 0);
+      // What was copied ahead in a step that was given up still counts at its source, and must evict nothing here.
+      if (stagedSpaces(ownership?.staging).length > 0) loans.copiedIn = Math.max(loans.copiedIn, step);
+      else loans.noteStep(step);
       return OK;
     },
   }),

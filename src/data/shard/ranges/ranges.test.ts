@@ -191,6 +191,23 @@ test("a copy that is incomplete when its header arrives is not used, also if ano
   expect(handOver()).toEqual([null, "1", "1", null]);
 });
 
+test("a copy of a step that was given up takes nothing of the target's size limit", () => {
+  const { shards, send, slots, copyPage } = tracked();
+  const counted = (): number => shards.target.machine.bound!.bytes;
+  send("target", ".bound", "1", "1000", "allkeys-lru");
+  send("target", ".share", "1");
+  copyPage();
+  send("target", ".share", "2");
+  expect([shards.target.machine.bound!.size!.bytes > 0, counted()]).toEqual([true, 0]);
+
+  send("source", ".slot-index", "2", slots[0]);
+  send("source", ".range-freeze", "2", ...slots);
+  const [parcels] = shards.source.read(call(".range-keys", "2", "1000", "")) as ExportedKeys;
+  send("target", ".range-import", "2", ...slots, ...parcels);
+  send("target", ".share", "3");
+  expect(counted()).toBe(shards.target.machine.bound!.size!.bytes);
+});
+
 test("no reply is remembered in a frozen slot, also for keys that stay, and an earlier one is still given", () => {
   const { shards, freeze } = tracked();
   const under = (name: string) =>
