@@ -293,6 +293,7 @@ async function failover() {
   );
 }
 
+/** With 0 shards, the number is left to the cluster. */
 async function load(kind, shards) {
   const application = new Remote(process.execPath, [...profileFlags(flags.profile), APPLICATION]);
   await application.ask("start", cluster.url, kind, shards, APPLICATION_OBJECTS);
@@ -308,9 +309,9 @@ async function load(kind, shards) {
 }
 
 async function loads() {
-  await load("served", 1);
+  await load("served", 0);
   await load("served", 8);
-  await load("replicated", 1);
+  await load("replicated", 0);
 }
 
 async function memory() {

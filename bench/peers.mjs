@@ -92,7 +92,11 @@ function kvorum(asked, port, replication) {
     async start() {
       await cluster.start();
       if (replication === undefined) return;
-      await cluster.createKeyspace({ name: replication, replication, shards: 1 });
+      await cluster.createKeyspace({
+        name: replication,
+        replication,
+        ...(replication !== "raft" && { shards: 1 }),
+      });
     },
     cpu: () => cluster.cpuOfAll().all,
     stop: () => cluster.stop(),

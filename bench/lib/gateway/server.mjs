@@ -32,7 +32,7 @@ await takeOrders({
   async kvorum({ url, kind, port, serves }) {
     const client = await import("../../../dist/entries/client.js");
     const { gateway } = await import("../../../dist/entries/gateway.js");
-    const keyspaces = { rooms: client[kind](Room, { shards: 1 }), plain: client.counter({ shards: 1 }) };
+    const keyspaces = { rooms: client[kind](Room), plain: client.counter() };
     db = await client.connect(url, { keyspaces, ensure: true });
     if (serves && kind === "served") await db.rooms.serve();
     if (port === undefined) return;

@@ -34,11 +34,12 @@ const totals = (i) => objects[i].call.totals();
 await takeOrders({
   async start(url, kind, shards, count) {
     const name = `${kind}${shards}`;
+    const sharding = shards > 0 ? { shards } : {};
     const isServed = kind === "served";
     const declaration = isServed
-      ? served(Sum, { shards, readOnly: ["totals"] })
-      : replicated(Sum, { shards });
-    plain = await open(url, `plain${shards}`, register({ shards }));
+      ? served(Sum, { ...sharding, readOnly: ["totals"] })
+      : replicated(Sum, sharding);
+    plain = await open(url, `plain${shards}`, register(sharding));
     if (isServed) server = await (await open(url, name, declaration)).serve();
     const keyspace = await open(url, name, declaration);
     await forEachBelow(count, 64, async (i) => {
