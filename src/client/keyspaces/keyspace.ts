@@ -7,6 +7,7 @@ import * as keyCalls from "../../api/types/key/calls.ts";
 import { arrayOf } from "../../api/types/replies.ts";
 import type { TypeName } from "../../api/types/table.ts";
 import { KvorumError } from "../../core/errors.ts";
+import { keyGroupOf } from "../../core/placement/hash-slot.ts";
 import { keyOrderOf } from "../../core/placement/layout.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { hasRevisions } from "../../core/replication/replications.ts";
@@ -246,6 +247,12 @@ export abstract class Keyspace<Ops extends KeyOperations, Choices = unknown> {
     if (operations.length === 0) return batchResults(operations, []);
     const watched = await watchedBy(this.#caller, this.#operations.names, ifVersions, options);
     if (watched === null) return null;
+    // Keys of several groups may share a shard here, and not in a larger cluster.
+    if (
+      this.info?.hasKeyGroups &&
+      new Set([...operations, ...watched].map(({ key }) => keyGroupOf(key))).size > 1
+    )
+      throw new KvorumError("cross-shard");
     const kind = watched.length > 0 ? "conditional" : "plain";
     const replies = await this.transact(operations, watched, kind, options);
     return replies === null ? null : batchResults(operations, replies);
