@@ -98,6 +98,7 @@ export interface KeyspaceDeclaration
         | "replicas"
         | "shards"
         | "autoSplit"
+        | "hasKeyGroups"
         | "conflicts"
         | "placement"
         | "answer"

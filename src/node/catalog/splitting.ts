@@ -30,15 +30,19 @@ export function shardsForNodes(catalog: Catalog, keyspace: KeyspaceSpec): number
   return shards;
 }
 
-/** A new keyspace, with as many shards as the cluster can use if its declaration leaves the number open. */
+/**
+ * A new keyspace, with as many shards as the cluster can use if its declaration leaves the number open. One that was
+ * pinned later has its key groups again when it is restored.
+ */
 export function withAutoSplit(
   catalog: Catalog,
   spec: KeyspaceSpec,
-  { autoSplit, shards: named }: KeyspaceDeclaration,
+  { autoSplit, hasKeyGroups, shards: named }: KeyspaceDeclaration,
 ): KeyspaceSpec {
   const shards = named ?? 1;
-  const isAsked = (named === undefined || autoSplit === true) && KEY_GROUPS % shards === 0;
-  if (!isAsked || !canSplit(spec) || clusterVersion(catalog) < SINCE.autoSplit) return spec;
+  if (KEY_GROUPS % shards !== 0 || !canSplit(spec) || clusterVersion(catalog) < SINCE.autoSplit) return spec;
+  if (named !== undefined && autoSplit !== true)
+    return hasKeyGroups === true ? { ...spec, hasKeyGroups } : spec;
   return {
     ...spec,
     autoSplit: true,

@@ -34,8 +34,8 @@ export function rehearse(
   supervision: Supervision,
 ): Promise<number> {
   const transfers = manifest.keyspaces.map((saved): Transfer => {
-    // The temporary node is alone, and in no region.
-    const { regions: _regions, ...spec } = saved.spec;
+    // The temporary node is alone and in no region, and a split would only cost time and room.
+    const { regions: _regions, autoSplit: _autoSplit, ...spec } = saved.spec;
     const { name, conflicts } = spec;
     // The node's own default keyspace is ordered.
     const into = {

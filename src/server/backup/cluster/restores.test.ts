@@ -39,3 +39,17 @@ test("a program that declares the protocol before a migration still starts after
   const topology = topologyFrom({ self: null, nodes: node.nodes(), keyspaces: node.keyspaces() });
   expect(drift({ restored: counter() }, topology)).toBeNull();
 });
+
+test.each([
+  { shards: 2, autoSplit: true, hasKeyGroups: true },
+  { shards: 2, hasKeyGroups: true },
+  { shards: 2 },
+])("a restore keeps key groups and automatic splitting: %j", async (saved) => {
+  const story = new ViewStory({ replication: "chain" }, 3);
+  const named = (name: string) => story.witness.node!.keyspaces().find((each) => each.name === name)!;
+
+  await create(story, specSchema.parse({ ...named("c"), ...saved, name: "restored" }));
+
+  const { shards, autoSplit, hasKeyGroups } = named("restored");
+  expect({ shards, autoSplit, hasKeyGroups }).toEqual(saved);
+});

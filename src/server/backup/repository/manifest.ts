@@ -28,6 +28,7 @@ export const specSchema = z.object({
   replicas: count,
   shards: count,
   autoSplit: z.literal(true).exactOptional(),
+  hasKeyGroups: z.boolean().exactOptional(),
   limits: z.object({
     maxKeyBytes: count,
     maxValueBytes: count,
