@@ -29,6 +29,8 @@ class Followed extends Story {
   readonly #scene = new Scene(this.cluster, { swarm: [] } as unknown as SimulationOptions);
   readonly backup = new SimulatedFollowing(this.#scene);
   readonly endpoints = this.backup.endpoints;
+  /** The keyspaces to follow. Empty: all. */
+  scope: string[] = [];
 
   constructor(replication: Replication, seed = 1, peerVersion = PEER_VERSION, replicas = 3) {
     super({ nodes: 3, defaultShards: 1, seed, peerVersion });
@@ -113,7 +115,7 @@ class Followed extends Story {
       for (const write of [`set k${++turn} v`, `sadd p:set ${turn}`, `set p:k${turn} v`])
         this.ask(up[turn % up.length]!.name, write);
     }, 150);
-    await this.backup.begin();
+    await this.backup.begin(this.scope);
     await this.moments(2);
     await faults();
     clearInterval(load);
@@ -292,6 +294,41 @@ test("keys that a new keyspace takes from default are in every moment before its
     await story.change({ type: "keyspace-create", spec: { name: "q", shards: 1 } });
   });
   expect(await story.restoredOf("q:a")).toEqual(["q:a"]);
+});
+
+test("a new paxos keyspace that takes keys from default does not hold it back", async () => {
+  const story = new Followed("raft");
+  story.do("n1", "set q:a 1");
+  const [replayed, taken] = await story.through(() =>
+    story.change({ type: "keyspace-create", spec: { name: "q", replication: "paxos", shards: 1 } }),
+  );
+  expect(contentOf(replayed, "default")).toEqual(contentOf(taken, "default"));
+});
+
+test("participants of transactions are linked by a decider that the backup does not cover", async () => {
+  const story = new Followed("raft");
+  for (const name of ["q", "r"]) story.createKeyspace({ name, shards: 1 });
+  story.scope = ["p", "q"];
+  await story.through(async () => {
+    await story.createTogether("p:early", "q:early", "r:early");
+    await story.moments(2);
+    delayProbesOf("q");
+    await story.moments(2);
+    await story.createTogether("p:half", "q:half", "r:half");
+  });
+  expect(await story.restoredOf("p:half", "q:half")).toEqual([""]);
+});
+
+test("a backup log continues through automatic splits", async () => {
+  const story = new Followed("raft");
+  story.createKeyspace({ name: "q" });
+  story.answers(Array.from({ length: 40 }, (_, i) => story.ask("n1", `hset q:${i} n ${i}`)));
+  const [replayed, taken] = await story.through(async () => {
+    for (const shards of [2, 4])
+      await story.alter({ type: "keyspace-alter", name: "q", limits: {}, shards, splitFor: "load" });
+  });
+  expect([replayed.notes, contentOf(replayed)]).toEqual([[], contentOf(taken)]);
+  expect(replayed.keyspaces[2]).toMatchObject({ keys: 40, spec: { shards: 4, autoSplit: true } });
 });
 
 test("a backup log resumes a keyspace when its only replica is back", async () => {

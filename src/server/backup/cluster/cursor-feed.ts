@@ -210,7 +210,8 @@ export class CursorFeed {
     const { groups } = accessOf(this.#holder.node).catalog;
     const names = new Map<number, string>([
       ...followed.flatMap(({ name, shards }) => shards.map(({ group }) => [group, name] as const)),
-      ...keyspaces.flatMap(({ name, shardList }) => shardList.map(({ group }) => [group, name] as const)),
+      // Participants know only their decider, so it links them even if the backup does not cover it.
+      ...groups.map(({ id, keyspace }) => [id, keyspace] as const),
     ]);
     const known = marks.map(({ shard, partners }) => [
       shard.keyspace,
@@ -225,9 +226,10 @@ export class CursorFeed {
     const absent = keyspaces.flatMap(({ name, replication }) =>
       this.troubles.has(name) && promisesOf(replication).ordered ? name : [],
     );
-    const takers = groups.flatMap(({ keyspace, takenOver }) =>
-      takenOver === undefined || followed.some(({ name }) => name === keyspace) ? [] : keyspace,
-    );
+    // No moment will have a new keyspace that is not followed, so it would hold `default` back for good.
+    const takers = keyspaces
+      .filter((each) => isFollowable(each) && !followed.some(({ name }) => name === each.name))
+      .flatMap(({ name }) => (groups.some((each) => each.keyspace === name && each.takenOver) ? name : []));
     return [...known, forgetful.length > 0 ? [...forgetful, ...absent] : [], [DEFAULT_KEYSPACE, ...takers]];
   }
 
