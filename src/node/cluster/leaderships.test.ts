@@ -283,8 +283,8 @@ describe("the shards of one keyspace", () => {
     home.busyShare = 0.9;
     story.pass(12_000);
     expect(leading(story).sort()).toEqual([1, 1, 2]);
-    // The relief is no reason to gather again.
-    home.busyShare = 0.5;
+    // The relief is no reason to gather again, even if the work was all reads.
+    home.busyShare = 0.3;
     story.pass(40_000);
     expect(moves(story)).toBe(4);
 

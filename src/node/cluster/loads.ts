@@ -24,8 +24,11 @@ const MAX_STALL_LAG_MS = 250;
 
 /** The share of its time from which a node is the limit. */
 export const SATURATED_SHARE = 0.85;
-/** A node that has spread its leaderships still applies every write, so only less load takes it below this. */
-const RELAXED_SHARE = 0.4;
+/**
+ * Saturation ends when the node could do the work of all replicas within this share. Spreading divides reads among
+ * them, which must not look like less load.
+ */
+const RELAXED_SHARE = 0.75;
 const SECONDS_TO_RELAX = 30;
 
 interface Heard {
@@ -65,9 +68,12 @@ export class Loads {
     this.#heard.set(from, { at: now, lag, reports: (this.#current(now, from)?.reports ?? 0) + 1 });
   }
 
-  /** Called once a second with this node's busy share. Returns whether to report saturation. */
-  reportSaturation(share: number): boolean {
-    const isContrary = this.#isSaturated ? share < RELAXED_SHARE : share >= SATURATED_SHARE;
+  /**
+   * Called once a second with this node's busy share, and the most replicas among which it can spread leaderships.
+   * Returns whether to report saturation.
+   */
+  reportSaturation(share: number, replicas: number): boolean {
+    const isContrary = this.#isSaturated ? share * replicas < RELAXED_SHARE : share >= SATURATED_SHARE;
     this.#contrarySeconds = isContrary ? this.#contrarySeconds + 1 : 0;
     if (this.#contrarySeconds >= (this.#isSaturated ? SECONDS_TO_RELAX : REPORTS_OF_OVERLOAD)) {
       this.#isSaturated = !this.#isSaturated;

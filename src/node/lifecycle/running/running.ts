@@ -595,7 +595,11 @@ export class Running {
     };
     const lag = loads.report(inTrouble);
     if (lag !== null) tell(encodeLoadFrame(lag));
-    if (loads.reportSaturation(options.busyShare()) && table().clusterVersion >= SINCE.saturation)
+    const replicas = table().catalog.keyspaces.reduce(
+      (most, keyspace) => (table().merges(keyspace.groups[0]!) ? most : Math.max(most, keyspace.replicas)),
+      1,
+    );
+    if (loads.reportSaturation(options.busyShare(), replicas) && table().clusterVersion >= SINCE.saturation)
       tell(SATURATED_FRAME);
   }
 
