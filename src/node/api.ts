@@ -93,8 +93,8 @@ export interface CallOptions {
   readonly envelope?: Envelope;
   /** The caller sends to the shard's leader wherever that is, so the request does not keep the leader here. */
   readonly isDirect?: boolean;
-  /** For writes: it need not follow the caller's earlier ones that are unanswered, so it may overtake large ones. */
-  readonly isIndependent?: boolean;
+  /** For writes without `positions`: they keep their order, and may overtake the large ones of other connections. */
+  readonly connection?: object;
   /** For `executeOn`: a monitoring request, excluded from throughput and latency metrics. */
   readonly unmetered?: boolean;
   /** The caller's span, in the W3C format. Ignored if it is malformed, or tracing is off. */

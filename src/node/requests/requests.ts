@@ -99,11 +99,13 @@ interface SubmitFlags {
 /** Callers that cannot be told apart may pipeline too, so they count as one. */
 const ANONYMOUS = {};
 
-/** A RESP connection, or the session of a typed client. */
-const writerOf = ({ positions, envelope, isIndependent }: CallOptions): Writer =>
-  isIndependent === true
-    ? undefined
-    : (positions ?? (envelope?.kind === "session" ? envelope.token : ANONYMOUS));
+/** A connection of HTTP or RESP, or the session of a typed client. */
+const writerOf = ({ connection, positions, envelope }: CallOptions): Writer =>
+  connection ?? positions ?? (envelope?.kind === "session" ? envelope.token : ANONYMOUS);
+
+/** Infinity unless the caller has set one. */
+const fixedTimeoutOf = ({ timeout = Infinity, isExtensible }: CallOptions): Millis =>
+  isExtensible === true ? Infinity : timeout;
 
 /** As many as a failover takes, so that a request outlasts one at any distance. */
 const TIMEOUT_ROUND_TRIPS = 6;
@@ -660,13 +662,15 @@ export class Requests {
     done: ReplyCallback,
   ): void {
     const resume = this.#hold(options, "It waited behind large writes.");
-    router.pacing.admit(group, argumentBytes(write), writerOf(options), (answered) => {
+    const submit = (answered: () => void): void => {
       const end: ReplyCallback = (reply, seen) => {
         answered();
         done(reply, seen);
       };
       resume(end, (left) => this.#submit(group, write, true, left, end, { isPaced: true }));
-    });
+    };
+    const timeout = fixedTimeoutOf(options);
+    router.pacing.admit(group, { bytes: argumentBytes(write), writer: writerOf(options), timeout, submit });
   }
 
   #submitAfterDraws(
@@ -708,7 +712,7 @@ export class Requests {
     return (done, submit) => {
       this.inFlight--;
       // A write must not begin after a deadline that its caller has set.
-      const isFixed = options.timeout !== undefined && options.isExtensible !== true;
+      const isFixed = fixedTimeoutOf(options) < Infinity;
       const left = isFixed
         ? { ...options, timeout: options.timeout! - (this.#clock.now() - began) }
         : options;

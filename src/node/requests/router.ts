@@ -143,6 +143,7 @@ export class Router {
     this.firstDraws = new FirstDraws(node, (request, to) => this.#askReplica(request, to));
     this.pacing = new WritePacing({
       clock,
+      maxWaitingBytes: node.options.limits.maxUnsyncedBytes,
       storeLag: () => parts.space.storeLag,
       roundTrip: () => node.roundTrips.farthest,
     });

@@ -3,7 +3,7 @@
  * way to a peer, nothing could. Only the same caller's later writes to the shard wait with them.
  *
  * They wait for two things: for the pace of the state store while that lags, and for the shard's earlier large
- * writes while small ones are made too.
+ * writes while small ones are made too. What exceeds `maxWaitingBytes` goes on at once, to the limits of the log.
  */
 import type { GroupId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
@@ -11,14 +11,15 @@ import type { Clock } from "../../core/world.ts";
 
 export interface WritePacingHost {
   readonly clock: Clock;
+  readonly maxWaitingBytes: number;
   /** As `StateStore.lag`, but 0 while writes are refused anyway. */
   storeLag(): number;
   /** To the farthest node. */
   roundTrip(): Millis;
 }
 
-/** Whatever identifies a caller whose writes keep their order; undefined if each write stands alone. */
-export type Writer = object | number | undefined;
+/** Whatever identifies a caller whose writes keep their order. */
+export type Writer = object | number;
 
 const LARGE_BYTES = 4 * 1024;
 /** A shard takes a further large write while less than this is in flight, which a small one may wait for. */
@@ -34,25 +35,26 @@ const PAUSE_PER_BYTE: Millis = 400 / (1024 * 1024);
 const MAX_PAUSE_MS: Millis = 1000;
 const RETRY_MS: Millis = 10;
 
-interface Waiting {
+interface Write {
   readonly bytes: number;
   readonly writer: Writer;
+  /** After this time, `submit` is called out of turn, and has to fail the write. */
+  readonly timeout: Millis;
+  /** It must call `answered` in the end. */
   readonly submit: (answered: () => void) => void;
 }
 
+interface Waiting extends Write {
+  readonly since: Millis;
+}
+
 class Line {
-  readonly waiting: Waiting[] = [];
+  waiting: Waiting[] = [];
   /** The number of waiting writes of each writer that has any. */
   readonly writers = new Map<Writer, number>();
   bytesInFlight = 0;
   advancedAt: Millis = 0;
   isDraining = false;
-
-  count(writer: Writer, added: 1 | -1): void {
-    const count = (this.writers.get(writer) ?? 0) + added;
-    if (count === 0 || writer === undefined) this.writers.delete(writer);
-    else this.writers.set(writer, count);
-  }
 }
 
 export class WritePacing {
@@ -63,6 +65,7 @@ export class WritePacing {
   #hasSeenSmall = false;
   #smallUntil: Millis = -Infinity;
   #pausedUntil: Millis = -Infinity;
+  #waitingBytes = 0;
   #hasTimer = false;
 
   constructor(host: WritePacingHost) {
@@ -81,21 +84,42 @@ export class WritePacing {
     return this.#lines.size > 0 && this.#lines.get(group)?.writers.has(writer) === true;
   }
 
-  /** Calls `submit` when the write may go on, which is usually at once. It must call `answered` in the end. */
-  admit(group: GroupId, bytes: number, writer: Writer, submit: Waiting["submit"]): void {
+  /** Calls `submit` when the write may go on, which is usually at once. */
+  admit(group: GroupId, { bytes, writer, timeout, submit }: Write): void {
     const line = this.#lines.get(group) ?? new Line();
     this.#lines.set(group, line);
-    line.waiting.push({ bytes: bytes >= LARGE_BYTES ? bytes : 0, writer, submit });
-    line.count(writer, 1);
+    const since = this.#host.clock.now();
+    const write = { bytes: bytes >= LARGE_BYTES ? bytes : 0, writer, timeout, submit, since };
+    line.waiting.push(write);
+    this.#count(line, write, 1);
     this.#drain(group, line);
+  }
+
+  #count({ writers }: Line, { bytes, writer }: Write, added: 1 | -1): void {
+    this.#waitingBytes += added * bytes;
+    const count = (writers.get(writer) ?? 0) + added;
+    if (count === 0) writers.delete(writer);
+    else writers.set(writer, count);
+  }
+
+  #expire(line: Line): void {
+    const now = this.#host.clock.now();
+    const isOverdue = ({ since, timeout }: Waiting): boolean => now - since >= timeout;
+    const overdue = line.waiting.filter(isOverdue);
+    if (overdue.length > 0) line.waiting = line.waiting.filter((write) => !isOverdue(write));
+    for (const write of overdue) {
+      this.#count(line, write, -1);
+      write.submit(() => undefined);
+    }
   }
 
   #drain(group: GroupId, line: Line): void {
     if (line.isDraining) return;
     line.isDraining = true;
     while (line.waiting.length > 0 && this.#takesNext(group, line)) {
-      const { bytes, writer, submit } = line.waiting.shift()!;
-      line.count(writer, -1);
+      const write = line.waiting.shift()!;
+      const { bytes, submit } = write;
+      this.#count(line, write, -1);
       submit(() => {
         if (bytes === 0) return;
         line.bytesInFlight -= bytes;
@@ -115,10 +139,11 @@ export class WritePacing {
     if (bytes === 0) return true;
     const now = this.#host.clock.now();
     const lag = this.#host.storeLag();
-    if ((lag > 0 && now < this.#pausedUntil) || this.#isWindowFull(line, now)) return false;
+    const isEarly = (lag > 0 && now < this.#pausedUntil) || this.#isWindowFull(line, now);
+    if (isEarly && this.#waitingBytes <= this.#host.maxWaitingBytes) return false;
     // Counted from a retry ago, since a pause may be much shorter than that.
     const from = lag > 0 ? Math.max(this.#pausedUntil, now - RETRY_MS) : now;
-    this.#pausedUntil = from + Math.min(MAX_PAUSE_MS, bytes * PAUSE_PER_BYTE * lag);
+    if (!isEarly) this.#pausedUntil = from + Math.min(MAX_PAUSE_MS, bytes * PAUSE_PER_BYTE * lag);
     if (line.bytesInFlight === 0) line.advancedAt = now;
     line.bytesInFlight += bytes;
     // Shards take turns.
@@ -138,7 +163,10 @@ export class WritePacing {
     this.#hasTimer = true;
     this.#host.clock.setTimer(RETRY_MS, () => {
       this.#hasTimer = false;
-      for (const [group, line] of Array.from(this.#lines)) this.#drain(group, line);
+      for (const [group, line] of Array.from(this.#lines)) {
+        this.#expire(line);
+        this.#drain(group, line);
+      }
     });
   }
 }

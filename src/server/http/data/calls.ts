@@ -145,7 +145,7 @@ function writeOptions(request: WriteRequest): CallOptions {
   const { ack } = request.query;
   return {
     keyspace: request.incoming.keyspace.name,
-    isIndependent: true,
+    connection: request.incoming.connection,
     ...traceOf(request),
     ...timeoutOf(request),
     ...(ack === undefined ? {} : { ack }),

@@ -514,7 +514,7 @@ describe("a request passes to the node", () => {
     await endpoint.ask("GET", "/default/keys/a?consistency=stale&maxStaleness=250ms");
     expect(node.lastOptions).toEqual({ consistency: "stale", maxStaleness: 250 });
     await endpoint.ask("POST", "/default/counters/c/increment?ack=all");
-    expect(node.lastOptions).toEqual({ keyspace: "default", isIndependent: true, ack: "all" });
+    expect(node.lastOptions).toEqual({ keyspace: "default", connection: expect.any(Object), ack: "all" });
     const wrong = await endpoint.ask("POST", "/default/counters/c/increment?ack=most");
     expect([wrong.status, wrong.text]).toEqual([400, expect.stringContaining("ack")]);
     const contradiction = await endpoint.ask("GET", "/default/keys/a?maxStaleness=250ms");
@@ -530,7 +530,7 @@ describe("a request passes to the node", () => {
     });
     expect(node.lastOptions).toEqual({
       keyspace: "default",
-      isIndependent: true,
+      connection: expect.any(Object),
       envelope: { kind: "idempotency", key: binaryBytes("k-1"), lifetime: 86_400_000 },
     });
   });

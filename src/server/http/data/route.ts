@@ -42,6 +42,8 @@ export interface Incoming {
   readonly params: Readonly<Record<string, string>>;
   readonly query: unknown;
   readonly headers: IncomingHttpHeaders;
+  /** The same for requests that are pipelined. */
+  readonly connection: object;
   /** A Buffer for routes that take bytes, parsed JSON for those that take JSON. */
   readonly body: unknown;
   /** Calls back when the caller has left or the node stops; possibly also after the answer. */

@@ -179,6 +179,7 @@ function incomingOf(
     params: request.params as Readonly<Record<string, string>>,
     query: request.query,
     headers: request.headers,
+    connection: request.raw.socket,
     body: request.body,
   };
 }
