@@ -6,7 +6,8 @@
  *             after some polls, if no entry is near
  *   polling ────────────────────────────────────────▶ watching
  *      ▲                                                  │
- *      └──────────────────────────────────────────────────┘ an entry is due, the index has changed, or the watch fails
+ *      └──────────────────────────────────────────────────┘ an entry is near, the index or the servers have changed,
+ *                                                           or the watch fails
  * ```
  */
 import { isTransient, newWaits } from "../../../client/watch/waiting.ts";
@@ -30,6 +31,7 @@ export class DueSearch {
   readonly #onError: (error: unknown) => void;
   #polls = 0;
   #isPolling = false;
+  #lostAt = 0;
   /** Not the client's: these would watch the common prefix with the directory, and so all objects. */
   #waits: KeyWaits | null = null;
 
@@ -41,6 +43,9 @@ export class DueSearch {
 
   /** Called four times a second. */
   tick(): void {
+    // A server may have died together with the watch's node, whose silence is noticed only after many seconds.
+    if (this.#lostAt !== this.#host.lostAt) this.stopWatching();
+    this.#lostAt = this.#host.lostAt;
     if (this.#isPolling || this.#waits !== null) return;
     if (this.#polls++ === POLLS_BEFORE_WATCH) this.#watch();
     this.#isPolling = true;

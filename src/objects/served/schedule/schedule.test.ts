@@ -1,6 +1,8 @@
 /** Messages, timers and the time of a second run, on a whole node in virtual time. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { servedKey } from "../../../api/objects/served.ts";
+import { ALARMS_KEY, servedKey } from "../../../api/objects/served.ts";
+import { binaryString } from "../../../core/bytes.ts";
+import { KeyWaits } from "../../../core/keys/key-waits.ts";
 import {
   bytes,
   type Database,
@@ -326,6 +328,24 @@ describe("timers", () => {
         expect(seen.times).toHaveLength(1);
         expect(seen.times[0]! - at).toBeLessThan(500);
       })(),
+  );
+
+  test(
+    "are found when a server dies, although the watch of the index is silent",
+    play(async ({ shop, server, spawn, sleep }) => {
+      const wait = Reflect.get(KeyWaits.prototype, "wait");
+      const waits = vi.spyOn(KeyWaits.prototype, "wait").mockImplementation(function (this: KeyWaits, asked) {
+        return binaryString(asked.keys[0]!).endsWith(ALARMS_KEY) ? () => undefined : wait.call(this, asked);
+      });
+      onTestFinished(() => waits.mockRestore());
+      await spawn("survivor", (db) => db.shops.serve({ idle: 200, ttl: 1000 })).ready();
+      await sleep(5000);
+      await shop.set("_tick", { after: 2000 });
+      await sleep(500);
+      server.kill();
+      await sleep(3000);
+      expect(seen.times).toHaveLength(1);
+    }),
   );
 
   test(
