@@ -111,7 +111,7 @@ const inBrowser = (body: (browser: Awaited<ReturnType<typeof browserOf>>) => Pro
 
 test(
   "two new tabs both send the calls of two ended ones, which run once, in order and before their own",
-  inBrowser(async ({ openTab, lines }) => {
+  inBrowser(async ({ sim, openTab, lines }) => {
     const first = openTab();
     await first.goOffline();
     first.say("1", "rude", "2");
@@ -124,6 +124,8 @@ test(
     const [third, fourth] = [openTab(), openTab()];
     third.say("4");
     expect(await lines()).toEqual(["ada 1", "ada 2", "ada 3", "ada 4"]);
+    // The store is empty once either tab has the outcomes.
+    await sim.until("the other tab has them too", () => fourth.outcomes.length === 4);
     expect(fourth.outcomes.toSorted()).toEqual([1, 2, 3, expect.stringMatching(/ true$/)]);
   }),
 );

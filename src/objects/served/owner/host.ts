@@ -39,6 +39,7 @@ import { SocketIndex } from "../sockets/socket-index.ts";
 import { Commits } from "../storage/commits.ts";
 import { VersionReader } from "../storage/versions.ts";
 import { OpenStreams } from "../streams/streams.ts";
+import { lacksTables } from "../tables/catalog.ts";
 import { uniqueId } from "../unique-id.ts";
 import { Deploys } from "./deploys.ts";
 import { LiveObject, UnownedObjects } from "./live-object.ts";
@@ -145,7 +146,11 @@ export class ServerHost implements HostServices {
     this.commits = new Commits(caller, names.keyspace);
     this.#dueSearch = new DueSearch(this, (error) => this.#reportOnce(error));
     this.#liveness = new Liveness(this, terms, {
-      onServers: (others) => this.#network.expect(others),
+      onServers: (others) => {
+        this.#network.expect(others);
+        // Nodes do not announce that they have been upgraded.
+        if (lacksTables(this)) caller.driver.transport.refresh();
+      },
       onBeat: () => {
         const stalled = [...this.#stalled];
         this.#stalled.clear();

@@ -58,8 +58,11 @@ export const nextAfter = (next: number, key: string): number =>
   ADDED_KEY.test(key) ? Math.max(next, Number(key) + 1) : next;
 
 /** An object with rows could not be loaded from a cluster that lacks the command to read them. */
-export function checkCluster({ caller }: Backend): void {
-  if ((caller.driver.topology?.clusterVersion ?? 0) < SINCE.tables)
+export const lacksTables = ({ caller }: Backend): boolean =>
+  (caller.driver.topology?.clusterVersion ?? 0) < SINCE.tables;
+
+export function checkCluster(backend: Backend): void {
+  if (lacksTables(backend))
     throw refusal(new KvorumError("upgrade-pending", "Tables need nodes of Kvorum 0.5 or later."));
 }
 
