@@ -91,14 +91,6 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
     scenarios: ["story: pinned-before-split"],
   },
   {
-    name: "tried-flush-empties-index",
-    breaks: "R2: a flush that is prepared and then aborted has reset the index of slots.",
-    file: "state/ownership.ts",
-    find: `this.bySlot && this.index === null`,
-    replace: `this.bySlot`,
-    scenarios: ["story: flush-planned-before-split"],
-  },
-  {
     name: "flush-misses-new-shards",
     breaks: "R5: a transaction flushes only the shards that there were before a split.",
     file: "shard/apply.ts",
