@@ -99,3 +99,11 @@ test("the sizes of a slice include a large value that follows a small one in its
   const [, , , bytes] = source.read(call(".range-sizes", ...SLICE, "1000")) as Sizes;
   expect(Math.max(...bytes)).toBeGreaterThan(1024 * 1024);
 });
+
+test("a shard cannot be held whole while it has an index, which even the trial of a flush would reset", () => {
+  const { source } = indexing("a");
+  expect(source.run(".flush-shards", "a", "*9")).toEqual({ error: expect.stringMatching(/shard/) });
+  expect(source.machine.keys).toBe(1);
+  source.run(".slot-unindex", "2");
+  expect(source.run(".flush-shards", "a", "*9")).toEqual({ status: "OK" });
+});
