@@ -21,9 +21,7 @@ test("SWAPDB and a flush inside MULTI reach all keys of a keyspace that was spli
   const call = (text: string): Promise<unknown> => client.call(...text.split(" "));
   const keys = Array.from({ length: 40 }, (_, i) => `p:${i}`);
   const count = (): Promise<unknown> => call(`EXISTS ${keys.join(" ")}`);
-  await new Promise((done) =>
-    node.admin({ type: "keyspace-create", spec: { name: "p" } }, done),
-  );
+  await new Promise((done) => node.admin({ type: "keyspace-create", spec: { name: "p" } }, done));
   await call(`MSET ${keys.join(" v ")} v`);
   await new Promise((done) => node.admin({ type: "keyspace-alter", name: "p", limits: {}, shards: 4 }, done));
   await expect
