@@ -137,7 +137,9 @@ export class Forwarding {
     const [to = "", ...tags] = home.split(".");
     const keyspace = tags.map((tag) => this.#keyspaces.get(tag)).find((known) => known !== undefined);
     if (keyspace === undefined) return answerGone(response);
-    if (this.#isClosed || this.#forwarded.size >= this.#core.settings.limits.totalConnections) {
+    const isFull = this.#forwarded.size >= this.#core.settings.limits.totalConnections;
+    // Without the cluster, each request that came here would hold its page up until a timeout.
+    if (this.#isClosed || isFull || this.#core.isStalled) {
       response.close();
       return NO_LISTENER;
     }
