@@ -32,7 +32,7 @@ export interface AlterRequest extends Omit<Locality, "leaderRegion">, DryRun {
   /** The cluster itself asks for `shards`. @internal */
   readonly splitFor?: SplitReason;
   /** With `splitFor`: the split is only noted as held back by this slot. @internal */
-  readonly crowdedSlot?: number;
+  readonly blockerSlot?: number;
   readonly leaderRegion?: string | null;
 }
 

@@ -66,7 +66,7 @@ export interface KeyspaceSpec extends ReplicationChoice, Locality {
   /** Why it last did so. */
   readonly splitFor?: SplitReason;
   /** It has held a split back, because this hash slot has too many keys to move without stopping them for long. */
-  readonly crowdedSlot?: number;
+  readonly blockerSlot?: number;
   /**
    * Scripts, batches and cluster-aware clients are held to eight shards, as it may come to have them. False: they
    * were, until an operator's number of shards cut a group.

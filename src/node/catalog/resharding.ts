@@ -22,7 +22,7 @@ import {
 
 /** The outcome of a `keyspace-alter`, given that of all else that it asks for. */
 export function withResharding(catalog: Catalog, request: AlterRequest, altered: Outcome): Outcome {
-  const { name, shards, splitFor, crowdedSlot } = request;
+  const { name, shards, splitFor, blockerSlot } = request;
   // Older nodes ignore the number, so it is refused before it is proposed.
   if ("code" in altered || shards === undefined || clusterVersion(catalog) < SINCE.resharding) return altered;
   const { keyspaces: all } = { ...catalog, ...altered.changes };
@@ -31,10 +31,10 @@ export function withResharding(catalog: Catalog, request: AlterRequest, altered:
   // The leader that asks may not have heard of an operator's number, or of another leader's split.
   if (isSplit && !(maySplit(found) && shards > found.shards))
     return contradiction(`"${name}" is not to be split now.`);
-  const isHeldBack = isSplit && crowdedSlot !== undefined;
-  const { crowdedSlot: _earlier, ...rest } = found;
+  const isHeldBack = isSplit && blockerSlot !== undefined;
+  const { blockerSlot: _earlier, ...rest } = found;
   const keyspace = isHeldBack
-    ? { ...rest, crowdedSlot }
+    ? { ...rest, blockerSlot }
     : isSplit
       ? { ...rest, splitFor }
       : pinned(rest, shards);

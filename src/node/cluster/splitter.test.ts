@@ -137,13 +137,13 @@ test("a split is held back, and says so, while it would stop many keys of one ta
   const scene = new Scene();
   const members = Array.from({ length: 3900 }, (_, i) => i).join(" ");
   for (let i = 0; i < 7; i++) scene.do("n1", `sadd k:{a}${i} ${members}`);
-  const crowdedSlot = (): number | undefined => scene.statusOf("n1").keyspaces.at(-1)!.crowdedSlot;
-  scene.eventually("the note", () => crowdedSlot() === 15_495);
+  const blockerSlot = (): number | undefined => scene.statusOf("n1").keyspaces.at(-1)!.blockerSlot;
+  scene.eventually("the note", () => blockerSlot() === 15_495);
   expect(scene.shards).toBe("1");
   scene.do("n1", "del k:{a}0");
   scene.pass(60 * INTERVAL_MS);
   scene.eventually("the split", () => scene.shards !== "1");
-  expect(crowdedSlot()).toBeUndefined();
+  expect(blockerSlot()).toBeUndefined();
 });
 
 const namesIn = (keyspace: string, count: number): string[] =>

@@ -12,7 +12,7 @@ import { whyChangeDoesNotFit } from "./unfit-changes.ts";
 import type { NodeContext } from "../context.ts";
 import type { MeasuredDisk } from "../replicas/fit.ts";
 import { awaited, type BackgroundTask, change, runBackgroundTask } from "../moving/ranges/background-task.ts";
-import { crowdedSlotOf } from "../moving/ranges/crowded-slot.ts";
+import { blockerSlotOf } from "../moving/ranges/blocker-slot.ts";
 
 const BUSY_TOPIC = "busy-share";
 /** A reason must hold in so many checks in a row: a burst is none, nor is a node that replaces another. */
@@ -136,10 +136,10 @@ export class Splitter {
     const command = { type: "keyspace-alter", name, limits: {}, shards, splitFor: reason } as const;
     const problem = yield* awaited<string | null>((node, done) => whyChangeDoesNotFit(node, command, done));
     if (problem !== null) return logger.warn({ keyspace: name, problem }, "a keyspace has no room to split");
-    const crowdedSlot = yield* this.#crowdedSlotOf(keyspace, shards);
-    if (crowdedSlot === undefined) return undefined;
-    if (crowdedSlot !== null) {
-      if (crowdedSlot !== keyspace.crowdedSlot) yield* change({ ...command, crowdedSlot });
+    const blockerSlot = yield* this.#blockerSlotOf(keyspace, shards);
+    if (blockerSlot === undefined) return undefined;
+    if (blockerSlot !== null) {
+      if (blockerSlot !== keyspace.blockerSlot) yield* change({ ...command, blockerSlot });
       return "crowded";
     }
     logger.info({ keyspace: name, shards, reason }, "asking to split a keyspace");
@@ -147,11 +147,11 @@ export class Splitter {
   }
 
   /** Undefined: the keyspace has changed meanwhile, or lost a replica. */
-  #crowdedSlotOf(keyspace: CatalogKeyspace, shards: number): BackgroundTask<number | null | undefined> {
+  #blockerSlotOf(keyspace: CatalogKeyspace, shards: number): BackgroundTask<number | null | undefined> {
     const node = this.#node;
     let found: number | null | undefined;
     function* search(): BackgroundTask {
-      found = yield* crowdedSlotOf(node, keyspace, shards);
+      found = yield* blockerSlotOf(node, keyspace, shards);
     }
     const isWanted = (): boolean => {
       const present = node.table().keyspaceOfGroup(keyspace.groups[0]!);

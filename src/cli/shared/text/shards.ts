@@ -18,9 +18,9 @@ const SPLIT_REASONS: Readonly<Record<SplitReason, string>> = {
   migration: "for a migration",
 };
 
-export function shardCountText({ shards, autoSplit, splitFor, crowdedSlot }: KeyspaceSpec): string {
-  if (crowdedSlot !== undefined)
-    return `${shards}, not split automatically: hash slot ${crowdedSlot} has so much data under one {tag} that its writes would wait for seconds (keyspace alter --shards splits all the same)`;
+export function shardCountText({ shards, autoSplit, splitFor, blockerSlot }: KeyspaceSpec): string {
+  if (blockerSlot !== undefined)
+    return `${shards}, not split automatically: hash slot ${blockerSlot} has so much data under one {tag} that its writes would wait for seconds (keyspace alter --shards splits all the same)`;
   if (splitFor !== undefined) return `${shards}, split automatically ${SPLIT_REASONS[splitFor]}`;
   return autoSplit === true ? `${shards}, split automatically when that helps` : String(shards);
 }

@@ -225,7 +225,7 @@ function noteLines(view: ClusterView): string[] {
       layout === undefined || layout.bySlot === true ? [] : `${name}: ${summaryOfLayout(layout)}`,
     ),
     ...keyspaces.flatMap((keyspace) =>
-      (keyspace.splitFor ?? keyspace.crowdedSlot) === undefined
+      (keyspace.splitFor ?? keyspace.blockerSlot) === undefined
         ? []
         : `Shards of ${keyspace.name}: ${shardCountText(keyspace)}.`,
     ),

@@ -107,7 +107,7 @@ const keyspaceInfo = z.looseObject({
   shards: z.int(),
   autoSplit: z.literal(true).optional().describe("The cluster raises `shards` when that helps."),
   splitFor: z.enum(["nodes", "size", "load", "migration"]).optional().describe("Why it last did so."),
-  crowdedSlot: z.int().optional().describe("A hash slot with too many keys has held a split back."),
+  blockerSlot: z.int().optional().describe("A hash slot with too many keys has held a split back."),
   quorum: z.looseObject({ r: z.int(), w: z.int(), sloppy: z.boolean() }).nullable(),
   conflicts: z.string().nullable(),
   gossip: z

@@ -12,7 +12,7 @@ import { lastKeys } from "./measure.ts";
 const CROWD = { records: 25_000, bytes: 32 * 1024 * 1024 } as const;
 
 /** Reads the sizes of all keys. `shards`: the number after the split. Null: every slot moves quickly. */
-export function* crowdedSlotOf(
+export function* blockerSlotOf(
   node: Pick<NodeContext, "table" | "options">,
   keyspace: CatalogKeyspace,
   shards: number,
