@@ -7,12 +7,18 @@ import { type Kind, KINDS, kindOf } from "./test/runner/kinds.ts";
 import { plainExports } from "./test/runner/plain-exports.ts";
 import { IS_CI, IS_GATE, isInGate, runsAfterGate } from "./test/runner/sample.ts";
 import { LongestFirst } from "./test/runner/sequencer.ts";
-import { shareOf } from "./test/runner/shares.ts";
+import { changedSince, shareOf, slowTestsOf } from "./test/runner/shares.ts";
 import { WAIT_LIMIT_MS } from "./test/timeout.ts";
 
-const { TEST_SHARE } = process.env;
+const { TEST_SHARE, TEST_SINCE } = process.env;
 
-const files = TEST_SHARE === undefined ? testFiles() : shareOf(testFiles(), Number(TEST_SHARE));
+const files =
+  TEST_SHARE === undefined && TEST_SINCE === undefined
+    ? testFiles()
+    : new Set([
+        ...(TEST_SHARE === undefined ? [] : shareOf(testFiles(), Number(TEST_SHARE))),
+        ...(TEST_SINCE === undefined ? [] : slowTestsOf(changedSince(TEST_SINCE))),
+      ]);
 const filesByKind = new Map<Kind, string[]>(KINDS.map((kind) => [kind, []]));
 for (const file of files) {
   const runs = IS_GATE ? isInGate(file) : !IS_CI || runsAfterGate(file);
@@ -86,6 +92,7 @@ export default defineConfig({
   test: {
     projects: KINDS.map(project),
     sequence: { sequencer: LongestFirst },
+    passWithNoTests: TEST_SINCE !== undefined && TEST_SHARE === undefined,
     testTimeout: TEST_LIMIT_MS,
     hookTimeout: TEST_LIMIT_MS,
     expect: { poll: { timeout: WAIT_LIMIT_MS } },

@@ -6,6 +6,7 @@
  *   npm test -- --ci              the gate on Node.js 24, nearly every other file, and the commit's share of the soak; skips fail
  *   npm run soak                  every file, each with all its cases; arguments go to vitest
  *   npm run soak -- --share 7     one share of it
+ *   npm run soak -- --since main  the slow tests of what has changed since a commit; --ci takes it too, by default HEAD~1
  *   npm run soak -- --record      also writes down how long its files took, by which the shares are dealt
  *
  * @typedef {import("./test-summary.mjs").Step} Step
@@ -48,7 +49,14 @@ const args = process.argv.slice(2);
 const isSoak = takeFlag("--soak");
 const isCi = takeFlag("--ci");
 const records = takeFlag("--record");
-const share = takeShare();
+const share = takeOption("--share");
+const since = takeOption("--since");
+if (share !== undefined && !/^\d+$/.test(share))
+  fail(`--share takes a whole number, not "${share}"`, "CI prints the one it used.");
+if (since !== undefined && !isSoak && !isCi)
+  fail("--since is an option of the soak and of CI", "Run npm run soak -- --since main.");
+if (since !== undefined && commitOf(since) === undefined)
+  fail(`--since takes a commit, not "${since}"`, "A shallow clone may lack it: run git fetch --unshallow.");
 if (!isSoak && (records || share !== undefined))
   fail("--record and --share are options of the soak", "Run npm run soak -- --share 7.");
 if (isCi && args.length > 0)
@@ -60,14 +68,14 @@ const steps = [];
 await step("install and build", async () => (ensure(), { ok: true }));
 mkdirSync(RESULTS, { recursive: true });
 if (isSoak) {
-  const { files = [] } = await soak(share);
+  const { files = [] } = await soak(share, since);
   if (records) recordSeconds(files);
 } else {
   const checked = checks();
   if (isCi) {
     await tests("the gate on Node.js 24", { TEST_GATE: "1" }, { node: NODE_24 });
     await tests("the other tests", { TEST_CI: shareOfCommit() });
-    await soak(shareOfCommit());
+    await soak(shareOfCommit(), commitOf(since ?? "HEAD~1"));
   } else await tests("tests", args.length > 0 ? {} : { TEST_GATE: "1" });
   await checked;
 }
@@ -87,20 +95,23 @@ function takeFlag(flag) {
   return at >= 0;
 }
 
-/** @type {() => string | undefined} */
-function takeShare() {
-  const at = args.findIndex((arg) => /^--share(=|$)/.test(arg));
+/** @type {(option: string) => string | undefined} */
+function takeOption(option) {
+  const at = args.findIndex((arg) => arg.split("=")[0] === option);
   if (at < 0) return undefined;
-  const number = args.splice(at, 1)[0]?.split("=")[1] ?? args.splice(at, 1)[0] ?? "";
-  if (!/^\d+$/.test(number))
-    fail(`--share takes a whole number, not "${number}"`, "CI prints the one it used.");
-  return number;
+  return args.splice(at, 1)[0]?.split("=")[1] ?? args.splice(at, 1)[0] ?? "";
+}
+
+/** @type {(name: string) => string | undefined} */
+function commitOf(name) {
+  const command = ["rev-parse", "--verify", "--short", `${name}^{commit}`];
+  const { status, stdout } = spawnSync("git", command, { cwd: ROOT, encoding: "utf8" });
+  return status === 0 ? stdout.trim() : undefined;
 }
 
 /** The same commit gets the same share. Outside of a git repository there is no commit, and the first share runs. */
 function shareOfCommit() {
-  const { status, stdout } = spawnSync("git", ["rev-parse", "HEAD"], { cwd: ROOT, encoding: "utf8" });
-  return status === 0 ? String(Number.parseInt(stdout.slice(0, 4), 16)) : "0";
+  return String(Number.parseInt((commitOf("HEAD") ?? "0").slice(0, 4), 16));
 }
 
 /** @type {(name: string, work: () => Promise<Omit<Step, "name" | "seconds">>) => Promise<Step>} */
@@ -168,12 +179,14 @@ function tests(name, env, { repeat, node } = {}) {
   });
 }
 
-/** @type {(share: string | undefined) => Promise<Step>} */
-function soak(number) {
-  if (number === undefined) return tests("the soak", { TEST_SOAK: "1" });
-  const repeat = `npm run soak -- --share ${number}`;
+/** @type {(share: string | undefined, since: string | undefined) => Promise<Step>} */
+function soak(number, base) {
+  if (number === undefined && base === undefined) return tests("the soak", { TEST_SOAK: "1" });
+  const repeat = ["npm run soak --", number && `--share ${number}`, base && `--since ${base}`]
+    .filter(Boolean)
+    .join(" ");
   console.log(`\nA share of the soak: ${repeat}`);
-  return tests("the share of the soak", { TEST_SOAK: "1", TEST_SHARE: number }, { repeat });
+  return tests("the share of the soak", { TEST_SOAK: "1", TEST_SHARE: number, TEST_SINCE: base }, { repeat });
 }
 
 /**

@@ -1,8 +1,9 @@
+import { existsSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { testFiles } from "./imports.ts";
+import { ROOT, testFiles } from "./imports.ts";
 import { kindOf } from "./kinds.ts";
-import { IN_SHARES_ONLY, isInGate, runsAfterGate, SAMPLE } from "./sample.ts";
-import { deal, isInShares, RECORDED_SECONDS, shareOf } from "./shares.ts";
+import { isInGate, runsAfterGate, SAMPLE, SLOW_TESTS } from "./sample.ts";
+import { deal, isInShares, RECORDED_SECONDS, shareOf, slowTestsOf } from "./shares.ts";
 
 const FILES = testFiles();
 
@@ -26,8 +27,43 @@ test("the sample has every kind but the unit tests, which all run", () => {
   expect(new Set(SAMPLE.map(kindOf))).toEqual(new Set(["simulation", "alone", "processes", "release"]));
 });
 
+test("each layer, protocol and part of nodes and objects that has simulations has one in the gate", () => {
+  const subjectsOf = (files: readonly string[]): Set<string> =>
+    new Set(
+      files
+        .filter((file) => kindOf(file) === "simulation")
+        .flatMap((file) => /^src\/(?:(?:protocols|node|objects)\/)?[^/]+\//.exec(file) ?? []),
+    );
+  expect(subjectsOf(SAMPLE)).toEqual(subjectsOf(FILES));
+});
+
+describe("the slow tests of a change", () => {
+  const folders = Object.values(SLOW_TESTS).flat();
+
+  test("name folders that exist", () => {
+    expect(folders.filter((folder) => !existsSync(ROOT + folder))).toEqual([]);
+  });
+
+  test("are those of the changed folders, and those that changed themselves", () => {
+    const changed = ["src/server/etcd/a.ts", "test/cluster/ranges.test.ts", "src/server/etcd-b.ts"];
+    expect(slowTestsOf(changed).sort()).toEqual([
+      "test/cluster/etcd/faults.test.ts",
+      "test/cluster/ranges.test.ts",
+    ]);
+    expect(slowTestsOf(["README.md"])).toEqual([]);
+  });
+
+  test("fit into one share, however much has changed", () => {
+    const taken = slowTestsOf(folders.map((folder) => `${folder}/a.ts`));
+    expect(taken.length).toBeGreaterThan(1);
+    expect(deal(taken)).toHaveLength(1);
+  });
+});
+
 test("CI skips only files that its soak shares run, and reruns only those sampled by the gate", () => {
-  expect(FILES.filter((file) => !isInGate(file) && !runsAfterGate(file))).toEqual(IN_SHARES_ONLY.toSorted());
+  expect(FILES.filter((file) => !isInGate(file) && !runsAfterGate(file))).toEqual(
+    Object.keys(SLOW_TESTS).toSorted(),
+  );
   expect(runsAfterGate("test/correctness/planted/planted.test.ts")).toBe(true);
   expect(runsAfterGate("src/core/bytes.test.ts")).toBe(false);
 });
@@ -35,7 +71,9 @@ test("CI skips only files that its soak shares run, and reruns only those sample
 describe("shares of the soak", () => {
   test("include the files that CI leaves to them, none of which is in the gate", () => {
     const dealt = FILES.filter(isInShares);
-    expect(IN_SHARES_ONLY.filter((file) => !dealt.includes(file) || SAMPLE.includes(file))).toEqual([]);
+    expect(Object.keys(SLOW_TESTS).filter((file) => !dealt.includes(file) || SAMPLE.includes(file))).toEqual(
+      [],
+    );
   });
 
   test("are about equally long, and more of them when the soak grows", () => {

@@ -5,7 +5,7 @@ import { kindOf } from "./kinds.ts";
 /** Set by scripts/test.mjs for `npm test` without arguments, and for CI's run of the gate. */
 export const IS_GATE = process.env["TEST_GATE"] !== undefined;
 
-/** What the gate runs besides all unit tests. A file that joins this list has to fit into its five minutes. */
+/** What the gate runs besides all unit tests: the cheapest files of each layer, protocol and part of objects. */
 export const SAMPLE: readonly string[] = [
   // Simulations: every protocol under faults, and the stories that cost next to nothing.
   "src/cli/admin/doctor/cluster-checks.test.ts",
@@ -17,6 +17,8 @@ export const SAMPLE: readonly string[] = [
   "src/node/cluster/members.test.ts",
   "src/node/catalog/upgrade.test.ts",
   "src/node/moving/migration/requests.test.ts",
+  "src/node/network/channels/rumors.test.ts",
+  "src/node/wide-area.test.ts",
   "src/node/report/journal.test.ts",
   "src/node/requests/calls/meter.test.ts",
   "src/node/report/metrics.test.ts",
@@ -56,6 +58,7 @@ export const SAMPLE: readonly string[] = [
   "test/correctness/planted/planted.test.ts",
   // Simulations of objects: one for each subject.
   "src/objects/classes/releases/releases.test.ts",
+  "src/objects/compat/replicated/old-copies.test.ts",
   "src/objects/gateway/calls.test.ts",
   "src/objects/gateway/login.test.ts",
   "src/objects/gateway/named-views.test.ts",
@@ -85,39 +88,54 @@ export const IS_CI = process.env["TEST_CI"] !== undefined;
 /** In that run: a number from the commit's hash, for what rotates between commits. */
 export const CI_SHARE = Number(process.env["TEST_CI"]);
 
-/** Slow even with their fewest cases: CI runs them only when its share of the soak has them. */
-export const IN_SHARES_ONLY: readonly string[] = [
-  "test/cluster/backup/bank.test.ts",
-  "test/cluster/backup/manual.test.ts",
-  "test/cluster/chaos/changes.test.ts",
-  "test/cluster/chaos/paxos-active.test.ts",
-  "test/cluster/chaos/primary-chain.test.ts",
-  "test/cluster/chaos/regions.test.ts",
-  "test/features/client/exactly-once.test.ts",
-  "test/features/client/transfers.test.ts",
-  "test/cluster/cluster-clients.test.ts",
-  "test/cluster/failures.test.ts",
-  "test/cluster/flips-running-log.test.ts",
-  "test/cluster/flips-running-store.test.ts",
-  "test/cluster/quarantine.test.ts",
-  "test/cluster/ranges.test.ts",
-  "test/cluster/released-clients.test.ts",
-  "test/cluster/resharding.test.ts",
-  "test/cluster/secured.test.ts",
-  "test/release/console/coordination.test.ts",
-  "test/release/console/playground.test.ts",
-  "test/release/package/next.test.ts",
-  "test/redis/differential/shards.test.ts",
-  "test/redis/ecosystem/ecosystem.test.ts",
-  "test/cluster/etcd/faults.test.ts",
-  "test/release/examples/example.test.ts",
-  "test/features/ledger/damage.test.ts",
-  "test/correctness/models/models.test.ts",
-  "test/features/postgres/outbox.test.ts",
-  "test/features/queues/exactly-once.test.ts",
-  "test/cluster/transfer/copy.test.ts",
-];
+/**
+ * Files that are slow even with their fewest cases, and the folders that they test. They drive the built program, so their imports do
+ * not tell. CI runs one if its share of the soak has it, or if the commit touches such a folder.
+ */
+export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
+  "test/cluster/backup/bank.test.ts": [
+    "src/server/backup",
+    "src/node/cluster/backup",
+    "src/data/shard/backup",
+  ],
+  "test/cluster/backup/manual.test.ts": ["src/cli/admin/backup"],
+  "test/cluster/chaos/changes.test.ts": ["src/node/moving/migration", "src/cli/tools/chaos"],
+  "test/cluster/chaos/paxos-active.test.ts": [
+    "src/protocols/paxos",
+    "src/protocols/active",
+    "src/node/replicas/per-key",
+  ],
+  "test/cluster/chaos/primary-chain.test.ts": [
+    "src/protocols/primary",
+    "src/protocols/chain",
+    "src/node/cluster/views",
+  ],
+  "test/cluster/chaos/regions.test.ts": ["src/node/catalog/planner"],
+  "test/cluster/cluster-clients.test.ts": ["src/server/resp/cluster"],
+  "test/cluster/etcd/faults.test.ts": ["src/server/etcd"],
+  "test/cluster/failures.test.ts": ["src/protocols/raft", "src/node/lifecycle"],
+  "test/cluster/flips-running-log.test.ts": ["src/io/storage/log"],
+  "test/cluster/flips-running-store.test.ts": ["src/io/storage/state", "src/io/storage/leveldb"],
+  "test/cluster/quarantine.test.ts": ["src/node/replicas/quarantine"],
+  "test/cluster/ranges.test.ts": ["src/node/moving/ranges"],
+  "test/cluster/released-clients.test.ts": ["src/server/wire", "src/server/compat", "src/objects/compat"],
+  "test/cluster/resharding.test.ts": ["src/node/moving"],
+  "test/cluster/secured.test.ts": ["src/server/security", "src/io/transport"],
+  "test/cluster/transfer/copy.test.ts": ["src/cli/tools/transfer"],
+  "test/correctness/models/models.test.ts": ["test/correctness/models"],
+  "test/features/client/exactly-once.test.ts": ["src/client/calls", "src/data/engine/sessions"],
+  "test/features/client/transfers.test.ts": ["src/client/transactions", "src/node/requests/transactions"],
+  "test/features/ledger/damage.test.ts": ["src/data/types/ledger"],
+  "test/features/postgres/outbox.test.ts": ["src/client/postgres"],
+  "test/features/queues/exactly-once.test.ts": ["src/client/queues", "src/data/types/queue"],
+  "test/redis/differential/shards.test.ts": ["src/data/commands"],
+  "test/redis/ecosystem/ecosystem.test.ts": ["src/server/resp", "src/data/scripts"],
+  "test/release/console/coordination.test.ts": ["src/client/locks", "src/data/types/directory"],
+  "test/release/console/playground.test.ts": ["console/src/playground", "src/sim/playground"],
+  "test/release/examples/example.test.ts": ["examples"],
+  "test/release/package/next.test.ts": ["starter", "src/objects/react"],
+};
 
 /** CI runs a file of the gate again only if it imports this module, by which it takes fewer cases in the gate. */
 export const runsAfterGate = (file: string): boolean =>
-  isInGate(file) ? importsOf(file).has("test/runner/sample.ts") : !IN_SHARES_ONLY.includes(file);
+  isInGate(file) ? importsOf(file).has("test/runner/sample.ts") : !(file in SLOW_TESTS);

@@ -1,8 +1,9 @@
-/** The soak is too long for CI, which takes one share of it with each commit. */
+/** The soak is too long for CI, which takes one share of it with each commit, and the slow tests of what has changed. */
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { importsOf, ROOT } from "./imports.ts";
 import { kindOf } from "./kinds.ts";
-import { IN_SHARES_ONLY } from "./sample.ts";
+import { SLOW_TESTS } from "./sample.ts";
 
 /** Seconds of one worker, of which two run side by side. As the soak grows, there are more shares, not longer ones. */
 const SHARE_SECONDS = 240;
@@ -21,7 +22,7 @@ const workerSeconds = (file: string): number => soakSeconds(file) * (kindOf(file
 
 /** The shares have the files of which the soak runs more than CI does. */
 export const isInShares = (file: string): boolean =>
-  IN_SHARES_ONLY.includes(file) || importsOf(file).has("test/extent.ts");
+  file in SLOW_TESTS || importsOf(file).has("test/extent.ts");
 
 /** Deals the files into shares of about equal length: the longest first, each to the shortest share. */
 export function deal(files: readonly string[], secondsOf = workerSeconds): string[][] {
@@ -41,4 +42,30 @@ export function deal(files: readonly string[], secondsOf = workerSeconds): strin
 export function shareOf(files: readonly string[], number: number): string[] {
   const shares = deal(files.filter(isInShares));
   return shares[number % shares.length]!;
+}
+
+/** The slow tests of the changed files, as many as fit into one share: those with the most changes for their time first. */
+export function slowTestsOf(changed: readonly string[]): string[] {
+  const ranked = Object.entries(SLOW_TESTS)
+    .map(([file, folders]) => {
+      const touched = changed.filter(
+        (path) => path === file || folders.some((folder) => path.startsWith(`${folder}/`)),
+      );
+      return { file, rank: touched.length / workerSeconds(file) };
+    })
+    .filter(({ rank }) => rank > 0)
+    .sort((a, b) => b.rank - a.rank);
+  const taken: string[] = [];
+  let seconds = 0;
+  for (const { file } of ranked) {
+    if (taken.length > 0 && seconds + workerSeconds(file) > SHARE_SECONDS) continue;
+    taken.push(file);
+    seconds += workerSeconds(file);
+  }
+  return taken;
+}
+
+export function changedSince(commit: string): string[] {
+  const args = ["diff", "--name-only", "--no-renames", "-z", commit, "--"];
+  return execFileSync("git", args, { cwd: ROOT, encoding: "utf8" }).split("\0").slice(0, -1);
 }
