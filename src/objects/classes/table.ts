@@ -26,6 +26,11 @@ export interface TableRows<Row, Bound = string> {
   first(count: number, range?: TableRange<Bound>): Promise<TableEntry<Row>[]>;
   /** The last `count` rows in the range, also in ascending order. */
   last(count: number, range?: TableRange<Bound>): Promise<TableEntry<Row>[]>;
+  /**
+   * The number of rows in the range, or `max` if that is less, as for "99+". The object's owner reads a range once, and
+   * then keeps its count up to date. The count of a whole table reads nothing.
+   */
+  count(range?: TableRange<Bound>, max?: number): Promise<number>;
 }
 
 type FieldOf<Row> = Row extends object ? keyof Row & string : never;
@@ -53,7 +58,6 @@ export interface Table<Row> extends TableRows<Row> {
   /** Deletes all rows, however many. */
   clear(): void;
   get(key: string): Promise<Row | undefined>;
-  count(): Promise<number>;
   /** The rows that have this value in an indexed field, in the order of their keys. */
   by<Field extends FieldOf<Row>>(field: Field, value: Indexed<Row, Field>): TableRows<Row>;
   /** All rows in the order of an indexed field. A bound is a value of the field, or an entry that was read. */
@@ -103,8 +107,8 @@ class TableField implements Table<unknown> {
   get(key: string): Promise<unknown> {
     return opened(this).get(key);
   }
-  count(): Promise<number> {
-    return opened(this).count();
+  count(range?: TableRange, max?: number): Promise<number> {
+    return opened(this).count(range, max);
   }
   first(count: number, range?: TableRange): Promise<TableEntry<unknown>[]> {
     return opened(this).first(count, range);

@@ -49,6 +49,17 @@ class Channel {
   async reversed(_visitor: Visitor, page: TablePage) {
     return (await this.messages.last(5, page)).reverse();
   }
+  unread(_visitor: Visitor, number: number) {
+    runs++;
+    const range = { after: keyOf(number) };
+    const { messages } = this;
+    return Promise.all([
+      messages.count(range),
+      messages.count(range, 100),
+      messages.by("author", "bob").count(range),
+      messages.sortedBy("likes").count({ from: 1 }),
+    ]);
+  }
   before(_visitor: Visitor, number: number) {
     runs++;
     return this.messages.last(5, { before: keyOf(number) });
@@ -70,6 +81,7 @@ const site = sitesOf({
             written: paged(z.string()),
             popular: paged(),
             reversed: paged(),
+            unread: z.number(),
             before: z.number(),
           },
         },
@@ -242,4 +254,23 @@ test("a paged view that reverses its rows is refused, since its pages would be i
       code: "internal",
     });
     expect(errors[0]).toMatch(/in the order in which it has read them/);
+  }));
+
+test("counts of ranges stay live while rows enter and leave them, also at the next owner", () =>
+  site(async ({ sim, db, visit, opened, server }) => {
+    const { call } = db.channels.get("a");
+    await call.put(numbers(1, 1210));
+    const unread = await opened(visit("ada").page.channels.get("a", "unread", 10));
+    const after = (change: Promise<void>) => change.then(() => sleep(200)).then(() => unread.view);
+    expect(unread.view).toEqual([1200, 100, 0, 0]);
+    expect(await after(call.put([5, 20, 1211], "bob", 1))).toEqual([1201, 100, 2, 3]);
+    expect(await after(call.put([20]))).toEqual([1201, 100, 1, 2]);
+    runs = 0;
+    expect([await after(call.remove([6])), runs]).toEqual([[1201, 100, 1, 2], 0]);
+    await sim.spawn("next server", (own) => own.channels.serve()).ready();
+    server.kill();
+    await call.remove(numbers(61, 1211));
+    await sim.until("the next owner has counted", () => unread.view![0] !== 1201);
+    expect(unread.view).toEqual([50, 50, 0, 1]);
+    expect(await after(call.clear())).toEqual([0, 0, 0, 0]);
   }));

@@ -18,7 +18,7 @@ const newRow = (count: number) => ({
 
 type Row = ReturnType<typeof newRow>;
 type Rows = Pick<Table<Row>, "get" | "set" | "delete" | "clear" | "count" | "first"> & {
-  by(field: "group", value: number): Pick<Table<Row>, "first">;
+  by(field: "group", value: number): Pick<Table<Row>, "first" | "count">;
 };
 
 function asTable(map: Map<string, Row>): Rows {
@@ -33,9 +33,10 @@ function asTable(map: Map<string, Row>): Rows {
     set: (key, row) => void map.set(key, row),
     delete: (key) => void map.delete(key),
     clear: () => map.clear(),
-    count: async () => map.size,
+    count: async (range, max = Infinity) =>
+      Math.min(max, [...map.keys()].filter((key) => key > (range?.after ?? "")).length),
     first: first(),
-    by: (_, group) => ({ first: first(group) }),
+    by: (_, group) => ({ first: first(group), count: async () => (await first(group)(Infinity)).length }),
   };
 }
 
@@ -57,7 +58,13 @@ const READS: Record<string, Statement> = {
   find: async (frame, _, number) =>
     shown((frame.row = (await frame.rows.by("group", number % 2).first(1))[0]?.value)),
   list: async ({ rows }) => (await rows.first(9)).map(({ key, value }) => key + shown(value)).join(),
-  count: async ({ rows, self }) => `${await rows.count()} ${self.total}`,
+  count: async ({ rows, self }, after, number) =>
+    [
+      await rows.count(),
+      await rows.count({ after }, number || 1),
+      await rows.by("group", number % 2).count(),
+      self.total,
+    ].join(),
   look: ({ row }) => shown(row),
 };
 

@@ -29,11 +29,10 @@ import {
   spanOfValue,
 } from "./order.ts";
 import { TableReads } from "./reads.ts";
-import { type Page, type Revision, stepsSince } from "./revisions.ts";
+import { MAX_FIELDS_PER_PAGE, type Page, type Revision, stepsSince } from "./revisions.ts";
 import { SupersededError } from "./stored-fields.ts";
-import type { Written } from "./written.ts";
+import { Written } from "./written.ts";
 
-const MAX_FIELDS_PER_PAGE = 1_000;
 /** Rows are fetched and counted in such parts, so that a read past the limit is refused early. */
 const ROWS_PER_FETCH = 100;
 /** Of a generator's read that others keep overtaking. The last gives the keys that it has found, with their latest rows. */
@@ -69,6 +68,11 @@ const BY_KEY: Order = {
 
 const spanOfEntry = (id: number, value: unknown, key: unknown): Span =>
   spanOfField(spanOfValue(id, value).from + checkedKey(key));
+
+const idOf = (stored: StoredTable | undefined, field: string | null): number =>
+  (field === null ? stored : stored?.indexes.find((index) => index.field === field))?.id ?? 0;
+
+const isCount = (count: number): boolean => count >= 0 && (Number.isInteger(count) || count === Infinity);
 
 export class OpenTable implements Table<unknown> {
   readonly #draft: TableDraft;
@@ -116,22 +120,8 @@ export class OpenTable implements Table<unknown> {
     );
   }
 
-  count(): Promise<number> {
-    return this.#read(
-      null,
-      async ({ revision, stored, written, reads }) => {
-        if (stored === undefined) return written.growth;
-        reads?.spans.push(spanOf(stored.id));
-        do {
-          const keys = [...written.uncounted];
-          const fields = keys.map((key) => tableField(stored.id, key));
-          for (const [at, text] of (await this.#draft.tables.revisions.texts(revision, fields)).entries())
-            if (written.uncounted.delete(keys[at]!) && text !== null) written.growth--;
-        } while (written.uncounted.size > 0);
-        return stored.rows + written.growth;
-      },
-      (count) => count,
-    );
+  count(range?: TableRange, max?: number): Promise<number> {
+    return this.#rowsIn(BY_KEY).count(range, max);
   }
 
   first(count: number, range?: TableRange): Promise<TableEntry<unknown>[]> {
@@ -181,7 +171,61 @@ export class OpenTable implements Table<unknown> {
         },
         (found, source) => this.#values(source, found),
       );
-    return { first: read(false), last: read(true) };
+    const count = (range?: TableRange<unknown>, max = Infinity) =>
+      this.#read(
+        field,
+        (source) => this.#count(source, order, range, max),
+        (found) => Math.min(found, max),
+      );
+    return { first: read(false), last: read(true), count };
+  }
+
+  async #count(
+    source: Source,
+    order: Order,
+    range: TableRange<unknown> | undefined,
+    max: number,
+  ): Promise<number> {
+    if (!isCount(max))
+      throw badRequest(`A count stops at a whole number, as in ${this.#name}.count({ after }, 100).`);
+    const { revision, stored, written, reads } = source;
+    const { field } = order;
+    const id = idOf(stored, field);
+    const whole = order.whole(id);
+    const span = narrowed(whole, range, (bound) => order.bound(id, bound));
+    if (stored !== undefined) reads?.counted.push(span);
+    if (field === null && span.from === whole.from && span.to === whole.to) return this.#size(source);
+    const countIn = (rows: Written): number => rows.fieldsIn({ id, field }, span, Infinity, false).length;
+    if (stored === undefined) return countIn(written);
+    const replaced = await this.#replaced(source);
+    const growth = countIn(written) - countIn(replaced);
+    return growth + (await this.#draft.tables.revisions.count(revision, span, max - growth));
+  }
+
+  /** The number of all rows, which the catalog has. */
+  async #size({ revision, stored, written }: Source): Promise<number> {
+    if (stored === undefined) return written.growth;
+    do {
+      const keys = [...written.uncounted];
+      const fields = keys.map((key) => tableField(stored.id, key));
+      for (const [at, text] of (await this.#draft.tables.revisions.texts(revision, fields)).entries())
+        if (written.uncounted.delete(keys[at]!) && text !== null) written.growth--;
+    } while (written.uncounted.size > 0);
+    return stored.rows + written.growth;
+  }
+
+  /** The stored rows under the keys that the run has written. */
+  async #replaced({ revision, stored, written }: Source): Promise<Written> {
+    if (written.replaced?.revision !== revision.stored.revision)
+      written.replaced = { revision: revision.stored.revision, rows: new Written(1) };
+    const replaced = written.replaced.rows;
+    while (replaced.rows.size < written.rows.size) {
+      const keys = [...written.rows.keys()].slice(replaced.rows.size);
+      const fields = keys.map((key) => tableField(stored!.id, key));
+      for (const [at, text] of (await this.#draft.tables.revisions.texts(revision, fields)).entries())
+        replaced.put(keys[at]!, text);
+    }
+    return replaced;
   }
 
   /** `finish` runs at once when `read` has ended. */
@@ -297,11 +341,11 @@ export class OpenTable implements Table<unknown> {
     isReverse: boolean,
     paging?: Paging,
   ): Promise<TableEntry<string>[]> {
-    if (!(count >= 0 && (Number.isInteger(count) || count === Infinity)))
+    if (!isCount(count))
       throw badRequest(`The number of rows to read is a whole number, as in ${this.#name}.last(50).`);
     const { revision, stored, written } = source;
     const { field } = order;
-    const id = (field === null ? stored : stored?.indexes.find((index) => index.field === field))?.id ?? 0;
+    const id = idOf(stored, field);
     const keyOf = field === null ? keyIn : keyInEntry;
     const asked = narrowed(order.whole(id), range, (bound) => order.bound(id, bound));
     const span = narrowed(asked, paging?.within, (position) =>

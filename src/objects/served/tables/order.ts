@@ -113,3 +113,14 @@ export function narrowed(
   }
   return { from, to };
 }
+
+/** The number of sorted fields that precede this one. */
+export function positionOf(fields: readonly string[], field: string): number {
+  let [low, high] = [0, fields.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (compare(fields[middle]!, field) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

@@ -1,6 +1,7 @@
 /** What one run has read of its object's tables, by which a view knows whether to be computed again. */
 import { isUsable, type Span, type StoredTables } from "../../../api/objects/tables.ts";
 import { named } from "./catalog.ts";
+import { growthIn } from "./counts.ts";
 import { contains } from "./order.ts";
 import { type Revision, stepsSince } from "./revisions.ts";
 
@@ -14,6 +15,7 @@ export class TableReads {
   readonly tables = new Set<string>();
   readonly fields = new Set<string>();
   readonly spans: Span[] = [];
+  readonly counted: Span[] = [];
   /** Null once the reads are stale. */
   #revision: Revision | null;
 
@@ -27,8 +29,10 @@ export class TableReads {
     const { stored } = this.#revision;
     const isRead = (field: string): boolean =>
       this.fields.has(field) || this.spans.some((span) => contains(span, field));
-    for (const { touched, revision } of stepsSince(this.#revision)) {
-      this.#revision = touched.some(isRead) ? null : revision;
+    for (const { touched, changes, revision } of stepsSince(this.#revision)) {
+      // Until a revision is ready, it is unknown which entries it removes.
+      const isMiscounted = (span: Span): boolean => revision.ready !== null || growthIn(span, changes) !== 0;
+      this.#revision = touched.some(isRead) || this.counted.some(isMiscounted) ? null : revision;
       if (this.#revision === null) return true;
     }
     const latest = this.#revision.stored;

@@ -12,6 +12,7 @@ import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { allEntriesOf, bytesOfRow, copyOf, type Text, tooLarge } from "./catalog.ts";
+import { Counts } from "./counts.ts";
 import { compare, contains, successor } from "./order.ts";
 import { readConfirmed, type TableOwner } from "./stored-fields.ts";
 
@@ -19,6 +20,7 @@ import { readConfirmed, type TableOwner } from "./stored-fields.ts";
 const MAX_FIELDS_PER_READ = 100;
 /** Only the rows that a call replaces are asked for in such numbers. They are in memory until it has committed. */
 const MAX_REPLACED_BYTES = 32 * 1024 * 1024;
+export const MAX_FIELDS_PER_PAGE = 1_000;
 const BYTES_PER_STEP = 1024;
 const BYTES_PER_CHANGE = 128;
 
@@ -71,6 +73,7 @@ export class Revisions {
   readonly onGrowth = new Set<(revision: Revision, bytes: number) => void>();
   readonly #owner: TableOwner;
   readonly #loaded: LoadedState;
+  readonly #counts = new Counts();
   #uncommitted: Step[] = [];
 
   constructor(owner: TableOwner, loaded: LoadedState) {
@@ -107,6 +110,7 @@ export class Revisions {
         bytes += BYTES_PER_CHANGE + field.length + (before?.length ?? 0) + (after?.length ?? 0);
       }
       for (const listener of this.onGrowth) listener(revision, bytes);
+      this.#counts.follow(step.changes);
       revision.ready = null;
     };
     const unread = writes.filter(({ before }) => before === undefined);
@@ -162,6 +166,15 @@ export class Revisions {
       }
     }
     return texts;
+  }
+
+  /** The number of fields in a span. It may stop once it has found `max`. */
+  async count(at: Revision, span: Span, max: number): Promise<number> {
+    await at.ready;
+    const page = (part: Span): Promise<Page> => this.page(at, part, Math.min(max, MAX_FIELDS_PER_PAGE));
+    const later = (): Step["changes"][] =>
+      [...stepsSince(at)].filter(({ revision }) => revision.ready === null).map(({ changes }) => changes);
+    return this.#counts.count({ page, later }, span, max);
   }
 
   /** The fields at one end of a span: about `limit`, or fewer if they are large. */

@@ -2,7 +2,7 @@
 import { type Span, tableField, valueInRow } from "../../../api/objects/tables.ts";
 import { decodeValue } from "../../classes/encoding.ts";
 import type { Text } from "./catalog.ts";
-import { compare, entriesOf } from "./order.ts";
+import { compare, entriesOf, positionOf } from "./order.ts";
 
 /** The table itself if `field` is null, and otherwise one of its indexes. */
 interface Listing {
@@ -19,6 +19,8 @@ export class Written {
   readonly uncounted = new Set<string>();
   /** Its rows, less the stored ones that `count` has found it to replace. */
   growth = 0;
+  /** The stored rows that it replaces in one revision, as far as the count of a range has needed them. */
+  replaced: { readonly revision: number; readonly rows: Written } | undefined;
   readonly isCleared: boolean;
   /** For `add`. */
   next: number;
@@ -67,15 +69,4 @@ function fieldsOf({ id, field }: Listing, key: string, text: Text): string[] {
   return field === null
     ? [tableField(id, key)]
     : entriesOf({ id, field }, key, decodeValue(valueInRow(text)));
-}
-
-/** The number of sorted fields that precede this one. */
-function positionOf(fields: readonly string[], field: string): number {
-  let [low, high] = [0, fields.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (compare(fields[middle]!, field) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
