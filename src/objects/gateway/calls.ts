@@ -11,7 +11,7 @@ import { decodeValue } from "../classes/encoding.ts";
 import { signatureOfCall } from "../compat/classes/signature.ts";
 import { errorOf } from "../state/errors.ts";
 import { type Visitor, VisitorIdentity } from "../views/identity.ts";
-import type { Exposed } from "./exposed.ts";
+import type { Creation, Exposed } from "./exposed.ts";
 import { Refusal, shownFailure } from "./failures.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import { parseValue } from "./parse.ts";
@@ -43,6 +43,7 @@ interface OpenCall {
   caller: VisitorIdentity | null;
   /** Whether the page adds a prediction of its effect to each view. */
   isPredicted: boolean;
+  creation: Creation;
   answer: { readonly message: GatewayMessage; position: number; readonly at: Millis } | null;
 }
 
@@ -181,6 +182,7 @@ export class Calls {
         isQueued: true,
         caller: null,
         isPredicted: request.predicted === true && !isStream,
+        creation: null,
         answer: null,
       };
       session.checkQueue(call.key);
@@ -319,7 +321,7 @@ export class Calls {
         () => exposed.encodeArguments(method, given, signature, core.clusterClock.now()),
         call.deadline - core.clock.now(),
       );
-      await this.#checkCreation(exposed, call);
+      call.creation = await this.#checkCreation(exposed, call);
       if (session.link.isRevoked() || call.stream?.controller.signal.aborted === true) return;
       const timeout = call.deadline - core.clock.now();
       if (timeout <= 0) throw notAdmitted();
@@ -328,8 +330,10 @@ export class Calls {
       const id = { origin, sequence: original, acknowledged, stamp };
       const allow = exposed.allowMethod;
       const made = { name, method, args, caller, allow, signature, id, timeout };
+      exposed.countCall(session.identity.visitor.id, made);
       session.link.guard(() => this.#run(exposed, call, made));
     } catch (thrown) {
+      call.creation?.();
       const error = this.#orOutdated(readable(thrown), stamp);
       if (call.answer === null) this.#settle(call, this.#failed(call.request, error, repeated));
       if (shownFailure(error)?.code === "forbidden") this.#views.onRefused(call.key);
@@ -347,11 +351,11 @@ export class Calls {
   }
 
   /** The look-up outlasts a failover, as the call itself would. */
-  async #checkCreation(exposed: Exposed, { request, deadline }: OpenCall): Promise<void> {
-    const { core, quota } = this.#session;
+  async #checkCreation(exposed: Exposed, { request, deadline }: OpenCall): Promise<Creation> {
+    const { core } = this.#session;
     for (;;) {
       try {
-        return await exposed.checkCreation(request.name, quota);
+        return await this.#session.checkCreation(exposed, request.name);
       } catch (error) {
         if (!isTransient(error) || core.clock.now() >= deadline) throw error;
         await core.driver.sleep(RETRY_MS);
@@ -366,6 +370,7 @@ export class Calls {
     try {
       const outcome = await (stream === null ? exposed.access.call(made) : this.#pump(exposed, call, made));
       if (outcome === null) return;
+      call.creation?.();
       mayHaveRun = outcome.ok || stream !== null;
       if (!outcome.ok) throw errorOf(outcome.error);
       const value = exposed.wireOf(outcome.result, this.#session.link.features.hasGetters);

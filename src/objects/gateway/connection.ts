@@ -27,7 +27,7 @@ import {
   PROTOCOL,
 } from "./protocol/messages.ts";
 import { Parts } from "./protocol/parts.ts";
-import type { Quotas } from "./quota.ts";
+import { openRateOf, type Quotas } from "./quota.ts";
 import { Sender } from "./sender.ts";
 import { Session } from "./session.ts";
 import type { PageSocket, SocketListener } from "./socket.ts";
@@ -239,7 +239,7 @@ export class Connection implements SocketListener {
     const dispatcher = (this.#dispatcher = new PageDispatcher(session));
     const visitor = login.identity.visitor.id;
     const { frameBytes, openCalls, rate, bytesPerSecond } = this.quotas.limits;
-    const limits = { frameBytes, openCalls, rate, bytesPerSecond };
+    const limits = { frameBytes, openCalls, rate, openRate: openRateOf(rate), bytesPerSecond };
     this.send({
       type: "welcome",
       revision: this.features.revision,

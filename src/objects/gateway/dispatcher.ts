@@ -21,6 +21,7 @@ export class PageDispatcher {
   readonly #byView = new Map<string, Subscription>();
   readonly #byObject = new Map<string, readonly Subscription[]>();
   readonly #changed = new Set<Subscription>();
+  readonly #counts = { openObjects: 0, openViews: 0 };
 
   constructor(session: Session) {
     this.session = session;
@@ -105,7 +106,7 @@ export class PageDispatcher {
     if (others.length === 0) this.#byObject.delete(key);
     else this.#byObject.set(key, others);
     this.#changed.delete(subscription);
-    this.session.quota[limitOf(request)]--;
+    this.#counts[limitOf(request)]--;
     this.session.link.wake();
   }
 
@@ -122,17 +123,17 @@ export class PageDispatcher {
   }
 
   #open(request: Open, isThrottled: boolean): void {
-    const { quota, core } = this.session;
+    const { core } = this.session;
     const limit = limitOf(request);
     if (this.#byId.has(request.id) || this.#byView.has(viewKey(request)))
       throw new Refusal("bad-request", "This object or this id is already open.");
     let retry = true;
     try {
-      this.session.checkRate("requests", isThrottled);
-      if (quota[limit] >= core.settings.limits[limit])
+      this.session.checkRate("opens", isThrottled);
+      if (this.#counts[limit] >= core.settings.limits[limit])
         throw new Refusal(
           "throttled",
-          `This visitor has reached limits.${limit} (${core.settings.limits[limit]}).`,
+          `This page has reached limits.${limit} (${core.settings.limits[limit]}).`,
         );
       retry = false;
       const exposed = this.session.core.exposed(request.keyspace);
@@ -151,7 +152,7 @@ export class PageDispatcher {
         waits,
       });
       this.session.checkQueue(subscription.key);
-      quota[limit]++;
+      this.#counts[limit]++;
       this.#byId.set(id, subscription);
       this.#byView.set(subscription.viewKey, subscription);
       this.#byObject.set(subscription.key, [...this.subscriptionsOf(subscription.key), subscription]);

@@ -3,7 +3,8 @@ import { InvalidValueError } from "../../client/errors.ts";
 import { dropPromises, isThenable } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { ACCESS, type Accessible, type ObjectAccess } from "../classes/access.ts";
+import { plural } from "../../core/text/plural.ts";
+import { ACCESS, type AccessCall, type Accessible, type ObjectAccess } from "../classes/access.ts";
 import { isAllowed } from "../classes/allow.ts";
 import type { Definition } from "../classes/definition.ts";
 import { classesWithToJson, decodeValue, encodeArguments } from "../classes/encoding.ts";
@@ -19,12 +20,16 @@ import { type NamedView, namedViewsOf } from "./named-views.ts";
 import type { Exposure, Visitor } from "./options.ts";
 import type { PresenceOptions } from "./presence/contract.ts";
 import { toWire, type Wire } from "./protocol/values.ts";
-import type { Quota } from "./quota.ts";
 import { Releases } from "./releases.ts";
-import { checkNames, refuseOption } from "./settings.ts";
+import { checkNames, checkRange, refuseOption } from "./settings.ts";
+import { SlidingWindow } from "./sliding-window.ts";
 
 export type AnyExposure = Exposure<Record<string, () => void>, Visitor>;
 
+/** Called once a call is known to be over, to give back an object that it has not created. Null: none was counted. */
+export type Creation = (() => void) | null;
+
+const MINUTE_MS = 60_000;
 const MAX_NAME_BYTES = 512;
 /** What one kind of keyspace or the other cannot store. */
 const NOT_IN_NAMES = /^\}|[\p{Cc}\p{Cs}]/u;
@@ -53,6 +58,9 @@ export class Exposed {
   readonly #reported = new Set<string>();
   readonly releases: Releases;
   readonly #methods: ReadonlySet<string>;
+  readonly #callsPerMinute = new Map<string, SlidingWindow>();
+  /** Those that may give an object back. Only a visitor at the limit waits for them. */
+  readonly #lookUps = new Set<Promise<void>>();
   readonly #seenAt = new Map<string, Millis>();
 
   /** Throws `bad-request`. */
@@ -64,8 +72,8 @@ export class Exposed {
   ) {
     const where = (this.#where = `objects.${name}`);
     this.#report = report;
-    checkNames(exposure, ["expose", "allow", "view", "views", "presence"], where);
-    const { expose = [], allow, view, views = {}, presence } = exposure;
+    checkNames(exposure, ["expose", "callsPerMinute", "allow", "view", "views", "presence"], where);
+    const { expose = [], callsPerMinute = {}, allow, view, views = {}, presence } = exposure;
     this.access =
       (keyspace as Partial<Accessible> | undefined)?.[ACCESS]?.() ??
       refuseOption(`${where}: db.${name} is not a keyspace that was declared with served() or replicated().`);
@@ -78,6 +86,11 @@ export class Exposed {
       );
     if (!Array.isArray(expose)) refuseOption(`${where}.expose is a list of the names of methods.`);
     for (const method of expose) this.definition.checkMethod(method);
+    checkNames(callsPerMinute, expose, `${where}.callsPerMinute`);
+    for (const [method, max = Infinity] of Object.entries(callsPerMinute)) {
+      checkRange(`${where}.callsPerMinute.${method}`, max, 1, Infinity);
+      if (max < Infinity) this.#callsPerMinute.set(method, new SlidingWindow(Math.floor(max), MINUTE_MS));
+    }
     if (typeof view === "string" && expose.includes(view))
       refuseOption(
         `${where}.expose lists the view "${view}", with which a page could see as anybody. Remove it.`,
@@ -180,14 +193,56 @@ export class Exposed {
     }
   }
 
-  /** Counts the object against the visitor's quota unless it exists. Rejects with a `Refusal`. */
-  async checkCreation(name: string, quota: Quota): Promise<void> {
-    const now = this.access.caller.driver.clock.now();
+  /** Counts a call against `callsPerMinute`. Throws a `Refusal`. */
+  countCall(visitor: string, { name, method, id }: AccessCall): void {
+    const calls = this.#callsPerMinute.get(method);
+    if (calls === undefined) return;
+    // A call that is sent again gets its stored outcome, but a read-only one runs again.
+    const run = this.definition.isReadOnly(method) ? {} : `${id.origin} ${id.sequence} ${name}`;
+    if (calls.take(this.access.caller.driver.clock.now(), visitor, run) === null)
+      throw new Refusal(
+        "throttled",
+        `You can do this only ${plural(calls.max, "time")} a minute. Try again later.`,
+      );
+  }
+
+  /** Counts the object among those that the visitor has `created`, unless it exists. Rejects with a `Refusal`. */
+  async checkCreation(name: string, visitor: string, created: SlidingWindow): Promise<Creation> {
+    const { clock } = this.access.caller.driver;
+    const id = `${this.access.names.keyspace}:${name}`;
     // Where pages create nothing, they must not bring a deleted object back either.
-    if (quota.mayCreate && now - (this.#seenAt.get(name) ?? -Infinity) < EXISTS_MS) return;
-    if (!(await this.access.exists(name))) quota.create(now, `${this.access.names.keyspace}:${name}`);
+    if (created.max > 0 && this.#wasSeen(name)) return null;
+    if (!created.has(clock.now(), visitor, id) && (await this.#exists(name))) return null;
+    if (created.max === 0) throw new Refusal("forbidden", "There is no such object, and pages create none.");
+    const take = () => created.take(clock.now(), visitor, id);
+    const giveBack = take() ?? (await Promise.all(this.#lookUps).then(take));
+    if (giveBack === null)
+      throw new Refusal(
+        "throttled",
+        `This visitor has reached limits.createdObjects (${created.max} an hour).`,
+      );
+    return () => {
+      if (this.#wasSeen(name)) return;
+      // Without an answer the object may exist, and stays counted.
+      const lookUp = this.#exists(name)
+        .catch(() => true)
+        .then((exists) => {
+          this.#lookUps.delete(lookUp);
+          if (!exists) giveBack();
+        });
+      this.#lookUps.add(lookUp);
+    };
+  }
+
+  #wasSeen(name: string): boolean {
+    return this.access.caller.driver.clock.now() - (this.#seenAt.get(name) ?? -Infinity) < EXISTS_MS;
+  }
+
+  async #exists(name: string): Promise<boolean> {
+    if (!(await this.access.exists(name))) return false;
     if (this.#seenAt.size >= MAX_KNOWN_NAMES) this.#seenAt.clear();
-    this.#seenAt.set(name, now);
+    this.#seenAt.set(name, this.access.caller.driver.clock.now());
+    return true;
   }
 
   #reportOnce(what: string, error: unknown): void {

@@ -38,15 +38,17 @@ test("nesting, open calls, bytes a second and the size of a frame are limited", 
     },
   ));
 
-test("connections and open objects are limited, and closing frees them", () =>
+test("a visitor's connections and a page's open objects are limited, and closing frees them", () =>
   scene({ limits: { connections: 2, openObjects: 1, totalConnections: 3 } }, async ({ logIn }) => {
     const [first, second] = [await logIn("eve"), await logIn("eve")];
     expect((await logIn("eve")).bye?.error.code).toBe("throttled");
-    expect([await first.open("a"), await second.open("b")]).toEqual([undefined, "throttled"]);
+    expect([await first.open("a"), await second.open("b")]).toEqual([undefined, undefined]);
+    expect(await second.open("c", 3)).toBe("throttled");
     await logIn("ada");
     expect((await logIn("bob")).bye?.error.code).toBe("overloaded");
     first.listener.onClose();
-    expect(await second.open("b", 2)).toBeUndefined();
+    second.send({ type: "close", id: 1 });
+    expect(await second.open("c", 2)).toBeUndefined();
     expect((await logIn("eve")).bye).toBeUndefined();
   }));
 
@@ -63,6 +65,58 @@ test.each(KINDS)(
       );
     }),
 );
+
+test("refused calls and joins create no served object, and open no way around the limit", () =>
+  scene(
+    { limits: { createdObjects: 1 }, board: { presence: { join: "refuse" } } },
+    async ({ sim, logIn }) => {
+      const page = await logIn("eve");
+      expect(await page.open("joined")).toBe("turn");
+      for (const name of ["a", "b", "c"])
+        expect(await page.call("fail", ["public"], { name })).toMatchObject({ code: "turn" });
+      expect(await page.ask(page.request("fail", ["public"]), page.request("say", ["x"]))).toMatchObject([
+        {},
+        1,
+      ]);
+      expect(await page.call("say", ["x"], { name: "a" })).toMatchObject(THROTTLED);
+      await sim.sleep(61_000);
+      expect(await page.call("say", ["x"], { name: "c" })).toMatchObject(THROTTLED);
+    },
+  ));
+
+test.each(KINDS)("%s: callsPerMinute refuses one method of one visitor, in all pages and objects", (kind) =>
+  scene({ board: { callsPerMinute: { say: 2 } } }, async ({ sim, logIn, app }) => {
+    const page = await logIn("eve", kind);
+    expect(await page.call("say", [1])).toMatchObject({ code: "invalid-value" });
+    const first = page.request("say", ["x"]);
+    expect(await page.ask(first)).toEqual([1]);
+    await sim.sleep(30_000);
+    const other = app.as({ id: "eve" })[kind].get("other").call as { say(text: string): Promise<number> };
+    expect(await other.say("x")).toBe(1);
+    await expect(other.say("x")).rejects.toMatchObject(THROTTLED);
+    expect(await page.call("say", ["x"])).toMatchObject(THROTTLED);
+    expect(await page.ask({ ...first, repeated: true })).toEqual([1]);
+    expect(await page.ask({ ...first, name: "third" })).toMatchObject([THROTTLED]);
+    expect(await page.call("keep", [1])).toBe(1);
+    expect(await (await logIn("ada", kind)).call("say", ["x"])).toBe(2);
+    await sim.sleep(30_000);
+    expect([await page.call("say", ["x"]), await page.call("say", ["x"])]).toMatchObject([3, THROTTLED]);
+  }),
+);
+
+test.each([{ wipe: 5 }, { say: 0 }])("callsPerMinute: %o is refused", (callsPerMinute) =>
+  expect(scene({ board: { callsPerMinute } }, async () => undefined)).rejects.toThrow(
+    "served.callsPerMinute",
+  ),
+);
+
+test("a low rate does not slow the opening of views", () =>
+  scene({ limits: { rate: 2 } }, async ({ sim, process }) => {
+    const { page } = sim.visit("eve", process, { token: () => "eve" });
+    const startedAt = Date.now();
+    await Promise.all(Array.from({ length: 40 }, (_, n) => page.served.get(`b${n}`).read()));
+    expect(Date.now() - startedAt).toBeLessThan(2_000);
+  }));
 
 test.each(["does not confirm", "confirms what it has not read"])(
   "a page that %s skips to the newest view",

@@ -34,6 +34,11 @@ export interface Exposure<T, V> {
   /** The methods that pages may call. Default: none. */
   readonly expose?: readonly MethodName<T>[];
   /**
+   * How often a visitor may call a method within any minute, over all objects, at each gateway: `{ ask: 5 }`. Further
+   * calls fail at once with `throttled`, also through `app.as`. Calls that the class refuses count too.
+   */
+  readonly callsPerMinute?: { readonly [Name in MethodName<T>]?: number };
+  /**
    * Whether the visitor may call `method` of this object, or open it if `method` is undefined. Only `true` allows.
    * - The name of a method of the class that takes the visitor and `method`. It reads only fields, and cannot await.
    *   It decides within each call, and again for views, presence and streams with each commit.
@@ -60,8 +65,8 @@ export interface Exposure<T, V> {
 /** For each visitor at each gateway, unless stated otherwise. */
 export interface GatewayLimits {
   /**
-   * Messages a second, such as calls. Five seconds' worth may come at once. Default 200. Presence has as many
-   * again.
+   * Calls a second; pages delay further ones. Five seconds' worth may come at once. Default 200. Presence has as many
+   * again, and so has the opening of views, with at least 200.
    */
   readonly rate: number;
   /** Bytes a second, likewise. Default 1 MiB. Ten times either rate ends the connection. */
@@ -74,9 +79,9 @@ export interface GatewayLimits {
   readonly depth: number;
   /** Default 32. */
   readonly connections: number;
-  /** Default 256. */
+  /** Of one page. Default 256. */
   readonly openObjects: number;
-  /** The open named views. Default 1024. */
+  /** The open named views of one page. Default 1024. */
   readonly openViews: number;
   /** The objects that a visitor may create in an hour. With 0, only the server creates them. Default 100. */
   readonly createdObjects: number;

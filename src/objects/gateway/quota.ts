@@ -2,6 +2,7 @@
 import type { Millis } from "../../core/replication/machine.ts";
 import { Refusal } from "./failures.ts";
 import type { GatewayLimits } from "./options.ts";
+import { SlidingWindow } from "./sliding-window.ts";
 
 const BURST_MS = 5_000;
 const HOUR_MS = 3_600_000;
@@ -10,6 +11,10 @@ const FLOOD_FACTOR = 10;
 const MIN_FLOOD_RATE = 2_000;
 /** Visitors without a connection whose use is remembered. */
 const MAX_IDLE_QUOTAS = 100_000;
+const MIN_OPEN_RATE = 200;
+
+/** The objects and views that a visitor may open in a second. A low `rate` must not slow the loading of a page. */
+export const openRateOf = (rate: number): number => Math.max(rate, MIN_OPEN_RATE);
 
 /** A token bucket. */
 export class Bucket {
@@ -35,64 +40,40 @@ export class Bucket {
 
 export class Quota {
   connections = 0;
-  openObjects = 0;
-  openViews = 0;
   readonly requests: Bucket;
+  readonly opens: Bucket;
   /** Apart from `requests`, so that a moving cursor cannot make calls fail. */
   readonly presence: Bucket;
   readonly bytes: Bucket;
   readonly #allMessages: Bucket;
   readonly #allBytes: Bucket;
-  readonly #maxCreated: number;
-  /** When each object of the last hour was created, oldest first. */
-  #created: Map<string, Millis> | null = null;
   /** From then on it equals a new quota, if it has no connection. */
   forgetAt: Millis = 0;
 
-  constructor({ rate, bytesPerSecond, frameBytes, createdObjects }: GatewayLimits) {
+  constructor({ rate, bytesPerSecond, frameBytes }: GatewayLimits) {
     this.requests = new Bucket(rate);
+    this.opens = new Bucket(openRateOf(rate));
     this.presence = new Bucket(rate);
     this.bytes = new Bucket(bytesPerSecond, frameBytes);
     this.#allMessages = new Bucket(Math.max(MIN_FLOOD_RATE, FLOOD_FACTOR * rate));
     this.#allBytes = new Bucket(FLOOD_FACTOR * bytesPerSecond, FLOOD_FACTOR * frameBytes);
-    this.#maxCreated = createdObjects;
-  }
-
-  get mayCreate(): boolean {
-    return this.#maxCreated > 0;
   }
 
   /** Counts a frame, whatever becomes of its messages. */
   isFlood(now: Millis, messages: number, bytes: number): boolean {
     return !this.#allMessages.take(now, Math.max(1, messages)) || !this.#allBytes.take(now, bytes);
   }
-
-  /** Counts each object once. Throws a `Refusal`. */
-  create(now: Millis, object: string): void {
-    if (!this.mayCreate) throw new Refusal("forbidden", "There is no such object, and pages create none.");
-    const created = (this.#created ??= new Map<string, Millis>());
-    for (const [old, time] of created) {
-      if (now - time < HOUR_MS) break;
-      created.delete(old);
-    }
-    if (created.has(object)) return;
-    if (created.size >= this.#maxCreated)
-      throw new Refusal(
-        "throttled",
-        `This visitor has reached limits.createdObjects (${this.#maxCreated} an hour).`,
-      );
-    created.set(object, now);
-    this.forgetAt = now + HOUR_MS;
-  }
 }
 
 export class Quotas {
   readonly limits: GatewayLimits;
+  readonly createdObjects: SlidingWindow;
   readonly #active = new Map<string, Quota>();
   readonly #idle = new Map<string, Quota>();
 
   constructor(limits: GatewayLimits) {
     this.limits = limits;
+    this.createdObjects = new SlidingWindow(limits.createdObjects, HOUR_MS);
   }
 
   /** Counts a connection of the visitor. Throws a `Refusal`. */
@@ -111,7 +92,7 @@ export class Quotas {
   release(now: Millis, visitor: string): void {
     const quota = this.#active.get(visitor)!;
     if (--quota.connections > 0) return;
-    quota.forgetAt = Math.max(quota.forgetAt, now + BURST_MS);
+    quota.forgetAt = now + BURST_MS;
     this.#active.delete(visitor);
     this.#idle.set(visitor, quota);
   }

@@ -31,6 +31,9 @@ export class Board {
     if (how === "thrown") throw new Error("hunter2");
     this.secrets.set("hunter2", { hunter2: Symbol() });
   }
+  refuse(): void {
+    this.fail("public");
+  }
   wipe(): void {
     this.lines = [];
   }

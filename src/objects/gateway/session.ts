@@ -7,7 +7,7 @@ import { binaryString } from "../../core/bytes.ts";
 import type { PageFeatures } from "../compat/gateway/old-pages.ts";
 import type { VisitorIdentity } from "../views/identity.ts";
 import type { GatewayCore } from "./core.ts";
-import type { Exposed } from "./exposed.ts";
+import type { Creation, Exposed } from "./exposed.ts";
 import { forbidden, hiddenFailure, Refusal, shownFailure, UNREACHABLE } from "./failures.ts";
 import type { Failure, GatewayMessage } from "./protocol/messages.ts";
 import type { Quota, Quotas } from "./quota.ts";
@@ -84,8 +84,10 @@ export class Session {
   }
 
   /** Throws a `Refusal`. */
-  checkRate(bucket: "requests" | "presence", isThrottled: boolean): void {
+  checkRate(bucket: "requests" | "opens" | "presence", isThrottled: boolean): void {
     if (!isThrottled && this.quota[bucket].take(this.core.clock.now())) return;
+    if (!isThrottled && bucket === "opens")
+      throw new Refusal("throttled", "This visitor opens views too fast.");
     const limit = isThrottled ? "bytesPerSecond" : "rate";
     throw new Refusal(
       "throttled",
@@ -99,6 +101,10 @@ export class Session {
       allow(this.identity.visitor, name, method),
     );
     if (verdict !== true) throw forbidden();
+  }
+
+  checkCreation(exposed: Exposed, name: string): Promise<Creation> {
+    return exposed.checkCreation(name, this.identity.visitor.id, this.link.quotas.createdObjects);
   }
 
   /** Returns what the page may know of an error, and reports what it may not. */

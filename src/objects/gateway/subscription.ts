@@ -22,7 +22,7 @@ import { utf8Length } from "../state/values/storable.ts";
 import type { Deltas } from "../views/diff.ts";
 import type { Tree } from "../views/tree.ts";
 import type { Calls } from "./calls.ts";
-import type { Exposed } from "./exposed.ts";
+import type { Creation, Exposed } from "./exposed.ts";
 import { failure, invalid, Refusal, shownFailure } from "./failures.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import type { OpenObject, Viewer } from "./open-object.ts";
@@ -170,6 +170,7 @@ export class Subscription implements Viewer {
   async #join(): Promise<void> {
     const session = this.#session;
     const isOver = (): boolean => this.#status !== "opening";
+    let creation: Creation = null;
     try {
       if (this.request.view !== undefined) {
         this.#enter();
@@ -188,7 +189,7 @@ export class Subscription implements Viewer {
       // The server's read is no visit, unless a join method has to admit it.
       const visits = !session.link.isLocal || join !== undefined;
       if (visits && (join ?? leave) !== undefined)
-        await this.#exposed.checkCreation(this.request.name, session.quota);
+        creation = await session.checkCreation(this.#exposed, this.request.name);
       if (isOver()) return;
       this.#enter();
       if (visits && !session.link.isOneWay) {
@@ -200,6 +201,7 @@ export class Subscription implements Viewer {
       this.#status = "open";
       this.onChange();
     } catch (error) {
+      if (shownFailure(error) !== null) creation?.();
       if (isOver()) return;
       // The right was lost between this gateway's check and the join.
       if (recordOf(error).name === NOT_ALLOWED) this.#refuse("probing", "Opening", error);

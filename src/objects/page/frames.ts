@@ -50,7 +50,7 @@ export class Frames {
 
   /** Returns false for a message that fits into no frame. */
   add(message: PageMessage, budget?: Budget): boolean {
-    const { frameBytes, rate, bytesPerSecond = Infinity } = this.welcome.limits;
+    const { frameBytes, rate, openRate = rate, bytesPerSecond = Infinity } = this.welcome.limits;
     const text = JSON.stringify(message);
     const bytes = new TextEncoder().encode(text).length + 1;
     if (bytes >= frameBytes) return false;
@@ -59,7 +59,11 @@ export class Frames {
     this.#bytes += bytes;
     if (budget)
       this.#debts[budget] +=
-        1000 * Math.max(1 / rate / SHARE_OF_RATE, bytes / bytesPerSecond / SHARE_OF_BYTES[budget]);
+        1000 *
+        Math.max(
+          1 / ("waits" in message ? openRate : rate) / SHARE_OF_RATE,
+          bytes / bytesPerSecond / SHARE_OF_BYTES[budget],
+        );
     return true;
   }
 

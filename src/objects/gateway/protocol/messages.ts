@@ -130,6 +130,8 @@ export interface Welcome {
     readonly frameBytes: number;
     readonly openCalls: number;
     readonly rate: number;
+    /** In place of `rate`, for `open` and `watch`. */
+    readonly openRate?: number;
     readonly bytesPerSecond?: number;
   };
 }
