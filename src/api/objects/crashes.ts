@@ -8,6 +8,8 @@ export const crashesKey = (name: string): string => `crashes/{${name}}`;
 
 export interface Suspect {
   readonly kind: "call" | "message" | "timer" | "socket" | "load";
+  /** The timer starts background work. Not a `kind`, since earlier releases leave unknown kinds out. */
+  readonly isWork?: true | undefined;
   /** Empty for a load, which runs the constructor and `migrate`. */
   readonly method: string;
   /** How many servers in a row have ended while it ran, since it was first recorded. */
@@ -46,7 +48,8 @@ export const pauseText = (crashes: number, until: string): string =>
   `was under way at ${plural(crashes, "death")} of its server, and is paused until ${until}.`;
 
 /** Such as "The timer convert()". */
-export function workText({ kind, method }: Pick<Suspect, "kind" | "method">): string {
+export function workText({ kind, method, isWork }: Pick<Suspect, "kind" | "method" | "isWork">): string {
+  if (isWork) return `The background work ${method}()`;
   if (kind === "load") return "The constructor or the migration";
   return `The ${kind === "socket" ? "hook" : kind} ${method}()`;
 }

@@ -10,9 +10,11 @@ import type { MessageRefusal, RefusedMessage, SendOptions } from "./messaging/dr
 import type { ObjectSocket } from "./sockets/socket.ts";
 import type { Timers } from "./timers/draft.ts";
 
-export type Writes<Db> = {
-  readonly [Name in keyof Db]: Db[Name] extends Transactional<infer View> ? View : never;
-};
+export type Writes<Db> = unknown extends Db
+  ? Untyped
+  : {
+      readonly [Name in keyof Db]: Db[Name] extends Transactional<infer View> ? View : never;
+    };
 
 // oxlint-disable-next-line typescript/no-explicit-any -- A class is written before the client that serves it.
 type Untyped = any;

@@ -29,13 +29,17 @@ export async function runWithSeed<K extends Keyspaces>(
   const { scheduler } = cluster;
   const stage = new Stage(cluster, { seed, client, faults, nemesis: new Nemesis(cluster, [], "default") });
   const { application } = stage;
-  const stopWatching = watchCopies(application);
   const limit = scheduler.now() + timeLimit;
+  const lastingPauses = new Set<string>();
+  const stopWatching = watchObjects(application, (sentence, remainingMs) => {
+    if (scheduler.now() + remainingMs >= limit) lastingPauses.add(sentence);
+  });
   scheduler.after(timeLimit / 2, () => stage.faults.heal());
   await application.runUntil(() => stage.isReady, limit);
   stage.begin(test);
   await application.runUntil(() => stage.hasEnded, limit);
-  const pending = stage.hasEnded || application.failure !== null ? null : stage.pending();
+  const pending =
+    stage.hasEnded || application.failure !== null ? null : [...stage.pending(), ...lastingPauses];
   if (pending !== null) application.fail("The test hangs");
   const { failure, elapsed: duration } = application;
   stopWatching();
@@ -65,7 +69,7 @@ function currentWitness(): Witness | undefined {
  *
  * Returns the function that ends it.
  */
-function watchCopies(application: Application): () => void {
+function watchObjects(application: Application, onPause: Witness["onPause"]): () => void {
   const effects = new WeakMap<object, Map<string, string>>();
   const onDivergence = (problem: string): void =>
     application.fail(
@@ -74,6 +78,7 @@ function watchCopies(application: Application): () => void {
     );
   witnesses.set(application, {
     onDivergence,
+    onPause,
     onEffect(declaration, cause, effect, what) {
       const known = effects.get(declaration) ?? new Map<string, string>();
       if ((known.get(cause) ?? effect) !== effect)

@@ -6,6 +6,7 @@ import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { hash64 } from "../../../core/encoding/hash64.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { isLeave } from "../../classes/visit-calls.ts";
+import { scopes } from "../../state/calls/scope.ts";
 import { refusal } from "../../state/errors.ts";
 import { codeOfClass } from "../../state/values/inspect.ts";
 import { bodyOf } from "../messaging/wire.ts";
@@ -22,7 +23,7 @@ const MIN_FAILOVER_MS = 50;
 const MAX_MARKED_AT_ONCE = 64;
 
 /** What a task does, named in the same way at every owner. */
-interface Work extends Pick<Suspect, "kind" | "method"> {
+interface Work extends Pick<Suspect, "kind" | "method" | "isWork"> {
   /** The cluster's time when it was first asked for. */
   readonly stamp: number;
   /** With the method, they identify it. So a caller that makes a call anew does not escape its pause. */
@@ -43,7 +44,13 @@ function workOf(task: Task, host: ObjectHost): Work | null {
   if (task.stamp === null) return null;
   const { stamp } = task;
   if (task.kind === "timer")
-    return { kind: "timer", method: task.timer.method, stamp, args: task.timer.args };
+    return {
+      kind: "timer",
+      method: task.timer.method,
+      isWork: task.timer.isWork,
+      stamp,
+      args: task.timer.args,
+    };
   if (task.kind === "socket" && task.connection === null)
     return { kind: "socket", method: task.hook, stamp: -Infinity, args: task.socket };
   if (task.kind !== "call" || task.args === null) return null;
@@ -261,15 +268,18 @@ export class CrashGuard {
     const subject = `${workText(work)} of ${JSON.stringify(name)} in "${host.names.keyspace}"`;
     const pause = new PausedError(subject, suspect);
     if (isNew) host.report(pause);
+    scopes()
+      .witness?.()
+      ?.onPause(pause.message, pause.until - host.time());
     return pause;
   }
 
   #mark(work: Work): Promise<void> {
     const [id, { own, record, code }] = [idOf(work), this.#watched()];
-    const { kind, method } = work;
+    const { kind, method, isWork } = work;
     const [crashes, at] = [this.#find(work)?.crashes ?? 0, this.#object.host.time()];
     own.add(id);
-    const written = record.set(id, { kind, method, crashes, isRunning: true, at, code });
+    const written = record.set(id, { kind, method, isWork, crashes, isRunning: true, at, code });
     if (work !== LOAD) void written.finally(() => this.#wake());
     return written;
   }

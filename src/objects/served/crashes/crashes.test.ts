@@ -1,6 +1,6 @@
 /** Work that ends its process, on a whole node in virtual time. A killed server starts again after 100 ms. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { crashesKey, type Suspect } from "../../../api/objects/crashes.ts";
+import { crashesKey, type Suspect, workText } from "../../../api/objects/crashes.ts";
 import { context, register, served, servedContext } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
 import { ACCESS, type Accessible } from "../../classes/access.ts";
@@ -34,6 +34,12 @@ class Importer {
   byTimer(): void {
     servedContext().timers.set("convert", { after: 500 });
   }
+  byWork(): void {
+    servedContext().start("_convert");
+  }
+  async *_convert(): AsyncGenerator<void> {
+    yield this.convert();
+  }
   byAlarm(): void {
     servedContext().setAlarm(servedContext().now + 500);
   }
@@ -63,30 +69,32 @@ class Importer {
 
 const keyspaces = { importers: served(Importer, { shards: 1, readOnly: ["peek"], transient: ["exit"] }) };
 
-const play = (count: number, story: (sim: Simulation<typeof keyspaces>) => Promise<void>) => () =>
-  simulate({ keyspaces, nodes: 1, seed: 1, faults: [], timeLimit: 3_600_000 }, async (sim) => {
-    world = { sim, servers: [], deaths: [], errors: [], isBroken: true, breaksLoads: false };
-    const dead = new Set<SimulatedProcess<unknown>>();
-    for (let at = 0; at < count; at++) {
-      const exit = (): void => {
-        if (!dead.has(server)) world.deaths.push(Date.now());
-        dead.add(server);
-        server.kill();
-      };
-      const onError = (error: unknown): void => void world.errors.push(String(error));
-      const server: SimulatedProcess<unknown> = sim.spawn(`server ${at}`, (db) =>
-        db.importers.serve({ dependencies: [exit], onError }),
+const play =
+  (count: number, story: (sim: Simulation<typeof keyspaces>) => Promise<void>, timeLimit = 3_600_000) =>
+  () =>
+    simulate({ keyspaces, nodes: 1, seed: 1, faults: [], timeLimit }, async (sim) => {
+      world = { sim, servers: [], deaths: [], errors: [], isBroken: true, breaksLoads: false };
+      const dead = new Set<SimulatedProcess<unknown>>();
+      for (let at = 0; at < count; at++) {
+        const exit = (): void => {
+          if (!dead.has(server)) world.deaths.push(Date.now());
+          dead.add(server);
+          server.kill();
+        };
+        const onError = (error: unknown): void => void world.errors.push(String(error));
+        const server: SimulatedProcess<unknown> = sim.spawn(`server ${at}`, (db) =>
+          db.importers.serve({ dependencies: [exit], onError }),
+        );
+        world.servers.push(server);
+        await server.ready();
+      }
+      const supervisor = setInterval(
+        () => dead.forEach((server) => dead.delete(server) && server.restore()),
+        100,
       );
-      world.servers.push(server);
-      await server.ready();
-    }
-    const supervisor = setInterval(
-      () => dead.forEach((server) => dead.delete(server) && server.restore()),
-      100,
-    );
-    await story(sim);
-    clearInterval(supervisor);
-  });
+      await story(sim);
+      clearInterval(supervisor);
+    });
 
 async function suspectsOf(name: string): Promise<Suspect[]> {
   const raw = await world.sim.connect({ keyspaces: { importers: register<Record<string, Suspect>>() } });
@@ -117,6 +125,22 @@ test.each([
       expect([(await bad.counts()).converted, await suspectsOf("bad")]).toEqual([1, []]);
     })(),
 );
+
+test("a simulation that hangs names the background work that is still paused", async () => {
+  const run = play(
+    2,
+    async ({ db, sleep, until }) => {
+      await db.importers.get("bad").call.byWork();
+      await sleep(25_000);
+      expect((await suspectsOf("bad")).map(workText)).toEqual(["The background work _convert()"]);
+      await until("it is converted", () => false);
+    },
+    30_000,
+  );
+  await expect(run()).rejects.toThrow(
+    /is converted"\.\s+The background work _convert\(\) of "bad" .* 3 deaths .* paused/,
+  );
+});
 
 test.each(["convert", "peek"] as const)(
   "a call of %s that keeps crashing servers fails with aborted, and so does a new call like it",

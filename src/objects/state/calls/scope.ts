@@ -49,11 +49,13 @@ export interface Scope {
   };
 }
 
-/** Watches the replicated objects of a simulation. */
+/** Watches the objects of a simulation. */
 export interface Witness {
   /** `cause` names all that may decide `effect`, among the objects of this declaration. */
   onEffect(declaration: object, cause: string, effect: string, what: string): void;
   onDivergence(problem: string): void;
+  /** Work of a served object is held back, because servers have died during it. */
+  onPause(sentence: string, remainingMs: number): void;
 }
 
 interface Scopes {
