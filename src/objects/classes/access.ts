@@ -112,6 +112,8 @@ export interface AccessCall {
   /** From `signatureOfCall`. Default: that of this program's class. */
   readonly signature?: string | undefined;
   readonly id: CallId;
+  /** From `keyOfUser`. Calls with one key run once, whatever their `id`. */
+  readonly idempotencyKey?: string | undefined;
   readonly timeout: Millis;
   readonly signal?: AbortSignalLike;
   /** Lets a stream be resumed: the index of its next item, and a number that is higher for each invocation. */

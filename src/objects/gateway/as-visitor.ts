@@ -8,13 +8,23 @@ import type { OpenSocket } from "../page/options.ts";
 import type { NamedView, Needing, Page, PageObject, PageView, ViewNames } from "../page/types.ts";
 import type { Visitor } from "../views/identity.ts";
 import type { PageConnections } from "./connections.ts";
+import { LocalArrival } from "./login.ts";
 import type { AppType, ObjectShape } from "./protocol/app.ts";
+import { checkNames, refuseOption } from "./settings.ts";
 
 /** An object, as the server uses it for a visitor. Both reject with the `PageError` that a page would get. */
 export interface VisitedObject<S extends ObjectShape = ObjectShape> {
   readonly call: PageObject<S>["call"];
   /** Resolves to a view that shows all calls which have completed before. */
   readonly read: () => Promise<S["view"]>;
+}
+
+interface VisitedOptions {
+  /**
+   * For a request that may be repeated. For a day, this visitor's calls of the object with one key run once and get the
+   * same outcome. Another method or other arguments fail with `idempotency-mismatch`. An empty key is none.
+   */
+  readonly idempotencyKey?: string | null | undefined;
 }
 
 interface VisitedKeyspace<S extends ObjectShape> {
@@ -24,7 +34,7 @@ interface VisitedKeyspace<S extends ObjectShape> {
     view: V,
     ...args: Needing<NamedView<S, V>["args"]>
   ): Pick<PageView<S, V>, "call" | "read">;
-  get(name: string): VisitedObject<S>;
+  get(name: string, options?: VisitedOptions): VisitedObject<S>;
 }
 
 export type AsVisitor<Shapes> = {
@@ -37,16 +47,16 @@ type AnyPage = Page<AppType<AnyShapes>>;
 export function asVisitor(connections: PageConnections, visitor: Visitor): AsVisitor<AnyShapes> {
   const { clock, driver, settings } = connections.core;
   const timeout = settings.callTimeout;
-  const connect = (): AnyPage =>
+  const connect = (idempotencyKey?: string): AnyPage =>
     connectPage<AppType<AnyShapes>>("", {
-      socket: localSocket(connections, visitor),
+      socket: localSocket(connections, new LocalArrival(visitor, idempotencyKey)),
       clock,
       random: driver.random,
       // The gateway's own answer to a late call says more, and comes first.
       timeout: 2 * timeout,
       confirmUnload: false,
     });
-  /** One client for all calls, which keeps them in order. It hangs up when it is idle. */
+  /** One client for all calls without a key, which keeps them in order. It hangs up when it is idle. */
   let caller: AnyPage | undefined;
 
   /** With a client of its own, since one that has the object open would answer with the view that it has. */
@@ -61,11 +71,13 @@ export function asVisitor(connections: PageConnections, visitor: Visitor): AsVis
     }
   }
 
-  const objectOf = (keyspace: string, ...names: [string]): VisitedObject => {
-    const at = (page: AnyPage): PageObject => page.keyspaces[keyspace]!.get(...names);
+  const objectOf = (keyspace: string, ...names: [string, unknown?]): VisitedObject => {
+    const key = keyIn(names[1]);
+    let keyed: AnyPage | undefined;
+    const at = (page: AnyPage): PageObject => page.keyspaces[keyspace]!.get(...(names as [string]));
     return {
       get call() {
-        return at((caller ??= connect())).call;
+        return at(key ? (keyed ??= connect(key)) : (caller ??= connect())).call;
       },
       read: () => readOnce((page) => at(page).read()).then(ownCopy),
     };
@@ -78,8 +90,16 @@ export function asVisitor(connections: PageConnections, visitor: Visitor): AsVis
   );
 }
 
+/** In the place of options, `get` may have the name of a view, or an index from `map`. Throws `bad-request`. */
+function keyIn(options: unknown): string | undefined {
+  if (typeof options !== "object" || options === null) return undefined;
+  checkNames(options, ["idempotencyKey"], "get");
+  const idempotencyKey = (options as VisitedOptions).idempotencyKey ?? "";
+  return typeof idempotencyKey === "string" ? idempotencyKey : refuseOption("idempotencyKey is a string.");
+}
+
 /** Each end hears the other in a microtask, so that neither runs in the middle of the other's step. */
-function localSocket(connections: PageConnections, visitor: Visitor): OpenSocket {
+function localSocket(connections: PageConnections, arrival: LocalArrival): OpenSocket {
   // The client may connect again at any time.
   const inRequest = captureContext();
   return (_url, page) => {
@@ -89,7 +109,7 @@ function localSocket(connections: PageConnections, visitor: Visitor): OpenSocket
       close: () => queueMicrotask(() => page.onClose()),
       bufferedAmount: 0,
     };
-    const gateway = inRequest(() => connections.acceptLocal(visitor, socket));
+    const gateway = inRequest(() => connections.acceptLocal(arrival, socket));
     return {
       send: (frame) => queueMicrotask(() => gateway.onFrame(frame)),
       close: () => queueMicrotask(() => gateway.onClose()),

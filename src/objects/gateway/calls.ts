@@ -329,7 +329,17 @@ export class Calls {
       const origin = secret === undefined ? session.origin : session.originOf(secret);
       const id = { origin, sequence: original, acknowledged, stamp };
       const allow = exposed.allowMethod;
-      const made = { name, method, args, caller, allow, signature, id, timeout };
+      const made = {
+        name,
+        method,
+        args,
+        caller,
+        allow,
+        signature,
+        id,
+        idempotencyKey: session.idempotencyKey,
+        timeout,
+      };
       exposed.countCall(session.identity.visitor.id, made);
       session.link.guard(() => this.#run(exposed, call, made));
     } catch (thrown) {

@@ -53,6 +53,7 @@ interface ConnectionOwner {
 export class Connection implements SocketListener {
   readonly isOneWay: boolean;
   readonly isLocal: boolean;
+  readonly idempotencyKey: string | undefined;
   readonly quotas: Quotas;
   readonly #inRequest = captureContext();
   features: PageFeatures = featuresOf(0);
@@ -87,6 +88,7 @@ export class Connection implements SocketListener {
     this.#socket = socket;
     this.arrival = arrival;
     this.isLocal = arrival instanceof LocalArrival;
+    this.idempotencyKey = arrival instanceof LocalArrival ? arrival.idempotencyKey : undefined;
     this.quotas = this.isLocal ? core.localQuotas : core.quotas;
     this.#heardAt = core.clock.now();
   }

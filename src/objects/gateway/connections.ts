@@ -3,12 +3,11 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { Deltas } from "../views/diff.ts";
-import type { Visitor } from "../views/identity.ts";
 import { Connection } from "./connection.ts";
 import { GatewayCore } from "./core.ts";
 import { failure, UNREACHABLE } from "./failures.ts";
 import { HttpSockets } from "./http/http-sockets.ts";
-import { LocalArrival, REVOKED } from "./login.ts";
+import { type LocalArrival, REVOKED } from "./login.ts";
 import { isAllowedOrigin, originProblem } from "./origins.ts";
 import type { Failure } from "./protocol/messages.ts";
 import type { AnyOptions } from "./settings.ts";
@@ -75,8 +74,8 @@ export class PageConnections implements Acceptor {
   }
 
   /** For `app.as`, which the requests that a draining server finishes may still need. */
-  acceptLocal(visitor: Visitor, socket: PageSocket): SocketListener {
-    const connection = new Connection(this.core, this, socket, new LocalArrival(visitor));
+  acceptLocal(arrival: LocalArrival, socket: PageSocket): SocketListener {
+    const connection = new Connection(this.core, this, socket, arrival);
     return this.#add(connection, this.#state === "closed" ? CLOSING : null);
   }
 

@@ -194,11 +194,13 @@ export class Exposed {
   }
 
   /** Counts a call against `callsPerMinute`. Throws a `Refusal`. */
-  countCall(visitor: string, { name, method, id }: AccessCall): void {
+  countCall(visitor: string, { name, method, id, idempotencyKey }: AccessCall): void {
     const calls = this.#callsPerMinute.get(method);
     if (calls === undefined) return;
     // A call that is sent again gets its stored outcome, but a read-only one runs again.
-    const run = this.definition.isReadOnly(method) ? {} : `${id.origin} ${id.sequence} ${name}`;
+    const run = this.definition.isReadOnly(method)
+      ? {}
+      : JSON.stringify([name, idempotencyKey ?? [id.origin, id.sequence]]);
     if (calls.take(this.access.caller.driver.clock.now(), visitor, run) === null)
       throw new Refusal(
         "throttled",
@@ -224,12 +226,10 @@ export class Exposed {
     return () => {
       if (this.#wasSeen(name)) return;
       // Without an answer the object may exist, and stays counted.
-      const lookUp = this.#exists(name)
+      const lookUp: Promise<void> = this.#exists(name)
         .catch(() => true)
-        .then((exists) => {
-          this.#lookUps.delete(lookUp);
-          if (!exists) giveBack();
-        });
+        .then((exists) => (exists ? undefined : giveBack()))
+        .finally(() => this.#lookUps.delete(lookUp));
       this.#lookUps.add(lookUp);
     };
   }

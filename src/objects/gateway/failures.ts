@@ -12,6 +12,7 @@ const MAX_ISSUE_LENGTH = 500;
 /** A page can act on these. Their messages may name hosts and keys, so it gets the code's own sentence. */
 const SHOWN_CODES: ReadonlySet<ErrorCode> = new Set([
   "aborted",
+  "idempotency-mismatch",
   "incompatible",
   "no-server",
   "outdated",
@@ -32,9 +33,8 @@ export class Refusal extends Error {
   }
 }
 
-/** The same for all that is closed, so that a page cannot probe what exists. */
-export const forbidden = (): Refusal =>
-  new Refusal("forbidden", "The gateway does not expose this, or does not allow it to this visitor.");
+/** Visitors read it. It is the same for all that is closed, so that a page cannot probe what exists. */
+export const forbidden = (): Refusal => new Refusal("forbidden", "You do not have access to this.");
 
 export const failure = (code: ErrorCode, message: string): Failure => ({ code, message, definite: true });
 

@@ -1,4 +1,5 @@
 /** A page that is logged in: who its visitor is, and the checks that its calls and subscriptions have to pass. */
+import { keyOfUser } from "../../api/objects/served.ts";
 import { sha256 } from "../../api/types/ledger/sha256.ts";
 import { encodeText } from "../../client/schema/codec.ts";
 import { readable } from "../../client/user-code.ts";
@@ -20,6 +21,7 @@ export interface PageLink {
   readonly isOneWay: boolean;
   /** The server itself acts for the visitor, and has no other gateway to turn to. */
   readonly isLocal: boolean;
+  readonly idempotencyKey: string | undefined;
   readonly quotas: Quotas;
   readonly features: PageFeatures;
   /** Whether views, results and items have to wait. */
@@ -57,6 +59,12 @@ export class Session {
   /** Identifies the calls of this visitor's page with that secret. */
   originOf(secret: string): string {
     return `page:${this.#digestOf(secret).slice(0, 22)}`;
+  }
+
+  /** Each visitor has keys of their own, under a name that no user of the cluster can have. */
+  get idempotencyKey(): string | undefined {
+    const key = this.link.idempotencyKey;
+    return key && keyOfUser("", this.#digestOf(key));
   }
 
   /** With the visitor's id in it, even a stolen secret opens no other visitor's session. */

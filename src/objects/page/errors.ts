@@ -2,6 +2,18 @@
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Failure } from "../gateway/protocol/messages.ts";
 
+/** As in the table of all errors, for the codes that do not just ask for another try. */
+const STATUSES: Partial<Record<string, number>> = {
+  "bad-request": 400,
+  unauthenticated: 401,
+  forbidden: 403,
+  "too-large": 413,
+  "invalid-value": 422,
+  "idempotency-mismatch": 422,
+  throttled: 429,
+  internal: 500,
+} satisfies Partial<Record<ErrorCode, number>>;
+
 export class PageError extends Error {
   override readonly name = "PageError";
   /** One of Kvorum's codes, or that of a `PublicError`. */
@@ -10,12 +22,18 @@ export class PageError extends Error {
   declare readonly definite: boolean;
   /** A method threw a `PublicError`, so the message is meant for the visitor. */
   declare readonly public: boolean;
+  /**
+   * For an HTTP response, where Express and Fastify look for it: 4xx for a refusal, and so 422 for a `PublicError` with
+   * a code of your own; 500 for `internal`; else 503.
+   */
+  declare readonly status: number;
   /** What a schema has refused. */
   declare readonly issues: NonNullable<Failure["issues"]>;
 
   constructor(failure: Failure, options?: ErrorOptions) {
     super(failure.message, options);
-    Object.assign(this, { public: false, issues: [] }, failure);
+    const status = STATUSES[failure.code] ?? (failure.public ? 422 : 503);
+    Object.assign(this, { public: false, issues: [], status }, failure);
   }
 
   /** Each bundle of Next.js has its own class, and all share the gateway of the first. */

@@ -71,9 +71,13 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
     return new Following(this.caller, () => this.#copies.acquire(name), onChange);
   }
 
-  async call({ name, method, args, caller, allow, id, timeout, signal }: AccessCall): Promise<CallOutcome> {
+  async call(call: AccessCall): Promise<CallOutcome> {
+    const { name, method, args, caller, allow, id, idempotencyKey: key, timeout, signal } = call;
     if (signal?.aborted === true) throw abortError(signal);
-    const identity: Identity = ["session", id.origin, id.sequence, id.acknowledged, id.stamp];
+    const identity: Identity =
+      key === undefined
+        ? ["session", id.origin, id.sequence, id.acknowledged, id.stamp]
+        : ["key", key, 1, 0, 0];
     const tag: CallTag = allow === undefined ? [identity, caller] : [identity, caller, allow];
     const [outcome, follower] = await this.#call(name, method, args, tag, timeout);
     if (typeof outcome === "string") return { ok: true, result: outcome, position: follower.revision };

@@ -1,11 +1,21 @@
 /** The code of docs/guides/gateway.md, on a real node. */
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import express, { type Request } from "express";
 import { jwtVerify, SignJWT } from "jose";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { connect, context, PublicError, served } from "../../../src/entries/client.ts";
+import {
+  bytes,
+  connect,
+  context,
+  PublicError,
+  register,
+  served,
+  servedContext,
+} from "../../../src/entries/client.ts";
 import { gateway } from "../../../src/entries/gateway.ts";
 import { connectPage } from "../../../src/entries/page.ts";
 import { PASSWORD, served as realNode } from "../queues/served.testkit.ts";
@@ -19,6 +29,8 @@ test("the guide's server and page code are in this file", () => {
   const here = plain(readFileSync(new URL(import.meta.url), "utf8"));
   expect(here).toContain(plain(server!.replace(/^app\.attach.*/m, "")));
   expect(here).toContain(plain(page!.replace('"/kvorum"', "address")));
+  for (const part of /## Uploads[^]*?```ts\n([^]*?)```/.exec(guide)![1]!.split("\n\n"))
+    expect(here).toContain(plain(part));
 });
 
 test("a visitor with a JWT from jose bids once, and a wrong or revoked token is refused", async () => {
@@ -99,4 +111,56 @@ test("a visitor with a JWT from jose bids once, and a wrong or revoked token is 
   token = await tokenFor("ada");
   await expect(bid).rejects.toMatchObject({ code: "aborted", definite: true });
   await expect(lot.call.bid(1)).rejects.toMatchObject({ code: "twice" });
+});
+
+test("an upload of 5 MB is stored once, and Express answers each refusal with its status", async () => {
+  class Album {
+    attached = 0;
+    attach(file: Uint8Array) {
+      const { db, name, writes } = servedContext();
+      const key = `${name}/${++this.attached}`;
+      writes(db).files.set(key, file);
+      return key;
+    }
+  }
+  const schemas = { attach: z.tuple([z.instanceof(Uint8Array)]) };
+  const albums = served(Album, { schemas, maxArgumentBytes: 8e6 });
+  const files = register({ codec: bytes() });
+
+  const db = await connect(`kvorum://${node.addresses().resp}`, {
+    user: "root",
+    password: PASSWORD,
+    keyspaces: { albums, files },
+    ensure: true,
+  });
+  await db.albums.serve();
+  const app = gateway(db, {
+    authenticate: () => ({ id: "" }),
+    objects: { albums: { expose: ["attach"], allow: ({ id }) => id === "ada" } },
+  });
+  onTestFinished(() => app.close().then(() => db.close()));
+  const userOf = (request: Request) => ({ id: request.get("User")! });
+  const routes = express();
+  routes.post("/albums/:name", express.raw({ type: "*/*", limit: 5e6 }), async (request, response) => {
+    const idempotencyKey = request.get("Idempotency-Key");
+    const album = app.as(userOf(request)).albums.get(request.params.name, { idempotencyKey });
+    response.json(await album.call.attach(request.body));
+  });
+  const server = routes.listen(0, "127.0.0.1");
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  async function post(user: string, body: Uint8Array<ArrayBuffer>): Promise<unknown> {
+    const headers = { user, "content-type": "image/png", "idempotency-key": "first" };
+    const response = await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}/albums/a`, {
+      method: "POST",
+      headers,
+      body,
+    });
+    return response.ok ? response.json() : response.status;
+  }
+
+  const photo = Buffer.alloc(5e6, "\0é");
+  expect([await post("ada", photo), await post("ada", photo)]).toEqual(["a/1", "a/1"]);
+  expect(photo.equals((await db.files.get("a/1"))!)).toBe(true);
+  expect([await post("ada", Buffer.of(1)), await post("eve", Buffer.of(1))]).toEqual([422, 403]);
 });
