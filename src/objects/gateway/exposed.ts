@@ -1,5 +1,6 @@
 /** One keyspace as pages may use it. Every check of what is declared and allowed is here. */
 import { InvalidValueError } from "../../client/errors.ts";
+import type { StandardSchema } from "../../client/schema/standard-schema.ts";
 import { dropPromises, isThenable } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
@@ -159,6 +160,19 @@ export class Exposed {
     else if (this.#isFirst(what)) console.warn(`kvorum: ${what} may give a wrong result. ${problem}`);
   }
 
+  /** Whether a page is present while it has this view open. Undefined: the object itself. */
+  hasPresence(view: string | undefined): boolean {
+    return view === undefined || this.presence?.views?.includes(view) === true;
+  }
+
+  /** Throws a `Refusal` unless the page of this view may announce a state, or emit events. */
+  presenceSchema(view: string | undefined, option: "state" | "events"): StandardSchema {
+    if (!this.hasPresence(view)) throw new Refusal("forbidden", "The gateway's presence.views lacks this view.");
+    const schema = this.presence?.[option];
+    if (schema !== undefined) return schema;
+    throw new Refusal("forbidden", `The gateway declares no presence.${option} here.`);
+  }
+
   exposes(method: string): boolean {
     return this.#methods.has(method);
   }
@@ -280,8 +294,10 @@ export class Exposed {
   }
 
   #presenceOf(where: string, presence: PresenceOptions): PresenceOptions {
-    checkNames(presence, ["show", "state", "events", "join", "leave"], where);
-    const { show, state, events, join, leave } = presence;
+    checkNames(presence, ["views", "show", "state", "events", "join", "leave"], where);
+    const { views = [], show, state, events, join, leave } = presence;
+    if (!Array.isArray(views) || !views.every((view: string) => this.views.has(view)))
+      refuseOption(`${where}.views is a list of names from ${this.#where}.views.`);
     if (show !== undefined && typeof show !== "function")
       refuseOption(`${where}.show is a function of the visitor.`);
     for (const schema of [state, events])

@@ -11,8 +11,10 @@ export class OpenView {
   /** Has the viewer while a result waits for its view. It hears of other commits only if they change that. */
   readonly waiting = new Set<Viewer>();
   readonly #hasView: boolean;
+  readonly #hasPresence: boolean;
 
-  constructor(access: ObjectAccess, request: WatchRequest, viewer: Viewer) {
+  constructor(access: ObjectAccess, request: WatchRequest, viewer: Viewer, hasPresence: boolean) {
+    this.#hasPresence = hasPresence;
     this.#hasView = request.method !== "";
     this.follower = access.watch!(request, (hasNewResult) => {
       if (this.waiting.delete(viewer) || hasNewResult) viewer.onChange();
@@ -38,9 +40,9 @@ export class OpenView {
     return this.#hasView ? treeOf(state.value) : NO_VIEW;
   }
 
-  /** Only presence needs the verdict. A named view has the refusal in the place of its value. */
+  /** Only presence needs the verdict. Otherwise a refusal takes the place of the view. */
   checkAllowed(identity: VisitorIdentity): void {
-    if (this.#hasView) this.follower.setVisitor(identity.encoded);
-    else this.viewOf(identity);
+    if (this.#hasPresence) this.viewOf(identity);
+    else this.follower.setVisitor(identity.encoded);
   }
 }

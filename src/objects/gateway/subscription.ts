@@ -58,7 +58,7 @@ export class Subscription implements Viewer {
   #openedAt: Millis;
   /** Whether the object's owner computes all that it needs, so that the gateway has no copy of the state. */
   readonly #isAtOwner: boolean;
-  /** Null for a named view, which has no presence. */
+  /** Null for a named view without presence. */
   #object: OpenObject | null = null;
   #source: OpenObject | OpenView | null = null;
   /** Of a named view, once its schema has passed them. */
@@ -148,23 +148,30 @@ export class Subscription implements Viewer {
     return this.#session.link.inTime("the schema", () => view.encodeArguments(given));
   }
 
-  #enter(): void {
+  /** `method`: as for `#watch`. */
+  #enter(method = this.request.view ?? ""): void {
     if (this.#source !== null) return;
+    if (this.#exposed.hasPresence(this.request.view))
+      this.#source = this.#object = this.#session.core.enter(this.#exposed, this.request, this);
+    if (this.#isAtOwner) this.#watch(method);
+  }
+
+  /** Has the owner compute a view from now on, or only the class's `allow` if `method` is empty. */
+  #watch(method: string): void {
     const { core, identity } = this.#session;
     const { access, views, allowMethod: allow } = this.#exposed;
-    const { name, view, rows = 0 } = this.request;
-    if (view === undefined) this.#source = this.#object = core.enter(this.#exposed, this.request, this);
-    if (!this.#isAtOwner) return;
+    const { name, rows = 0 } = this.request;
     const request = {
       name,
-      method: view ?? "",
+      method,
       visitor: identity.encoded,
-      args: this.#args ?? encodeValue(undefined),
+      args: method === "" ? encodeValue(undefined) : this.#args!,
       allow,
-      rows: view !== undefined && views.get(view)!.isList ? Math.max(1, rows) : undefined,
+      rows: views.get(method)?.isList ? Math.max(1, rows) : undefined,
       maxBytes: core.settings.limits.viewBytes,
     };
-    this.#source = new OpenView(access, request, this);
+    if (this.#source instanceof OpenView) this.#source.follower.close();
+    this.#source = new OpenView(access, request, this, this.#object !== null);
   }
 
   async #join(): Promise<void> {
@@ -172,13 +179,13 @@ export class Subscription implements Viewer {
     const isOver = (): boolean => this.#status !== "opening";
     let creation: Creation = null;
     try {
-      if (this.request.view !== undefined) {
+      if (!this.#exposed.hasPresence(this.request.view)) {
         this.#enter();
         this.#status = "open";
         return this.onChange();
       }
       if (this.#exposed.allowMethod !== undefined) {
-        this.#enter();
+        this.#enter("");
         await new Promise<void>((resolve) => {
           this.#onCaughtUp = resolve;
           this.onChange();
@@ -191,13 +198,15 @@ export class Subscription implements Viewer {
       if (visits && (join ?? leave) !== undefined)
         creation = await session.checkCreation(this.#exposed, this.request.name);
       if (isOver()) return;
-      this.#enter();
+      this.#enter("");
       if (visits && !session.link.isOneWay) {
         this.#member = this.#object!.room.join(session.key, session.identity.visitor);
         await this.#member.joined;
       } else if (join !== undefined)
         throw new Refusal("forbidden", "This object has a join method, so opening it needs a WebSocket.");
       if (isOver()) return;
+      // Only now, since the view may need what the join has stored.
+      if (this.request.view !== undefined) this.#watch(this.request.view);
       this.#status = "open";
       this.onChange();
     } catch (error) {
@@ -215,7 +224,7 @@ export class Subscription implements Viewer {
       this.#source!.checkAllowed(this.#session.identity);
       return true;
     } catch (thrown) {
-      this.#refuse("probing", "Opening", thrown);
+      this.#refuse("probing", this.request.view === undefined ? "Opening" : "The view of", thrown);
       return false;
     }
   }
@@ -224,9 +233,7 @@ export class Subscription implements Viewer {
   async share(option: "state" | "events", wire: Wire): Promise<void> {
     const { core } = this.#session;
     const { presenceBytes, depth } = core.settings.limits;
-    const schema = this.#exposed.presence?.[option];
-    if (schema === undefined)
-      throw new Refusal("forbidden", `The gateway declares no presence.${option} here.`);
+    const schema = this.#exposed.presenceSchema(this.request.view, option);
     const given = parseValue(wire, depth);
     if (utf8Length(JSON.stringify(wire)) > presenceBytes)
       throw new Refusal("too-large", `The value exceeds limits.presenceBytes (${presenceBytes}).`);
@@ -258,8 +265,9 @@ export class Subscription implements Viewer {
 
   onEvent(from: string, data: string): void {
     const session = this.#session;
-    if (this.#status !== "open" || from === session.key || session.link.isCongested || !this.#checkClass())
-      return;
+    if (!this.isOpen || from === session.key || session.link.isCongested || !this.#checkClass()) return;
+    // The owner may yet refuse a named view.
+    if (this.request.view !== undefined && this.#view === undefined) return;
     session.link.send(
       `{"type":"event","id":${this.request.id},"from":${JSON.stringify(from)},"data":${data}}`,
     );

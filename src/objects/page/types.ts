@@ -107,16 +107,10 @@ type Showing<S extends ObjectShape, V extends ViewNames<S>> = Omit<S, "view" | "
   readonly view: NamedView<S, V>["view"];
 };
 
-/** A named view does not make its page present. */
-export type ViewSnapshot<S extends ObjectShape, V extends ViewNames<S>> = Omit<
-  ObjectSnapshot<Showing<S, V>>,
-  "present" | "self"
->;
+/** Nobody is `present` unless the gateway lists the view in `presence.views`. */
+export type ViewSnapshot<S extends ObjectShape, V extends ViewNames<S>> = ObjectSnapshot<Showing<S, V>>;
 
-export type ViewActions<S extends ObjectShape, V extends ViewNames<S>> = Pick<
-  ObjectActions<Showing<S, V>>,
-  "call" | "optimistic"
-> &
+export type ViewActions<S extends ObjectShape, V extends ViewNames<S>> = ObjectActions<Showing<S, V>> &
   (NamedView<S, V>["isList"] extends true ? ListActions : unknown);
 
 /** A reference to a named view of an object. All references with equal arguments show the same. */

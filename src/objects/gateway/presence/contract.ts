@@ -5,6 +5,11 @@ import type { MethodName } from "../../classes/types.ts";
 import type { Present } from "../protocol/messages.ts";
 
 export interface PresenceOptions<T = Record<string, () => void>, V = { readonly id: string }> {
+  /**
+   * The named views that make their page present, as opening the object itself does. Default: none, so that a sidebar
+   * joins no room.
+   */
+  readonly views?: readonly MethodName<T>[];
   /** What the others see of a visitor. Default: `{ id }`. */
   readonly show?: (visitor: V) => unknown;
   /** The schema of what a page may announce about itself, such as its cursor. Default: nothing. */
