@@ -77,14 +77,21 @@ export interface WatchRequest {
   readonly allow: string | undefined;
   /** How many rows of a list are wanted at least. Undefined for another view. */
   readonly rows: number | undefined;
+  /** The same for the other side of a list that grows both ways. */
+  readonly previousRows: number;
   readonly maxBytes: number;
+}
+
+interface EndOfList {
+  readonly hasMore: boolean;
+  readonly limit?: string | undefined;
 }
 
 export type ViewResult =
   /** The value is never changed, and shares its unchanged parts with the one before. */
   | {
       readonly value: unknown;
-      readonly end?: { readonly hasMore: boolean; readonly limit?: string | undefined } | undefined;
+      readonly end?: (EndOfList & { readonly previous?: EndOfList & { readonly rows: number } }) | undefined;
     }
   /** What the view or `allow` threw. Null: `allow` refuses. */
   | { readonly error: ErrorRecord | null };
@@ -96,8 +103,8 @@ export interface ViewWatch extends ObjectFollower {
   readonly isWaiting: boolean;
   /** The result stays until that for the new visitor has come. */
   setVisitor(visitor: string): void;
-  /** Has a list go on beyond its last row. */
-  extend(): void;
+  /** Has a list go on at one of its ends. */
+  extend(isPrevious: boolean): void;
 }
 
 export interface AccessCall {

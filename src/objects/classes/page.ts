@@ -6,11 +6,15 @@ export const PAGER: unique symbol = Symbol.for("kvorum.objects.pager.1");
 /** Bounds in the order of a read, as its `position`s. */
 export type Positions = Partial<Record<"after" | "before" | "from" | "to", string | undefined>>;
 
-/** Does the read that a view asks for, by way of `read`, whose rows are in ascending order. */
+/**
+ * Does the read that a view asks for, by way of `read`, whose rows are in ascending order. If the view names a bound
+ * `around`, `readPrevious` reads away from it in the other direction.
+ */
 export type Pager = <Row extends { readonly key: string; readonly position: string }>(
   count: number,
   isBackwards: boolean,
   read: (limit: number, positions: Positions) => Promise<Row[]>,
+  readPrevious: typeof read | undefined,
 ) => Promise<Row[]>;
 
 /** A range of a table, for `first` or `last`. It may be narrowed, as in `{ ...page, after: key }`. */

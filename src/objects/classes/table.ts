@@ -18,6 +18,8 @@ export interface TableRange<Bound = string> extends TablePage {
   readonly before?: Bound | undefined;
   readonly from?: Bound | undefined;
   readonly to?: Bound | undefined;
+  /** Only with the `page` of a view: the list opens with a page on each side of this bound, and grows both ways. */
+  readonly around?: Bound | undefined;
 }
 
 /** Rows in ascending order. */

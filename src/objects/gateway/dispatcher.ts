@@ -42,7 +42,7 @@ export class PageDispatcher {
       case "cancel":
         return this.calls.cancel(message.sequence);
       case "extend":
-        return this.#byId.get(message.id)?.extend();
+        return this.#byId.get(message.id)?.extend(message.previous === true);
       case "open":
       case "watch":
         return this.#open(message, isThrottled);
@@ -140,7 +140,7 @@ export class PageDispatcher {
       exposed.checkName(request.name);
       checkInput(request.input);
       // Without whatever else the page has put into the message.
-      const { type, id, keyspace, name, view, input, rows, waits = false } = request;
+      const { type, id, keyspace, name, view, input, rows, previousRows, waits = false } = request;
       const subscription = new Subscription(this.session, this, exposed, {
         type,
         id,
@@ -149,6 +149,7 @@ export class PageDispatcher {
         view,
         input,
         rows,
+        previousRows,
         waits,
       });
       this.session.checkQueue(subscription.key);

@@ -167,7 +167,8 @@ export class Exposed {
 
   /** Throws a `Refusal` unless the page of this view may announce a state, or emit events. */
   presenceSchema(view: string | undefined, option: "state" | "events"): StandardSchema {
-    if (!this.hasPresence(view)) throw new Refusal("forbidden", "The gateway's presence.views lacks this view.");
+    if (!this.hasPresence(view))
+      throw new Refusal("forbidden", "The gateway's presence.views lacks this view.");
     const schema = this.presence?.[option];
     if (schema !== undefined) return schema;
     throw new Refusal("forbidden", `The gateway declares no presence.${option} here.`);

@@ -16,7 +16,11 @@ beforeEach(() => void (runs = 0));
 class Channel {
   messages = table<{ number: number; author: string; likes: number }>({ by: ["author", "likes"] });
   isOldestFirst = false;
+  mark: string | undefined = undefined;
 
+  setMark(number: number): void {
+    this.mark = number === 0 ? undefined : keyOf(number);
+  }
   turn(): void {
     this.isOldestFirst = true;
   }
@@ -34,6 +38,16 @@ class Channel {
     runs++;
     const rows = await this.messages[this.isOldestFirst ? "first" : "last"](5, page);
     return rows.map(({ value }) => value.number);
+  }
+  async near(_visitor: Visitor, page: TablePage, number: number | undefined): Promise<number[]> {
+    const around = number === undefined ? this.mark : keyOf(number);
+    const rows = await this.messages[this.isOldestFirst ? "first" : "last"](5, { ...page, around });
+    return rows.map(({ value }) => value.number);
+  }
+  async ranked(_visitor: Visitor, page: TablePage, around: number): Promise<number[]> {
+    return (await this.messages.sortedBy("likes").first(2, { ...page, around, from: 1 })).map(
+      ({ value }) => value.number,
+    );
   }
   async own(visitor: Visitor, page: TablePage): Promise<number[]> {
     const rows = await this.messages.last(5, page);
@@ -77,6 +91,8 @@ const site = sitesOf({
           allow: () => true,
           views: {
             history: paged(),
+            near: paged(z.number().optional()),
+            ranked: paged(z.number()),
             own: paged(),
             written: paged(z.string()),
             popular: paged(),
@@ -233,17 +249,18 @@ test("a row that moves to another page of a sorted list shows once", () =>
     expect(shown).toEqual([[4, 5, 6, 3]]);
   }));
 
-test("a list lets its oldest rows go at 200 pages, and refuses to load more", () =>
+test("a list lets its oldest rows go at 200 pages, and says that it is full", () =>
   site(async ({ sim, db, visit, opened, errors }) => {
     const { call } = db.channels.get("a");
     const list = await opened(visit("ada").page.channels.get("a", "history"));
     await call.put(numbers(1, 1200));
     await sim.until("the rows show", () => list.view!.length > 0);
-    expect([await extended(list), list.hasMore]).toEqual([numbers(201, 1200), true]);
+    expect([list.isFull, await extended(list), list.hasMore]).toEqual([true, numbers(201, 1200), true]);
     expect(errors[0]).toBe("The list has reached its limit, 200 pages.");
     // Pages that have lost their rows do not count.
     await call.remove(numbers(301, 1100)).then(() => sleep(2_000));
     await call.put([1201]).then(() => sleep(200));
+    expect(list.isFull).toBe(false);
     expect(await extended(list)).toEqual([...numbers(196, 300), ...numbers(1101, 1201)]);
   }));
 
@@ -273,4 +290,53 @@ test("counts of ranges stay live while rows enter and leave them, also at the ne
     await sim.until("the next owner has counted", () => unread.view![0] !== 1201);
     expect(unread.view).toEqual([50, 50, 0, 1]);
     expect(await after(call.clear())).toEqual([0, 0, 0, 0]);
+  }));
+
+test("a list grows both ways from a key, keeps both sides at the next owner and gateway, and follows the end that it reaches", () =>
+  site(async ({ sim, db, visit, opened, server, processes, errors }) => {
+    const { call } = db.channels.get("a");
+    await call.put(numbers(1, 48));
+    const { page, network } = visit("ada");
+    const list = await opened(page.channels.get("a", "near", 30));
+    expect([list.view, list.hasMore, list.hasPrevious]).toEqual([numbers(26, 35), true, true]);
+    list.loadPrevious();
+    expect(await extended(list)).toEqual(numbers(21, 40));
+    await sim.spawn("next server", (own) => own.channels.serve()).ready();
+    server.kill();
+    await call.remove([30]);
+    await sim.until("the next owner's rows show", () => !list.view!.includes(30));
+    await call.put([30]).then(() => sleep(200));
+    expect(list.view!.slice(-20)).toEqual(numbers(21, 40));
+    processes[0]!.kill();
+    network.silent.add(network.gateways.shift()!);
+    await sim.until("the page is offline", () => list.status === "offline");
+    list.loadPrevious();
+    await sim.until("the page is back, and has more", () => list.view!.includes(41));
+    expect(list.view).toEqual(numbers(16, 45));
+    list.loadPrevious();
+    await sleep(200);
+    await call.put(numbers(49, 70)).then(() => sleep(200));
+    expect([list.view, list.hasPrevious, errors]).toEqual([numbers(16, 70), false, []]);
+  }));
+
+test("a list has no gaps or doubles while the bound that it lies around comes, moves and goes", () =>
+  site(async ({ db, visit, opened }) => {
+    const { call } = db.channels.get("a");
+    await call.put(numbers(1, 60));
+    const list = await opened(visit("ada").page.channels.get("a", "near"));
+    for (const mark of [30, 32, 50, 10, 0, 20]) {
+      if (mark === 20) await call.turn();
+      await call.setMark(mark).then(() => sleep(200));
+      expect(list.view).toEqual(numbers(list.view![0]!, list.view!.at(-1)!));
+      expect(list.view).toContain(mark || 60);
+    }
+  }));
+
+test("a sorted list grows both ways from a value, within its range", () =>
+  site(async ({ db, visit, opened }) => {
+    for (const number of numbers(0, 8)) await db.channels.get("a").call.put([number], "ada", 8 - number);
+    const list = await opened(visit("ada").page.channels.get("a", "ranked", 4));
+    expect(list.view).toEqual([6, 5, 4, 3]);
+    list.loadPrevious();
+    expect([await extended(list), list.hasPrevious]).toEqual([[7, 6, 5, 4, 3, 2, 1], false]);
   }));

@@ -20,7 +20,15 @@ const release: Check = (value) =>
 const MAX_LEVELS = 1_000;
 const optionalCount: Check = (value) => value === undefined || count(value);
 const VIEW = { view: optionalText, input: (value: unknown) => !isDeeper(value as Wire, MAX_LEVELS) };
-const OPEN = { id: count, keyspace: text, name: text, waits: optionalFlag, rows: optionalCount, ...VIEW };
+const OPEN = {
+  id: count,
+  keyspace: text,
+  name: text,
+  waits: optionalFlag,
+  rows: optionalCount,
+  previousRows: optionalCount,
+  ...VIEW,
+};
 
 const FIELDS: {
   readonly [Message in PageMessage as Message["type"]]: Record<Exclude<keyof Message, "type">, Check>;
@@ -36,7 +44,7 @@ const FIELDS: {
   token: { token: optionalText },
   open: OPEN,
   watch: OPEN,
-  extend: { id: count },
+  extend: { id: count, previous: optionalFlag },
   close: { id: count },
   call: {
     sequence: (value) => count(value) && value !== 0,

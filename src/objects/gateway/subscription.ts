@@ -23,7 +23,8 @@ import type { Deltas } from "../views/diff.ts";
 import type { Tree } from "../views/tree.ts";
 import type { Calls } from "./calls.ts";
 import type { Creation, Exposed } from "./exposed.ts";
-import { failure, invalid, Refusal, shownFailure } from "./failures.ts";
+import { invalid, Refusal, shownFailure } from "./failures.ts";
+import { ListEnds } from "./list-ends.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import type { OpenObject, Viewer } from "./open-object.ts";
 import { OpenView } from "./open-view.ts";
@@ -72,9 +73,7 @@ export class Subscription implements Viewer {
   /** What the page has. */
   #view: Tree | undefined;
   #present: Tree | undefined;
-  /** Where the page's list ends, as JSON, and whether it has asked for more. */
-  #end: string | undefined;
-  #wantsMore = false;
+  readonly #ends = new ListEnds();
   #position = -1;
   #isCurrent = true;
   /** The first view waits for this position, so that it is no older than what another gateway has shown. */
@@ -160,14 +159,15 @@ export class Subscription implements Viewer {
   #watch(method: string): void {
     const { core, identity } = this.#session;
     const { access, views, allowMethod: allow } = this.#exposed;
-    const { name, rows = 0 } = this.request;
+    const { name, rows = 0, previousRows = 0 } = this.request;
     const request = {
       name,
       method,
       visitor: identity.encoded,
       args: method === "" ? encodeValue(undefined) : this.#args!,
       allow,
-      rows: views.get(method)?.isList ? Math.max(1, rows) : undefined,
+      rows: views.get(method)?.isList ? Math.max(1, rows - previousRows) : undefined,
+      previousRows: Math.max(1, previousRows),
       maxBytes: core.settings.limits.viewBytes,
     };
     if (this.#source instanceof OpenView) this.#source.follower.close();
@@ -249,8 +249,8 @@ export class Subscription implements Viewer {
   }
 
   /** Adds a page to a list, once that has its first view. */
-  extend(): void {
-    this.#wantsMore = true;
+  extend(isPrevious: boolean): void {
+    this.#ends.wanted.add(isPrevious);
     this.onChange();
   }
 
@@ -342,30 +342,11 @@ export class Subscription implements Viewer {
         this.#send("present", deltas, this.#present, this.#object.present());
         this.#present = this.#object.present();
       }
-      if (object instanceof OpenView) this.#flushList(object);
+      if (object instanceof OpenView) this.#ends.flush(object, this.request.id, session.link);
     } catch (thrown) {
       return this.#refuse("probing", "The view of", thrown);
     }
     this.#setCurrent(isCurrent);
-  }
-
-  #flushList({ end, follower }: OpenView): void {
-    if (end === undefined) return;
-    const { link } = this.#session;
-    const { id } = this.request;
-    const { hasMore, limit } = end;
-    if (JSON.stringify(end) !== this.#end || (this.#wantsMore && limit !== undefined))
-      link.send({ type: "list", id, hasMore });
-    this.#end = JSON.stringify(end);
-    if (!this.#wantsMore) return;
-    this.#wantsMore = false;
-    if (limit === undefined) follower.extend();
-    else
-      link.send({
-        type: "dropped",
-        id,
-        error: failure("too-large", `The list has reached its limit, ${limit}.`),
-      });
   }
 
   /** `mayReturn`: the page has not asked for this. */
@@ -422,7 +403,7 @@ export class Subscription implements Viewer {
       else if (isNews && this.#view === undefined && this.#member !== null)
         this.#probeAt = this.#afterPause();
       this.#status = status;
-      this.#view = this.#present = this.#end = undefined;
+      this.#view = this.#present = this.#ends.told = undefined;
       this.#position = status === "probing" ? this.#source!.follower!.position : -1;
       [this.#firstPosition, this.#nextReadAt, this.#isCurrent] = [Infinity, -Infinity, true];
       this.#leave(false);

@@ -75,7 +75,8 @@ function reference(session: Session, address: Address): PageObject {
       if (!find()?.holders) subscribe(() => undefined)();
       find()!.announce(wire);
     },
-    loadMore: () => find()?.loadMore(),
+    loadMore: () => find()?.extend(false),
+    loadPrevious: () => find()?.extend(true),
     emit: (data) => find()?.emit(toWire(data)) ?? false,
     onEvent: (listener) =>
       session.hold<typeof listener>(

@@ -1,7 +1,7 @@
 /** What a page knows of one object, or of one of its named views, for as long as it has subscribers or unanswered calls. */
 import type { LiveStatus } from "../../client/watch/status.ts";
 import { applyDelta } from "../gateway/protocol/delta.ts";
-import type { GatewayMessage, Present } from "../gateway/protocol/messages.ts";
+import type { GatewayMessage, ListState, Present } from "../gateway/protocol/messages.ts";
 import { fromWire, type Wire } from "../gateway/protocol/values.ts";
 import type { Connection } from "./connection.ts";
 import { definite, PageError } from "./errors.ts";
@@ -39,9 +39,9 @@ export class RemoteObject {
   #isAnnounceDue = false;
   #announcedAt = 0;
   #failures = 0;
-  /** Of a list: whether there are further rows, and whether it waits for some. */
-  #hasMore: boolean | undefined;
-  #wantsMore = false;
+  #list: ListState | undefined;
+  /** The ends of the list at which it waits for rows. True: the previous one. */
+  readonly #wanted = new Set<boolean>();
   #retry: Timer | undefined;
 
   constructor(address: Address, runtime: Runtime, connection: Connection, calls = new Set<number>()) {
@@ -69,10 +69,10 @@ export class RemoteObject {
     );
   }
 
-  loadMore(): void {
-    if (!this.#hasMore || this.#wantsMore) return;
-    this.#wantsMore = true;
-    this.#connection.send({ type: "extend", id: this.id });
+  extend(previous: boolean): void {
+    if (!this.#list?.[previous ? "hasPrevious" : "hasMore"] || this.#wanted.has(previous)) return;
+    this.#wanted.add(previous);
+    this.#connection.send({ type: "extend", id: this.id, previous });
   }
 
   write(frames: Frames, nextId: () => number): void {
@@ -86,14 +86,12 @@ export class RemoteObject {
       this.id = nextId();
       const { id, address } = this;
       // A list that is opened again keeps its length.
-      const rows =
-        this.#hasMore === undefined ? undefined : (this.predictions.base as unknown[] | undefined)?.length;
-      if (
-        !frames.add({ type: address.view ? "watch" : "open", id, ...address, waits: true, rows }, "requests")
-      ) {
+      const rows = this.#list && (this.predictions.base as unknown[] | undefined)?.length;
+      const open = { id, ...address, waits: true, rows, previousRows: this.#list?.previousRows };
+      if (!frames.add({ type: address.view ? "watch" : "open", ...open }, "requests")) {
         this.reset("closed", definite("too-large", "The object's name is too long."));
         this.publish();
-      } else if (this.#wantsMore) frames.add({ type: "extend", id });
+      } else for (const previous of this.#wanted) frames.add({ type: "extend", id, previous });
     }
     if (!this.#hasView || !this.#isAnnounceDue || !this.#announced) return;
     // An announcement gives way to passing messages, and to those of other objects that have waited longer.
@@ -123,7 +121,7 @@ export class RemoteObject {
       const present = applyDelta(this.#present, message.delta, splitFrozen) as Present[];
       this.#present = frozen(keepIdentity(present, this.#present));
     } else if (type === "current") this.#isCurrent = message.current;
-    else if (type === "list") [this.#hasMore, this.#wantsMore] = [message.hasMore, false];
+    else if (type === "list") this.#setList(message);
     else if (type === "dropped") onError(new PageError(message.error));
     else if (type === "event") {
       const from = this.#present.find(({ key }) => key === message.from);
@@ -150,8 +148,13 @@ export class RemoteObject {
     this.#retry = this.#view = undefined;
     if (status === "offline") return;
     this.#present = NOT_OPEN.present;
-    [this.#hasMore, this.#wantsMore] = [undefined, false];
+    this.#setList(undefined);
     this.predictions.confirm(undefined);
+  }
+
+  #setList(list: ListState | undefined): void {
+    this.#list = list;
+    this.#wanted.clear();
   }
 
   /** Tells the subscribers, if anything has changed. */
@@ -170,7 +173,9 @@ export class RemoteObject {
       present: this.#present,
       self: connection.welcome?.key,
       pending: this.calls.size,
-      hasMore: this.#hasMore,
+      hasMore: this.#list?.hasMore,
+      hasPrevious: this.#list?.hasPrevious,
+      isFull: this.#list?.isFull,
     });
   }
 }

@@ -42,6 +42,10 @@ export interface ObjectSnapshot<S extends ObjectShape = ObjectShape> {
   readonly pending: number;
   /** Of a paged view: whether `loadMore` has further rows to read. */
   readonly hasMore?: boolean | undefined;
+  /** The same for `loadPrevious`, if the view reads `around` a bound. */
+  readonly hasPrevious?: boolean | undefined;
+  /** The list has reached a limit at an end, and loading there is refused. To go on, open it `around` that row. */
+  readonly isFull?: boolean | undefined;
 }
 
 export const NOT_OPEN: ObjectSnapshot = {
@@ -52,6 +56,8 @@ export const NOT_OPEN: ObjectSnapshot = {
   self: undefined,
   pending: 0,
   hasMore: undefined,
+  hasPrevious: undefined,
+  isFull: undefined,
 };
 
 /** `from` is undefined if the sender is not, or not yet, among those present. */
@@ -96,6 +102,8 @@ export interface PlaceholderSupport {
 export interface ListActions {
   /** Adds the next page to the view, if it `hasMore`. Calling it again before that has come adds no further one. */
   readonly loadMore: () => void;
+  /** The same at the other end, if it `hasPrevious`: later rows for a view that reads `last`, and earlier ones for `first`. */
+  readonly loadPrevious: () => void;
 }
 
 export type ViewNames<S extends ObjectShape> = keyof NonNullable<S["views"]> & string;

@@ -37,14 +37,21 @@ class Room {
 
 const authenticate = ({ token }: { token: string }) => ({ id: token });
 const views = { seat: true, echo: z.string(), seated: true } as const;
-const presence = { views: ["seat", "echo"], state: z.string(), events: z.string(), join: "enter", leave: "exit" } as const;
+const presence = {
+  views: ["seat", "echo"],
+  state: z.string(),
+  events: z.string(),
+  join: "enter",
+  leave: "exit",
+} as const;
 
 describe.each(["method", "function"])("with a %s as allow", (kind) => {
   const allow = kind === "method" ? "allow" : () => true;
   const site = sitesOf({
     keyspaces: { rooms: served(Room, { shards: 1 }) },
     serve: (db) => db.rooms.serve(),
-    gateway: (db, onError) => gateway(db, { authenticate, objects: { rooms: { allow, views, presence } }, onError }),
+    gateway: (db, onError) =>
+      gateway(db, { authenticate, objects: { rooms: { allow, views, presence } }, onError }),
   });
 
   test("the listed views of a page share one visit, and other views join nothing", () =>
@@ -61,28 +68,38 @@ describe.each(["method", "function"])("with a %s as allow", (kind) => {
       ada.emit("hi");
       sidebar.emit("unheard");
       await sim.sleep(500);
-      expect([ada.view, sidebar.view, sidebar.present, heard]).toEqual([0, ["ada", "bob"], [], ["hi", "ada", "typing"]]);
+      expect([ada.view, sidebar.view, sidebar.present, heard]).toEqual([
+        0,
+        ["ada", "bob"],
+        [],
+        ["hi", "ada", "typing"],
+      ]);
       await expect(other.get("a", "echo", "x").read()).rejects.toThrow("Full.");
       page.close();
       await sim.until("she has left", () => bob.present.length === 1 && sidebar.view!.length === 1);
       expect(errors).toEqual(["The gateway's presence.views lacks this view."]);
-      expect(() => gateway(db, { authenticate, objects: { rooms: { allow, presence } } })).toThrow(/presence.views/);
+      expect(() => gateway(db, { authenticate, objects: { rooms: { allow, presence } } })).toThrow(
+        /presence.views/,
+      );
     }));
 
-  test.each(kind === "method" ? ["allow", "view"] : ["view"])("a visitor whom %s refuses is absent, and hears nothing", (by) =>
-    site(async ({ sim, db, visit, opened, errors }) => {
-      const toggle = () => db.rooms.get("a").call.toggle(`${by} eve`);
-      await toggle();
-      const ada = await opened(visit("ada").page.rooms.get("a", "seat"));
-      const eve = await opened(visit("eve").page.rooms.get("a", "echo", "x"));
-      const heard: string[] = [];
-      eve.onEvent((data) => heard.push(data));
-      for (const expected of ["closed 0 1", "live 2 2", "closed 0 1", "live 2 2"]) {
-        await sim.sleep(4_000);
-        expect(`${eve.status} ${eve.present.length} ${ada.present.length}`).toBe(expected);
-        ada.emit(eve.status);
-        await sim.sleep(200).then(toggle);
-      }
-      expect([heard, errors]).toEqual([["live", "live"], []]);
-    }));
+  test.each(kind === "method" ? ["allow", "view"] : ["view"])(
+    "a visitor whom %s refuses is absent, and hears nothing",
+    (by) =>
+      site(async ({ sim, db, visit, opened, errors }) => {
+        const toggle = () => db.rooms.get("a").call.toggle(`${by} eve`);
+        await toggle();
+        const ada = await opened(visit("ada").page.rooms.get("a", "seat"));
+        const eve = await opened(visit("eve").page.rooms.get("a", "echo", "x"));
+        const heard: string[] = [];
+        eve.onEvent((data) => heard.push(data));
+        for (const expected of ["closed 0 1", "live 2 2", "closed 0 1", "live 2 2"]) {
+          await sim.sleep(4_000);
+          expect(`${eve.status} ${eve.present.length} ${ada.present.length}`).toBe(expected);
+          ada.emit(eve.status);
+          await sim.sleep(200).then(toggle);
+        }
+        expect([heard, errors]).toEqual([["live", "live"], []]);
+      }),
+  );
 });

@@ -48,6 +48,8 @@ export interface Open extends ViewName {
   readonly waits?: boolean;
   /** Of a list that the page has had: how many rows it wants at least. */
   readonly rows?: number | undefined;
+  /** How many of them were on the previous side, as `list` has told. */
+  readonly previousRows?: number | undefined;
 }
 
 /** After `welcome`, a page opens its objects, and then sends its unsettled calls again, in order. `view` has the prediction. */
@@ -85,7 +87,7 @@ export type PageMessage =
   | Open
   | { readonly type: "close"; readonly id: number }
   /** Asks for a further page of a list. Answered by `list`. */
-  | { readonly type: "extend"; readonly id: number }
+  | { readonly type: "extend"; readonly id: number; readonly previous?: boolean }
   | Call
   /** The page has consumed `count` further items of a streamed reply. */
   | { readonly type: "more"; readonly sequence: number; readonly count: number }
@@ -145,6 +147,16 @@ export interface Present<Info = unknown, State = unknown> {
   readonly state: State | undefined;
 }
 
+/** Comes with the first `view` of a list, and whenever one of its ends moves. Gateways of 0.5.0 tell only `hasMore`. */
+export interface ListState {
+  readonly type: "list";
+  readonly id: number;
+  readonly hasMore: boolean;
+  readonly hasPrevious?: boolean | undefined;
+  readonly previousRows?: number | undefined;
+  readonly isFull?: boolean;
+}
+
 export type GatewayMessage =
   | Welcome
   | { readonly type: "ping"; readonly mark: number; readonly time: number }
@@ -152,8 +164,7 @@ export type GatewayMessage =
   | { readonly type: "renew" }
   /** The first after `open` needs no earlier view. It is `undefined` if the keyspace declares no view. */
   | { readonly type: "view"; readonly id: number; readonly delta: Delta }
-  /** Comes with the first `view` of a list, and whenever its far end moves. */
-  | { readonly type: "list"; readonly id: number; readonly hasMore: boolean }
+  | ListState
   /** Whether the gateway hears the object. True after `open`, until this says otherwise. */
   | { readonly type: "current"; readonly id: number; readonly current: boolean }
   /** Like `view`, for the array of those `Present`. */

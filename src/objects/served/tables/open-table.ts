@@ -55,6 +55,8 @@ interface Order {
 
 /** The page of a list that a read is confined to. A row's position is its field in the order, without the id. */
 interface Paging {
+  /** Of the bound that the list lies around. */
+  readonly side: TableRange<unknown>;
   readonly within: Positions;
   /** Gets those of the rows that were read. */
   readonly positions: string[];
@@ -163,11 +165,22 @@ export class OpenTable implements Table<unknown> {
         async (source) => {
           const pager = range?.[PAGER];
           if (pager === undefined) return this.#range(source, order, count, range, isReverse);
-          return pager(count, isReverse, async (limit, within) => {
-            const paging = { within, positions: [] };
-            const entries = await this.#range(source, order, limit, range, isReverse, paging);
-            return entries.map((entry, at) => ({ ...entry, position: paging.positions[at]! }));
-          });
+          const { around, ...bounds } = range!;
+          const reader =
+            (isBackwards: boolean, side: TableRange<unknown>) => async (limit: number, within: Positions) => {
+              const paging = { side, within, positions: [] };
+              const entries = await this.#range(source, order, limit, bounds, isBackwards, paging);
+              return entries.map((entry, at) => ({ ...entry, position: paging.positions[at]! }));
+            };
+          const [own, other] = isReverse
+            ? [{ to: around }, { after: around }]
+            : [{ from: around }, { before: around }];
+          return pager(
+            count,
+            isReverse,
+            reader(isReverse, own),
+            around === undefined ? undefined : reader(!isReverse, other),
+          );
         },
         (found, source) => this.#values(source, found),
       );
@@ -347,7 +360,8 @@ export class OpenTable implements Table<unknown> {
     const { field } = order;
     const id = idOf(stored, field);
     const keyOf = field === null ? keyIn : keyInEntry;
-    const asked = narrowed(order.whole(id), range, (bound) => order.bound(id, bound));
+    const spanOfBound = (bound: unknown): Span => order.bound(id, bound);
+    const asked = narrowed(narrowed(order.whole(id), range, spanOfBound), paging?.side, spanOfBound);
     const span = narrowed(asked, paging?.within, (position) =>
       spanOfField(tableField(id, position as string)),
     );

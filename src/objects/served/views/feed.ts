@@ -15,10 +15,18 @@ import { MAX_CALLERS } from "../following/wire.ts";
 import { outcomeOf } from "../network/answers.ts";
 import { DEFAULT_CALL_TIMEOUT_MS } from "../options.ts";
 import { uniqueId } from "../unique-id.ts";
-import type { Change, Extent, Opening, Poll, ViewUpdate } from "./wire.ts";
+import { type Change, type Extent, type Opening, type Poll, reached, type ViewUpdate } from "./wire.ts";
 
 /** What the watches of a feed have in common. */
 type FeedTerms = Pick<WatchRequest, "method" | "allow" | "maxBytes">;
+
+/** Without a `past` that the list has passed. */
+const stillWanted = ({ rows, far, past, previous }: Extent): Extent => ({
+  rows,
+  far,
+  past: past === far ? past : undefined,
+  previous: previous && stillWanted(previous),
+});
 
 class Watch implements ViewWatch {
   state: ViewResult | null = null;
@@ -26,15 +34,16 @@ class Watch implements ViewWatch {
   position = 0;
   request: WatchRequest;
   id = 0;
-  far: Extent["far"];
-  past: Extent["past"];
+  /** Only for a list. */
+  extent: Extent | undefined;
   /** Whether `state` is what the owner has for `id`, and so holds at each of its updates. */
   isFed = false;
   readonly onChange: (hasNewResult: boolean) => void;
   readonly #feed: ViewFeed;
 
   constructor(feed: ViewFeed, request: WatchRequest, onChange: (hasNewResult: boolean) => void) {
-    this.request = request;
+    const { rows, previousRows } = (this.request = request);
+    if (rows !== undefined) this.extent = { rows, previous: { rows: previousRows } };
     this.onChange = onChange;
     this.#feed = feed;
   }
@@ -61,9 +70,11 @@ class Watch implements ViewWatch {
     this.#feed.renew(this);
   }
 
-  extend(): void {
-    if (typeof this.far !== "string" || this.past === this.far) return;
-    this.past = this.far;
+  extend(isPrevious: boolean): void {
+    const side = isPrevious ? this.extent?.previous : this.extent;
+    if (typeof side?.far !== "string" || side.past === side.far) return;
+    const extended = { ...side, past: side.far };
+    this.extent = isPrevious ? { ...this.extent!, previous: extended } : extended;
     this.#feed.tell(this.id);
   }
 
@@ -110,7 +121,7 @@ export class ViewFeed {
   /** Makes it a new watch at the owner. */
   renew(watch: Watch): void {
     if (this.#watches.delete(watch.id)) this.tell(watch.id);
-    if (watch.past !== watch.far) watch.past = undefined;
+    watch.extent &&= stillWanted(watch.extent);
     [watch.id, watch.isFed] = [++this.#lastId, false];
     this.#watches.set(watch.id, watch);
     this.tell(watch.id);
@@ -179,13 +190,8 @@ export class ViewFeed {
   #openingOf(id: number): Opening | [] {
     const watch = this.#watches.get(id);
     if (watch === undefined) return [];
-    const { visitor, args, rows } = watch.request;
-    return {
-      id,
-      visitor,
-      args,
-      extent: rows === undefined ? undefined : { rows, far: watch.far, past: watch.past },
-    };
+    const { visitor, args } = watch.request;
+    return { id, visitor, args, extent: watch.extent };
   }
 
   #onAnswer(serial: number, answer: Answer | KvorumError): void {
@@ -239,7 +245,7 @@ export class ViewFeed {
     const result = error === undefined ? { value, end } : { error };
     for (const watch of watches) {
       [watch.state, watch.isFed, watch.isWaiting] = waits ? [null, false, true] : [result, true, false];
-      if (end?.far !== undefined) watch.far = end.far;
+      watch.extent &&= reached(watch.extent, end);
     }
     return watches;
   }

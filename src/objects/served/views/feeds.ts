@@ -18,7 +18,15 @@ import { uniqueId } from "../unique-id.ts";
 import type { Unseen } from "./list.ts";
 import { Query, type QueryTerms, type Reader } from "./query.ts";
 import { type Outcome, Snapshot } from "./snapshot.ts";
-import { type Change, type Extent, type Opening, type Poll, pollOf, type ViewUpdate } from "./wire.ts";
+import {
+  type Change,
+  type Extent,
+  type Opening,
+  type Poll,
+  pollOf,
+  reached,
+  type ViewUpdate,
+} from "./wire.ts";
 
 /** An update of this size takes no further first result. */
 const FULL_UPDATE_BYTES = 4 * 1024 * 1024;
@@ -146,10 +154,12 @@ export class Feeds {
     maxBytes: number,
   ): void {
     const known = feed.watches.get(id);
-    if (known !== undefined && known.extent.past === extent?.past) return;
+    const [past, previousPast] = [extent?.past, extent?.previous?.past];
+    if (known !== undefined && known.extent.past === past && known.extent.previous?.past === previousPast)
+      return;
     this.#needsRound = true;
     if (known !== undefined) {
-      known.extent = { ...known.extent, past: extent?.past };
+      known.extent = { ...known.extent, past, previous: { ...known.extent.previous!, past: previousPast } };
       known.isExtended = true;
       return;
     }
@@ -163,7 +173,7 @@ export class Feeds {
         method === ""
           ? null
           : this.#join({ method, args, kind: extent === undefined ? "single" : "list", maxBytes }),
-      extent: extent ?? { rows: 0 },
+      extent: { rows: 0, previous: { rows: 1 }, ...extent },
       isExtended: false,
     });
   }
@@ -301,8 +311,7 @@ async function read(watch: Watch, snapshot: Snapshot, unseen: Unseen): Promise<v
   const { identity, view, extent } = watch;
   await view!.query.read(view!, identity, snapshot, extent, unseen);
   const outcome = view!.outcome!;
-  if ("tree" in outcome && outcome.end?.far !== undefined)
-    watch.extent = { ...watch.extent, far: outcome.end.far };
+  if ("tree" in outcome && outcome.end !== undefined) watch.extent = reached(watch.extent, outcome.end);
 }
 
 /** What the gateway lacks, which counts as sent from now on. */

@@ -59,17 +59,21 @@ function isReversed({ slots }: Branch, keys: readonly string[]): boolean {
 
 type Compute = (snapshot: Snapshot, page: TablePage) => Promise<Computation>;
 
-export class List implements Result {
+/** The pages in one direction: from an end of the table, or from the bound that the view names as `around`. */
+class Side implements Result {
+  /** Whether its pages go towards the first key. */
+  isBackwards = false;
+  hasOtherSide = false;
+  readonly #isPrevious: boolean;
   readonly #compute: Compute;
   readonly #maxBytes: number;
   readonly #first = new Range();
-  /** Whether it begins at the last key. */
-  #isBackwards = false;
   /** The number of rows that the view asks for. */
   #count = 0;
   #renewals = 0;
 
-  constructor(compute: Compute, maxBytes: number) {
+  constructor(compute: Compute, maxBytes: number, isPrevious: boolean) {
+    this.#isPrevious = isPrevious;
     this.#compute = compute;
     this.#maxBytes = maxBytes;
   }
@@ -106,7 +110,9 @@ export class List implements Result {
       const { outcome } = page.computation ?? (await (page.running ??= this.#run(page, snapshot)));
       if ("error" in outcome) return outcome;
       const tree = outcome.tree as Branch;
-      if ((size += tree.size) > this.#maxBytes)
+      size += tree.size;
+      // Two sides share the limit, but each has its first page.
+      if (pages.length > 0 && size > this.#maxBytes / (this.hasOtherSide ? 2 : 1))
         return this.#join(pages, last, `limits.viewBytes (${this.#maxBytes})`);
       pages.push(tree);
       length += tree.slots.length;
@@ -123,25 +129,28 @@ export class List implements Result {
 
   #reaches(key: string, far: Extent["far"]): boolean {
     if (far === undefined || far === null) return far === undefined;
-    return this.#isBackwards ? compare(key, far) <= 0 : compare(key, far) >= 0;
+    return this.isBackwards ? compare(key, far) <= 0 : compare(key, far) >= 0;
   }
 
   #join(pages: Branch[], { far, next }: Range, limit?: string): Outcome {
-    const slots: Tree[] = (this.#isBackwards ? pages.toReversed() : pages).flatMap((page) => page.slots);
+    const slots: Tree[] = (this.isBackwards ? pages.toReversed() : pages).flatMap((page) => page.slots);
     const size = pages.reduce((sum, page) => sum + page.size - 3, 3);
     return { tree: new Branch("array", slots, size), end: { far, hasMore: next !== null, limit } };
   }
 
   /** A page that has been read keeps its keys until it has twice its rows. It then passes the further ones to a new page. */
   async #run(page: Range, snapshot: Snapshot): Promise<Computation> {
-    let [isRead, hasEnded] = [false, false];
+    let [isRead, hasEnded, isAround] = [false, false, false];
     let keys: readonly string[] = [];
-    const pager: Pager = async (count, isBackwards, read) => {
+    const pager: Pager = async (count, isLast, readOwn, readPrevious) => {
+      const [read, isBackwards] = this.#isPrevious ? [readPrevious, !isLast] : [readOwn, isLast];
+      isAround = readPrevious !== undefined;
+      if (read === undefined) return [];
       if (isRead || !(count >= 1))
         throw badRequest("A paged view passes its page to one read of at least one row.");
       // In the other direction, the bounds would make the pages overlap.
-      if (isBackwards !== this.#isBackwards) [page.far, page.next] = [undefined, null];
-      [isRead, this.#isBackwards, this.#count] = [true, isBackwards, count];
+      if (isBackwards !== this.isBackwards) [page.far, page.next] = [undefined, null];
+      [isRead, this.isBackwards, this.#count] = [true, isBackwards, count];
       const [near, far] = [page.near, page.far ?? undefined];
       const limit = page.far === undefined ? count : 2 * count;
       const rows = await read(
@@ -161,11 +170,46 @@ export class List implements Result {
     };
     const computation = await this.#compute(snapshot, { [PAGER]: pager });
     hasEnded = true;
+    if (page === this.#first) this.hasOtherSide = isAround;
     // A view that has returned without reading would return the same for each page.
     if ((!isRead || page.far === undefined) && "tree" in computation.outcome)
       [page.far, page.next] = [undefined, null];
     if ("tree" in computation.outcome && isReversed(computation.outcome.tree as Branch, keys))
       computation.outcome = { error: recordOf(badRequest(REVERSED)) };
     return (page.computation = computation);
+  }
+}
+
+export class List implements Result {
+  readonly #main: Side;
+  readonly #previous: Side;
+  /** Readers with the same pages get the same outcome, and so share its differences. */
+  readonly #joined = new WeakMap<Outcome, WeakMap<Outcome, Outcome>>();
+
+  constructor(compute: Compute, maxBytes: number) {
+    this.#main = new Side(compute, maxBytes, false);
+    this.#previous = new Side(compute, maxBytes, true);
+  }
+
+  invalidate(changes: Changes): boolean {
+    return [this.#main.invalidate(changes), this.#previous.invalidate(changes)].includes(true);
+  }
+
+  async outcomeAt(snapshot: Snapshot, extent: Extent, unseen: Unseen): Promise<Outcome> {
+    const read = (side: Side, wanted: Extent): Promise<Outcome> =>
+      side.outcomeAt(snapshot, wanted, unseen === "more" && wanted.past === undefined ? "nothing" : unseen);
+    const main = await read(this.#main, extent);
+    if ("error" in main || !this.#main.hasOtherSide) return main;
+    const previous = await read(this.#previous, extent.previous!);
+    if ("error" in previous) return previous;
+    const joined = this.#joined.get(main) ?? this.#joined.set(main, new WeakMap()).get(main)!;
+    if (!joined.has(previous)) {
+      const [own, other] = [main.tree as Branch, previous.tree as Branch];
+      const size = own.size + other.size - 3;
+      const slots = (this.#main.isBackwards ? [own, other] : [other, own]).flatMap((side) => side.slots);
+      const end = { ...main.end!, previous: { ...previous.end!, rows: other.slots.length } };
+      joined.set(previous, { tree: new Branch("array", slots, size), end });
+    }
+    return joined.get(previous)!;
   }
 }

@@ -13,6 +13,8 @@ export interface Extent {
   readonly far?: string | null | undefined;
   /** It wants a row beyond this position. */
   readonly past?: string | undefined;
+  /** The same for the other side of a list that grows both ways. */
+  readonly previous?: Extent | undefined;
 }
 
 export interface Opening {
@@ -42,7 +44,17 @@ export interface ListEnd {
   readonly hasMore: boolean;
   /** Names the limit that keeps it from growing. */
   readonly limit: string | undefined;
+  /** The other end of a list that grows both ways, and the number of rows on that side. */
+  readonly previous?: ListEnd & { readonly rows: number };
 }
+
+/** The extent of a reader who has got a list with this end. */
+export const reached = (extent: Extent, end: ListEnd | undefined): Extent => ({
+  rows: extent.rows,
+  far: end?.far === undefined ? extent.far : end.far,
+  past: extent.past,
+  previous: extent.previous && reached(extent.previous, end?.previous),
+});
 
 /** The news for watches that had the same, and now have the same. Without `delta` and `error`, the value stays. */
 export interface Change {

@@ -17,7 +17,10 @@ export type ChannelChange =
   | { readonly type: "topic"; readonly text: string }
   | { readonly type: "ban" | "unban"; readonly user: string };
 
-export type ViewName = "history" | "written" | "topic" | "first";
+export type ViewName = "history" | "near" | "written" | "topic" | "first";
+
+/** The view `near` grows both ways from this key. */
+export const NEAR_KEY = "000000000012";
 
 export interface SeenView {
   readonly time: number;
@@ -26,6 +29,7 @@ export interface SeenView {
   /** As JSON. Null: the page was refused. */
   readonly value: string | null;
   readonly hasMore: boolean;
+  readonly hasPrevious?: boolean;
   /** The number of changes that it has to show at least. */
   readonly floor: number;
 }
@@ -47,11 +51,18 @@ function after(state: State, change: ChannelChange): State {
   return { ...state, messages };
 }
 
-function isViewOf(state: State, { user, view, value, hasMore }: SeenView): boolean {
+function isViewOf(state: State, { user, view, value, hasMore, hasPrevious }: SeenView): boolean {
   if (value === null || state.banned.includes(user)) return value === null && state.banned.includes(user);
   if (view === "topic") return value === JSON.stringify(state.topic);
   const all = Array.from(state.messages, ([key, message]) => ({ key, value: message }));
   if (view === "first") return value === JSON.stringify(all.slice(0, 2).map(({ key }) => key));
+  if (view === "near") {
+    const shown = JSON.parse(value) as typeof all;
+    const earlier = shown.filter(({ key }) => key <= NEAR_KEY).length;
+    const middle = all.filter(({ key }) => key <= NEAR_KEY).length;
+    const [from, to] = [middle - earlier, middle - earlier + shown.length];
+    return value === JSON.stringify(all.slice(hasMore ? from : 0, hasPrevious ? to : all.length));
+  }
   const rows = all.filter(
     ({ value: { author, isPrivate } }) => author === user || (view === "history" && !isPrivate),
   );

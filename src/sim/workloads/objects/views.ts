@@ -18,6 +18,7 @@ import {
   type ChannelChange,
   checkViews,
   type Message,
+  NEAR_KEY,
   type SeenView,
   type ViewName,
 } from "../../checkers/features/views.ts";
@@ -77,6 +78,10 @@ class Channel {
     return rows.filter(({ value }) => !value.isPrivate || value.author === visitor.id);
   }
 
+  near(_visitor: Visitor, page: TablePage) {
+    return this.messages.last(PAGE_ROWS, { ...page, around: NEAR_KEY });
+  }
+
   written({ id }: Visitor, page: TablePage) {
     return this.messages.by("author", id).first(PAGE_ROWS, page);
   }
@@ -94,7 +99,7 @@ class NextChannel extends Channel {
 
 type Keyspaces = { readonly sim: ServedOf<NextChannel, []> };
 
-const VIEWS = { history: paged(), written: paged(), topic: true, first: true } as const;
+const VIEWS = { history: paged(), near: paged(), written: paged(), topic: true, first: true } as const;
 
 function startGateway(db: Database<Keyspaces>, isNext: boolean) {
   const { first: _first, ...older } = VIEWS;
@@ -102,7 +107,14 @@ function startGateway(db: Database<Keyspaces>, isNext: boolean) {
   currentRuntime()!.isMuted = true;
   return gateway(db, {
     authenticate: ({ token }) => ({ id: token }),
-    objects: { sim: { expose: ["act"], allow: "allow", views: (isNext ? VIEWS : older) as typeof VIEWS } },
+    objects: {
+      sim: {
+        expose: ["act"],
+        allow: "allow",
+        views: (isNext ? VIEWS : older) as typeof VIEWS,
+        presence: { views: ["near"] },
+      },
+    },
     renewEvery: 3_000,
     onError: (error) => throwUnlessOfKvorum(error.cause ?? error),
   });
@@ -112,8 +124,6 @@ type ChannelPage = Page<ReturnType<typeof startGateway>>;
 
 /** One page, which notes each view that it shows. */
 class Reader {
-  /** A long run writes more rows than a list can have. */
-  hasReachedLimit = false;
   readonly #user: string;
   readonly #page: ChannelPage;
   readonly #recorder: Recorder;
@@ -128,11 +138,13 @@ class Reader {
 
   async use(isHealed: () => boolean, isDeploying: () => boolean): Promise<void> {
     const calls: Promise<void>[] = [];
-    for (const name of ["history", "written", "topic"] as const) this.open(name);
+    for (const name of ["history", "near", "written", "topic"] as const) this.open(name);
     for (; !isHealed(); await sleep(below(MAX_PAUSE_MS))) {
       const name = pick([...this.#open.keys()]);
       if (isDeploying()) this.open("first");
-      if (below(6) === 0) this.#page.sim.get(CHANNEL, pick(["history", "written"] as const)).loadMore();
+      if (below(6) === 0)
+        this.#page.sim.get(CHANNEL, pick(["history", "near", "written"] as const)).loadMore();
+      else if (below(20) === 0) this.#page.sim.get(CHANNEL, "near").loadPrevious();
       else if (below(40) === 0) await this.#reopen(name);
       else calls.push(this.#act(below(this.#open.get(name)!.view.status === "closed" ? 3 : 40) === 0));
     }
@@ -150,11 +162,17 @@ class Reader {
     await this.#recorder.demandAppend(CHANNEL, (id) => this.#page.sim.get(CHANNEL).call.act(id, "post"));
     const log = await readLog();
     const isBanned = log.findLast((change) => "user" in change && change.user === this.#user)?.type === "ban";
-    const isWhole = ({ status, hasMore }: ObjectSnapshot): boolean =>
-      isBanned ? status === "closed" : status === "live" && (hasMore !== true || this.hasReachedLimit);
+    const isWhole = ({ status, hasMore, hasPrevious, isFull }: ObjectSnapshot): boolean =>
+      isBanned ? status === "closed" : status === "live" && (isFull || !(hasMore || hasPrevious));
     for (const [name, { view }] of this.#open) {
-      for (this.hasReachedLimit = false; !isWhole(view.snapshot()); await sleep(20))
-        this.#page.sim.get(CHANNEL, name as "history").loadMore();
+      for (
+        const list = this.#page.sim.get(CHANNEL, name as "near");
+        !isWhole(view.snapshot());
+        await sleep(20)
+      ) {
+        list.loadMore();
+        list.loadPrevious();
+      }
       this.#note(name, view.snapshot(), log.length);
     }
   }
@@ -180,7 +198,7 @@ class Reader {
   }
 
   #note(view: ViewName, snapshot: ObjectSnapshot, floor?: number): void {
-    const { status, error, hasMore = false } = snapshot;
+    const { status, error, hasMore = false, hasPrevious = false } = snapshot;
     // A gateway of the old release refuses the new view in the same words.
     const isRefused = status === "closed" && error?.code === "forbidden" && view !== "first";
     if (status !== "live" && !isRefused) return;
@@ -192,6 +210,7 @@ class Reader {
       view,
       value,
       hasMore,
+      hasPrevious,
       floor: floor ?? (isRefused ? 0 : this.#floor),
     });
   }
@@ -236,12 +255,11 @@ export function namedViews(options: SimulationOptions): ObjectWorkload<Keyspaces
           token,
           transport,
           onError(error) {
+            // A long run writes more rows than a list can have.
             if (!(error instanceof PageError && error.code === "too-large")) throw error;
-            reader.hasReachedLimit = true;
           },
         });
-        const reader: Reader = new Reader(token, page, recorder, seen);
-        return reader;
+        return new Reader(token, page, recorder, seen);
       });
       const deploy = async (): Promise<void> => {
         await sleep(below(options.duration / 2));
