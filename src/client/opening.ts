@@ -124,6 +124,9 @@ function create(
         const error = new KvorumError(
           code,
           `The keyspace "${definition.name}" was not created: ${result.message}`,
+          code === "forbidden"
+            ? "Connect once as an administrator, with ensure. After that, the role write is enough."
+            : undefined,
         );
         if (isWorthRetrying(error)) {
           if (!error.definite) last = error;

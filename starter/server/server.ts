@@ -2,13 +2,14 @@
 import { createServer } from "node:http";
 import express, { type Handler } from "express";
 import type { EmbeddedNode } from "kvorum";
-import { connect } from "kvorum/client";
 import { createApp, keyspaces } from "./app.ts";
+import { connectTo } from "./cluster.ts";
 
 /** `store` is the address of a cluster, or a node in this process. `pages` serves the page's files. */
 export async function startServer(store: string | EmbeddedNode, pages: Handler) {
-  const options = { keyspaces, ensure: true };
-  const db = await (typeof store === "string" ? connect(store, options) : store.connect(options));
+  const db = await (typeof store === "string"
+    ? connectTo(store)
+    : store.connect({ keyspaces, ensure: true }));
   try {
     const app = createApp(db);
     const routes = express();

@@ -133,6 +133,7 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/release/console/coordination.test.ts": ["src/client/locks", "src/data/types/directory"],
   "test/release/console/playground.test.ts": ["console/src/playground", "src/sim/playground"],
   "test/release/examples/example.test.ts": ["examples"],
+  "test/release/package/deploying.test.ts": ["starter", "docs/operating/deploying.md"],
   "test/release/package/next.test.ts": ["starter", "src/objects/react"],
 };
 

@@ -59,6 +59,8 @@ const SHARED: readonly (readonly [string, string?])[] = [
   ["server/poll.ts"],
   ["server/poll.test.ts"],
   ["server/app.ts"],
+  ["server/cluster.ts"],
+  ["keyspaces.mjs"],
   ["page/style.css", "app/style.css"],
 ];
 const ADVICE = "Name a new folder: kvorum init my-app";

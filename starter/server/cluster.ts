@@ -1,0 +1,18 @@
+/** Connects to a cluster, with the login and the certificate authority that the command `kvorum` would use. */
+import { readFileSync } from "node:fs";
+import { connect } from "kvorum/client";
+import { keyspaces } from "./app.ts";
+
+export function connectTo(url = process.env.KVORUM_URL || "kvorum://127.0.0.1:7410") {
+  const { KVORUM_USER: user, KVORUM_PASSWORD, KVORUM_PASSWORD_FILE: file, KVORUM_CA: ca } = process.env;
+  const password = file ? readFileSync(file, "utf8").split(/\r?\n/)[0] : KVORUM_PASSWORD;
+  return connect(url, {
+    keyspaces,
+    // Needs an administrator only while a keyspace is missing: npm run keyspaces.
+    ensure: true,
+    ...(user && { user }),
+    ...(password && { password }),
+    // Read for each connection, so that a change of authority needs no restart.
+    ...(ca && { tls: () => ({ ca: readFileSync(ca) }) }),
+  });
+}
