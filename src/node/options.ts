@@ -10,8 +10,8 @@ import type { Address } from "../core/world.ts";
 import { DEFAULT_SWIM_OPTIONS, type SwimOptions } from "../protocols/swim/index.ts";
 import type { NodeAddresses } from "./catalog/state.ts";
 import type { ExternalEngine, ExternalHost } from "./replicas/external.ts";
+import type { MergingTuning, RaftTimings } from "./replicas/host.ts";
 import type { BlackBox, QuarantineOptions } from "./replicas/quarantine/black-box.ts";
-import type { MergingTuning, RaftTimings } from "./replicas/replica.ts";
 import type { Tracer } from "./requests/calls/tracer.ts";
 
 /** What the time can be when a node starts, judging by its last run. */

@@ -19,12 +19,12 @@ import {
   type PlacementOptions,
   type ReplicaEvent,
 } from "../node/options.ts";
+import type { RaftTimings } from "../node/replicas/host.ts";
 import {
   type BlackBox,
   DEFAULT_QUARANTINE,
   type QuarantineOptions,
 } from "../node/replicas/quarantine/black-box.ts";
-import type { RaftTimings } from "../node/replicas/replica.ts";
 import { BALLAST_FILE } from "../node/replicas/storage/ballast.ts";
 import type { Scheduler } from "./scheduler.ts";
 import { SimulatedClock } from "./simulated-clock.ts";

@@ -1,15 +1,10 @@
-/** One call of the application, from its submission to its one outcome. */
-import type { Envelope, IdempotencyEnvelope } from "../../api/envelope.ts";
+/** What a call asks for: its target, its operation and its guarantees. */
+import type { IdempotencyEnvelope } from "../../api/envelope.ts";
 import type { ClientCommand, ClientOperation } from "../../api/transport.ts";
-import type { ErrorCode, KvorumError } from "../../core/errors.ts";
-import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { GroupId } from "../../core/ids.ts";
 import type { Ack, Millis } from "../../core/replication/machine.ts";
 import type { Consistency } from "../../core/replication/replications.ts";
-import type { Sleeper } from "./alarms.ts";
-import type { Lane } from "./lane.ts";
 import type { Repetition } from "./outcome.ts";
-import type { Queued } from "./queue.ts";
-import type { ClientSession } from "./session.ts";
 
 export interface PlacedKey {
   /** The keyspace that the key must belong to; null: any. */
@@ -73,87 +68,3 @@ export const plainCall = (
   hedgeAfter: null,
   deadline,
 });
-
-/**
- * ```
- *            slot, session, window              no answer in time, or "again"
- *  waiting ──────────────────────▶ flying ───────────────────────────────────▶ pausing
- *     ▲                              ▲                                            │
- *     └── the session expired ──┐    └──────────── the pause is over ─────────────┘
- *                               └─────────────────────────────────────────────────┘
- * ```
- * From each of them a verdict, the deadline, an abort or the end of the client settles it.
- */
-export class Call implements Sleeper, Queued<Call> {
-  readonly spec: CallSpec;
-  readonly settle: Settle;
-  /** The sequence number of submission. */
-  readonly order: number;
-  alarmAt: Millis = 0;
-  alarmIndex = -1;
-  before: Call | null = null;
-  behind: Call | null = null;
-
-  state: "waiting" | "flying" | "pausing" = "waiting";
-  lane: Lane | null = null;
-  /** Sent and not answered. */
-  readonly attempts = new Set<number>();
-  /** The number of attempts that ended with an indefinite error. */
-  lost = 0;
-  /** The newest attempt. */
-  current = 0;
-  currentNode: NodeId | null = null;
-  /**
-   * The node for the next attempt to avoid: it left the last one unanswered, or has the first of two hedged
-   * ones.
-   */
-  avoid: NodeId | null = null;
-  /** The nodes that its attempts keep to; null: all. */
-  subset: readonly NodeId[] | null = null;
-  hedged = false;
-  /** The reason for a pending abort, which happens once no attempt can have taken effect; null: none. */
-  withdrawn: string | null = null;
-  /** The number of failed attempts, which determines the backoff. */
-  failures = 0;
-  /** Hints to another leader that were followed without a pause. */
-  redirects = 0;
-  lastError: KvorumError | null = null;
-  /** Since when the topology lacks its keyspace or shard. */
-  missingSince: Millis | null = null;
-  /** As in `ShardRequest`, by the topology with which it was routed. */
-  otherGroups: readonly GroupId[] | undefined;
-  session: ClientSession | null = null;
-  sequence = 0;
-
-  constructor(spec: CallSpec, order: number, settle: Settle) {
-    this.spec = spec;
-    this.order = order;
-    this.settle = settle;
-  }
-
-  get needsSession(): boolean {
-    return this.spec.repetition === "exactly-once" && this.spec.idempotency === null && this.session === null;
-  }
-
-  get unresolved(): boolean {
-    return this.lost > 0 || this.attempts.size > 0;
-  }
-
-  /** The error code that explains why a call was never sent. */
-  get waitsFor(): ErrorCode {
-    if (this.lane === null) return "unreachable";
-    // A write without a session means that the shard did not answer the session's opening.
-    return this.needsSession && this.lane.session === null ? "no-leader" : "overloaded";
-  }
-
-  envelope(): Envelope | null {
-    if (this.session === null) return this.spec.idempotency;
-    const { token, acknowledged } = this.session;
-    return { kind: "session", token, sequence: this.sequence, acknowledged };
-  }
-}
-
-/** The recipient of the outcome: an application call by number, or a lane that is opening a session. */
-export type Settle =
-  | { readonly kind: "application"; readonly id: number }
-  | { readonly kind: "session"; readonly lane: Lane };

@@ -1,13 +1,16 @@
-/** The client's state for one shard: its leader, the session, and the queued calls. */
+/** The client's state for one shard (its leader, session and queues), and for each call until it settles. */
+import type { Envelope } from "../../api/envelope.ts";
 import { binaryString } from "../../core/bytes.ts";
+import type { ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { contextCodec, joinContexts } from "../../core/lattices/causal-context.ts";
 import { fromBytes, toBytes } from "../../core/lattices/lattice.ts";
-import type { LogIndex } from "../../core/replication/machine.ts";
+import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { Seen } from "../../core/replication/seen.ts";
+import type { Sleeper } from "./alarms.ts";
 import { AnswerTimes } from "./answer-times.ts";
-import type { Call } from "./call.ts";
-import { LinkedQueue } from "./queue.ts";
+import type { CallSpec } from "./call.ts";
+import { LinkedQueue, type Queued } from "./queue.ts";
 import type { ClientSession } from "./session.ts";
 
 export class Lane {
@@ -104,3 +107,87 @@ function joinEvents(left: Uint8Array, right: Uint8Array): Uint8Array {
   if (right.length === 0) return left;
   return toBytes(contextCodec, joinContexts(fromBytes(contextCodec, left), fromBytes(contextCodec, right)));
 }
+
+/**
+ * ```
+ *            slot, session, window              no answer in time, or "again"
+ *  waiting ──────────────────────▶ flying ───────────────────────────────────▶ pausing
+ *     ▲                              ▲                                            │
+ *     └── the session expired ──┐    └──────────── the pause is over ─────────────┘
+ *                               └─────────────────────────────────────────────────┘
+ * ```
+ * From each of them a verdict, the deadline, an abort or the end of the client settles it.
+ */
+export class Call implements Sleeper, Queued<Call> {
+  readonly spec: CallSpec;
+  readonly settle: Settle;
+  /** The sequence number of submission. */
+  readonly order: number;
+  alarmAt: Millis = 0;
+  alarmIndex = -1;
+  before: Call | null = null;
+  behind: Call | null = null;
+
+  state: "waiting" | "flying" | "pausing" = "waiting";
+  lane: Lane | null = null;
+  /** Sent and not answered. */
+  readonly attempts = new Set<number>();
+  /** The number of attempts that ended with an indefinite error. */
+  lost = 0;
+  /** The newest attempt. */
+  current = 0;
+  currentNode: NodeId | null = null;
+  /**
+   * The node for the next attempt to avoid: it left the last one unanswered, or has the first of two hedged
+   * ones.
+   */
+  avoid: NodeId | null = null;
+  /** The nodes that its attempts keep to; null: all. */
+  subset: readonly NodeId[] | null = null;
+  hedged = false;
+  /** The reason for a pending abort, which happens once no attempt can have taken effect; null: none. */
+  withdrawn: string | null = null;
+  /** The number of failed attempts, which determines the backoff. */
+  failures = 0;
+  /** Hints to another leader that were followed without a pause. */
+  redirects = 0;
+  lastError: KvorumError | null = null;
+  /** Since when the topology lacks its keyspace or shard. */
+  missingSince: Millis | null = null;
+  /** As in `ShardRequest`, by the topology with which it was routed. */
+  otherGroups: readonly GroupId[] | undefined;
+  session: ClientSession | null = null;
+  sequence = 0;
+
+  constructor(spec: CallSpec, order: number, settle: Settle) {
+    this.spec = spec;
+    this.order = order;
+    this.settle = settle;
+  }
+
+  get needsSession(): boolean {
+    return this.spec.repetition === "exactly-once" && this.spec.idempotency === null && this.session === null;
+  }
+
+  get unresolved(): boolean {
+    return this.lost > 0 || this.attempts.size > 0;
+  }
+
+  /** The error code that explains why a call was never sent. */
+  get waitsFor(): ErrorCode {
+    if (this.lane === null) return "unreachable";
+    // A write without a session means that the shard did not answer the session's opening.
+    return this.needsSession && this.lane.session === null ? "no-leader" : "overloaded";
+  }
+
+  envelope(): Envelope | null {
+    if (this.session === null) return this.spec.idempotency;
+    const { token, acknowledged } = this.session;
+    return { kind: "session", token, sequence: this.sequence, acknowledged };
+  }
+}
+
+/** The recipient of the outcome: an application call by number, or a lane that is opening a session. */
+export type Settle =
+  | { readonly kind: "application"; readonly id: number }
+  | { readonly kind: "session"; readonly lane: Lane };

@@ -11,8 +11,7 @@ import { subsetOrder } from "../../core/placement/subsets.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { type Mesh, MESHES } from "../../core/replication/mesh.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { Call } from "./call.ts";
-import type { Lane } from "./lane.ts";
+import type { Lane, Call } from "./lane.ts";
 
 export interface ReachOptions {
   /**

@@ -7,8 +7,8 @@ import { type GroupId, groupId, type NodeId } from "../../core/ids.ts";
 import { homeOfKey, shardOfKey } from "../../core/placement/layout.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { isMerging, promisesOf } from "../../core/replication/replications.ts";
-import type { Call, PlacedKey, Target } from "./call.ts";
-import type { Lane } from "./lane.ts";
+import type { PlacedKey, Target } from "./call.ts";
+import type { Lane, Call } from "./lane.ts";
 import type { Reach } from "./reach.ts";
 
 const COLON = 0x3a;

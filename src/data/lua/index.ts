@@ -6,17 +6,15 @@ export { formatNumber } from "./numbers/text.ts";
 export { call, calling } from "./runtime/callbacks.ts";
 export { first } from "./runtime/calls.ts";
 export { ResumableRun, suspend } from "./runtime/resumable.ts";
+export { run, useGlobals } from "./runtime/run.ts";
+export { allocate, charge, LuaLimit, payForReading, type RunOptions, stepsLeft } from "./runtime/state.ts";
 export {
-  allocate,
-  charge,
+  type LuaFunction,
+  LuaTable,
+  type Results,
+  type Routine,
+  type Value,
   fail,
   LuaError,
-  LuaLimit,
-  payForReading,
-  run,
-  type RunOptions,
-  stepsLeft,
-  useGlobals,
-} from "./runtime/state.ts";
-export { type LuaFunction, LuaTable, type Results, type Routine, type Value } from "./runtime/table.ts";
+} from "./runtime/table.ts";
 export { toNumber, typeOf } from "./runtime/values.ts";

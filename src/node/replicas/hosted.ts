@@ -11,7 +11,7 @@ import { type GroupId, type NodeId, type RequestId, requestId } from "../../core
 import type { ReplicaDescription } from "../../core/replication/replica-description.ts";
 import { DiskError } from "../../core/world.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
-import type { ReplicaHost } from "./replica.ts";
+import type { ReplicaHost } from "./host.ts";
 import type { Request } from "./request.ts";
 
 /**

@@ -5,13 +5,9 @@
 import { InvariantError } from "../../core/assert.ts";
 import { CodecError } from "../../core/bytes.ts";
 import { orNull } from "../../core/caught.ts";
-import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { LogIndex } from "../../core/replication/machine.ts";
-import type { GroupMembers } from "../../core/replication/merging.ts";
-import type { Replication, ReplicationChoice } from "../../core/replication/replications.ts";
-import type { ShardRecords } from "../../io/storage/state/records.ts";
-import type { StateStore } from "../../io/storage/state/state-store.ts";
+import type { Replication } from "../../core/replication/replications.ts";
 import { quorumCodec } from "../../protocols/quorum/index.ts";
+import type { ReplicaHost, Opening } from "./host.ts";
 import { openActive, openChain, openPrimary, openRaft } from "./log/open-ordered.ts";
 import { openMerging } from "./merging/open-merging.ts";
 import { PaxosReplica } from "./per-key/paxos-replica.ts";
@@ -25,25 +21,7 @@ import {
   RAFT_RECORDS,
   type RecordFormat,
 } from "./record-formats.ts";
-import type { ReplicaHost, Replica } from "./replica.ts";
-
-/** The parameters for opening a replica. */
-export interface Opening {
-  readonly group: GroupId;
-  readonly state: StateStore;
-  readonly records: ShardRecords;
-  /** The replica's records from the log; undefined for a new replica. */
-  readonly recovered: readonly Uint8Array[] | undefined;
-  /** The group's initial members, including this node. Empty if the replica has to catch up from others. */
-  readonly founders: readonly NodeId[];
-  /**
-   * Set only when founding a protocol generation: the state is durable up to this index, and the log starts
-   * after it.
-   */
-  readonly base?: LogIndex;
-  /** From the catalog. Null for the system group, and while the catalog is not known yet. */
-  readonly shard: { readonly keyspace: ReplicationChoice; readonly members: GroupMembers } | null;
-}
+import type { Replica } from "./replica.ts";
 
 export interface Protocol {
   readonly format: RecordFormat;

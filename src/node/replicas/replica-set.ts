@@ -15,11 +15,12 @@ import type { StateStore } from "../../io/storage/state/state-store.ts";
 import { allowsRegion } from "../catalog/planner/rules.ts";
 import { everyHolder, quorumSetsOf } from "../catalog/quorums.ts";
 import type { Catalog, CatalogGroup, CatalogKeyspace } from "../catalog/state.ts";
+import type { ReplicaHost, Opening } from "./host.ts";
 import type { OrderedReplica } from "./log/ordered-replica.ts";
 import type { MergingReplica } from "./merging/merging-replica.ts";
-import { invitesStandIn, type Opening, type Protocol, PROTOCOLS } from "./protocols.ts";
+import { invitesStandIn, type Protocol, PROTOCOLS } from "./protocols.ts";
 import type { RecoveredLog } from "./recovered-log.ts";
-import type { ReplicaHost, Replica } from "./replica.ts";
+import type { Replica } from "./replica.ts";
 
 /** A checkpoint without content: the group was deleted here. */
 const DELETED = new Uint8Array(0);

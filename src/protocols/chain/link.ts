@@ -4,11 +4,10 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";
-import type { Learners } from "../log-shipping/learners.ts";
 import type { MessageOf } from "../log-shipping/messages.ts";
 import type { ShippingOptions } from "../log-shipping/options.ts";
 import type { ShippingRecovered } from "../log-shipping/recovery.ts";
-import { ShippingReplica } from "../log-shipping/shipping-replica.ts";
+import { ShippingReplica, type Learners } from "../log-shipping/shipping-replica.ts";
 import { epochOf } from "../log-shipping/terms.ts";
 import { StepEffects } from "../ordered/outbox.ts";
 import type { ChainMessage, ChainVocabulary } from "./messages.ts";

@@ -2,17 +2,10 @@
  * Learners catch up, count towards commits once they are close, and are reported when they can become members
  * (V2 of core/replication/views.ts).
  */
-import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";
 import { entriesUnderWay } from "../ordered/inflight.ts";
 import { STALLED_LEARNER_RETRIES } from "./options.ts";
-import type { ShippingReplica } from "./shipping-replica.ts";
-
-export interface Learners {
-  /** The learners that every commit waits for, and those of them that were reported. */
-  readonly counted: Set<NodeId>;
-  readonly reported: Set<NodeId>;
-}
+import type { ShippingReplica, Learners } from "./shipping-replica.ts";
 
 /**
  * Commits start to wait for a learner once it is nearly caught up. It is reported once it has everything up

@@ -18,7 +18,6 @@ import { Log } from "../ordered/log.ts";
 import type { Outlet } from "../ordered/outbox.ts";
 import { checkLog, committedEntry, LogReplica } from "../ordered/replica.ts";
 import { TermHistory, type Run } from "./history.ts";
-import type { Learners } from "./learners.ts";
 import type { ShippingTimer, ShippingVocabulary } from "./messages.ts";
 import {
   type ShippingOptions,
@@ -30,6 +29,12 @@ import type { Progress } from "./progress.ts";
 import { Questions } from "./questions.ts";
 import type { ShippingRecovered } from "./recovery.ts";
 import { epochOf } from "./terms.ts";
+
+export interface Learners {
+  /** The learners that every commit waits for, and those of them that were reported. */
+  readonly counted: Set<NodeId>;
+  readonly reported: Set<NodeId>;
+}
 
 /** A snapshot on its way in. */
 export interface IncomingSnapshot {

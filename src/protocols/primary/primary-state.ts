@@ -1,32 +1,12 @@
 /** The primary role: starting a term, proposals, advancing the commit index, and admitting learners. */
 import { invariant } from "../../core/assert.ts";
-import type { NodeId, RequestId } from "../../core/ids.ts";
+import type { RequestId } from "../../core/ids.ts";
 import type { Ack, LogIndex } from "../../core/replication/machine.ts";
 import { majorityIn } from "../../core/replication/views.ts";
 import { feedAll, setReceivers } from "../log-shipping/feeding.ts";
-import type { Learners } from "../log-shipping/learners.ts";
 import { nonMembersOf } from "../log-shipping/readers.ts";
-import type { Replica } from "./replica.ts";
+import { type Replica, PrimaryState } from "./replica.ts";
 import { RequiredAcks, type Durable } from "./required-acks.ts";
-
-export class PrimaryState implements Learners {
-  /** The index of this term's first entry. Nothing is committed until that entry is. */
-  readonly start: LogIndex;
-  readonly asked: RequiredAcks;
-  /**
-   * The last index at the takeover. Any entry up to it may have been acknowledged, even if not committed
-   * here.
-   */
-  readonly inherited: LogIndex;
-  readonly counted = new Set<NodeId>();
-  readonly reported = new Set<NodeId>();
-
-  constructor(start: LogIndex, asked: RequiredAcks, inherited: LogIndex) {
-    this.start = start;
-    this.asked = asked;
-    this.inherited = inherited;
-  }
-}
 
 export function becomePrimary(r: Replica): void {
   invariant(!r.isVoid, "who has no state cannot reign");

@@ -3,16 +3,43 @@
  * neighbouring files; `primary.ts` is the entry point.
  */
 import type { NodeId } from "../../core/ids.ts";
-import type { Ack } from "../../core/replication/machine.ts";
-import type { Learners } from "../log-shipping/learners.ts";
+import type { Ack, LogIndex } from "../../core/replication/machine.ts";
 import type { ShippingRecovered } from "../log-shipping/recovery.ts";
-import { ShippingReplica } from "../log-shipping/shipping-replica.ts";
+import { ShippingReplica, type Learners } from "../log-shipping/shipping-replica.ts";
 import type { Outlet } from "../ordered/outbox.ts";
-import type { PrimaryVocabulary } from "./messages.ts";
+import type { PrimaryVocabulary, MessageOf } from "./messages.ts";
 import type { PrimaryOptions } from "./options.ts";
-import type { PrimaryState } from "./primary-state.ts";
 import { ReplicationDelay } from "./replication-delay.ts";
-import type { Takeover } from "./takeover.ts";
+import { RequiredAcks } from "./required-acks.ts";
+
+export interface Takeover {
+  readonly answers: Map<NodeId, MessageOf<"tell">>;
+  /** The member whose log we fetch. */
+  source: NodeId | null;
+  /** Our log is complete, and is being replicated to the other members. */
+  shares: boolean;
+  /** Retries of the current phase. */
+  retries: number;
+}
+
+export class PrimaryState implements Learners {
+  /** The index of this term's first entry. Nothing is committed until that entry is. */
+  readonly start: LogIndex;
+  readonly asked: RequiredAcks;
+  /**
+   * The last index at the takeover. Any entry up to it may have been acknowledged, even if not committed
+   * here.
+   */
+  readonly inherited: LogIndex;
+  readonly counted = new Set<NodeId>();
+  readonly reported = new Set<NodeId>();
+
+  constructor(start: LogIndex, asked: RequiredAcks, inherited: LogIndex) {
+    this.start = start;
+    this.asked = asked;
+    this.inherited = inherited;
+  }
+}
 
 export class Replica<
   Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocabulary>,

@@ -13,17 +13,7 @@ import { dismissPeers, feed, sendFollow } from "../log-shipping/feeding.ts";
 import { Progress } from "../log-shipping/progress.ts";
 import type { MessageOf } from "./messages.ts";
 import { becomePrimary, replicateToAll } from "./primary-state.ts";
-import type { Replica } from "./replica.ts";
-
-export interface Takeover {
-  readonly answers: Map<NodeId, MessageOf<"tell">>;
-  /** The member whose log we fetch. */
-  source: NodeId | null;
-  /** Our log is complete, and is being replicated to the other members. */
-  shares: boolean;
-  /** Retries of the current phase. */
-  retries: number;
-}
+import type { Replica, Takeover } from "./replica.ts";
 
 export function beginTakeover(r: Replica): void {
   r.takeover = { answers: new Map(), source: null, shares: false, retries: 0 };

@@ -9,8 +9,9 @@ import { failureReply } from "../../data/engine/failures.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import type { CallOptions } from "../../node/api.ts";
 import { isDefinite } from "../../node/requests/own-sessions.ts";
+import type { DataCommand } from "./command-facts.ts";
 import { DataOperation, type OperationClient, RunningCommand } from "./operations.ts";
-import { type DataCommand, dataCall } from "./session.ts";
+import { dataCall } from "./session.ts";
 import { callOptionsFor } from "./session/call-options.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
 

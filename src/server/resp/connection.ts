@@ -23,6 +23,7 @@ import { refusalOf } from "./authorise.ts";
 import { BlockingOperation } from "./blocking-operation.ts";
 import { crossSlotOfCommand } from "./cluster/cross-slot.ts";
 import { redirection } from "./cluster/redirect.ts";
+import { type DataCommand, fullName } from "./command-facts.ts";
 import type { CommandTable } from "./command-table.ts";
 import { Intake } from "./intake.ts";
 import { KeptLocks } from "./kept-locks.ts";
@@ -37,16 +38,15 @@ import {
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
 import { ProtocolError, RequestParser } from "./parser.ts";
-import {
-  type Command,
-  type DataCommand,
-  fullName,
-  type LoginCommand,
-  type ReplyMode,
-  type ServerContext,
-  type Session,
-  type SubscriptionCommand,
+import type {
+  Command,
+  LoginCommand,
+  ReplyMode,
+  ServerContext,
+  Session,
+  SubscriptionCommand,
 } from "./session.ts";
+import { deferredSubcommand } from "./subcommands.ts";
 import { notForSubscribers, Subscriber } from "./subscriber.ts";
 import { Answer, LaterSlot, Marker } from "./slots.ts";
 import { SlotQueue } from "./slot-queue.ts";
@@ -69,7 +69,7 @@ import { optionsByConsistency } from "./session/call-options.ts";
 import { closeLingering } from "./stranded.ts";
 import { SeenPositions } from "../../node/requests/seen-positions.ts";
 import { failureReply, wrongArity } from "../../data/engine/failures.ts";
-import { deferredSubcommand, unknownCommand } from "./values.ts";
+import { unknownCommand } from "./values.ts";
 import {
   crossesDatabases,
   hasDatabase,

@@ -1,6 +1,6 @@
 /** Finds the databases of a command, and opens those that this node does not know yet. */
 import type { ErrorCode } from "../../core/errors.ts";
-import { DATABASES, databaseAt } from "../../core/keys/databases.ts";
+import { databaseAt } from "../../core/keys/databases.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
@@ -15,8 +15,6 @@ import type { KvorumNode } from "../../node/api.ts";
 import { onEach } from "../../node/requests/calls/on-each.ts";
 import { firstFailure } from "./session/shards.ts";
 import { type Command, keyPositions, type Session, databasesOfKeys } from "./session.ts";
-
-export const ALL_DATABASES: readonly number[] = Array.from({ length: DATABASES }, (_, database) => database);
 
 /** The commands that may concern other databases although they are sent in database 0. */
 export const crossesDatabases = ({ name }: Command): boolean =>

@@ -12,12 +12,12 @@ import { lacksCode } from "../../data/scripts/commands.ts";
 import type { CallOptions } from "../../node/api.ts";
 import { carriesValues } from "../../node/requests/calls/key-groups.ts";
 import { guaranteeOf, isBestEffort } from "../../node/network/channels/guarantees.ts";
+import type { DataCommand } from "./command-facts.ts";
 import { type Access, type CommandOrder, Operation } from "./order.ts";
 import type { ScriptCalls } from "./script-calls.ts";
 import { callOptionsFor, forScripts } from "./session/call-options.ts";
 import {
   type Command,
-  type DataCommand,
   type OrderedCommand,
   type ServerContext,
   type Session,

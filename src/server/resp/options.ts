@@ -1,4 +1,5 @@
 /** Limits and counters of the RESP endpoint. */
+import { DATABASES } from "../../core/keys/databases.ts";
 
 /** Limits, in bytes and milliseconds. CONFIG SET may change those that are not `readonly`. */
 export interface RespOptions {
@@ -100,3 +101,14 @@ export function newStats(): RespStats {
     bufferedBytes: 0,
   };
 }
+
+/** The kind of port through which clients connected. */
+export interface EndpointInfo {
+  /**
+   * On a cluster port, the keyspace of the slot map unless the client chooses another. Null on a plain port.
+   */
+  readonly keyspace: string | null;
+  readonly encrypted: boolean;
+}
+
+export const ALL_DATABASES: readonly number[] = Array.from({ length: DATABASES }, (_, database) => database);

@@ -2,19 +2,19 @@
  * The interfaces seen by commands that the RESP endpoint handles itself: the client's session and the server.
  */
 import type { Role } from "../../api/users.ts";
-import { binaryString } from "../../core/bytes.ts";
 import type { Databases } from "../../core/keys/databases.ts";
 import type { Ack } from "../../core/replication/machine.ts";
 import type { Consistency } from "../../core/replication/replications.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
-import type { Args, CommandSpec, KeyFlags, SubcommandFacts } from "../../data/engine/contract.ts";
+import type { Args } from "../../data/engine/contract.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import type { Access } from "../security/access.ts";
 import type { Principal, Security } from "../security/security.ts";
+import type { SessionCommandBase, DataCommand } from "./command-facts.ts";
 import type { KeptLocks } from "./kept-locks.ts";
-import type { RespOptions, RespStats, Traffic } from "./options.ts";
+import type { RespOptions, RespStats, Traffic, EndpointInfo } from "./options.ts";
 import type { Shared } from "./shared.ts";
 import type { Subscriber } from "./subscriber.ts";
 import type { Tracker } from "./tracking/tracker.ts";
@@ -104,15 +104,6 @@ export interface Session {
   attach(): void;
 }
 
-/** The kind of port through which clients connected. */
-export interface EndpointInfo {
-  /**
-   * On a cluster port, the keyspace of the slot map unless the client chooses another. Null on a plain port.
-   */
-  readonly keyspace: string | null;
-  readonly encrypted: boolean;
-}
-
 export interface ServerContext {
   readonly node: KvorumNode;
   readonly endpoint: EndpointInfo;
@@ -128,29 +119,6 @@ export interface ServerContext {
   readonly port: number;
   /** Per second, measured over the last few seconds. */
   readonly rates: Traffic;
-}
-
-/** A command's description in COMMAND, COMMAND DOCS and HELP. */
-export interface CommandManual {
-  readonly group: string;
-  readonly since: string;
-  readonly summary: string;
-}
-
-interface SessionCommandBase extends CommandManual {
-  /** Lower case. */
-  readonly name: string;
-  /** As in Redis' COMMAND: counts the name; negative means "at least". */
-  readonly arity: number;
-  readonly flags: readonly string[];
-  /** Its arguments, for help. */
-  readonly syntax?: string;
-  /** Default: `RO access`. */
-  readonly keyFlags?: readonly KeyFlags[];
-  /** By name. */
-  readonly subcommands?: ReadonlyMap<string, SubcommandFacts>;
-  /** For administrators of the cluster only: these subcommands, or all of it. */
-  readonly admin?: true | ReadonlySet<string>;
 }
 
 /** Answered at once, whatever is under way. `multi`: what it does between MULTI and EXEC. */
@@ -226,19 +194,6 @@ export type SessionCommand =
   | SubscriptionCommand
   | TransactionCommand;
 
-export interface DataCommand {
-  readonly kind: "data";
-  readonly name: string;
-  readonly arity: number;
-  readonly spec: CommandSpec;
-  /** May answer an array of pairs, which RESP2 shows as one flat array. */
-  readonly pairs: boolean;
-  /** Its first argument names what to do (OBJECT); without a key then any shard can answer. */
-  readonly subcommands?: ReadonlyMap<string, SubcommandFacts>;
-  /** Set by `placeIn` for one MOVE or COPY, whose keys need not be in the database that it was sent in. */
-  readonly keysIn?: Databases;
-}
-
 export type Command = SessionCommand | DataCommand;
 
 /** Where the keys of a command are that was sent in `database`. */
@@ -250,15 +205,6 @@ export const dataCall = (command: DataCommand, args: Args, database: number): Da
   args,
   database: databasesOfKeys(command, database),
 });
-
-/** The name that Redis shows for clients and in statistics, including any subcommand (`client|list`). */
-export function fullName(command: Command, args: Args): string {
-  if (command.subcommands === undefined || args[0] === undefined) return command.name;
-  const subcommand = binaryString(args[0].subarray(0, MAX_SUBCOMMAND_LENGTH)).toLowerCase();
-  return command.subcommands.has(subcommand) ? `${command.name}|${subcommand}` : command.name;
-}
-
-const MAX_SUBCOMMAND_LENGTH = 32;
 
 /** The positions in `args` of a command's keys. */
 export function keyPositions(command: Command, args: Args): readonly number[] {

@@ -7,12 +7,11 @@ import { isAbsentVersion } from "../../data/engine/keys/keys.ts";
 import { OUT_OF_MEMORY } from "../../data/engine/limits/bound.ts";
 import { runsAsScript } from "../../data/engine/state/scope.ts";
 import type { CallOptions, CatalogReader } from "../../node/api.ts";
+import { type DataCommand, fullName } from "./command-facts.ts";
 import type { Monitoring } from "./monitoring/monitoring.ts";
 import type { Access } from "./order.ts";
 import { forScripts, transactionOptions } from "./session/call-options.ts";
 import {
-  type DataCommand,
-  fullName,
   type ImmediateCommand,
   type OrderedCommand,
   type Session,

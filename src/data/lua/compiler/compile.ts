@@ -18,8 +18,8 @@ import {
   reserve,
 } from "../runtime/operators.ts";
 import { waits } from "../runtime/routines.ts";
-import { allocate, charge, LuaError, vm } from "../runtime/state.ts";
-import type { LuaFunction } from "../runtime/table.ts";
+import { allocate, charge, vm } from "../runtime/state.ts";
+import { type LuaFunction, LuaError } from "../runtime/table.ts";
 import { NOTHING } from "../runtime/values.ts";
 import { Parser } from "./parser.ts";
 import { FunctionCompiler } from "./statements.ts";

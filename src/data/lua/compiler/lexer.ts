@@ -1,6 +1,6 @@
 /** Splits Lua 5.1 source into tokens. */
 import { isDigit, parseNumber } from "../numbers/text.ts";
-import { LuaError } from "../runtime/state.ts";
+import { LuaError } from "../runtime/table.ts";
 
 export interface Token {
   /** A keyword or a symbol itself, or `<name>`, `<string>`, `<number>`, `<eof>`. */

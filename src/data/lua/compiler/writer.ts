@@ -6,8 +6,8 @@
  *   r0  local      u0  captured local    t0  temporary    b0  label
  *   T   what a call returned, in the resumable form
  */
-import { LuaError, type Origin, type Site } from "../runtime/state.ts";
-import { SHORT_STRING } from "../runtime/table.ts";
+import type { Origin, Site } from "../runtime/state.ts";
+import { SHORT_STRING, LuaError } from "../runtime/table.ts";
 import type { Constant, Variable } from "./syntax.ts";
 
 /** JavaScript without effects that may be repeated: a name or a constant. */

@@ -1,7 +1,7 @@
 /** Arguments of library functions, counted from 0, with Lua's messages. */
 import { toLong } from "../numbers/binary.ts";
-import { currentSite, fail } from "../runtime/state.ts";
-import type { LuaFunction, LuaTable, Value } from "../runtime/table.ts";
+import { currentSite } from "../runtime/state.ts";
+import { type LuaFunction, type LuaTable, type Value, fail } from "../runtime/table.ts";
 import { isTable, isThread, toNumber, toText, typeOf } from "../runtime/values.ts";
 import { untilZero } from "./text.ts";
 

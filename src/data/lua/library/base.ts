@@ -9,16 +9,14 @@ import {
   allocate,
   charge,
   checkStack,
-  fail,
   type Frame,
-  LuaError,
   MAX_RESULTS,
   perRun,
   position,
   STACK_WORDS,
   vm,
 } from "../runtime/state.ts";
-import { READ_ONLY, type Results, type Routine, type Value } from "../runtime/table.ts";
+import { READ_ONLY, type Results, type Routine, type Value, fail, LuaError } from "../runtime/table.ts";
 import {
   isTable,
   isTrue,

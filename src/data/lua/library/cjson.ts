@@ -1,7 +1,7 @@
 /** Lua CJSON 2.1.0: its settings and its encoder. */
 import { formatNumber } from "../numbers/text.ts";
-import { allocate, checkStack, fail, perRun } from "../runtime/state.ts";
-import { isIndex, type LuaFunction, LuaTable, type Value } from "../runtime/table.ts";
+import { allocate, checkStack, perRun } from "../runtime/state.ts";
+import { isIndex, type LuaFunction, LuaTable, type Value, fail } from "../runtime/table.ts";
 import { isTable, typeOf } from "../runtime/values.ts";
 import {
   type Arguments,

@@ -1,7 +1,7 @@
 /** MessagePack as lua-cmsgpack 0.4.0 has it: without the types bin and ext. */
 import { floatBytes, integerBytes, readFloat, readInteger, TWO_32, TWO_63 } from "../numbers/binary.ts";
-import { allocate, charge, checkStack, fail, MAX_RESULTS } from "../runtime/state.ts";
-import { LuaTable, type Value } from "../runtime/table.ts";
+import { allocate, charge, checkStack, MAX_RESULTS } from "../runtime/state.ts";
+import { LuaTable, type Value, fail } from "../runtime/table.ts";
 import { isTable, slice } from "../runtime/values.ts";
 import { type Arguments, badArgument, checkInt, checkString, type Library } from "./arguments.ts";
 import { TextBuilder } from "./text.ts";

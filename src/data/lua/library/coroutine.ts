@@ -7,14 +7,13 @@ import {
   charge,
   checkStack,
   type Frame,
-  LuaError,
   LuaLimit,
   perRun,
   position,
   ROOT,
   vm,
 } from "../runtime/state.ts";
-import type { LuaFunction, Routine, Value } from "../runtime/table.ts";
+import { type LuaFunction, type Routine, type Value, LuaError } from "../runtime/table.ts";
 import { failOnType, isThread, type Thread, toText, typeOf } from "../runtime/values.ts";
 import { type Arguments, badArgument, type Library } from "./arguments.ts";
 import { caught } from "./base.ts";

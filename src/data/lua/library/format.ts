@@ -1,8 +1,8 @@
 /** `string.format` */
 import { toLong, toUnsignedLong } from "../numbers/binary.ts";
 import { formatFloat, isDigit } from "../numbers/text.ts";
-import { charge, fail } from "../runtime/state.ts";
-import type { Value } from "../runtime/table.ts";
+import { charge } from "../runtime/state.ts";
+import { type Value, fail } from "../runtime/table.ts";
 import { type Arguments, badArgument, checkNumber, checkString } from "./arguments.ts";
 import { addQuoted, byByte, TextBuilder, untilZero } from "./text.ts";
 

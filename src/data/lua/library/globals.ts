@@ -1,6 +1,5 @@
 /** Builds the read-only table of globals from the libraries. */
-import { fail } from "../runtime/state.ts";
-import { LuaTable, type Value } from "../runtime/table.ts";
+import { LuaTable, type Value, fail } from "../runtime/table.ts";
 import { isTable, STRING_METATABLE, toText } from "../runtime/values.ts";
 import type { Library } from "./arguments.ts";
 import { BASE } from "./base.ts";

@@ -3,8 +3,8 @@
  * `strtod` does.
  */
 import { isDigit, scanNumber } from "../numbers/text.ts";
-import { charge, checkStack, fail } from "../runtime/state.ts";
-import { LuaTable, type Value } from "../runtime/table.ts";
+import { charge, checkStack } from "../runtime/state.ts";
+import { LuaTable, type Value, fail } from "../runtime/table.ts";
 import { newString, slice } from "../runtime/values.ts";
 import { byByte } from "./text.ts";
 

@@ -16,8 +16,8 @@ import {
   tan,
   tanh,
 } from "../numbers/elementary.ts";
-import { charge, fail, perRun, vm } from "../runtime/state.ts";
-import type { LuaFunction, Value } from "../runtime/table.ts";
+import { charge, perRun, vm } from "../runtime/state.ts";
+import { type LuaFunction, type Value, fail } from "../runtime/table.ts";
 import { NOTHING } from "../runtime/values.ts";
 import { badArgument, checkInt, checkNumber, type Library } from "./arguments.ts";
 

@@ -2,8 +2,8 @@
  * Lua's patterns (manual, section 5.4.1). A pattern has no alternatives, so it is parsed into a sequence of
  * items and matched with an explicit backtracking stack of repetitions.
  */
-import { allocate, charge, fail, perRun } from "../runtime/state.ts";
-import type { Value } from "../runtime/table.ts";
+import { allocate, charge, perRun } from "../runtime/state.ts";
+import { type Value, fail } from "../runtime/table.ts";
 import { slice } from "../runtime/values.ts";
 import { byByte } from "./text.ts";
 

@@ -1,8 +1,8 @@
 /** The `struct` library, with the sizes and byte order of x86-64 on every machine. */
 import { floatBytes, integerBytes, readFloat, readInteger, toUnsignedLong } from "../numbers/binary.ts";
 import { isDigit } from "../numbers/text.ts";
-import { charge, fail, MAX_RESULTS } from "../runtime/state.ts";
-import type { Value } from "../runtime/table.ts";
+import { charge, MAX_RESULTS } from "../runtime/state.ts";
+import { type Value, fail } from "../runtime/table.ts";
 import { slice, toNumber } from "../runtime/values.ts";
 import {
   type Arguments,

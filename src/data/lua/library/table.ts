@@ -3,8 +3,8 @@ import { startCall } from "../runtime/callbacks.ts";
 import { enter, first } from "../runtime/calls.ts";
 import { less } from "../runtime/operators.ts";
 import { suspendable, waits } from "../runtime/routines.ts";
-import { charge, fail, ROOT } from "../runtime/state.ts";
-import type { LuaTable, Results, Routine, Value } from "../runtime/table.ts";
+import { charge, ROOT } from "../runtime/state.ts";
+import { type LuaTable, type Results, type Routine, type Value, fail } from "../runtime/table.ts";
 import { isTrue, NOTHING, toText, typeOf } from "../runtime/values.ts";
 import {
   type Arguments,

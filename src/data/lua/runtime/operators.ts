@@ -2,8 +2,8 @@
 import { pow } from "../numbers/elementary.ts";
 import { callMetamethod } from "./callbacks.ts";
 import { locate } from "./calls.ts";
-import { allocateJoined, charge, fail, type Frame, payForReading } from "./state.ts";
-import { keyProblem, LuaTable, READ_ONLY, type Value } from "./table.ts";
+import { allocateJoined, charge, type Frame, payForReading } from "./state.ts";
+import { keyProblem, LuaTable, READ_ONLY, type Value, fail } from "./table.ts";
 import { failOnType, isTable, isTrue, metamethod, toNumber, toText, typeOf } from "./values.ts";
 
 const MAX_METATABLE_CHAIN = 100;

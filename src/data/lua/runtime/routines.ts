@@ -4,8 +4,8 @@
  * list instead of on JavaScript's stack, so suspending them costs the same at any depth.
  */
 import { makeTailCall, PENDING, tailCallParent } from "./calls.ts";
-import { type Frame, LuaError, vm } from "./state.ts";
-import { LuaTable, type Results, type Routine, type Value } from "./table.ts";
+import { type Frame, vm } from "./state.ts";
+import { LuaTable, type Results, type Routine, type Value, LuaError } from "./table.ts";
 
 export const ACROSS_BOUNDARY = "attempt to yield across metamethod/C-call boundary";
 

@@ -2,7 +2,7 @@
  * State of the current run: budget, stack and errors. Only one run, or one piece of a resumable run, takes
  * place at a time.
  */
-import type { LuaTable, Value } from "./table.ts";
+import type { LuaTable } from "./table.ts";
 
 /** How an error message names a value, as in "local 'x'". */
 export interface Origin {
@@ -37,9 +37,6 @@ export interface Frame {
 export const STACK_WORDS = 56_000;
 /** Lua's own bound on the results of a library function. */
 export const MAX_RESULTS = 8000;
-/** Well below the longest string and the largest Map of V8, so that its own bounds are never reached. */
-const MAX_MEMORY_BYTES = 384 * 2 ** 20;
-const MAX_STEPS = 2 ** 30 - 1;
 export const STRING_BYTES = 32;
 export const SLOT_BYTES = 24;
 /** Shorter results of `..` are charged at once. */
@@ -94,39 +91,6 @@ export const vm: State = {
   frame: ROOT,
   scratch: undefined,
 };
-
-export function open(options: RunOptions): void {
-  if (vm.options !== undefined) throw new Error("runs of Lua do not nest");
-  if (!(options.steps <= MAX_STEPS && options.memoryBytes <= MAX_MEMORY_BYTES)) {
-    throw new RangeError(`a run of Lua has at most ${MAX_STEPS} steps and ${MAX_MEMORY_BYTES} bytes`);
-  }
-  vm.options = options;
-  vm.globals = options.globals;
-  vm.steps = options.steps | 0;
-  vm.bytes = options.memoryBytes | 0;
-}
-
-export function close(): void {
-  vm.options = vm.globals = vm.scratch = vm.uncopied = undefined;
-  vm.isResumable = false;
-  vm.laterSteps = vm.pauseAt = 0;
-  vm.stackWords = STACK_WORDS;
-  vm.frame = ROOT;
-}
-
-/** A direct run, which cannot be suspended. */
-export function run<T>(options: RunOptions, body: () => T): T {
-  open(options);
-  try {
-    return body();
-  } finally {
-    close();
-  }
-}
-
-export function useGlobals(globals: LuaTable): void {
-  vm.globals = globals;
-}
 
 /** State of a library that each run gets afresh, on first use. */
 export function perRun<T>(create: () => T): () => T {
@@ -203,21 +167,6 @@ export function checkStack(words: number): number {
   return total;
 }
 
-export class LuaError {
-  readonly value: Value;
-  readonly chunk: string | undefined;
-  readonly line: number | undefined;
-
-  constructor(value: Value) {
-    let frame = vm.frame;
-    while (frame.sites.length === 0 && frame.parent !== undefined) frame = frame.parent;
-    const site = frame.sites[frame.at];
-    this.value = value;
-    this.chunk = site?.chunk;
-    this.line = site?.line;
-  }
-}
-
 export function currentSite(): Site | undefined {
   return vm.frame.sites[vm.frame.at];
 }
@@ -231,8 +180,4 @@ export function position(level: number): string {
   }
   const site = frame?.sites[frame.at];
   return site === undefined || (level > 1 && site.isTailCall) ? "" : `${site.chunk}:${site.line}: `;
-}
-
-export function fail(message: string): never {
-  throw new LuaError(position(1) + message);
 }

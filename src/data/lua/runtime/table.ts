@@ -1,6 +1,6 @@
-/** Lua values and tables. */
+/** Lua values and tables, and errors, which carry any value. */
 import { hashOrder } from "./hash-order.ts";
-import { allocate, charge, LuaError, payForReading, type Site, SLOT_BYTES, vm } from "./state.ts";
+import { allocate, charge, payForReading, type Site, SLOT_BYTES, vm, position } from "./state.ts";
 
 /** Strings have one character for each byte; `null` is `cjson.null`. */
 export type Value = undefined | null | boolean | number | string | LuaTable | LuaFunction;
@@ -237,4 +237,23 @@ export function isIndex(key: Value): boolean {
 export function keyProblem(key: Value): string | undefined {
   if (key === undefined) return "table index is nil";
   return Number.isNaN(key) ? "table index is NaN" : undefined;
+}
+
+export class LuaError {
+  readonly value: Value;
+  readonly chunk: string | undefined;
+  readonly line: number | undefined;
+
+  constructor(value: Value) {
+    let frame = vm.frame;
+    while (frame.sites.length === 0 && frame.parent !== undefined) frame = frame.parent;
+    const site = frame.sites[frame.at];
+    this.value = value;
+    this.chunk = site?.chunk;
+    this.line = site?.line;
+  }
+}
+
+export function fail(message: string): never {
+  throw new LuaError(position(1) + message);
 }

@@ -1,7 +1,7 @@
 /** Types, conversions and metatables of values. */
 import { formatNumber, parseNumber } from "../numbers/text.ts";
-import { allocate, charge, currentSite, fail, payForReading, STRING_BYTES } from "./state.ts";
-import { type LuaFunction, LuaTable, type Value } from "./table.ts";
+import { allocate, charge, currentSite, payForReading, STRING_BYTES } from "./state.ts";
+import { type LuaFunction, LuaTable, type Value, fail } from "./table.ts";
 
 export const NOTHING: readonly Value[] = [];
 

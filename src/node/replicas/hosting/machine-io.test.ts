@@ -3,7 +3,7 @@ import { LARGE_PAYLOAD_BYTES } from "../../../core/bytes.ts";
 import { type Bytes, joined, partsOf } from "../../../core/encoding/pieces.ts";
 import { groupId, nodeId, writeId } from "../../../core/ids.ts";
 import { raftCodec } from "../../../protocols/raft/codec.ts";
-import type { ReplicaHost } from "../replica.ts";
+import type { ReplicaHost } from "../host.ts";
 import { MachineIo } from "./machine-io.ts";
 
 test("a large command reaches the peers and the log without a copy", () => {

@@ -4,7 +4,7 @@ import type { Bytes } from "../../../core/encoding/pieces.ts";
 import { type GroupId, type NodeId, type WriteId, writeId } from "../../../core/ids.ts";
 import type { Codec, Vocabulary } from "../../../core/replication/machine.ts";
 import { encodeEra } from "../era.ts";
-import type { ReplicaHost } from "../replica.ts";
+import type { ReplicaHost } from "../host.ts";
 import type { PersistSink } from "./persister.ts";
 
 type AnyCodec = Pick<Codec<Vocabulary>, "encodeMessage" | "decodeMessage" | "encodeRecord">;

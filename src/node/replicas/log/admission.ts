@@ -12,7 +12,7 @@ import type { Operation } from "../../../data/engine/state/batch.ts";
 import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../../data/engine/transactions/holds.ts";
 import type { AttemptId, Claim, Step } from "../../../data/engine/transactions/transaction-steps.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
-import type { ReplicaHost } from "../replica.ts";
+import type { ReplicaHost } from "../host.ts";
 import type { Request } from "../request.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 

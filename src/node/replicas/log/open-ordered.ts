@@ -21,9 +21,8 @@ import { DEFAULT_RAFT_OPTIONS } from "../../../protocols/raft/options.ts";
 import { Raft } from "../../../protocols/raft/raft.ts";
 import { bootstrap, recover } from "../../../protocols/raft/recovery.ts";
 import { shippedLogFrom } from "../era.ts";
-import type { Opening } from "../protocols.ts";
+import type { ReplicaHost, Opening } from "../host.ts";
 import type { ShippingRecordCodec } from "../record-formats.ts";
-import type { ReplicaHost } from "../replica.ts";
 import { OrderedReplica } from "./ordered-replica.ts";
 import { PeerSnapshots } from "./peer-snapshots.ts";
 

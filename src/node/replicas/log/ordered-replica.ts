@@ -25,11 +25,11 @@ import type { ReplicaDescription } from "../../../core/replication/replica-descr
 import { changesCommand } from "../../../data/shard/changes.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import { epochOf } from "../../../protocols/log-shipping/terms.ts";
+import type { ReplicaHost } from "../host.ts";
 import { type Place, HostedReplica } from "../hosted.ts";
 import type { Applier } from "../hosting/applier.ts";
 import { MachineIo } from "../hosting/machine-io.ts";
 import { Stepper } from "../hosting/stepper.ts";
-import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
 import { ApplyQueue, type Backlog } from "./apply-queue.ts";
 import type { Prepared } from "../../../data/engine/transactions/open-transactions.ts";
@@ -46,6 +46,8 @@ import { ReplicaTimers } from "./replica-timers.ts";
 import { catchUpBytesOf, type LogSizes, SnapshotTransfers } from "./snapshot-transfers.ts";
 import { UnappliedWrites } from "./unapplied-writes.ts";
 import { Writes } from "./writes.ts";
+
+export type ViewReport = Extract<Effect<OrderedVocabulary>, { readonly type: "synchronised" | "caught-up" }>;
 
 export type AdminOutcome = { readonly ok: true } | { readonly ok: false; readonly error: ErrorCode };
 

@@ -6,8 +6,7 @@ import { MergingShard } from "../../../data/merging/index.ts";
 import { DEFAULT_GOSSIP_OPTIONS, Gossip, gossipCodec } from "../../../protocols/gossip/index.ts";
 import { born, type MergingRecovered, recover } from "../../../protocols/merging/index.ts";
 import { DEFAULT_QUORUM_OPTIONS, Quorum, quorumCodec } from "../../../protocols/quorum/index.ts";
-import type { Opening } from "../protocols.ts";
-import type { ReplicaHost } from "../replica.ts";
+import type { ReplicaHost, Opening } from "../host.ts";
 import { type MergingProtocol, MergingReplica } from "./merging-replica.ts";
 
 /** A replica of a merging protocol. Not started yet. */

@@ -31,12 +31,11 @@ import type {
 } from "../../../protocols/paxos/messages.ts";
 import { Paxos } from "../../../protocols/paxos/paxos.ts";
 import { DEFAULT_PAXOS_OPTIONS } from "../../../protocols/paxos/site.ts";
+import type { ReplicaHost, Opening } from "../host.ts";
 import { HostedReplica, type Place } from "../hosted.ts";
 import { MachineIo } from "../hosting/machine-io.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
 import { Stepper } from "../hosting/stepper.ts";
-import type { Opening } from "../protocols.ts";
-import type { ReplicaHost } from "../replica.ts";
 import type { Request } from "../request.ts";
 import { Archivist } from "./archivist.ts";
 import { onKey, runOnShard, type Shard } from "./shard-commands.ts";

@@ -2,7 +2,8 @@
 import type { Address } from "../../../core/world.ts";
 import type { NodeInfo } from "../../../api/status.ts";
 import { parseAddress } from "../../options/notation.ts";
-import type { EndpointInfo, ServerContext } from "../session.ts";
+import type { EndpointInfo } from "../options.ts";
+import type { ServerContext } from "../session.ts";
 import type { ClusterNode } from "./slot-map.ts";
 
 /**

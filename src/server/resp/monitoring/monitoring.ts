@@ -3,7 +3,8 @@
  */
 import type { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
-import { type Command, fullName } from "../session.ts";
+import { fullName } from "../command-facts.ts";
+import type { Command } from "../session.ts";
 import { Slowlog } from "./slowlog.ts";
 
 export interface CommandStats {

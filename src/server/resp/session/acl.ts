@@ -13,17 +13,8 @@ import { Access, FULL_ACCESS } from "../../security/access.ts";
 import { mayListen, refusalOf } from "../authorise.ts";
 import { placeIn } from "../databases.ts";
 import type { Session } from "../session.ts";
-import {
-  bulk,
-  bulks,
-  container,
-  deferredSubcommand,
-  integer,
-  mapReply,
-  printable,
-  textOf,
-  unrecognized,
-} from "../values.ts";
+import { container, deferredSubcommand } from "../subcommands.ts";
+import { bulk, bulks, integer, mapReply, printable, textOf, unrecognized } from "../values.ts";
 import { DEFAULT_USER, userOf } from "./client.ts";
 import { commandsByCategory } from "./command.ts";
 

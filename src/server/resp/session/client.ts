@@ -4,8 +4,9 @@ import type { Args } from "../../../data/engine/contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import { noCommand } from "../authorise.ts";
 import type { Session } from "../session.ts";
+import { container } from "../subcommands.ts";
 import { redirectOf, TRACKING_SUBCOMMANDS } from "../tracking/commands.ts";
-import { bulk, container, integer, textOf, unrecognized, word } from "../values.ts";
+import { bulk, integer, textOf, unrecognized, word } from "../values.ts";
 
 export const invalidClientName = new Failure(
   "ERR Client names cannot contain spaces, newlines or special characters.",

@@ -5,8 +5,10 @@ import { compileGlob, refuseGlobs } from "../../../data/engine/arguments/glob.ts
 import type { Args, CommandSpec, KeyFlags } from "../../../data/engine/contract.ts";
 import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import { mayGrow } from "../../../data/engine/limits/bound.ts";
-import { type Command, type CommandCatalog, type CommandManual, keyPositions } from "../session.ts";
-import { bulk, bulks, container, mapReply, textOf } from "../values.ts";
+import type { CommandManual } from "../command-facts.ts";
+import { type Command, type CommandCatalog, keyPositions } from "../session.ts";
+import { container } from "../subcommands.ts";
+import { bulk, bulks, mapReply, textOf } from "../values.ts";
 import { argumentsOf } from "./syntax.ts";
 
 export const COMMAND = container(

@@ -8,7 +8,8 @@ import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import { administer } from "../../security/administer.ts";
 import type { RespStats } from "../options.ts";
 import type { Session } from "../session.ts";
-import { bulk, container, textOf, word } from "../values.ts";
+import { container } from "../subcommands.ts";
+import { bulk, textOf, word } from "../values.ts";
 import { type Parameter, PARAMETERS } from "./parameters.ts";
 import { changeSizeLimit } from "./size-limit.ts";
 

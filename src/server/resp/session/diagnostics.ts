@@ -6,7 +6,8 @@ import { Failure, MapReply, OK, type Reply, Status } from "../../../core/reply.t
 import type { Args } from "../../../data/engine/contract.ts";
 import type { Monitoring } from "../monitoring/monitoring.ts";
 import type { Session, SessionCommand } from "../session.ts";
-import { bulk, container, integer, mapReply, textOf } from "../values.ts";
+import { container } from "../subcommands.ts";
+import { bulk, integer, mapReply, textOf } from "../values.ts";
 
 export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
   container(

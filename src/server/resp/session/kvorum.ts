@@ -18,8 +18,9 @@ import { visibleChannels, visibleStatus } from "../../security/visible.ts";
 import { NO_KEY } from "../authorise.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import type { Session } from "../session.ts";
+import { container } from "../subcommands.ts";
 import { Unconfirmed } from "../unconfirmed.ts";
-import { bulk, container, integer, mapReply, textOf, word } from "../values.ts";
+import { bulk, integer, mapReply, textOf, word } from "../values.ts";
 import { chooseConsistency } from "./call-options.ts";
 import { askUsedBytes } from "./size-limit.ts";
 

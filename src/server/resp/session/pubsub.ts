@@ -10,7 +10,7 @@ import { visibleListeners } from "../../security/channels.ts";
 import { mayListen } from "../authorise.ts";
 import { clusterView } from "../cluster/view.ts";
 import type { OrderedCommand, Session, SessionCommand } from "../session.ts";
-import { container } from "../values.ts";
+import { container } from "../subcommands.ts";
 import type { Output } from "../writer.ts";
 
 const facts = { group: "pubsub", since: "2.0.0", flags: ["pubsub", "noscript", "loading", "stale"] } as const;

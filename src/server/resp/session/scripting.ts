@@ -11,7 +11,8 @@ import { onEach } from "../../../node/requests/calls/on-each.ts";
 import { noCommand, scriptHomeOf } from "../authorise.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import type { ImmediateCommand, Session } from "../session.ts";
-import { bulk, container, printable, type Subcommand, word } from "../values.ts";
+import { container, type Subcommand } from "../subcommands.ts";
+import { bulk, printable, word } from "../values.ts";
 import { firstFailure, onShard } from "./shards.ts";
 
 type Done = (reply: Reply) => void;

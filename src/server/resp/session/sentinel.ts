@@ -6,7 +6,8 @@ import { Failure, NULL_ARRAY, type Reply, Status } from "../../../core/reply.ts"
 import type { ClusterNode } from "../cluster/slot-map.ts";
 import type { Topology } from "../failovers.ts";
 import type { Session } from "../session.ts";
-import { bulk, bulks, container, mapReply, type Subcommand, textOf } from "../values.ts";
+import { container, type Subcommand } from "../subcommands.ts";
+import { bulk, bulks, mapReply, textOf } from "../values.ts";
 
 const NOT_HERE = new Failure("ERR SENTINEL is not available on the cluster port");
 const NO_MASTER = new Failure("NOQUORUM This node does not reach a majority, and names no master");

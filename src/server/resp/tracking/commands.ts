@@ -5,7 +5,8 @@ import { offsetArg, optionName } from "../../../data/engine/arguments/arguments.
 import type { Args } from "../../../data/engine/contract.ts";
 import { quoted, SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import type { Session } from "../session.ts";
-import { bulks, mapReply, type Subcommand, word } from "../values.ts";
+import type { Subcommand } from "../subcommands.ts";
+import { bulks, mapReply, word } from "../values.ts";
 import { isSameUser, Tracker, type TrackingSettings } from "./tracker.ts";
 
 const MODES = ["bcast", "optin", "optout"];

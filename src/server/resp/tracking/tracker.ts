@@ -22,11 +22,11 @@
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args, CommandCall } from "../../../data/engine/contract.ts";
+import { ALL_DATABASES } from "../options.ts";
 import type { Command, Session } from "../session.ts";
 import { bulk, word } from "../values.ts";
 import { Pushes } from "../writer.ts";
 import type { Cache, TrackingTable } from "./table.ts";
-import { ALL_DATABASES } from "../databases.ts";
 import { type DatabaseCall, databaseOfCall } from "../../../data/engine/database-call.ts";
 
 export interface TrackingSettings {
