@@ -53,7 +53,7 @@ import type {
   SetOf,
 } from "./schema/keyspaces.ts";
 import type { Transactional } from "./transactions/scope.ts";
-import type { TransactionOptions } from "./transactions/transact.ts";
+import { type TransactionOptions, transact, TRANSACTION_OPTIONS } from "./transactions/transact.ts";
 
 /** Names that keyspaces cannot have. A `then` member would make the database look like a promise. */
 const RESERVED = ["close", "status", "then"] as const;
@@ -226,7 +226,10 @@ export async function openClient<const K extends Keyspaces = Record<never, never
   const caller = new Caller(driver, options);
   const controls: Controls = { close: () => driver.close(), status: () => driver.status() };
   const transactions: Transactions<K> = {
-    transaction: (body, how) => caller.transact((tx: Transaction<K>) => body(tx), how),
+    transaction: async (body, how = {}) => {
+      checkOptions(how, TRANSACTION_OPTIONS);
+      return transact(caller, (tx: Transaction<K>) => body(tx), how);
+    },
   };
   for (const [name, descriptor] of Object.entries<Descriptor>(keyspaces))
     caller.handles.set(name, handleOf(caller, new Names(keyspaceNameOf(name)), descriptor));

@@ -10,7 +10,7 @@ import type { Bytes } from "../core/encoding/pieces.ts";
 import type { NodeId } from "../core/ids.ts";
 import type { Millis } from "../core/replication/machine.ts";
 import type { Clock, Transport } from "../core/world.ts";
-import type { HostedReplica } from "./replicas/hosted.ts";
+import type { Flushable } from "./replicas/host.ts";
 
 /** No further iteration joins a turn that has lasted this long, since reads and heartbeats wait for its end. */
 const LONG_TURN_MS: Millis = 2;
@@ -21,7 +21,7 @@ export class TurnLoop {
   readonly #clock: Pick<Clock, "now" | "defer">;
   readonly #transport: Pick<Transport, "send">;
   readonly #flush: () => void;
-  #dirty = new Set<HostedReplica>();
+  #dirty = new Set<Flushable>();
   #scheduled = false;
   #isStopping = false;
   #firstWriteAt: Millis = 0;
@@ -44,7 +44,7 @@ export class TurnLoop {
   }
 
   /** The replica has something for the end of the turn. */
-  scheduleReplica(replica: HostedReplica): void {
+  scheduleReplica(replica: Flushable): void {
     this.#dirty.add(replica);
     this.schedule();
   }

@@ -132,23 +132,8 @@ test.each(Object.entries(PARTS))("the parts of %s import only lower parts", (fol
   expect(violations).toEqual([]);
 });
 
-/** Files whose parts refer back to them by type. Every circle of imports passes through one; add no more. */
-const REFERRED_BACK_TO: readonly string[] = [
-  "src/client/calls/caller.ts",
-  "src/client/machine/lane.ts",
-  "src/data/lua/runtime/table.ts",
-  "src/node/replicas/log/ordered-replica.ts",
-  "src/node/replicas/merging/merging-replica.ts",
-  "src/node/replicas/protocols.ts",
-  "src/node/replicas/replica.ts",
-  "src/protocols/log-shipping/shipping-replica.ts",
-  "src/protocols/primary/replica.ts",
-  "src/server/resp/session.ts",
-  "src/sim/application/application.ts",
-];
-
-test("no other files import each other in a circle, types included", () => {
-  const visited = new Set(REFERRED_BACK_TO);
+test("no files import each other in a circle, types included", () => {
+  const visited = new Set<string>();
   const circlesFrom = (file: string, path: readonly string[]): string[][] => {
     if (path.includes(file)) return [path.slice(path.indexOf(file))];
     if (visited.has(file)) return [];

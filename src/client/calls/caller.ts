@@ -11,14 +11,7 @@ import type { CallSpec, Target } from "../machine/call.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";
 import { encodeText } from "../schema/codec.ts";
 import { fenceCheck } from "../transactions/fence.ts";
-import {
-  transact,
-  TRANSACTION_OPTIONS,
-  type TransactionBody,
-  type TransactionOptions,
-} from "../transactions/transact.ts";
 import { abortReason, KEEPS_OUTCOME, onAbort } from "./abort-signal.ts";
-import { checkOptions } from "./check-options.ts";
 import { mergingRepetition, readProblem, writeProblem } from "./merging.ts";
 import { nameText } from "./name-text.ts";
 import type {
@@ -185,12 +178,6 @@ export class Caller {
     );
     if (reply instanceof NullArray) return reply;
     return isSingle ? arrayOf(reply)[1]! : arrayOf(reply).slice(1);
-  }
-
-  /** A transaction over the keyspaces of the database; `Tx` is its `Transaction`. */
-  async transact<Tx, R>(body: TransactionBody<Tx, R>, options: TransactionOptions = {}): Promise<R> {
-    checkOptions(options, TRANSACTION_OPTIONS);
-    return transact(this, body, options);
   }
 
   /** Looks in the newest topology, since the keyspace may have been recreated after it was declared. */

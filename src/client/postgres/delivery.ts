@@ -17,6 +17,7 @@ import type { Reply } from "../../core/reply.ts";
 import * as hashCalls from "../../api/types/hash/calls.ts";
 import * as queueCalls from "../../api/types/queue/calls.ts";
 import type { NewJob } from "../../api/types/queue/calls.ts";
+import { transact } from "../transactions/transact.ts";
 import type { Claim, OutboxTables, Refusals, Row } from "./outbox-tables.ts";
 
 /** A queue of the typed client, such as `db.jobs` or `db.jobs.named("eu")`. */
@@ -50,7 +51,8 @@ export function deliver(
   const inlet = queue[INLET]();
   const { remote } = inlet;
   const mark = remote.names.inside(`outbox:${source}`);
-  return remote.caller.transact<unknown, Delivered>(
+  return transact<unknown, Delivered>(
+    remote.caller,
     async (_tx, scope) => {
       const { batch: last, ...known } = await scope.read(
         new Operation("read", "hgetall", mark, [], fieldsOf),

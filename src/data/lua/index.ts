@@ -6,8 +6,8 @@ export { formatNumber } from "./numbers/text.ts";
 export { call, calling } from "./runtime/callbacks.ts";
 export { first } from "./runtime/calls.ts";
 export { ResumableRun, suspend } from "./runtime/resumable.ts";
-export { run, useGlobals } from "./runtime/run.ts";
-export { allocate, charge, LuaLimit, payForReading, type RunOptions, stepsLeft } from "./runtime/state.ts";
+export { run, useGlobals, type RunOptions } from "./runtime/run.ts";
+export { allocate, charge, LuaLimit, payForReading, stepsLeft } from "./runtime/state.ts";
 export {
   type LuaFunction,
   LuaTable,

@@ -1,15 +1,13 @@
 /** What every replica needs from its node. */
 import type { Bytes } from "../../core/encoding/pieces.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { Committed, LogIndex, Millis } from "../../core/replication/machine.ts";
+import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { GroupMembers } from "../../core/replication/merging.ts";
-import type { OrderedVocabulary } from "../../core/replication/ordered.ts";
 import type { ReplicationChoice } from "../../core/replication/replications.ts";
 import type { Clock, Logger, Random } from "../../core/world.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
 import type { StateStore } from "../../io/storage/state/state-store.ts";
 import type { GossipOptions } from "../../protocols/gossip/gossip.ts";
-import type { HostedReplica } from "./hosted.ts";
 import type { ActiveGroupCounter } from "./hosting/active-groups.ts";
 import type { Applier } from "./hosting/applier.ts";
 import type { LargeWork } from "./hosting/large-work.ts";
@@ -18,9 +16,15 @@ import type { Pulse } from "./hosting/pulse.ts";
 import type { QuarantineGuard } from "./hosting/quarantine-guard.ts";
 import type { BytePace } from "./log/byte-pace.ts";
 import type { Elections } from "./log/elections.ts";
-import type { AdminOutcome, OrderedReplica, ViewReport } from "./log/ordered-replica.ts";
-import type { MergingReplica } from "./merging/merging-replica.ts";
-import type { Replica } from "./replica.ts";
+
+export interface Flushable {
+  flushTurn(): void;
+}
+
+interface GroupInEra {
+  readonly group: GroupId;
+  readonly era: number;
+}
 
 export interface ReplicaHost {
   readonly self: NodeId;
@@ -55,46 +59,24 @@ export interface ReplicaHost {
   frameStart(group: GroupId, era?: number): Uint8Array;
   send(to: NodeId, frame: Bytes): void;
   /** The replica has work for the end of this turn: `flushTurn` will be called. */
-  schedule(replica: HostedReplica): void;
-  onLeaderChange(replica: OrderedReplica): void;
+  schedule(replica: Flushable): void;
   /** The protocol generation of the replica that is given this host. Default 0. */
   readonly era?: number;
   /** Called when the replica reaches a seal. If false, it has to stop before the seal. */
-  mayPassSeal(replica: OrderedReplica, step: number): boolean;
+  mayPassSeal(replica: GroupInEra, step: number): boolean;
   /** For protocols under views: the time until which this node may answer clients of the group. */
   leaseUntil(group: GroupId): Millis;
   /** When the machine last woke from a suspension. Earlier times are longer ago than they seem. */
   resumedAt(): Millis;
   /** Calls back once the replicas here know all views made so far; with false if the system group cannot tell. */
   readViews(done: (areCurrent: boolean) => void): void;
-  /** Tells the system group that the members of the current view, or a learner, have caught up. */
-  onViewReport(replica: OrderedReplica, report: ViewReport): void;
-  /** Asks for a view in which `to` leads. `done` receives the outcome. */
-  handOver(replica: OrderedReplica, to: NodeId, done: (outcome: AdminOutcome) => void): void;
-  /** The replica can serve requests that found no place before. */
-  onReady(replica: Replica): void;
-  /** A merging replica has handed over all its data, and is no longer needed here. */
-  onRetired(replica: MergingReplica): void;
-  /** Writes the command that removes a merging replica's expired keys. */
-  expire(replica: MergingReplica, done: () => void): void;
+  /** A replica can serve requests that found no place before. */
+  onReady(): void;
   /** Tells the system group that the next acceptors of this epoch have every key. */
   onMoved(group: GroupId, epoch: number): void;
-  onFailed(replica: HostedReplica, error: Error): void;
-  /**
-   * The replica discards writes that may have been acknowledged but that the group lacks: these, and perhaps
-   * earlier ones. `applied`: its state includes them, so it has to be rebuilt.
-   */
-  onDiverged(
-    replica: OrderedReplica,
-    entries: readonly Committed<OrderedVocabulary>[],
-    applied: boolean,
-  ): void;
-  /** `peer` lacks what it had acknowledged of this group. */
-  onForgotten(replica: OrderedReplica, peer: NodeId, index: LogIndex): void;
+  onFailed(group: GroupId, error: Error): void;
   /** A command is about to be applied. */
-  readonly onApply?: (replica: OrderedReplica, index: LogIndex, command: Uint8Array) => void;
-  /** The machine of an ordered protocol has taken a step. */
-  readonly onStep?: (replica: OrderedReplica) => void;
+  readonly onApply?: (replica: GroupInEra, index: LogIndex, command: Uint8Array) => void;
   /** The proposer's clock, in whole milliseconds. */
   proposalTime(): number;
   /** See `ClusterClock.wallOf`. */

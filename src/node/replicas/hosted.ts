@@ -21,9 +21,9 @@ import type { Request } from "./request.ts";
 export type Place = "here" | "leader" | "holder" | "nowhere";
 
 /** A replica runs until it fails or is closed. Either is final, and fails the requests that wait in it. */
-export abstract class HostedReplica {
+export abstract class HostedReplica<Host extends ReplicaHost = ReplicaHost> {
   readonly group: GroupId;
-  readonly host: ReplicaHost;
+  readonly host: Host;
   readonly records: ShardRecords;
   #failure: Error | null = null;
   #isClosed = false;
@@ -31,7 +31,7 @@ export abstract class HostedReplica {
   #isWithdrawn = false;
   #isMuted = false;
 
-  constructor(group: GroupId, host: ReplicaHost, records: ShardRecords) {
+  constructor(group: GroupId, host: Host, records: ShardRecords) {
     this.group = group;
     this.host = host;
     this.records = records;
@@ -104,6 +104,11 @@ export abstract class HostedReplica {
     return this.#failure !== null || this.#isClosed;
   }
 
+  /** Whether the state is open, and the replica has not stopped. */
+  get isRunning(): boolean {
+    return !this.isStopped;
+  }
+
   /** Stops without notifying the group. */
   close(error: ErrorCode): void {
     if (this.#isClosed) return;
@@ -116,7 +121,7 @@ export abstract class HostedReplica {
     if (this.isStopped) return;
     this.#failure = error;
     this.stop(error instanceof InvariantError ? "internal" : "storage-failed");
-    this.host.onFailed(this, error);
+    this.host.onFailed(this.group, error);
   }
 
   /** Runs work that may meet a broken invariant or an unreadable disk. Either fails only this replica. */

@@ -7,8 +7,10 @@ import { CodecError } from "../../core/bytes.ts";
 import { orNull } from "../../core/caught.ts";
 import type { Replication } from "../../core/replication/replications.ts";
 import { quorumCodec } from "../../protocols/quorum/index.ts";
-import type { ReplicaHost, Opening } from "./host.ts";
+import type { Opening } from "./host.ts";
 import { openActive, openChain, openPrimary, openRaft } from "./log/open-ordered.ts";
+import type { OrderedHost } from "./log/ordered-replica.ts";
+import type { MergingHost } from "./merging/merging-replica.ts";
 import { openMerging } from "./merging/open-merging.ts";
 import { PaxosReplica } from "./per-key/paxos-replica.ts";
 import {
@@ -26,7 +28,7 @@ import type { Replica } from "./replica.ts";
 export interface Protocol {
   readonly format: RecordFormat;
   /** Returns a replica that is not started yet. */
-  open(host: ReplicaHost, opening: Opening): Replica;
+  open(host: OrderedHost & MergingHost, opening: Opening): Replica;
 }
 
 export const PROTOCOLS: Readonly<Record<Replication, Protocol>> = {

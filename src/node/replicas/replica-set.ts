@@ -15,9 +15,9 @@ import type { StateStore } from "../../io/storage/state/state-store.ts";
 import { allowsRegion } from "../catalog/planner/rules.ts";
 import { everyHolder, quorumSetsOf } from "../catalog/quorums.ts";
 import type { Catalog, CatalogGroup, CatalogKeyspace } from "../catalog/state.ts";
-import type { ReplicaHost, Opening } from "./host.ts";
-import type { OrderedReplica } from "./log/ordered-replica.ts";
-import type { MergingReplica } from "./merging/merging-replica.ts";
+import type { Opening } from "./host.ts";
+import type { OrderedReplica, OrderedHost } from "./log/ordered-replica.ts";
+import type { MergingReplica, MergingHost } from "./merging/merging-replica.ts";
 import { invitesStandIn, type Protocol, PROTOCOLS } from "./protocols.ts";
 import type { RecoveredLog } from "./recovered-log.ts";
 import type { Replica } from "./replica.ts";
@@ -33,7 +33,7 @@ const OPENED_AT_ONCE = 50;
 /** Per group: enough for the first messages of its founders. */
 const MAX_EARLY_MESSAGES = 32;
 
-export interface ReplicaSetHost extends ReplicaHost {
+export interface ReplicaSetHost extends OrderedHost, MergingHost {
   /** Called before the replica starts. */
   onOpened(replica: Replica): void;
   /** The replica was deleted here; its counters remain part of the totals. */

@@ -1,4 +1,4 @@
-/** The kinds of replica on a node, and the interface that they need from the node. */
+/** The kinds of replica on a node. */
 import type { OrderedReplica } from "./log/ordered-replica.ts";
 import type { MergingReplica } from "./merging/merging-replica.ts";
 import type { PaxosReplica } from "./per-key/paxos-replica.ts";

@@ -3,8 +3,13 @@
  * arrive meanwhile share the next one.
  */
 import type { NodeId, RequestId, WriteId } from "../../core/ids.ts";
-import type { MessageOf } from "./messages.ts";
-import type { ShippingReplica } from "./shipping-replica.ts";
+import type { Outlet } from "../ordered/outbox.ts";
+import type { MessageOf, ShippingVocabulary } from "./messages.ts";
+
+interface Asker {
+  readonly term: number;
+  readonly out: Outlet<ShippingVocabulary>;
+}
 
 interface Asked {
   readonly question: number;
@@ -52,7 +57,7 @@ export class Questions {
   }
 
   /** Sends a question, unless one is in flight. */
-  ask(r: ShippingReplica, of: NodeId): void {
+  ask(r: Asker, of: NodeId): void {
     if (this.#asked !== null || this.#waiting.length === 0) return;
     if (this.#incarnationWrite === null) {
       this.life++;
@@ -64,7 +69,7 @@ export class Questions {
   }
 
   /** Resends the unanswered question. */
-  repeat(r: ShippingReplica, of: NodeId): void {
+  repeat(r: Asker, of: NodeId): void {
     if (this.#asked === null) return;
     const { term } = r;
     const message = { type: "question", term, life: this.life, question: this.#asked.question } as const;

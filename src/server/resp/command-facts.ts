@@ -2,7 +2,6 @@
 import { binaryString } from "../../core/bytes.ts";
 import type { Databases } from "../../core/keys/databases.ts";
 import type { Args, CommandSpec, KeyFlags, SubcommandFacts } from "../../data/engine/contract.ts";
-import type { Command } from "./session.ts";
 
 /** A command's description in COMMAND, COMMAND DOCS and HELP. */
 export interface CommandManual {
@@ -40,8 +39,16 @@ export interface DataCommand {
   readonly keysIn?: Databases;
 }
 
+interface SessionCommandFacts extends SessionCommandBase {
+  readonly kind: "immediate" | "ordered" | "login" | "subscription" | "transaction";
+  /** See `OrderedCommand`. */
+  readonly key?: number;
+}
+
+export type CommandFacts = SessionCommandFacts | DataCommand;
+
 /** The name that Redis shows for clients and in statistics, including any subcommand (`client|list`). */
-export function fullName(command: Command, args: Args): string {
+export function fullName(command: CommandFacts, args: Args): string {
   if (command.subcommands === undefined || args[0] === undefined) return command.name;
   const subcommand = binaryString(args[0].subarray(0, MAX_SUBCOMMAND_LENGTH)).toLowerCase();
   return command.subcommands.has(subcommand) ? `${command.name}|${subcommand}` : command.name;

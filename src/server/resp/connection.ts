@@ -38,14 +38,8 @@ import {
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
 import { ProtocolError, RequestParser } from "./parser.ts";
-import type {
-  Command,
-  LoginCommand,
-  ReplyMode,
-  ServerContext,
-  Session,
-  SubscriptionCommand,
-} from "./session.ts";
+import type { Recipient } from "./recipient.ts";
+import type { Command, LoginCommand, ReplyMode, ServerContext, SubscriptionCommand } from "./session.ts";
 import { deferredSubcommand } from "./subcommands.ts";
 import { notForSubscribers, Subscriber } from "./subscriber.ts";
 import { Answer, LaterSlot, Marker } from "./slots.ts";
@@ -756,7 +750,7 @@ export class RespConnection implements MultiClient {
     this.#limitPushes();
   }
 
-  pushAfterReads(message: Pushes, target: Session): void {
+  pushAfterReads(message: Pushes, target: Recipient): void {
     if (this.#closed) return;
     const bytes = replyBytes(message);
     const slot =

@@ -12,7 +12,7 @@ import { HOME_KEY } from "../../data/engine/state/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { clusterNodes } from "./cluster/nodes.ts";
 import type { ClusterNode } from "./cluster/slot-map.ts";
-import type { Session } from "./session.ts";
+import type { Recipient } from "./recipient.ts";
 import { bulk, bulks } from "./values.ts";
 import { Pushes } from "./writer.ts";
 
@@ -34,7 +34,7 @@ export const areSentinelEvents = (names: Args): boolean =>
   names.every((name) => name.length < 32 && EVENTS.has(binaryString(name)));
 
 /** How many of the client's subscriptions are to Sentinel's events. */
-export function sentinelSubscriptions({ subscriber }: Session): number {
+export function sentinelSubscriptions({ subscriber }: Recipient): number {
   let count = 0;
   if (subscriber.count === 0) return count;
   for (const name of EVENTS)
@@ -69,7 +69,7 @@ export class Failovers {
   }
 
   /** To be called periodically with the clients of the ordinary port. */
-  follow(clients: Iterable<Session>): void {
+  follow(clients: Iterable<Recipient>): void {
     const listeners = [...clients].filter((client) => sentinelSubscriptions(client) > 0);
     // Nobody listens, so a failure now must not be announced to those who come later.
     if (listeners.length === 0) return this.#masters.clear();
@@ -100,7 +100,7 @@ function reachesMajority(node: KvorumNode, group: GroupId): boolean {
 }
 
 /** Bypasses the cluster's channels: each node reports its own view, and `PSUBSCRIBE *` must not hear it. */
-function announce(listeners: readonly Session[], channel: string, message: string): void {
+function announce(listeners: readonly Recipient[], channel: string, message: string): void {
   const patterns = [...EVENTS].filter((pattern) => compileGlob(pattern)(channel));
   const event = bulks([channel, message]);
   for (const client of listeners) {

@@ -25,11 +25,12 @@ import {
   dataCall,
 } from "./session.ts";
 import type { Slot } from "./slots.ts";
+import type { Dismissible } from "./stranded.ts";
 import type { Transaction, WatchedKeys } from "./transaction.ts";
 import { type RespVersion } from "./writer.ts";
 
 /** The connection, as its operations see it. */
-export interface OperationClient extends Session {
+export interface OperationClient extends Session, Dismissible {
   readonly server: OperationServer;
   readonly blocked: Blocked;
   readonly order: Pick<CommandOrder, "behindBarrier">;
@@ -45,8 +46,6 @@ export interface OperationClient extends Session {
   answer(operation: RunningCommand, reply: Reply): void;
   /** Neither this operation nor any behind it is answered, and none of these starts. */
   cutOffAt(operation: RunningCommand): void;
-  /** Disconnects once all that has started is answered, so that a client that resends the rest repeats no write. */
-  dismiss(reason: string): void;
 }
 
 interface OperationServer extends ServerContext {

@@ -1,6 +1,6 @@
 /** CLIENT PAUSE: holds back the commands of this node's Redis clients for a while. */
 import { performance } from "node:perf_hooks";
-import type { Command } from "./session.ts";
+import type { CommandFacts } from "./command-facts.ts";
 
 export type PauseMode = "write" | "all";
 
@@ -10,7 +10,7 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 const WRITING =
   /^(s?publish|wait|waitaof|flush(all|db)|swapdb|lock\.keep|script\|(load|flush)|function\|(load|delete|flush|restore))$/;
 
-export const mayWrite = (command: Command): boolean =>
+export const mayWrite = (command: CommandFacts): boolean =>
   command.kind === "data"
     ? command.spec.access === "write"
     : command.flags.includes("write") || WRITING.test(command.name);

@@ -10,15 +10,14 @@ import type { Logger } from "../../core/world.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
-import type { Access } from "../security/access.ts";
 import type { Principal, Security } from "../security/security.ts";
 import type { SessionCommandBase, DataCommand } from "./command-facts.ts";
 import type { KeptLocks } from "./kept-locks.ts";
 import type { RespOptions, RespStats, Traffic, EndpointInfo } from "./options.ts";
+import type { Recipient } from "./recipient.ts";
 import type { Shared } from "./shared.ts";
-import type { Subscriber } from "./subscriber.ts";
 import type { Tracker } from "./tracking/tracker.ts";
-import type { Output, Pushes, RespVersion } from "./writer.ts";
+import type { Output } from "./writer.ts";
 
 /**
  * Whether replies are sent: `skip-next` after CLIENT REPLY SKIP is read, `skip` for the following command.
@@ -26,7 +25,7 @@ import type { Output, Pushes, RespVersion } from "./writer.ts";
 export type ReplyMode = "on" | "off" | "skip-next" | "skip";
 
 /** One client, as session commands see it. */
-export interface Session {
+export interface Session extends Recipient {
   /** Never reused while the server lives. */
   readonly id: number;
   readonly server: ServerContext;
@@ -35,21 +34,15 @@ export interface Session {
   readonly local: string;
   /** The client's address without the port. */
   readonly address: string;
-  /** What the client may do now; null: it has to log in first. */
-  readonly access: Access | null;
   /** Wall-clock milliseconds since 1970. */
   readonly connectedAt: number;
   readonly lastActiveAt: number;
-  /** Whether the client has sent QUIT or closed its end. */
-  readonly isLeaving: boolean;
   /** Whether a blocking command or CLIENT PAUSE holds it up. */
   readonly isBlocked: boolean;
   readonly lastCommand: string;
   /** Commands queued by MULTI; -1 outside of a transaction. */
   readonly queued: number;
   readonly watching: number;
-  /** The client's subscriptions. */
-  readonly subscriber: Subscriber;
   /** Bytes of requests that are not answered yet, and of replies that are not sent yet. */
   readonly inputBytes: number;
   readonly outputBytes: number;
@@ -57,7 +50,6 @@ export interface Session {
   name: string;
   libraryName: string;
   libraryVersion: string;
-  version: RespVersion;
   /** For the commands that are read from now on. */
   database: number;
   consistency: Consistency;
@@ -85,21 +77,12 @@ export interface Session {
 
   /** Commands from now on start when all earlier ones are answered. */
   awaitEarlierCommands(): void;
-  /**
-   * Sends a subscription message after the pending replies. A client that falls too far behind is
-   * disconnected.
-   */
-  hear(message: Output): void;
-  /** Sends the message to `target` after the replies of all of this client's reads that have started. */
-  pushAfterReads(message: Pushes, target: Session): void;
   /** RESET: clears login, transaction, watches, database, name, protocol, guarantees and redirects. */
   reset(): void;
   /** Sends what is owed, this command's reply included, and disconnects. Later commands are ignored. */
   closeAfterReply(): void;
   readonly keptLocks: KeptLocks;
   readonly blocked: { readonly waits: boolean; unblock(reply: Reply): boolean };
-  /** Disconnects at once. */
-  kill(reason: string): void;
   /** Sends all pending replies, including this command's, then switches to the protocol of `src/api/wire`. */
   attach(): void;
 }

@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import type { OperationClient, RunningCommand } from "./operations.ts";
+import type { KeptLocks } from "./kept-locks.ts";
 
 /** In sweeps, of which there is one a second. Connections that were merely reset are back sooner. */
 const GRACE_SWEEPS = 2;
@@ -33,19 +33,25 @@ export function closeLingering(socket: Socket): void {
   socket.end(() => setTimeout(() => socket.destroy(), LINGER_MS).unref());
 }
 
+export interface Dismissible {
+  readonly keptLocks: KeptLocks;
+  /** Disconnects once all that has started is answered, so that a client that resends the rest repeats no write. */
+  dismiss(reason: string): void;
+}
+
 export class StrandedClients {
   readonly #node: Pick<KvorumNode, "isCutOff">;
   /** For how many sweeps the node has been cut off. */
   #sweeps = 0;
   /** The sweep of each client's first refusal since it was last served. */
-  readonly #refused = new Map<OperationClient, number>();
-  #served = new WeakMap<OperationClient, number>();
+  readonly #refused = new Map<Dismissible, number>();
+  #served = new WeakMap<Dismissible, number>();
 
   constructor(node: Pick<KvorumNode, "isCutOff">) {
     this.#node = node;
   }
 
-  onAnswer(operation: RunningCommand, reply: Reply): void {
+  onAnswer(operation: { readonly connection: Dismissible; calls(): readonly unknown[] }, reply: Reply): void {
     if (this.#sweeps === 0) return;
     const client = operation.connection;
     if (reply instanceof Failure) {

@@ -3,7 +3,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { ChannelListener, Channels } from "../../node/api.ts";
 import { shardChannel, shardChannelName } from "../../data/commands/shard-channels.ts";
-import type { Command } from "./session.ts";
+import type { CommandFacts } from "./command-facts.ts";
 import { bulk } from "./values.ts";
 import { Pushes } from "./writer.ts";
 
@@ -194,7 +194,7 @@ function inTurns<T>(items: readonly T[], use: (item: T) => void, done: () => voi
 const ALLOWED: ReadonlySet<string> = new Set(["ping", "quit", "reset"]);
 
 /** In RESP2 a reply could not be told from a message. Null: the command may be run. */
-export const notForSubscribers = (command: Command): Failure | null =>
+export const notForSubscribers = (command: CommandFacts): Failure | null =>
   command.kind === "subscription" || ALLOWED.has(command.name)
     ? null
     : new Failure(

@@ -1,7 +1,6 @@
 /** Small helpers to read arguments and to make replies. */
 import { binaryString } from "../../core/bytes.ts";
 import { Failure, MapReply, type Reply } from "../../core/reply.ts";
-import { HELP } from "../../data/engine/subcommands.ts";
 
 /** A bulk string. */
 export const bulk = (text: string): Uint8Array => Buffer.from(text, "utf8");

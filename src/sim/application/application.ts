@@ -7,7 +7,6 @@ import type { Millis } from "../../core/replication/machine.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 import { type ClientNetworkFaults, NO_CLIENT_FAULTS } from "../typed/client-network.ts";
-import type { Incarnation } from "./incarnation.ts";
 
 export interface ApplicationFailure {
   /** What went wrong, such as `The process "a" threw`. */
@@ -15,6 +14,13 @@ export interface ApplicationFailure {
   readonly cause?: unknown;
   /** Since the application began. */
   readonly at: Millis;
+}
+
+interface LiveProcess {
+  readonly name: string;
+  readonly openCalls: number;
+  readonly transport: { setFaults(faults: ClientNetworkFaults): void };
+  kill(): void;
 }
 
 /** Beyond this many turns in one instant, the code is taken to loop without ever waiting. */
@@ -27,7 +33,7 @@ export class Application {
   readonly cluster: SimulatedCluster;
   readonly random: SimulatedRandom;
   /** Those that are alive. */
-  readonly incarnations = new Set<Incarnation>();
+  readonly incarnations = new Set<LiveProcess>();
   /** Called after each turn, when no promise is left that could go on. */
   readonly afterTurn = new Set<() => void>();
   readonly #began: Millis;

@@ -1,7 +1,7 @@
 /** A run in pieces. Other runs may take place between two of its pieces. */
 import { CallStack, Interruption, Yield } from "./routines.ts";
-import { close, open } from "./run.ts";
-import { type RunOptions, type State, vm } from "./state.ts";
+import { close, open, type RunOptions } from "./run.ts";
+import { type State, vm } from "./state.ts";
 import type { Results, Routine } from "./table.ts";
 
 export interface Pieces {

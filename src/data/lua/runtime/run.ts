@@ -1,6 +1,10 @@
 /** Begins and ends a run. */
-import { STACK_WORDS, ROOT, type RunOptions, vm } from "./state.ts";
+import { STACK_WORDS, ROOT, vm, type RunSettings } from "./state.ts";
 import type { LuaTable } from "./table.ts";
+
+export interface RunOptions extends RunSettings {
+  readonly globals: LuaTable;
+}
 
 /** Well below the longest string and the largest Map of V8, so that its own bounds are never reached. */
 const MAX_MEMORY_BYTES = 384 * 2 ** 20;

@@ -1,8 +1,7 @@
 /**
- * State of the current run: budget, stack and errors. Only one run, or one piece of a resumable run, takes
+ * State of the current run: budget and stack. Only one run, or one piece of a resumable run, takes
  * place at a time.
  */
-import type { LuaTable } from "./table.ts";
 
 /** How an error message names a value, as in "local 'x'". */
 export interface Origin {
@@ -46,8 +45,7 @@ const DEFERRED_BYTES = 80;
 
 export const ROOT: Frame = { parent: undefined, words: 0, sites: [], at: 0 };
 
-export interface RunOptions {
-  readonly globals: LuaTable;
+export interface RunSettings {
   readonly steps: number;
   /** All allocations of the run count, including garbage. */
   readonly memoryBytes: number;
@@ -59,8 +57,9 @@ export interface RunOptions {
 }
 
 export interface State {
-  options: RunOptions | undefined;
-  globals: LuaTable | undefined;
+  options: RunSettings | undefined;
+  /** A table, which only compiled code reads. */
+  globals: object | undefined;
   isResumable: boolean;
   /** What the current piece may still take. */
   steps: number;

@@ -164,13 +164,13 @@ export function openReplicas(parts: Parts): ReplicaSet {
       else requests.internalWrite(replica, { group: replica.group, operation, quorum: 1 }, done);
     },
     ...observation(parts),
-    onFailed: (replica, error) => {
-      logger.error({ group: replica.group, problem: error.message }, "a replica stopped itself");
+    onFailed: (group, error) => {
+      logger.error({ group, problem: error.message }, "a replica stopped itself");
       above.onFailed();
       // The replica cannot decode what it stored. If that is a bug and not damage, the other replicas stop
       // too, and no data is discarded.
       if (!(error instanceof CodecError)) return;
-      const problem = `${table().titleOf(replica.group)}: ${error.message}`;
+      const problem = `${table().titleOf(group)}: ${error.message}`;
       parts.foundWrong(new DiskError("corrupt", "state", problem));
     },
     onDiverged: (replica, entries, applied) => onDiverged(parts, replicas, replica, entries, applied),

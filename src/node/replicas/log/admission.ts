@@ -14,7 +14,7 @@ import type { AttemptId, Claim, Step } from "../../../data/engine/transactions/t
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { ReplicaHost } from "../host.ts";
 import type { Request } from "../request.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 
 /** No attempt waits longer for a key, or for a key that has been held this long. */
 const MAX_WAIT_MS = 3000;
@@ -40,7 +40,7 @@ export function hasWaitedEnough({ deadline }: Request, since: Millis, host: Repl
  * Ends an attempt that has met a held key. Unless the holder is stuck, the refusal names the leader, where a caller
  * without a timeout of its own then tries again: a transaction that is only slow causes no error.
  */
-export function refuseHeld(replica: OrderedReplica, request: Request, key: string, holder?: AttemptId): void {
+export function refuseHeld(replica: OrderedBase, request: Request, key: string, holder?: AttemptId): void {
   const part = holder === undefined ? undefined : replica.applier.prepared.get(holder);
   const isStuck = part !== undefined && replica.stuckParts.has(part);
   request.fail("contended", heldSentence(key), isStuck ? null : replica.leader);
@@ -68,7 +68,7 @@ export const stepOf = (operation: Operation): Step | undefined =>
   operation.kind === "transaction" ? operation.step : undefined;
 
 export class Admission {
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   readonly #unapplied: () => readonly Operation[];
   readonly #order: (request: Request) => void;
   #held = new Holds<AttemptId>();
@@ -89,7 +89,7 @@ export class Admission {
    * admitted write on to the log.
    */
   constructor(
-    replica: OrderedReplica,
+    replica: OrderedBase,
     unapplied: () => readonly Operation[],
     order: (request: Request) => void,
   ) {

@@ -6,7 +6,7 @@ import type { Reply } from "../../../core/reply.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import type { Applier, Run } from "../hosting/applier.ts";
 import { forOneTurn, prepareNext } from "../hosting/one-turn.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 import type { Proposals } from "./proposals.ts";
 import { sealOf } from "./seal.ts";
 
@@ -26,7 +26,7 @@ export interface Backlog {
 
 export class ApplyQueue {
   slowEntry: Backlog["slowEntry"] = null;
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   readonly #applier: Applier;
   readonly #records: ShardRecords;
   readonly #proposals: Proposals;
@@ -45,7 +45,7 @@ export class ApplyQueue {
   /** The callback waiting for the applied index to be exactly `index`. */
   #awaited: { readonly index: LogIndex; readonly reached: (exactly: boolean) => void } | null = null;
 
-  constructor(replica: OrderedReplica, proposals: Proposals, onApplied: OnApplied) {
+  constructor(replica: OrderedBase, proposals: Proposals, onApplied: OnApplied) {
     this.#replica = replica;
     this.#applier = replica.applier;
     this.#records = replica.records;

@@ -5,7 +5,7 @@
 import type { RangeRequest } from "../../../core/records.ts";
 import { prepareNext } from "../hosting/one-turn.ts";
 import type { Request } from "../request.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 
 /** Scans of one replica at a time. */
 const MAX_SCANS = 2;
@@ -16,13 +16,13 @@ interface Count {
 }
 
 export class CountingReads {
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   /** By space, in order. The first `MAX_SCANS` are running. */
   readonly #counts = new Map<string, Count>();
   /** A read waits only once, since its index may be evicted before it runs again. */
   readonly #waited = new WeakSet<Request>();
 
-  constructor(replica: OrderedReplica) {
+  constructor(replica: OrderedBase) {
     this.#replica = replica;
   }
 

@@ -1,9 +1,9 @@
 /** The status of an ordered replica. */
 import type { ReplicaDescription } from "../../../core/replication/replica-description.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 
 /** Describes an ordered replica for the node's status. */
-export function describeReplica(replica: OrderedReplica): ReplicaDescription {
+export function describeReplica(replica: OrderedBase): ReplicaDescription {
   const { machine } = replica;
   const { voters, outgoing, learners } = machine.configuration;
   const readers = replica.isLeader ? [...machine.readersLag()] : [];

@@ -16,7 +16,7 @@ import type { Place } from "../hosted.ts";
 import type { Request } from "../request.ts";
 import { stepOf } from "./admission.ts";
 import type { LeaseGate } from "./lease-gate.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 import type { Proposals } from "./proposals.ts";
 
 /** Transactions tend to come in bursts, so writes keep going to the leader for this long after one. */
@@ -28,14 +28,14 @@ const MAX_RESULT_BYTES = 256 << 10;
 export class FrontEnd {
   /** False: the replica is moving to another node, and about to lose its lease. */
   isWanted = true;
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   readonly #proposals: Proposals;
   readonly #gate: LeaseGate;
   #heldAt: Millis = -Infinity;
   #wasCurrent = false;
   #isAwaited = false;
 
-  constructor(replica: OrderedReplica, proposals: Proposals, gate: LeaseGate) {
+  constructor(replica: OrderedBase, proposals: Proposals, gate: LeaseGate) {
     this.#replica = replica;
     this.#proposals = proposals;
     this.#gate = gate;
@@ -100,7 +100,7 @@ export class FrontEnd {
     if (!isNews) return;
     this.#isAwaited = false;
     // Deferred, so that all refused writes are queued first.
-    host.clock.defer(() => host.onReady(this.#replica));
+    host.clock.defer(() => host.onReady());
   }
 }
 

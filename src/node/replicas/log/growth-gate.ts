@@ -8,7 +8,7 @@ import { type Bound, mayGrow } from "../../../data/engine/limits/bound.ts";
 import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
 import type { Request } from "../request.ts";
 import { stepOf } from "./admission.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 
 /** What an argument may add to the size besides its bytes. */
 const ARGUMENT_BYTES = 32;
@@ -34,7 +34,7 @@ const isUpkeep = (operation: Operation): boolean =>
       operation.calls.length + operation.watched.length === 0;
 
 export class GrowthGate {
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   readonly #pass: (request: Request) => void;
   /** Each with the number of polls that had begun before it came. */
   readonly #waiting: (readonly [request: Request, polls: number])[] = [];
@@ -48,7 +48,7 @@ export class GrowthGate {
   #lowestExcess = Infinity;
   #limit = 0;
 
-  constructor(replica: OrderedReplica, pass: (request: Request) => void) {
+  constructor(replica: OrderedBase, pass: (request: Request) => void) {
     this.#replica = replica;
     this.#pass = pass;
   }

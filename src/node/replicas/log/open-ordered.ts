@@ -21,9 +21,9 @@ import { DEFAULT_RAFT_OPTIONS } from "../../../protocols/raft/options.ts";
 import { Raft } from "../../../protocols/raft/raft.ts";
 import { bootstrap, recover } from "../../../protocols/raft/recovery.ts";
 import { shippedLogFrom } from "../era.ts";
-import type { ReplicaHost, Opening } from "../host.ts";
+import type { Opening } from "../host.ts";
 import type { ShippingRecordCodec } from "../record-formats.ts";
-import { OrderedReplica } from "./ordered-replica.ts";
+import { OrderedReplica, type OrderedHost } from "./ordered-replica.ts";
 import { PeerSnapshots } from "./peer-snapshots.ts";
 
 /**
@@ -45,7 +45,7 @@ const FIRST_ELECTION_MS = 150;
 /** After these, the others are probably down, and the election timeout takes over. */
 const FIRST_ELECTION_ATTEMPTS = 10;
 
-export function openRaft(host: ReplicaHost, opening: Opening): OrderedReplica {
+export function openRaft(host: OrderedHost, opening: Opening): OrderedReplica {
   const { group, records, recovered, founders, base, shard } = opening;
   const founding = founders.length > 0 ? bootstrap(configuration(founders), base) : [];
   const log = recovered?.map((bytes) => raftCodec.decodeRecord(bytes)) ?? founding;
@@ -81,18 +81,18 @@ function campaignFirst(replica: OrderedReplica, attempts: number): void {
   });
 }
 
-export function openPrimary(host: ReplicaHost, opening: Opening): OrderedReplica {
+export function openPrimary(host: OrderedHost, opening: Opening): OrderedReplica {
   const { ack = DEFAULT_PRIMARY_OPTIONS.ack } = opening.shard!.keyspace;
   const options = { ...DEFAULT_PRIMARY_OPTIONS, commitDelay: COMMIT_DELAY_MS, ack, id: host.self };
   return openOrdered(host, opening, hostedPrimary(new Primary(options, shippedLogOf(primaryCodec, opening))));
 }
 
-export function openChain(host: ReplicaHost, opening: Opening): OrderedReplica {
+export function openChain(host: OrderedHost, opening: Opening): OrderedReplica {
   const options = { ...DEFAULT_SHIPPING_OPTIONS, id: host.self };
   return openOrdered(host, opening, hostedChain(new Chain(options, shippedLogOf(chainCodec, opening))));
 }
 
-export function openActive(host: ReplicaHost, opening: Opening): OrderedReplica {
+export function openActive(host: OrderedHost, opening: Opening): OrderedReplica {
   const { answer, order } = opening.shard!.keyspace;
   const options = { ...DEFAULT_SHIPPING_OPTIONS, id: host.self, answer: answer!, order: order! };
   return openOrdered(host, opening, hostedActive(options, shippedLogOf(activeCodec, opening)));
@@ -103,7 +103,7 @@ function shippedLogOf(codec: ShippingRecordCodec, { records, recovered, base }: 
   return recoverShippedLog(log, records.appliedIndex);
 }
 
-function openOrdered(host: ReplicaHost, opening: Opening, protocol: OrderedProtocol): OrderedReplica {
+function openOrdered(host: OrderedHost, opening: Opening, protocol: OrderedProtocol): OrderedReplica {
   const { group, state, records } = opening;
   const snapshots = new PeerSnapshots(
     group,

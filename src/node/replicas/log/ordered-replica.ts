@@ -12,31 +12,24 @@ import { InvariantError } from "../../../core/assert.ts";
 import type { ErrorCode } from "../../../core/errors.ts";
 import type { GroupId, NodeId, RequestId, WriteId } from "../../../core/ids.ts";
 import { DIRECT } from "../../../core/placement/leader-seat.ts";
-import type { Effect, Input, LogIndex, Millis } from "../../../core/replication/machine.ts";
+import type { Effect, Input, LogIndex, Millis, Committed } from "../../../core/replication/machine.ts";
 import type { GroupMembers } from "../../../core/replication/merging.ts";
-import type {
-  GroupRequest,
-  Members,
-  OrderedMachine,
-  OrderedProtocol,
-  OrderedVocabulary,
-} from "../../../core/replication/ordered.ts";
+import type { GroupRequest, OrderedProtocol, OrderedVocabulary } from "../../../core/replication/ordered.ts";
 import type { ReplicaDescription } from "../../../core/replication/replica-description.ts";
 import { changesCommand } from "../../../data/shard/changes.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import { epochOf } from "../../../protocols/log-shipping/terms.ts";
 import type { ReplicaHost } from "../host.ts";
-import { type Place, HostedReplica } from "../hosted.ts";
+import type { Place } from "../hosted.ts";
 import type { Applier } from "../hosting/applier.ts";
 import { MachineIo } from "../hosting/machine-io.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { Request } from "../request.ts";
 import { ApplyQueue, type Backlog } from "./apply-queue.ts";
-import type { Prepared } from "../../../data/engine/transactions/open-transactions.ts";
-import { Demand } from "./demand.ts";
 import { describeReplica } from "./description.ts";
 import { Drain } from "./drain.ts";
 import { LeaseGate } from "./lease-gate.ts";
+import { OrderedBase } from "./ordered-base.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
 import { Proposals } from "./proposals.ts";
 import { asksGroup, hasLostMajority, placeOfRead, whyCutOff } from "./read-routing.ts";
@@ -57,15 +50,29 @@ const asksForChanges = ({ operation }: Request): boolean =>
 /** `leads`: a lease or a majority has confirmed it. A round of heartbeats does so without giving a time. */
 type LeadershipAnswer = (until: Millis | null, leads: boolean) => void;
 
-export class OrderedReplica extends HostedReplica {
+export interface OrderedHost extends ReplicaHost {
+  onLeaderChange(replica: OrderedReplica): void;
+  /** Tells the system group that the members of the current view, or a learner, have caught up. */
+  onViewReport(replica: OrderedReplica, report: ViewReport): void;
+  /** Asks for a view in which `to` leads. `done` receives the outcome. */
+  handOver(replica: OrderedReplica, to: NodeId, done: (outcome: AdminOutcome) => void): void;
+  /**
+   * The replica discards writes that may have been acknowledged but that the group lacks: these, and perhaps
+   * earlier ones. `applied`: its state includes them, so it has to be rebuilt.
+   */
+  onDiverged(
+    replica: OrderedReplica,
+    entries: readonly Committed<OrderedVocabulary>[],
+    applied: boolean,
+  ): void;
+  /** `peer` lacks what it had acknowledged of this group. */
+  onForgotten(replica: OrderedReplica, peer: NodeId, index: LogIndex): void;
+  /** The machine of an ordered protocol has taken a step. */
+  readonly onStep?: (replica: OrderedReplica) => void;
+}
+
+export class OrderedReplica extends OrderedBase<OrderedHost> {
   readonly kind = "ordered";
-  readonly machine: OrderedMachine;
-  readonly applier: Applier;
-  /** Counts by node of origin the requests that this replica serves as leader. */
-  readonly demand: Demand;
-  /** The prepared parts whose recovery has failed, because a shard did not answer. */
-  readonly stuckParts = new WeakSet<Prepared>();
-  readonly #protocol: OrderedProtocol;
   /** The end of the log that an earlier process left. */
   readonly #recoveredUpTo: LogIndex;
 
@@ -90,20 +97,15 @@ export class OrderedReplica extends HostedReplica {
 
   constructor(
     group: GroupId,
-    host: ReplicaHost,
+    host: OrderedHost,
     protocol: OrderedProtocol,
     applier: Applier,
     records: ShardRecords,
     snapshots: PeerSnapshots,
   ) {
-    super(group, host, records);
+    super(group, host, protocol, applier, records);
     const { machine } = protocol;
-    this.machine = machine;
-    this.#protocol = protocol;
     this.#recoveredUpTo = machine.lastIndex;
-    // Where all logs are complete, each replica decides the reads that come in there.
-    this.demand = new Demand(!protocol.logsAreComplete);
-    this.applier = applier;
     this.#io = new MachineIo(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
     this.#stepper = new Stepper(
       this,
@@ -135,38 +137,13 @@ export class OrderedReplica extends HostedReplica {
 
   // Interface to the node
 
-  get isLeader(): boolean {
-    return this.machine.role === "leader" && this.takesRequests;
-  }
-
-  /** Leads, and has committed an entry of its own term. */
-  get isReady(): boolean {
-    return this.failure === null && this.machine.isReady;
-  }
-
-  get leader(): NodeId | null {
-    const { leader } = this.machine;
-    const isKnown = leader === this.host.self ? this.takesRequests : this.failure === null;
-    return isKnown ? leader : null;
-  }
-
-  /** False once the replica has stopped, is being drained or leaves its view, though its machine may still lead. */
   get takesRequests(): boolean {
     return !this.isStopped && !this.#drain.isOn && !(this.isWithdrawn && this.hasViews);
-  }
-
-  override get isReader(): boolean {
-    return this.machine.isReader;
   }
 
   /** The read replicas to which this process has never sent the entry. */
   readersWithout(index: LogIndex): readonly NodeId[] {
     return this.#readers.without(index);
-  }
-
-  /** Whether the group cannot serve requests yet. A reader without a leader forwards them. */
-  get isWaiting(): boolean {
-    return this.leader === null && !this.isReader;
   }
 
   /**
@@ -177,52 +154,16 @@ export class OrderedReplica extends HostedReplica {
     return whyCutOff(this);
   }
 
-  /** False while the replica is only a learner, or its disk is full or stalled: it may then lag for long. */
-  get getsChanges(): boolean {
-    if (this.isLeader) return true;
-    if (this.isWithdrawn) return false;
-    const follows = this.isReader || this.configuration.voters.includes(this.host.self);
-    const { persister } = this.host;
-    return follows && !this.records.installing && !persister.full && !persister.isStalled;
-  }
-
   get appliedIndex(): LogIndex {
     return this.#queue.appliedIndex;
   }
 
-  /**
-   * The time, on this node's clock, up to which a linearizable read has proved that the state has all
-   * acknowledged writes.
-   */
   get freshAt(): Millis {
     return this.#reads.freshAt;
   }
 
   get backlog(): Backlog {
     return { lastIndex: this.machine.lastIndex, slowEntry: this.#queue.slowEntry };
-  }
-
-  get configuration(): Members {
-    return this.machine.configuration;
-  }
-
-  /** Whether the replica can serve linearizable reads. */
-  get servesReads(): boolean {
-    return (this.#protocol.followersRead && this.machine.frontEndFrom !== null) || this.isLeader;
-  }
-
-  /** Whether to tell the machine which reads are unaffected by unapplied entries. */
-  get looksForCleanReads(): boolean {
-    return this.#protocol.logsAreComplete || (this.machine.roundTrip > 0 && this.isLeader);
-  }
-
-  /** Whether the system group assigns membership and roles, rather than the group itself. */
-  get hasViews(): boolean {
-    return this.#protocol.hasViews;
-  }
-
-  get membersBy(): "log" | "views" {
-    return this.hasViews ? "views" : "log";
   }
 
   /** The log is kept after this entry for lagging peers; if `isForced`, only for those that get a snapshot. */
@@ -239,7 +180,6 @@ export class OrderedReplica extends HostedReplica {
     return describeReplica(this);
   }
 
-  /** Null unless this is a front end that goes by its leader's clock. */
   get leaderTime(): number | null {
     return this.#writes.frontEnd?.leaderTime ?? null;
   }
@@ -271,43 +211,8 @@ export class OrderedReplica extends HostedReplica {
     return this.configuration.voters.includes(node) || (this.isLeader && this.#readers.has(node));
   }
 
-  /** Whether the group is quiesced: it has been idle for a while, and runs no timers. */
-  get isQuiesced(): boolean {
-    return this.machine.isQuiesced;
-  }
-
   start(): void {
     this.step({ type: "start" });
-  }
-
-  followRoundTrips(): void {
-    const { voters, outgoing, learners } = this.configuration;
-    // Raft waits for no learner, so a far one slows no failover. Under views a learner is soon a member.
-    const awaited = [...voters, ...outgoing, ...(this.hasViews ? learners : [])];
-    this.machine.roundTrip = this.host.roundTrip(awaited);
-    this.machine.setLeaseMargin?.(this.host.leaseMargin(this.group));
-  }
-
-  /** Whether the expiry of the election timeout would start an election. */
-  get isReadyToCampaign(): boolean {
-    return this.failure === null && this.machine.isReadyToCampaign;
-  }
-
-  campaign(): void {
-    this.step({ type: "timer", timer: "election" });
-  }
-
-  /** Called when this node forwards a request to the leader, which is silent while the group is quiesced. */
-  override wake(): void {
-    // A reader could not replace a leader that is gone.
-    if (this.isReader) return;
-    if (this.isQuiesced) this.step({ type: "wake" });
-    this.needLease();
-  }
-
-  /** Marks the lease as in use, so that all members keep renewing theirs and absent ones are detected. */
-  needLease(): void {
-    if (this.#protocol.hasViews && !this.isReader) this.host.leaseUntil(this.group);
   }
 
   /** The peer may have restarted, and would otherwise discover the leader by asking for votes. */
@@ -321,11 +226,11 @@ export class OrderedReplica extends HostedReplica {
   onMessage(from: NodeId, bytes: Uint8Array): void {
     const message = this.#io.read(from, bytes);
     if (message === null) return;
-    if (this.#protocol.asksToRead(message)) {
+    if (this.protocol.asksToRead(message)) {
       this.demand.question(from);
       this.noticeSuspension();
     }
-    if (this.#protocol.asksForIndex?.(message) === true && this.#readers.holds(from, message)) return;
+    if (this.protocol.asksForIndex?.(message) === true && this.#readers.holds(from, message)) return;
     this.step({ type: "message", from, message });
   }
 
@@ -396,7 +301,7 @@ export class OrderedReplica extends HostedReplica {
     // The catalog may have lifted the seal.
     if (this.sealedBy !== null) this.schedule();
     if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.host.self);
-    if (ack !== undefined && this.#protocol.ack !== undefined) this.#protocol.ack = ack;
+    if (ack !== undefined && this.protocol.ack !== undefined) this.protocol.ack = ack;
     this.#readers.follow(readers, holders);
     if (view === undefined) return;
     this.#missedPromotion = epochOf(this.machine.log.lastTerm) < (view.promotedIn ?? 0);
@@ -452,10 +357,6 @@ export class OrderedReplica extends HostedReplica {
   }
 
   // Migration (src/node/moving/migration/SPEC.md)
-
-  get era(): number {
-    return this.host.era ?? 0;
-  }
 
   /** The migration step of the committed seal at which applying has stopped; null if it has not. */
   get sealedBy(): number | null {
@@ -536,7 +437,7 @@ export class OrderedReplica extends HostedReplica {
           this.fail(new InvariantError("its state shows writes that the group does not have"));
         // Unapplied entries were not acknowledged, unless the primary alone sufficed: then it, or this
         // process before its restart, may have acknowledged them.
-        else if (this.#protocol.ack !== "primary" && !this.#missedPromotion) break;
+        else if (this.protocol.ack !== "primary" && !this.#missedPromotion) break;
         // Front ends retry such writes themselves, so listing those that this process logged would only get
         // them executed twice.
         else if (
@@ -572,7 +473,7 @@ export class OrderedReplica extends HostedReplica {
   }
 
   #send(to: NodeId, message: unknown): void {
-    if (this.host.versionOf(to) < this.#protocol.sinceVersion(message)) return;
+    if (this.host.versionOf(to) < this.protocol.sinceVersion(message)) return;
     if (this.#readers.isLeftOut(to)) return;
     this.#io.send(to, message);
   }
@@ -664,7 +565,6 @@ export class OrderedReplica extends HostedReplica {
   readonly #mayApply = (): boolean =>
     !this.#queue.isSuspended && !this.records.installing && !this.#reads.areLoading && this.failure === null;
 
-  /** Continues after a run has made progress in a turn of its own. */
   onProgress(): void {
     this.#pump();
     this.schedule();
@@ -672,14 +572,9 @@ export class OrderedReplica extends HostedReplica {
 
   // Leases
 
-  /** Call after a read has arrived, and before the machine may answer it by its own lease. */
-  noticeSuspension(): void {
-    this.machine.dropLease?.(this.host.resumedAt());
-  }
-
   /** Checked after the state was read or written. */
   #mayAnswer(): boolean {
-    return !this.#protocol.hasViews || this.host.clock.now() <= this.host.leaseUntil(this.group);
+    return !this.protocol.hasViews || this.host.clock.now() <= this.host.leaseUntil(this.group);
   }
 
   #answerLeadership(id: RequestId, until: Millis | null, leads: boolean): void {

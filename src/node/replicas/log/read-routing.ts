@@ -3,9 +3,9 @@ import { SYSTEM_GROUP } from "../../../core/ids.ts";
 import { indexOf } from "../../../core/replication/seen.ts";
 import type { Place } from "../hosted.ts";
 import type { Request } from "../request.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 
-export function placeOfRead(replica: OrderedReplica, request: Request, canLog: boolean): Place {
+export function placeOfRead(replica: OrderedBase, request: Request, canLog: boolean): Place {
   if (replica.failure !== null || (request.leaderOnly && !replica.isLeader)) return "leader";
   // A reader's first copy may take minutes, and each read would wait for it before it is forwarded.
   if (replica.appliedIndex === 0 && replica.isReader) return "leader";
@@ -20,7 +20,7 @@ export function placeOfRead(replica: OrderedReplica, request: Request, canLog: b
 }
 
 /** Such a replica of a shard may get no entries, and hear of no leader: requests must not wait for it. */
-export function isJoiningOrLeaving(replica: OrderedReplica): boolean {
+export function isJoiningOrLeaving(replica: OrderedBase): boolean {
   if (replica.isLeader || replica.isReader || replica.hasViews || replica.group === SYSTEM_GROUP)
     return false;
   return !replica.configuration.voters.includes(replica.host.self);
@@ -30,7 +30,7 @@ export function isJoiningOrLeaving(replica: OrderedReplica): boolean {
  * A voter of a new shard gets the first entry in a moment. If the read went to the leader, the connection's
  * next read would overtake it.
  */
-function awaitsFirstEntry(replica: OrderedReplica, { keepsOrder }: Request): boolean {
+function awaitsFirstEntry(replica: OrderedBase, { keepsOrder }: Request): boolean {
   return keepsOrder && replica.configuration.voters.includes(replica.host.self);
 }
 
@@ -39,7 +39,7 @@ function awaitsFirstEntry(replica: OrderedReplica, { keepsOrder }: Request): boo
  * confirm its leadership; its state is then current.
  */
 export function asksGroup(
-  replica: OrderedReplica,
+  replica: OrderedBase,
   { consistency, maxStaleness, atLeast, keepsOrder }: Request,
 ): boolean {
   // A position beyond the log may belong to another history and never arrive. A linearizable read satisfies
@@ -52,7 +52,7 @@ export function asksGroup(
   return replica.host.clock.now() - replica.freshAt > maxStaleness;
 }
 
-export function whyCutOff(replica: OrderedReplica): string | null {
+export function whyCutOff(replica: OrderedBase): string | null {
   const { leader, host } = replica;
   if (leader === null) return "it knows no leader of the shard";
   if (leader !== host.self && !host.isUp(leader)) return "it cannot reach the shard's leader";
@@ -61,7 +61,7 @@ export function whyCutOff(replica: OrderedReplica): string | null {
   return hasLostMajority(replica) ? "it cannot reach a majority of the shard's replicas" : null;
 }
 
-export function hasLostMajority(replica: OrderedReplica): boolean {
+export function hasLostMajority(replica: OrderedBase): boolean {
   if (replica.hasViews || !replica.isLeader) return false;
   const { voters } = replica.configuration;
   const { host } = replica;

@@ -3,10 +3,10 @@ import type { NodeId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import { READER_GRACE_MS } from "../../../core/replication/read-replicas.ts";
 import type { LeaseGate } from "./lease-gate.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 
 export class Readers {
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   readonly #gate: LeaseGate;
   /** The catalog's readers and those that are being promoted, and when each was last connected. */
   #listed = new Map<NodeId, Millis>();
@@ -17,7 +17,7 @@ export class Readers {
   /** Each reader's latest request for a read index, while this node has no lease. */
   readonly #held = new Map<NodeId, unknown>();
 
-  constructor(replica: OrderedReplica, gate: LeaseGate) {
+  constructor(replica: OrderedBase, gate: LeaseGate) {
     this.#replica = replica;
     this.#gate = gate;
   }

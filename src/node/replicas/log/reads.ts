@@ -26,7 +26,7 @@ import { hasWaitedEnough, refuseHeld } from "./admission.ts";
 import type { ApplyQueue } from "./apply-queue.ts";
 import { CountingReads } from "./counting-reads.ts";
 import type { LeaseGate } from "./lease-gate.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 import type { UnappliedWrites } from "./unapplied-writes.ts";
 
 /** How long a linearizable read waits for this replica to catch up. */
@@ -80,7 +80,7 @@ const hasConstantCost = ({ operation }: Request): boolean =>
   operation.kind === "command" && operation.spec.cost.work === "constant";
 
 export class Reads {
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   readonly #clock: Clock;
   readonly #queue: ApplyQueue;
   readonly #applier: Applier;
@@ -104,7 +104,7 @@ export class Reads {
 
   /** `onIdle` is called when no read needs the state frozen any more. */
   constructor(
-    replica: OrderedReplica,
+    replica: OrderedBase,
     queue: ApplyQueue,
     gate: LeaseGate,
     unapplied: UnappliedWrites | null,

@@ -2,7 +2,7 @@
 import type { Millis } from "../../../core/replication/machine.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { MachineTimers } from "../hosting/machine-timers.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 
 /** Consecutive event-loop turns across nodes that winning a vote takes: request, persist, answer. */
 const STEPS_OF_ELECTION = 3;
@@ -22,12 +22,12 @@ const WITHDRAWN_DELAY_MS: Millis = 2000;
 const carriesGroupCount = (timer: string): boolean => timer === "heartbeat" || timer === "crowd";
 
 export class ReplicaTimers extends MachineTimers<string> {
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   #term: number;
   #leaderlessTerms = 0;
   #countedIn: number | null = null;
 
-  constructor(replica: OrderedReplica) {
+  constructor(replica: OrderedBase) {
     const { host } = replica;
     super(host.clock, host.random, host.pulses, (timer) => {
       if (timer === "election" && replica.isReadyToCampaign) host.elections.enter(replica);

@@ -3,7 +3,7 @@ import { InvariantError } from "../../../core/assert.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Input, LogIndex, SnapshotChunk, SnapshotId } from "../../../core/replication/machine.ts";
 import type { OrderedVocabulary } from "../../../core/replication/ordered.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 import type { PeerSnapshots } from "./peer-snapshots.ts";
 
 /** How soon a received piece of a snapshot is stored again when the disk was full. */
@@ -27,14 +27,14 @@ interface State {
 }
 
 export class SnapshotTransfers {
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   readonly #snapshots: PeerSnapshots;
   readonly #state: State;
   /** The snapshots that peers are getting, or are catching up from. */
   readonly #sent = new Map<NodeId, { readonly index: LogIndex; isFinished: boolean }>();
   #storeLater: (() => void) | null = null;
 
-  constructor(replica: OrderedReplica, snapshots: PeerSnapshots, state: State) {
+  constructor(replica: OrderedBase, snapshots: PeerSnapshots, state: State) {
     this.#replica = replica;
     this.#snapshots = snapshots;
     this.#state = state;

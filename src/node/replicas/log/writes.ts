@@ -21,7 +21,7 @@ import type { CommandEntry } from "./apply-queue.ts";
 import { decodeResult, encodeResult, FrontEnd, isBarrier } from "./front-end.ts";
 import { GrowthGate } from "./growth-gate.ts";
 import type { LeaseGate } from "./lease-gate.ts";
-import type { OrderedReplica } from "./ordered-replica.ts";
+import type { OrderedBase } from "./ordered-base.ts";
 import type { Proposals } from "./proposals.ts";
 import { encodeSeal } from "./seal.ts";
 
@@ -35,7 +35,7 @@ export class Writes {
   readonly frontEnd: FrontEnd | null;
   /** The catalog's lower bound for command numbers (catalog/numbers.ts). */
   floor = 0;
-  readonly #replica: OrderedReplica;
+  readonly #replica: OrderedBase;
   readonly #host: ReplicaHost;
   readonly #protocol: OrderedProtocol;
   readonly #proposals: Proposals;
@@ -50,7 +50,7 @@ export class Writes {
    */
   #lacksMajority = false;
 
-  constructor(replica: OrderedReplica, protocol: OrderedProtocol, proposals: Proposals, gate: LeaseGate) {
+  constructor(replica: OrderedBase, protocol: OrderedProtocol, proposals: Proposals, gate: LeaseGate) {
     const { machine } = replica;
     this.#replica = replica;
     this.#host = replica.host;

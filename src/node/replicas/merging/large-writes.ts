@@ -6,9 +6,9 @@ import { binaryString } from "../../../core/bytes.ts";
 import type { Seen } from "../../../core/replication/seen.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { type Pieces, piecesOf, type PieceSource } from "../../../data/merging/index.ts";
+import { type Pieces, piecesOf, type PieceSource, type MergingShard } from "../../../data/merging/index.ts";
+import type { HostedReplica } from "../hosted.ts";
 import { Request } from "../request.ts";
-import type { MergingReplica } from "./merging-replica.ts";
 
 /** A write that runs in pieces, or waits for one. */
 interface Turn {
@@ -26,7 +26,7 @@ const MAX_TURNS = 100_000;
 const PROGRESS_INTERVAL_MS = 500;
 
 export class LargeWrites {
-  readonly #replica: MergingReplica;
+  readonly #replica: HostedReplica;
   readonly #log: (request: Request) => void;
   readonly #source: PieceSource;
   readonly #turns = new Set<Turn>();
@@ -35,8 +35,8 @@ export class LargeWrites {
   #lastOfShard: Turn | null = null;
   #reportedAt = -Infinity;
 
-  constructor(replica: MergingReplica, log: (request: Request) => void) {
-    const { host, group, state } = replica;
+  constructor(replica: HostedReplica, state: MergingShard, log: (request: Request) => void) {
+    const { host, group } = replica;
     this.#replica = replica;
     this.#log = log;
     this.#source = {

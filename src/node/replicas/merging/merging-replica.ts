@@ -59,7 +59,14 @@ export interface MergingProtocol {
 type Effect = MergingEffect<unknown, unknown, string>;
 type Input = MergingInput<unknown, string>;
 
-export class MergingReplica extends HostedReplica {
+export interface MergingHost extends ReplicaHost {
+  /** A merging replica has handed over all its data, and is no longer needed here. */
+  onRetired(replica: MergingReplica): void;
+  /** Writes the command that removes a merging replica's expired keys. */
+  expire(replica: MergingReplica, done: () => void): void;
+}
+
+export class MergingReplica extends HostedReplica<MergingHost> {
   readonly kind = "merging";
   readonly leader = null;
   readonly isLeader = false;
@@ -90,7 +97,7 @@ export class MergingReplica extends HostedReplica {
 
   constructor(
     group: GroupId,
-    host: ReplicaHost,
+    host: MergingHost,
     protocol: MergingProtocol,
     state: MergingShard,
     records: ShardRecords,
@@ -130,7 +137,7 @@ export class MergingReplica extends HostedReplica {
       isOpen: () => this.#opened,
       propose: (id, command, w) => this.#step({ type: "propose", id, command, w }),
     });
-    this.#largeWrites = new LargeWrites(this, (request) => this.propose(request));
+    this.#largeWrites = new LargeWrites(this, state, (request) => this.propose(request));
     this.#stability = new Stability(host);
     this.#expiry = new Expiry(host.clock, state, this.#access, (done) => host.expire(this, done));
   }
@@ -149,8 +156,7 @@ export class MergingReplica extends HostedReplica {
     return this.failure === null && !this.#opened;
   }
 
-  /** Whether the state is open, and the replica has not stopped. */
-  get isRunning(): boolean {
+  override get isRunning(): boolean {
     return this.#opened && !this.isStopped;
   }
 
@@ -336,7 +342,7 @@ export class MergingReplica extends HostedReplica {
     this.#stepper.step(input);
     if (!this.#wasReady && this.isReady) {
       this.#wasReady = true;
-      this.host.onReady(this);
+      this.host.onReady();
     }
     this.#access.pump();
   }

@@ -6,11 +6,11 @@ import { MergingShard } from "../../../data/merging/index.ts";
 import { DEFAULT_GOSSIP_OPTIONS, Gossip, gossipCodec } from "../../../protocols/gossip/index.ts";
 import { born, type MergingRecovered, recover } from "../../../protocols/merging/index.ts";
 import { DEFAULT_QUORUM_OPTIONS, Quorum, quorumCodec } from "../../../protocols/quorum/index.ts";
-import type { ReplicaHost, Opening } from "../host.ts";
-import { type MergingProtocol, MergingReplica } from "./merging-replica.ts";
+import type { Opening } from "../host.ts";
+import { type MergingProtocol, MergingReplica, type MergingHost } from "./merging-replica.ts";
 
 /** A replica of a merging protocol. Not started yet. */
-export function openMerging(host: ReplicaHost, opening: Opening): MergingReplica {
+export function openMerging(host: MergingHost, opening: Opening): MergingReplica {
   const { group, records } = opening;
   const { keyspace, members } = opening.shard!;
   const recovered = recover(recordsOf(host, opening), records.appliedIndex);
@@ -33,14 +33,14 @@ export function openMerging(host: ReplicaHost, opening: Opening): MergingReplica
   return replica;
 }
 
-function recordsOf(host: ReplicaHost, { recovered, founders }: Opening) {
+function recordsOf(host: MergingHost, { recovered, founders }: Opening) {
   if (recovered !== undefined) return recovered.map((bytes) => gossipCodec.decodeRecord(bytes));
   const life = Math.floor(host.random.next() * 2 ** 31);
   return born(replicaOf(host.self, life), founders.length > 0);
 }
 
 function protocolOf(
-  host: ReplicaHost,
+  host: MergingHost,
   group: GroupId,
   { replication, quorum }: ReplicationChoice,
   recovered: MergingRecovered,

@@ -6,10 +6,10 @@ import type { LoadedRange } from "../../../core/records.ts";
 import type { MergingEntry } from "../../../core/replication/merging.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { LoadStep, PauseStep } from "../../../data/engine/work.ts";
+import type { HostedReplica } from "../hosted.ts";
 import { forOneTurn } from "../hosting/one-turn.ts";
 import { prepareNext } from "../hosting/one-turn.ts";
 import type { Request } from "../request.ts";
-import type { MergingReplica } from "./merging-replica.ts";
 
 interface EntryApplier {
   /** False: the entry has to wait. */
@@ -43,7 +43,7 @@ const MAX_READING_MS = 20;
 
 export class StateAccess {
   readonly #clock: Clock;
-  readonly #replica: MergingReplica;
+  readonly #replica: HostedReplica;
   readonly #applier: EntryApplier;
   /** In the order in which they came. */
   #reads: QueuedRead[] = [];
@@ -58,7 +58,7 @@ export class StateAccess {
   #pumping = false;
   #entriesInTurn = 0;
 
-  constructor(replica: MergingReplica, applier: EntryApplier) {
+  constructor(replica: HostedReplica, applier: EntryApplier) {
     this.#clock = replica.host.clock;
     this.#replica = replica;
     this.#applier = applier;

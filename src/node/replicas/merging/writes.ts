@@ -11,8 +11,8 @@ import { MAX_BATCH_BYTES } from "../../../core/sizes.ts";
 import type { Operation } from "../../../data/engine/state/batch.ts";
 import { PIECE_ITEMS } from "../../../data/merging/index.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
+import type { HostedReplica } from "../hosted.ts";
 import type { Request } from "../request.ts";
-import type { MergingReplica } from "./merging-replica.ts";
 
 interface Parts {
   isOpen(): boolean;
@@ -39,12 +39,12 @@ interface Gathering {
 const MAX_BATCH_ARGS = 2 * PIECE_ITEMS;
 
 export class MergingWrites {
-  readonly #replica: MergingReplica;
+  readonly #replica: HostedReplica;
   readonly #parts: Parts;
   readonly #gathering = new Map<number | null, Gathering>();
   readonly #proposals = new PendingMap<RequestId, Proposal>();
 
-  constructor(replica: MergingReplica, parts: Parts) {
+  constructor(replica: HostedReplica, parts: Parts) {
     this.#replica = replica;
     this.#parts = parts;
   }

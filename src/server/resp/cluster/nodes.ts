@@ -1,9 +1,9 @@
 /** The cluster's members as reported to the clients of one endpoint. */
 import type { Address } from "../../../core/world.ts";
 import type { NodeInfo } from "../../../api/status.ts";
+import type { KvorumNode } from "../../../node/api.ts";
 import { parseAddress } from "../../options/notation.ts";
 import type { EndpointInfo } from "../options.ts";
-import type { ServerContext } from "../session.ts";
 import type { ClusterNode } from "./slot-map.ts";
 
 /**
@@ -17,7 +17,10 @@ export const addressFor = ({ resp, cluster = "" }: NodeInfo, endpoint: EndpointI
 export function clusterNodes({
   node,
   endpoint,
-}: Pick<ServerContext, "node" | "endpoint">): readonly ClusterNode[] {
+}: {
+  readonly node: KvorumNode;
+  readonly endpoint: EndpointInfo;
+}): readonly ClusterNode[] {
   const self = node.status().id;
   return node.nodes().flatMap((info) => {
     const { id, peer, up } = info;

@@ -3,8 +3,7 @@
  */
 import type { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
-import { fullName } from "../command-facts.ts";
-import type { Command } from "../session.ts";
+import { fullName, type CommandFacts } from "../command-facts.ts";
 import { Slowlog } from "./slowlog.ts";
 
 export interface CommandStats {
@@ -34,7 +33,7 @@ export class Monitoring {
 
   /** A command was answered. `isUpperCase`: as the client typed it. */
   answered(
-    command: Command,
+    command: CommandFacts,
     args: Args,
     milliseconds: number,
     failed: boolean,

@@ -2,7 +2,8 @@
 import { binaryString } from "../../../core/bytes.ts";
 import { Status } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
-import type { Command, Session } from "../session.ts";
+import type { CommandFacts } from "../command-facts.ts";
+import type { Recipient } from "../recipient.ts";
 
 /** The limit on argument bytes in one line. */
 const MAX_BYTES = 16 * 1024;
@@ -34,12 +35,12 @@ function wordsOf(args: Args): string[] {
 }
 
 export class Monitors {
-  readonly sessions = new Set<Session>();
+  readonly sessions = new Set<Recipient>();
 
   show(
-    { name }: Command,
+    { name }: CommandFacts,
     args: Args,
-    client: Session & { readonly isUpperCase: boolean },
+    client: Recipient & { readonly peer: string; readonly isUpperCase: boolean },
     database: number,
   ): void {
     if (this.sessions.size === 0) return;

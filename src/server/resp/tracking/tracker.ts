@@ -22,8 +22,10 @@
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args, CommandCall } from "../../../data/engine/contract.ts";
+import type { KvorumNode } from "../../../node/api.ts";
+import type { CommandFacts } from "../command-facts.ts";
 import { ALL_DATABASES } from "../options.ts";
-import type { Command, Session } from "../session.ts";
+import type { Recipient } from "../recipient.ts";
 import { bulk, word } from "../values.ts";
 import { Pushes } from "../writer.ts";
 import type { Cache, TrackingTable } from "./table.ts";
@@ -37,8 +39,19 @@ export interface TrackingSettings {
   prefixes: string[];
 }
 
+interface CachingClient extends Recipient {
+  readonly queued: number;
+  readonly lastCommand: string;
+  readonly server: {
+    readonly node: KvorumNode;
+    readonly clients: ReadonlyMap<number, Recipient>;
+    readonly shared: { readonly tracking: TrackingTable };
+  };
+  tracker: Tracker | null;
+}
+
 interface Call {
-  readonly command: Command;
+  readonly command: CommandFacts;
   readonly args: Args;
 }
 
@@ -68,7 +81,7 @@ const keysOf = ({ spec, args }: CommandCall): string[] => [
 ];
 
 /** Asked for every message, as either client may log in anew, or lose its login. */
-export const isSameUser = ({ access }: Session, other: Session): boolean =>
+export const isSameUser = ({ access }: Recipient, other: Recipient): boolean =>
   access !== null && access.user === other.access?.user;
 
 export class Tracker implements Cache {
@@ -76,14 +89,14 @@ export class Tracker implements Cache {
   /** CLIENT CACHING has made an exception for the next command or transaction. */
   isException = false;
   isRedirectBroken = false;
-  readonly #session: Session;
+  readonly #session: CachingClient;
   readonly #table: TrackingTable;
   readonly #cached = new WeakSet<Tracked>();
   readonly #ownWrites = new Map<string, number>();
   /** The reports that came while a script runs. Null also if some may have been delivered or lost. */
   #heldBack: string[] | null = null;
 
-  constructor(session: Session, settings: TrackingSettings) {
+  constructor(session: CachingClient, settings: TrackingSettings) {
     this.settings = settings;
     this.#session = session;
     this.#table = session.server.shared.tracking;
