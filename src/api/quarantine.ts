@@ -27,7 +27,7 @@ export interface Incident {
   readonly evidence: (typeof EVIDENCE)[number];
 }
 
-export interface Accusation {
+export interface IncidentReport {
   readonly fingerprint: Fingerprint;
   /** The service behind a proxy; null: Kvorum's own nodes. */
   readonly service: string | null;
@@ -38,7 +38,7 @@ export interface Accusation {
   readonly until: Millis;
 }
 
-export interface Case extends Accusation {
+export interface Case extends IncidentReport {
   readonly state: "suspected" | "quarantined" | "released";
   /** Incidents from before a release, so that a late report of one of them changes nothing. */
   readonly dismissed: readonly Incident[];
@@ -46,9 +46,9 @@ export interface Case extends Accusation {
 
 /** A report from a node or proxy to the cluster. */
 export type Finding =
-  | { readonly type: "quarantine-accuse"; readonly accusation: Accusation }
+  | { readonly type: "quarantine-accuse"; readonly accusation: IncidentReport }
   /** A process survived the request after this one incident, which its victim may not have reported yet. */
-  | { readonly type: "quarantine-refute"; readonly accusation: Accusation }
+  | { readonly type: "quarantine-refute"; readonly accusation: IncidentReport }
   | { readonly type: "quarantine-acquit"; readonly fingerprint: Fingerprint };
 
 export type QuarantineOrder =

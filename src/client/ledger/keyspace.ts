@@ -6,7 +6,7 @@
 import { MAX_ENTRIES } from "../../api/types/ledger/limits.ts";
 import type { Inclusion } from "../../api/types/ledger/replies.ts";
 import {
-  Audit,
+  LedgerAudit,
   type EntryFacts,
   findMisfit,
   headText,
@@ -218,7 +218,7 @@ export class LedgerKeyspace<In, Out = In, Choices = unknown> extends Keyspace<
   /** Reads the whole ledger and recomputes its chain and its tree, with one page in memory. */
   async verify(key: string, options?: Bounds): Promise<LedgerHead> {
     const head = await this.head(key, options);
-    const audit = new Audit();
+    const audit = new LedgerAudit();
     for await (const entry of this.#proven(key, 0, head.size, head, options)) {
       const problem = audit.add(entry);
       if (problem !== null) throw misfit(key, entry.index, problem);

@@ -281,7 +281,7 @@ export interface Catalog {
   readonly backups?: readonly BackupRecord[];
   /** The last failure of each keyspace or of `*`, until its next backup. Absent until one fails. */
   readonly failedBackups?: readonly (readonly [scope: string, DatedFailure])[];
-  /** Absent until a request is accused. */
+  /** Absent until a request is reported. */
   readonly quarantine?: QuarantineState;
   /** Absent until a restore closes keys. */
   readonly restoring?: readonly ClosedKeys[];

@@ -6,7 +6,7 @@ import type { Clock } from "../../core/world.ts";
 import { bestTransferee } from "../replicas/log/transferee.ts";
 import type { Replica } from "../replicas/replica.ts";
 import { leaveViews } from "./views/stepping-down.ts";
-import type { Views } from "./views/views.ts";
+import type { ViewManager } from "./views/views.ts";
 
 /** After this long, and so many round trips, the node closes even if transfers are unfinished. */
 const TRANSFER_TIMEOUT_MS: Millis = 1000;
@@ -18,7 +18,7 @@ const TRANSFER_ROUND_TRIPS = 6;
  */
 export function handOverEverything(
   replicas: readonly Replica[],
-  views: Views,
+  views: ViewManager,
   isUp: (node: NodeId) => boolean,
   clock: Clock,
   done: () => void,

@@ -27,7 +27,7 @@ import type { Report } from "../report/report.ts";
 import { decideJoin, tellHoldings } from "./admission.ts";
 import { Announcer } from "./announcer.ts";
 import { Claims } from "./claims.ts";
-import { Closings } from "./closings.ts";
+import { ClosedKeyNotices } from "./closed-key-notices.ts";
 import { Fencing } from "./fencing.ts";
 import { Removal } from "./removal.ts";
 import { RollbackCheck } from "./rollback-check.ts";
@@ -52,7 +52,7 @@ export class Lifecycle {
   readonly #healing: Healing;
   readonly #claims: Claims;
   readonly #removal: Removal;
-  readonly #closings: Closings;
+  readonly #closedKeys: ClosedKeyNotices;
   readonly #startup: StartupContext;
   readonly #announcer: Announcer;
   readonly #faults: StorageFaults;
@@ -100,7 +100,7 @@ export class Lifecycle {
     this.#healing = new Healing(startup, this.formation);
     this.#claims = new Claims(startup, state, options, this.formation, this.#healing);
     this.#removal = new Removal(startup, state, options, this.formation, this.#healing);
-    this.#closings = new Closings(state, parts.inquiries);
+    this.#closedKeys = new ClosedKeyNotices(state, parts.inquiries);
     this.#faults = new StorageFaults(startup, state, options, this.formation, this.#healing);
   }
 
@@ -256,7 +256,7 @@ export class Lifecycle {
   #run(identity: EstablishedIdentity, storage: OpenStorage, marks: Marks): void {
     const running = new Running(this.#runningHost(identity), identity, storage, marks);
     this.#state.running = running;
-    this.#closings.forget();
+    this.#closedKeys.forget();
     this.#faults.onOpened();
     this.formation.tellHoldings = (...question) => tellHoldings(this.#state, ...question);
     this.formation.decideJoin = (...question) => decideJoin(running, ...question);
@@ -375,7 +375,7 @@ export class Lifecycle {
   // Events --------------------------------------------------------------------------------------------------
 
   #onCatalog(catalog: Catalog): void {
-    this.#state.table = new RoutingTable(catalog, this.#closings.follow(catalog));
+    this.#state.table = new RoutingTable(catalog, this.#closedKeys.follow(catalog));
     this.users.follow(catalog);
     const running = this.#state.running;
     if (running === null) return;
@@ -412,7 +412,7 @@ export class Lifecycle {
     this.#world.log.debug({ peer }, "peer up");
     if (this.#state.running === null) return;
     this.#fencing.onPeerUp();
-    this.#closings.onPeerUp(peer);
+    this.#closedKeys.onPeerUp(peer);
     this.#state.running.onPeerUp(peer);
     this.#announcer.commitToVersion(this.#state.running);
   }

@@ -23,7 +23,7 @@ import { continueTakeover } from "../primary/takeover.ts";
 import { advanceCommit, announceProgress } from "./commit.ts";
 import { appendDelivered, isDiskBehind } from "./delivery.ts";
 import { markReads, onExecuted, onRead, onResult, propose, serveReads } from "./front-end.ts";
-import { Member } from "./member.ts";
+import { ActiveReplica } from "./replica.ts";
 import type { ActiveInput, ActiveMessage } from "./messages.ts";
 import type { ActiveOptions } from "./options.ts";
 import { enterView, joinMulticast, onRejoin } from "./terms.ts";
@@ -32,10 +32,10 @@ import { enterView, joinMulticast, onRejoin } from "./terms.ts";
  * One replica of a group under views (core/replication/views.ts) whose members all take requests, execute them, and
  * answer.
  */
-export class Active extends ShippingMachine<ActiveMessage, Member> {
+export class Active extends ShippingMachine<ActiveMessage, ActiveReplica> {
   constructor(options: ActiveOptions, recovered: ShippingRecovered) {
     checkOptions(options);
-    super(new Member(options, recovered));
+    super(new ActiveReplica(options, recovered));
   }
 
   protected take(input: ActiveInput): void {
@@ -90,7 +90,7 @@ export class Active extends ShippingMachine<ActiveMessage, Member> {
   }
 }
 
-function take(r: Member, input: ActiveInput): void {
+function take(r: ActiveReplica, input: ActiveInput): void {
   switch (input.type) {
     case "view":
       enterView(r, input.view);
@@ -118,7 +118,7 @@ function take(r: Member, input: ActiveInput): void {
   }
 }
 
-function onMessage(r: Member, from: NodeId, m: ActiveMessage): void {
+function onMessage(r: ActiveReplica, from: NodeId, m: ActiveMessage): void {
   switch (m.type) {
     case "cast":
       // No replica can resend what the first member drops, so it ignores the message and the sender retries.
@@ -142,7 +142,7 @@ function onMessage(r: Member, from: NodeId, m: ActiveMessage): void {
 }
 
 /** Runs at the end of each step: does the work that it enabled, and arms the retry timer if needed. */
-function settle(r: Member): void {
+function settle(r: ActiveReplica): void {
   if (r.takeover !== null) continueTakeover(r, r.takeover);
   joinMulticast(r);
   const { present, primaryState, start } = r;

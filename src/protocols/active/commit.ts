@@ -2,13 +2,13 @@
 import type { LogIndex } from "../../core/replication/machine.ts";
 import { majorityIn } from "../../core/replication/views.ts";
 import { reachedByMajority } from "./majority.ts";
-import { isUniform, type Member } from "./member.ts";
+import { isUniform, type ActiveReplica } from "./replica.ts";
 
 /**
  * Announces log progress: always to the first member, which repairs logs, and to the others when they need it
  * to count a majority.
  */
-export function announceProgress(r: Member, start: LogIndex): void {
+export function announceProgress(r: ActiveReplica, start: LogIndex): void {
   const { present, term, options, commitIndex: commit } = r;
   const match = r.out.durableIndex;
   const last = r.log.lastIndex;
@@ -29,7 +29,7 @@ export function announceProgress(r: Member, start: LogIndex): void {
  * The index that a majority has logged, durably or not. Every later view includes one of these members, so
  * only a crash can lose the entries, not a partition or overload.
  */
-function loggedByMajority(r: Member): LogIndex {
+function loggedByMajority(r: ActiveReplica): LogIndex {
   const { members } = r.view!;
   const sequencer = r.options.order === "sequencer" ? members[0] : null;
   return reachedByMajority(
@@ -40,7 +40,7 @@ function loggedByMajority(r: Member): LogIndex {
   );
 }
 
-export function advanceCommit(r: Member, start: LogIndex): void {
+export function advanceCommit(r: ActiveReplica, start: LogIndex): void {
   const own = r.out.durableIndex;
   const before = r.commitIndex;
   if (own <= before) return;

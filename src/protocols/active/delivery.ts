@@ -4,10 +4,10 @@ import type { LogEntry } from "../../core/replication/ordered.ts";
 import { feedAll } from "../log-shipping/feeding.ts";
 import { entryBytes } from "../ordered/log.ts";
 import { refuse } from "./front-end.ts";
-import type { Member } from "./member.ts";
+import type { ActiveReplica } from "./replica.ts";
 import type { Request, Write } from "./messages.ts";
 
-export function deliver(r: Member, from: NodeId, request: Request): void {
+export function deliver(r: ActiveReplica, from: NodeId, request: Request): void {
   const { present } = r;
   if (request.type === "write") place(r, from, request);
   else if (from === r.id) {
@@ -16,7 +16,11 @@ export function deliver(r: Member, from: NodeId, request: Request): void {
   }
 }
 
-function place(r: Member, frontEnd: NodeId, { number, uniform, isBarrier, barriers, command }: Write): void {
+function place(
+  r: ActiveReplica,
+  frontEnd: NodeId,
+  { number, uniform, isBarrier, barriers, command }: Write,
+): void {
   const { present } = r;
   // A barrier overtook this request. All members see that, and its front end has refused it.
   if (barriers < present.barriers && frontEnd !== r.view!.members[0]) return;
@@ -32,9 +36,10 @@ function place(r: Member, frontEnd: NodeId, { number, uniform, isBarrier, barrie
 }
 
 /** Whether the local disk is falling behind the total order. */
-export const isDiskBehind = (r: Member): boolean => r.present.unsynced.bytes > r.options.maxUncommittedBytes;
+export const isDiskBehind = (r: ActiveReplica): boolean =>
+  r.present.unsynced.bytes > r.options.maxUncommittedBytes;
 
-export function appendDelivered(r: Member): void {
+export function appendDelivered(r: ActiveReplica): void {
   const { present, start } = r;
   const { backlog } = present;
   if (backlog.length === 0) return;
@@ -51,7 +56,7 @@ export function appendDelivered(r: Member): void {
   present.backlogBytes = 0;
 }
 
-function append(r: Member, entries: readonly LogEntry[]): void {
+function append(r: ActiveReplica, entries: readonly LogEntry[]): void {
   const before = r.log.lastIndex;
   r.append(entries);
   if (r.primaryState === null) return;

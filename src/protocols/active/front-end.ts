@@ -1,16 +1,16 @@
 /** A member as the front end of the requests that reach it: multicasts them, and takes the first answer. */
 import type { RequestId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";
-import type { Member } from "./member.ts";
+import type { ActiveReplica } from "./replica.ts";
 import type { ActiveInput, Result } from "./messages.ts";
 
 /** Refuses the requests, so that the host redirects them to the first member. */
-export function refuse(r: Member, ids: readonly RequestId[]): void {
+export function refuse(r: ActiveReplica, ids: readonly RequestId[]): void {
   const leader = r.primaryState === null ? r.leader : null;
   for (const id of ids) r.reply(id, { ok: false, error: "not-leader", leader });
 }
 
-export function propose(r: Member, input: Extract<ActiveInput, { readonly type: "propose" }>): void {
+export function propose(r: ActiveReplica, input: Extract<ActiveInput, { readonly type: "propose" }>): void {
   const { id, command, ack = "primary", barrier: isBarrier = false } = input;
   const { requests, options } = r;
   const { multicast, barriers } = r.present;
@@ -31,7 +31,7 @@ export function propose(r: Member, input: Extract<ActiveInput, { readonly type: 
 }
 
 /** Sends the result of an executed request to its front end, as every member does. */
-export function onExecuted(r: Member, index: LogIndex, result: Uint8Array): void {
+export function onExecuted(r: ActiveReplica, index: LogIndex, result: Uint8Array): void {
   if (index <= r.log.startIndex || r.log.termAt(index) !== r.term) return;
   const entry = r.log.at(index);
   if (entry.kind !== "command") return;
@@ -39,7 +39,7 @@ export function onExecuted(r: Member, index: LogIndex, result: Uint8Array): void
   r.out.sendAfterState(frontEnd, { type: "result", term: r.term, number, index, result });
 }
 
-export function onResult(r: Member, { number, index, result }: Result): void {
+export function onResult(r: ActiveReplica, { number, index, result }: Result): void {
   const id = r.requests.answer(number);
   if (id !== null) r.out.emit({ type: "answered", id, index, result });
 }
@@ -48,7 +48,7 @@ export function onResult(r: Member, { number, index, result }: Result): void {
  * No member is ahead of the sequencer's log. So it serves a read at once if no unapplied entry changes its
  * keys, which the host says by `clean`.
  */
-export function onRead(r: Member, id: RequestId, clean: LogIndex | undefined): void {
+export function onRead(r: ActiveReplica, id: RequestId, clean: LogIndex | undefined): void {
   const isSequencer = r.ready && r.isFrontEnd && r.options.order === "sequencer";
   if (isSequencer && clean === r.log.lastIndex)
     r.out.emit({ type: "read-ready", ids: [id], index: r.appliedIndex });
@@ -59,7 +59,7 @@ export function onRead(r: Member, id: RequestId, clean: LogIndex | undefined): v
  * Orders linearizable reads: a mark sent now follows everything that any member has executed. One mark is in
  * flight at a time, and reads that arrive meanwhile share the next one.
  */
-export function markReads(r: Member): void {
+export function markReads(r: ActiveReplica): void {
   const { present, questions } = r;
   if (!questions.areAny || !r.isFrontEnd || present.marking.length > 0) return;
   const ids = questions.takeAll();
@@ -77,7 +77,7 @@ export function markReads(r: Member): void {
  * Releases a read only once the writes before its mark are applied: until then, another term may reuse their
  * indexes.
  */
-export function serveReads(r: Member): void {
+export function serveReads(r: ActiveReplica): void {
   const { marked } = r.present;
   if (!r.isFrontEnd) refuse(r, [...marked.splice(0).flatMap(({ ids }) => ids), ...r.questions.takeAll()]);
   while (marked.length > 0 && r.start! + marked[0]!.place <= r.appliedIndex) {

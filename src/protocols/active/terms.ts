@@ -8,10 +8,10 @@ import { firstTermOf, nextTerm } from "../log-shipping/terms.ts";
 import { beginTakeover } from "../primary/takeover.ts";
 import { onView, stepDown } from "../primary/view.ts";
 import { deliver } from "./delivery.ts";
-import type { Member } from "./member.ts";
+import type { ActiveReplica } from "./replica.ts";
 import { Multicast } from "./multicast.ts";
 
-export function enterView(r: Member, view: View): void {
+export function enterView(r: ActiveReplica, view: View): void {
   if (view.epoch > r.epoch) r.primaryState = null;
   onView(r, view);
 }
@@ -19,7 +19,7 @@ export function enterView(r: Member, view: View): void {
 /**
  * Joins the term's multicast as soon as the term and its members are known, before any request is sent in it.
  */
-export function joinMulticast(r: Member): void {
+export function joinMulticast(r: ActiveReplica): void {
   const { present, term } = r;
   if (present.multicast !== null || !r.isMember || term === firstTermOf(r.epoch)) return;
   if (term === r.forgottenTerm) {
@@ -43,13 +43,13 @@ export function joinMulticast(r: Member): void {
  * Asks for a new term, but only after the first member has seen our log position: in a new term it could not
  * tell whether our disk was rolled back.
  */
-function askToRejoin(r: Member): void {
+function askToRejoin(r: ActiveReplica): void {
   if (!r.follows || r.present.askedToRejoin) return;
   r.present.askedToRejoin = true;
   r.out.sendAfterState(r.view!.members[0]!, { type: "rejoin", term: r.term });
 }
 
-export function onRejoin(r: Member): void {
+export function onRejoin(r: ActiveReplica): void {
   if (r.primaryState === null && r.takeover === null) return;
   stepDown(r, nextTerm(r.term, r.epoch));
   beginTakeover(r);

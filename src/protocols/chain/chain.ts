@@ -25,17 +25,17 @@ import { onSnapshot } from "../log-shipping/snapshot-receiver.ts";
 import { epochOf } from "../log-shipping/terms.ts";
 import { onReceiver, advanceChain } from "./commit.ts";
 import { propose } from "./head.ts";
-import { Link } from "./link.ts";
+import { ChainReplica } from "./replica.ts";
 import type { ChainInput, ChainMessage } from "./messages.ts";
 import { askAgain, onAnswer, onQuestion, onRead, serveReads } from "./reads.ts";
 import { checkLink, linkStatus, type Role, roleOf } from "./status.ts";
 import { requestFollow, onForwarded, onView, waitsForSource } from "./view.ts";
 
 /** One replica of a group whose members stand in a chain, in the order of their view (core/replication/views.ts). */
-export class Chain extends ShippingMachine<ChainMessage, Link> {
+export class Chain extends ShippingMachine<ChainMessage, ChainReplica> {
   constructor(options: ShippingOptions, recovered: ShippingRecovered) {
     checkOptions(options);
-    super(new Link(options, recovered));
+    super(new ChainReplica(options, recovered));
   }
 
   protected take(input: ChainInput): void {
@@ -64,7 +64,7 @@ export class Chain extends ShippingMachine<ChainMessage, Link> {
   }
 }
 
-function take(r: Link, input: ChainInput): void {
+function take(r: ChainReplica, input: ChainInput): void {
   switch (input.type) {
     case "view":
       onView(r, input.view);
@@ -88,7 +88,7 @@ function take(r: Link, input: ChainInput): void {
   }
 }
 
-function onMessage(r: Link, from: NodeId, m: ChainMessage): void {
+function onMessage(r: ChainReplica, from: NodeId, m: ChainMessage): void {
   if (epochOf(m.term) < r.epoch) {
     if (m.type !== "stale") r.out.sendAfterState(from, { type: "stale", term: r.term });
     return;
@@ -132,7 +132,7 @@ function onMessage(r: Link, from: NodeId, m: ChainMessage): void {
 }
 
 /** Enters a later term: the head has restarted, or the host is about to announce a later view. */
-function enterLaterTerm(r: Link, term: number): void {
+function enterLaterTerm(r: ChainReplica, term: number): void {
   const isLaterView = epochOf(term) > r.epoch;
   invariant(isLaterView || r.headState === null, `two heads in view ${r.epoch}`);
   dismissPeers(r);
@@ -141,7 +141,7 @@ function enterLaterTerm(r: Link, term: number): void {
 }
 
 /** Handles the retry timer: a response is overdue. */
-function retry(r: Link): void {
+function retry(r: ChainReplica): void {
   r.reportedSynchronised = false;
   requestFollow(r);
   if (!r.isLinked) return;
@@ -151,14 +151,14 @@ function retry(r: Link): void {
 }
 
 /** Runs at the end of each step: does the work that it enabled, and arms the retry timer if needed. */
-function settle(r: Link): void {
+function settle(r: ChainReplica): void {
   if (r.isLinked) advanceChain(r);
   serveReads(r);
   r.announceLeader();
   if (waitsForAnswer(r)) r.setTimer("retry", r.retryInterval);
 }
 
-function waitsForAnswer(r: Link): boolean {
+function waitsForAnswer(r: ChainReplica): boolean {
   if (waitsForSource(r) || r.questions.areOpen) return true;
   if (!r.isLinked) return false;
   if ((r.isTail && !r.view!.established) || r.trackedLearners.reported.size > 0) return true;

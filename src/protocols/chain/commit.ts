@@ -9,11 +9,11 @@ import { feedAll, setReceivers, onHave, spreadCommitSoon } from "../log-shipping
 import { promoteLearners } from "../log-shipping/learners.ts";
 import { nonMembersOf } from "../log-shipping/readers.ts";
 import { epochOf, nextTerm } from "../log-shipping/terms.ts";
-import type { Link } from "./link.ts";
+import type { ChainReplica } from "./replica.ts";
 import type { MessageOf } from "./messages.ts";
 
 /** Runs at the end of each step of the head, and of members whose log is a prefix of the head's. */
-export function advanceChain(r: Link): void {
+export function advanceChain(r: ChainReplica): void {
   r.joinedAt ??= r.log.lastIndex;
   // A recruit forwards nothing until it has an entry of this term: its log may lack anything, and the
   // successor would truncate its own to match. Nor does a member that has begun anew.
@@ -31,10 +31,10 @@ export function advanceChain(r: Link): void {
   }
 }
 
-const mayLackEntries = (r: Link): boolean =>
+const mayLackEntries = (r: ChainReplica): boolean =>
   r.view!.recruits?.includes(r.id) === true || (r.joinedAt === 0 && r.term > nextTerm(0, 1));
 
-function startForwarding(r: Link): void {
+function startForwarding(r: ChainReplica): void {
   r.isForwarding = true;
   const others = r.headState === null ? [] : nonMembersOf(r);
   setReceivers(r, r.next === null ? others : [r.next, ...others]);
@@ -45,15 +45,15 @@ function startForwarding(r: Link): void {
  * A member has all that is committed, so the rest can be sent before it has answered the `follow`. That saves
  * a round trip for each link. If the guess is wrong, its answer says where to go on.
  */
-function sendAhead(r: Link, next: NodeId): void {
+function sendAhead(r: ChainReplica, next: NodeId): void {
   const progress = r.peers.get(next)!;
-  if (progress.state !== "meet") return;
+  if (progress.state !== "probe") return;
   progress.state = "replicate";
   progress.next = Math.max(r.commitIndex, r.log.startIndex) + 1;
   progress.sentBefore = r.log.lastIndex;
 }
 
-function passHeld(r: Link): void {
+function passHeld(r: ChainReplica): void {
   const { next, held } = r;
   if (next === null || (held <= r.passed && !r.repeats) || r.peers.get(next)!.state !== "replicate") return;
   r.passed = Math.max(r.passed, held);
@@ -61,15 +61,15 @@ function passHeld(r: Link): void {
   r.out.sendAfterState(next, { type: "held", term: r.term, upTo: r.passed });
 }
 
-export function onHeld(r: Link, from: NodeId, m: MessageOf<"held">): void {
+export function onHeld(r: ChainReplica, from: NodeId, m: MessageOf<"held">): void {
   if (r.acceptsSource(from) && r.follows) r.heldBefore = Math.max(r.heldBefore, m.upTo);
 }
 
 /** The tail's commit index. Nothing is committed before the view is established. */
-const committedByAll = (r: Link): LogIndex => (r.view!.established ? r.held : r.commitIndex);
+const committedByAll = (r: ChainReplica): LogIndex => (r.view!.established ? r.held : r.commitIndex);
 
 /** Reports the commit index to the predecessor. */
-function reportCommit(r: Link): void {
+function reportCommit(r: ChainReplica): void {
   const { source, commitIndex: commit, term } = r;
   if (source === null || !r.isMember || commit <= r.reportedCommit) return;
   r.reportedCommit = commit;
@@ -79,7 +79,7 @@ function reportCommit(r: Link): void {
 }
 
 /** Handles a receiver's report of its log position. */
-export function onReceiver(r: Link, from: NodeId, m: MessageOf<"have">): void {
+export function onReceiver(r: ChainReplica, from: NodeId, m: MessageOf<"have">): void {
   onHave(r, from, m);
   const progress = r.peers.get(from);
   if (from !== r.next || progress === undefined) return;
@@ -90,7 +90,7 @@ export function onReceiver(r: Link, from: NodeId, m: MessageOf<"have">): void {
 }
 
 /** At the tail: emits `synchronised` once all members have the head's log, up to an entry of this view. */
-function reportSynchronised(r: Link): void {
+function reportSynchronised(r: ChainReplica): void {
   if (r.view!.established || r.reportedSynchronised) return;
   if (epochOf(r.history.termAt(r.held) ?? 0) !== r.epoch) return;
   r.reportedSynchronised = true;
@@ -98,4 +98,4 @@ function reportSynchronised(r: Link): void {
 }
 
 /** At the tail: whether it knows of every commit from before it joined or restarted. */
-export const knowsCommit = (r: Link): boolean => r.joinedAt !== null && r.commitIndex >= r.joinedAt;
+export const knowsCommit = (r: ChainReplica): boolean => r.joinedAt !== null && r.commitIndex >= r.joinedAt;

@@ -7,21 +7,21 @@
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";
 import { knowsCommit } from "./commit.ts";
-import type { Link } from "./link.ts";
+import type { ChainReplica } from "./replica.ts";
 import type { MessageOf } from "./messages.ts";
 
 /**
  * `clean`: no unapplied entry up to this index changes the data read. If that covers the whole log, the read
  * is served at once.
  */
-export function onRead(r: Link, id: RequestId, clean: LogIndex | undefined): void {
+export function onRead(r: ChainReplica, id: RequestId, clean: LogIndex | undefined): void {
   if (clean === r.log.lastIndex && r.isMember && r.isLinked && r.view!.established)
     r.out.emit({ type: "read-ready", ids: [id], index: r.commitIndex });
   else r.questions.add(id);
 }
 
 /** Runs at the end of each step and resolves the waiting reads that it can. */
-export function serveReads(r: Link): void {
+export function serveReads(r: ChainReplica): void {
   const { questions } = r;
   if (!questions.areAny) return;
   // Commits do not wait for a reader, so its own log proves nothing.
@@ -34,20 +34,20 @@ export function serveReads(r: Link): void {
   else if (!r.isTail) questions.ask(r, tailOf(r));
 }
 
-const tailOf = (r: Link): NodeId => r.view!.members.at(-1)!;
+const tailOf = (r: ChainReplica): NodeId => r.view!.members.at(-1)!;
 
-export function askAgain(r: Link): void {
+export function askAgain(r: ChainReplica): void {
   if (r.isLinked && !r.isTail) r.questions.repeat(r, tailOf(r));
 }
 
 /** At the tail: answers with the commit index. If that is not known yet, the asker retries. */
-export function onQuestion(r: Link, from: NodeId, { life, question }: MessageOf<"question">): void {
+export function onQuestion(r: ChainReplica, from: NodeId, { life, question }: MessageOf<"question">): void {
   if (!r.isTail || !r.isLinked || !r.view!.established || !knowsCommit(r)) return;
   const { term, commitIndex: commit } = r;
   r.out.sendAfterState(from, { type: "answer", term, life, question, commit });
 }
 
-export function onAnswer(r: Link, m: MessageOf<"answer">): void {
+export function onAnswer(r: ChainReplica, m: MessageOf<"answer">): void {
   const ids = r.questions.answered(m);
   if (ids.length === 0) return;
   // The same commit index would arrive along the chain a little later.

@@ -2,12 +2,12 @@
 import { invariant } from "../../core/assert.ts";
 import type { PlainData } from "../../core/replication/machine.ts";
 import { checkShipping } from "../log-shipping/shipping-replica.ts";
-import type { Link } from "./link.ts";
+import type { ChainReplica } from "./replica.ts";
 
 /** `outsider`: not in the latest known view, or no view is known. */
 export type Role = "leader" | "middle" | "tail" | "learner" | "reader" | "outsider";
 
-export function roleOf(r: Link): Role {
+export function roleOf(r: ChainReplica): Role {
   if (r.headState !== null) return "leader";
   if (r.isTail) return "tail";
   if (r.isMember) return "middle";
@@ -16,7 +16,7 @@ export function roleOf(r: Link): Role {
 }
 
 /** Keys in a fixed order: transcripts compare it. */
-export function linkStatus(r: Link): PlainData {
+export function linkStatus(r: ChainReplica): PlainData {
   return {
     id: r.id,
     role: roleOf(r),
@@ -36,7 +36,7 @@ export function linkStatus(r: Link): PlainData {
 }
 
 /** Invariants of one member, by the letters of SPEC.md. Those between members are the test bench's. */
-export function checkLink(r: Link): void {
+export function checkLink(r: ChainReplica): void {
   checkShipping(r);
   invariant(
     !r.isVoid || r.view?.promotedIn !== undefined,

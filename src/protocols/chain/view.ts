@@ -3,22 +3,22 @@ import type { NodeId } from "../../core/ids.ts";
 import type { View } from "../../core/replication/views.ts";
 import { dismissPeers } from "../log-shipping/feeding.ts";
 import { onAppend, onFollow } from "../log-shipping/following.ts";
-import { meetNonMembers } from "../log-shipping/readers.ts";
+import { probeNonMembers } from "../log-shipping/readers.ts";
 import { firstTermOf } from "../log-shipping/terms.ts";
 import { onHeld } from "./commit.ts";
 import { beginTerm } from "./head.ts";
-import type { Link } from "./link.ts";
+import type { ChainReplica } from "./replica.ts";
 import type { MessageOf } from "./messages.ts";
 
 /** Further ones are dropped, and sent again when the `follow` has been answered. */
 const MAX_EARLY_MESSAGES = 16;
 
-export function onView(r: Link, view: View): void {
+export function onView(r: ChainReplica, view: View): void {
   if (view.epoch < r.epoch) return;
   if (view.epoch === r.view?.epoch) {
     if (!view.established || r.view.established) return;
     r.view = view;
-    meetNonMembers(r);
+    probeNonMembers(r);
     return;
   }
   r.view = view;
@@ -41,7 +41,7 @@ export function onView(r: Link, view: View): void {
 }
 
 /** A far predecessor sends these right behind its `follow`, so they too may arrive before their view. */
-export function onForwarded(r: Link, from: NodeId, m: MessageOf<"append"> | MessageOf<"held">): void {
+export function onForwarded(r: ChainReplica, from: NodeId, m: MessageOf<"append"> | MessageOf<"held">): void {
   const { early } = r;
   if (r.isInView) {
     if (m.type === "append") onAppend(r, from, m);
@@ -52,11 +52,11 @@ export function onForwarded(r: Link, from: NodeId, m: MessageOf<"append"> | Mess
 }
 
 /** Whether we know our position but have not yet received our predecessor's `follow`. */
-export function waitsForSource(r: Link): boolean {
+export function waitsForSource(r: ChainReplica): boolean {
   if (r.isLinked || r.source === null) return false;
   return r.isMember || r.view!.established;
 }
 
-export function requestFollow(r: Link): void {
+export function requestFollow(r: ChainReplica): void {
   if (waitsForSource(r)) r.out.sendAfterState(r.source!, { type: "lost", term: r.term });
 }

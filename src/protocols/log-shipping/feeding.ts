@@ -9,11 +9,11 @@ import { entryBytes } from "../ordered/log.ts";
 import { abandonSnapshot, SnapshotSender } from "../ordered/snapshot-sender.ts";
 import type { MessageOf } from "./messages.ts";
 import { SNAPSHOT_HOLD_RETRIES } from "./options.ts";
-import { Progress } from "./progress.ts";
+import { ReceiverProgress } from "./progress.ts";
 import type { ShippingReplica } from "./shipping-replica.ts";
 
 /** Sends the peer our log's term history, and asks how much of the log it has. */
-export function sendFollow(r: ShippingReplica, peer: NodeId, progress: Progress): void {
+export function sendFollow(r: ShippingReplica, peer: NodeId, progress: ReceiverProgress): void {
   // Leave learners and readers alone until the view is established: if it never is, one of them may be a
   // member of the next view, and its log must be intact.
   const isTentative = r.view?.epoch === r.epoch && !r.view.established;
@@ -34,7 +34,7 @@ export function setReceivers(r: ShippingReplica, receivers: readonly NodeId[]): 
   const before = new Map(r.peers);
   r.peers.clear();
   for (const peer of receivers) {
-    const progress = new Progress();
+    const progress = new ReceiverProgress();
     const transfer = before.get(peer)?.transfer ?? null;
     if (transfer !== null) {
       progress.state = "snapshot";
@@ -83,22 +83,22 @@ export function onHave(r: ShippingReplica, from: NodeId, m: MessageOf<"have">): 
  * Whether the peer may lack entries it had acknowledged. A reader may start over, and so may a learner while
  * it is not counted.
  */
-function mayLack({ view, ownLearners }: ShippingReplica, peer: NodeId, progress: Progress): boolean {
+function mayLack({ view, ownLearners }: ShippingReplica, peer: NodeId, progress: ReceiverProgress): boolean {
   // Only the node that began the term counts rounds across all of it: this response may be stale.
   if (ownLearners === null) return true;
   if (view!.members.includes(peer) || ownLearners.reported.has(peer)) return false;
   ownLearners.counted.delete(peer);
   progress.match = 0;
-  if (progress.state === "replicate") progress.state = "meet";
+  if (progress.state === "replicate") progress.state = "probe";
   return true;
 }
 
 /** Resumes replication from the position that the peer has reported, unless nothing was lost. */
-function resume(r: ShippingReplica, peer: NodeId, progress: Progress, m: MessageOf<"have">): void {
-  if (progress.state === "meet") progress.stalls = 0;
+function resume(r: ShippingReplica, peer: NodeId, progress: ReceiverProgress, m: MessageOf<"have">): void {
+  if (progress.state === "probe") progress.stalls = 0;
   if (progress.state === "snapshot") progress.transfer!.drive(0);
   else if (m.isVoid) startSnapshot(r, peer, progress);
-  else if (progress.state === "meet" || m.last < progress.sentBefore) {
+  else if (progress.state === "probe" || m.last < progress.sentBefore) {
     progress.state = "replicate";
     // The peer may have acknowledged more since it sent this.
     progress.next = Math.max(m.last, progress.match) + 1;
@@ -106,7 +106,7 @@ function resume(r: ShippingReplica, peer: NodeId, progress: Progress, m: Message
   }
 }
 
-function acknowledge(progress: Progress, match: LogIndex): void {
+function acknowledge(progress: ReceiverProgress, match: LogIndex): void {
   if (match > progress.match) {
     progress.match = match;
     progress.matchedIn = progress.round;
@@ -131,7 +131,7 @@ interface Shared {
 export function feed(
   r: ShippingReplica,
   peer: NodeId,
-  progress: Progress,
+  progress: ReceiverProgress,
   shared: Shared = { message: null },
 ): void {
   while (progress.state === "replicate" && progress.next <= r.log.lastIndex && !windowIsFull(r, progress)) {
@@ -149,7 +149,7 @@ export function feed(
   }
 }
 
-function windowIsFull(r: ShippingReplica, { inflight }: Progress): boolean {
+function windowIsFull(r: ShippingReplica, { inflight }: ReceiverProgress): boolean {
   const { maxInflightMessages, maxInflightBytes } = r.options;
   const maxMessages = maxInflightMessages + entriesUnderWay(r.roundTrip);
   return inflight.count >= maxMessages || (inflight.count > 0 && inflight.bytes >= maxInflightBytes);
@@ -172,7 +172,7 @@ export function feedAll(r: ShippingReplica): void {
  * Whether the peer lacks only the commit index, which no other message would carry. A distant reader's
  * acknowledgement is not waited for.
  */
-const lacksOnlyCommit = (r: ShippingReplica, peer: NodeId, progress: Progress): boolean =>
+const lacksOnlyCommit = (r: ShippingReplica, peer: NodeId, progress: ReceiverProgress): boolean =>
   progress.state === "replicate" &&
   progress.sentCommit < r.commitIndex &&
   (progress.inflight.count === 0 || r.isReader(peer)) &&
@@ -207,19 +207,19 @@ export function spreadCommit(r: ShippingReplica): void {
 }
 
 /** Whether the peer is, or may be, behind. */
-export const isLagging = (r: ShippingReplica, progress: Progress): boolean =>
+export const isLagging = (r: ShippingReplica, progress: ReceiverProgress): boolean =>
   progress.state !== "replicate" || progress.match < r.log.lastIndex || progress.commit < r.dueCommit;
 
 /** Probes the peers whose responses are overdue. */
 export function probeSilentPeers(r: ShippingReplica): void {
   for (const [peer, progress] of r.peers) {
     // Entries that are not durable here yet do not count as the peer's lag.
-    const isBehind = progress.state === "meet" || progress.match < r.out.durableIndex;
+    const isBehind = progress.state === "probe" || progress.match < r.out.durableIndex;
     progress.stalls = isBehind ? progress.stalls + 1 : 0;
     if (!isLagging(r, progress) || progress.silence++ === 0) continue;
     if (progress.silence > SNAPSHOT_HOLD_RETRIES && progress.transfer !== null) {
       abandonSnapshot(progress);
-      progress.state = "meet";
+      progress.state = "probe";
     }
     sendFollow(r, peer, progress);
   }
@@ -231,7 +231,7 @@ export function dismissPeers(r: ShippingReplica): void {
   r.peers.clear();
 }
 
-function startSnapshot(r: ShippingReplica, peer: NodeId, progress: Progress): void {
+function startSnapshot(r: ShippingReplica, peer: NodeId, progress: ReceiverProgress): void {
   progress.state = "snapshot";
   progress.inflight.clear();
   progress.transfer = new SnapshotSender(r, peer, (snapshot) => {

@@ -1,7 +1,7 @@
 /**
  * The sender's view of one receiver's replication progress.
  *
- *   meet ──`have`──▶ replicate    replicate: entries are pipelined, `next` runs ahead of the answers
+ *  probe ──`have`──▶ replicate    replicate: entries are pipelined, `next` runs ahead of the answers
  *            │    ▲               snapshot: the peer needs compacted entries, or has no state
  *            ▼    │
  *           snapshot
@@ -10,8 +10,8 @@ import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import { Inflight } from "../ordered/inflight.ts";
 import type { SnapshotSender } from "../ordered/snapshot-sender.ts";
 
-export class Progress {
-  state: "meet" | "replicate" | "snapshot" = "meet";
+export class ReceiverProgress {
+  state: "probe" | "replicate" | "snapshot" = "probe";
   /** The highest index known to match our log and to be durable at the peer. */
   match: LogIndex = 0;
   /** The first entry of the next message. */

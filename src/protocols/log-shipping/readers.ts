@@ -2,7 +2,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import { abandonSnapshot } from "../ordered/snapshot-sender.ts";
 import { sendFollow } from "./feeding.ts";
-import { Progress } from "./progress.ts";
+import { ReceiverProgress } from "./progress.ts";
 import type { ShippingReplica } from "./shipping-replica.ts";
 
 /** The receivers of the first member's log that are no members: the learners, then the readers. */
@@ -21,14 +21,14 @@ export function onReaders(r: ShippingReplica, readers: readonly NodeId[]): void 
   }
   for (const node of nonMembersOf(r)) {
     if (r.peers.has(node)) continue;
-    const progress = new Progress();
+    const progress = new ReceiverProgress();
     r.peers.set(node, progress);
     sendFollow(r, node, progress);
   }
 }
 
 /** Starts to replicate to learners and readers, which were left alone until the view was established. */
-export function meetNonMembers(r: ShippingReplica): void {
+export function probeNonMembers(r: ShippingReplica): void {
   if (!r.feedsNonMembers) return;
   for (const node of nonMembersOf(r)) sendFollow(r, node, r.peers.get(node)!);
 }

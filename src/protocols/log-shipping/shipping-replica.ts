@@ -25,7 +25,7 @@ import {
   STALLED_LEARNER_RETRIES,
   STALLED_MEMBER_RETRIES,
 } from "./options.ts";
-import type { Progress } from "./progress.ts";
+import type { ReceiverProgress } from "./progress.ts";
 import { Questions } from "./questions.ts";
 import type { ShippingRecovered } from "./recovery.ts";
 import { epochOf } from "./terms.ts";
@@ -70,7 +70,7 @@ export abstract class ShippingReplica<
   /** Whether `synchronised` was emitted for this view. */
   reportedSynchronised = false;
   /** The peers to which we replicate. */
-  readonly peers = new Map<NodeId, Progress>();
+  readonly peers = new Map<NodeId, ReceiverProgress>();
   incoming: IncomingSnapshot | null = null;
 
   readonly questions: Questions;

@@ -21,7 +21,7 @@ import { HintedHandoff } from "./hinted-handoff.ts";
 import type { SharedMessage, SharedTimer } from "./messages.ts";
 import type { MergingOptions } from "./options.ts";
 import type { MergingRecord, MergingRecovered } from "./records.ts";
-import { MergingReplica } from "./replica.ts";
+import { DeltaReplica } from "./replica.ts";
 
 export type InputOf<Type extends string> = Extract<MergingInput<never, never>, { readonly type: Type }>;
 
@@ -33,14 +33,14 @@ export abstract class ReplicaMachine<
   M extends { readonly type: string },
   T extends string,
 > implements MergingMachine<M | SharedMessage, MergingRecord, T | SharedTimer> {
-  protected readonly replica: MergingReplica<M | SharedMessage, T | SharedTimer>;
+  protected readonly replica: DeltaReplica<M | SharedMessage, T | SharedTimer>;
   /** The replica has handed over all its data, and its host is deleting it. */
   isRetired = false;
   readonly #antiEntropy: AntiEntropy;
   readonly #handoff: HintedHandoff;
 
   constructor(options: MergingOptions, recovered: MergingRecovered, summary: Summary) {
-    this.replica = new MergingReplica(options, recovered, summary);
+    this.replica = new DeltaReplica(options, recovered, summary);
     this.#antiEntropy = new AntiEntropy(this.replica, options);
     this.#handoff = new HintedHandoff(this.replica, options, () => this.#retire());
   }

@@ -4,7 +4,7 @@ import { replicaId, requestId } from "../../core/ids.ts";
 import { nodeId } from "../../core/ids.ts";
 import { born, recover } from "./records.ts";
 import type { EntryRecord, MergingRecord } from "./records.ts";
-import { MergingReplica } from "./replica.ts";
+import { DeltaReplica } from "./replica.ts";
 import { bytes, ToyState } from "./toy.testkit.ts";
 
 const ME = replicaId(7);
@@ -53,7 +53,7 @@ describe("recovery", () => {
 describe("the own log", () => {
   function replica(records: readonly MergingRecord[] = birth, applied = 0) {
     const settings = { id: nodeId(1), seed: 1, maxPendingBytes: 1000 };
-    const it = new MergingReplica<never, never>(settings, recover(records, applied), new ToyState(ME));
+    const it = new DeltaReplica<never, never>(settings, recover(records, applied), new ToyState(ME));
     it.start();
     return it;
   }

@@ -37,9 +37,9 @@ export type Change =
 export type Applied = (delta: OwnDelta | null, taken: boolean) => void;
 
 /** The replica as a part of its machine sees it. `M` and `T` are that part's messages and timers. */
-export type Host<M, T extends string> = Omit<MergingReplica<M, T>, "emit" | "takeEffects">;
+export type Host<M, T extends string> = Omit<DeltaReplica<M, T>, "emit" | "takeEffects">;
 
-export class MergingReplica<M, T extends string> {
+export class DeltaReplica<M, T extends string> {
   readonly id: NodeId;
   readonly replica: ReplicaId;
   readonly founder: boolean;

@@ -10,7 +10,7 @@ import {
   type Tag,
   type Value,
 } from "./messages.ts";
-import type { Site } from "./site.ts";
+import type { PaxosContext } from "./site.ts";
 
 /** Beyond these limits, requests from other nodes are dropped. The senders retry. */
 const MAX_UNSYNCED_BYTES = 64 * 1024 * 1024;
@@ -24,12 +24,12 @@ function holding(slot: Slot | undefined, have: Ballot | null): Answer {
 }
 
 export class Acceptor {
-  readonly #site: Site;
+  readonly #site: PaxosContext;
   readonly #onStored: (key: string, slot: Slot) => void;
   readonly #listings = new Map<number, Tag & { readonly from: NodeId }>();
   #lastListing = 0;
 
-  constructor(site: Site, onStored: (key: string, slot: Slot) => void) {
+  constructor(site: PaxosContext, onStored: (key: string, slot: Slot) => void) {
     this.#site = site;
     this.#onStored = onStored;
   }

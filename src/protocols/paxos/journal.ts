@@ -48,7 +48,7 @@ export function unapplied(log: readonly Entry[], reached: LogIndex): readonly En
   return log.slice(reached - base.index + 1);
 }
 
-export class Journal {
+export class AcceptorJournal {
   #acceptors: Acceptors;
   #floor: Floor;
   #round: number;

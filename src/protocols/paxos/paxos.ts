@@ -26,7 +26,7 @@ import {
 } from "./messages.ts";
 import { Polls } from "./polls.ts";
 import { Proposer } from "./proposer.ts";
-import { type PaxosCounts, type PaxosOptions, Site } from "./site.ts";
+import { type PaxosCounts, type PaxosOptions, PaxosContext } from "./site.ts";
 import { Sweep } from "./sweep.ts";
 import { Walks } from "./walks.ts";
 
@@ -34,7 +34,7 @@ import { Walks } from "./walks.ts";
 const TICK_MS = [5, 10] as const;
 
 export class Paxos<Command, Result> {
-  readonly #site: Site;
+  readonly #site: PaxosContext;
   readonly #acceptor: Acceptor;
   readonly #polls: Polls;
   readonly #proposer: Proposer<Command, Result>;
@@ -50,7 +50,7 @@ export class Paxos<Command, Result> {
     store: SlotReader,
     interpreter: Interpreter<Command, Result>,
   ) {
-    const site = (this.#site = new Site(options, log, store, (effect) => this.#effects.push(effect)));
+    const site = (this.#site = new PaxosContext(options, log, store, (effect) => this.#effects.push(effect)));
     this.#acceptor = new Acceptor(site, (key, { value, due }) => {
       this.#sweeps[heapOf(value)].note(due);
       if (value !== null) this.#proposer.onAccepted(key);

@@ -4,7 +4,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import type { Acceptor } from "./acceptor.ts";
 import { type Ballot, higher, NO_BALLOT } from "./ballot.ts";
 import type { Answer, Holding, Listing, Question } from "./messages.ts";
-import { type Site, sizeOf } from "./site.ts";
+import { type PaxosContext, sizeOf } from "./site.ts";
 
 export type Need = "quorum" | "quorum-with-self" | "all";
 
@@ -40,14 +40,14 @@ const MAX_SILENCE_MS = 1000;
 const BYTES_PER_MS = 10_000;
 
 export class Polls {
-  readonly #site: Site;
+  readonly #site: PaxosContext;
   readonly #acceptor: Acceptor;
   readonly #open = new Map<number, Poll>();
   #last = 0;
   /** The smoothed round-trip time of an `accept`, including the disks. */
   #roundTrip: Millis = 0;
 
-  constructor(site: Site, acceptor: Acceptor) {
+  constructor(site: PaxosContext, acceptor: Acceptor) {
     this.#site = site;
     this.#acceptor = acceptor;
   }

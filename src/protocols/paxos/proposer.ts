@@ -26,7 +26,7 @@ import {
 } from "./ballot.ts";
 import { heapOf, type Holding, type Outcome, type Slot, type Value } from "./messages.ts";
 import type { Polls } from "./polls.ts";
-import { type Site, sizeOf } from "./site.ts";
+import { type PaxosContext, sizeOf } from "./site.ts";
 
 export interface Job<Command, Result> {
   readonly command: Command;
@@ -74,7 +74,7 @@ const MAX_UNDECIDED = 1024;
 const NOTHING = new Uint8Array(0);
 
 export class Proposer<Command, Result> implements Refresher {
-  readonly #site: Site;
+  readonly #site: PaxosContext;
   readonly #polls: Polls;
   readonly #interpreter: Interpreter<Command, Result>;
   readonly #lanes = new Map<string, Lane<Command, Result>>();
@@ -87,7 +87,7 @@ export class Proposer<Command, Result> implements Refresher {
   /** For rounds up to this one, it is unknown whether the `accept` reached a quorum. */
   #trustedAbove = 0;
 
-  constructor(site: Site, polls: Polls, interpreter: Interpreter<Command, Result>) {
+  constructor(site: PaxosContext, polls: Polls, interpreter: Interpreter<Command, Result>) {
     this.#site = site;
     this.#polls = polls;
     this.#interpreter = interpreter;

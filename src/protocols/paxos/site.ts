@@ -6,7 +6,7 @@ import type { NodeId, WriteId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { everyAcceptor } from "../../core/replication/per-key.ts";
 import { MAX_BATCH_BYTES } from "../../core/sizes.ts";
-import { Journal } from "./journal.ts";
+import { AcceptorJournal } from "./journal.ts";
 import type { Effect, Entry, Load, Part, SlotReader, Timer } from "./messages.ts";
 
 export interface PaxosOptions {
@@ -59,9 +59,9 @@ function isMajority(nodes: readonly NodeId[], counts: (node: NodeId) => boolean)
   return 2 * count > nodes.length;
 }
 
-export class Site {
+export class PaxosContext {
   readonly options: PaxosOptions;
-  readonly journal: Journal;
+  readonly journal: AcceptorJournal;
   readonly emit: (effect: Effect<never>) => void;
   readonly counts: PaxosCounts = { prepares: 0, accepts: 0, reads: 0, conflicts: 0, forgotten: 0 };
   readonly unreachable = new Set<NodeId>();
@@ -75,10 +75,10 @@ export class Site {
   readonly #held: Mail = new Map();
   readonly #loads: Load[] = [];
 
-  constructor(options: PaxosOptions, log: readonly Entry[], store: SlotReader, emit: Site["emit"]) {
+  constructor(options: PaxosOptions, log: readonly Entry[], store: SlotReader, emit: PaxosContext["emit"]) {
     this.options = options;
     this.emit = emit;
-    this.journal = new Journal(log, store, emit);
+    this.journal = new AcceptorJournal(log, store, emit);
   }
 
   get wall(): number {

@@ -7,7 +7,7 @@ import { isSame, successor } from "./ballot.ts";
 import { type Due, type Heap, heapOf, type Slot } from "./messages.ts";
 import type { Polls } from "./polls.ts";
 import { BACKGROUND_TIMEOUT_MS, type Refresher } from "./proposer.ts";
-import type { Site } from "./site.ts";
+import type { PaxosContext } from "./site.ts";
 import { together } from "./together.ts";
 
 /** Slots that fall due within this time share one sweep. */
@@ -17,7 +17,7 @@ const MAX_REST_MS = 60_000;
 
 export class Sweep {
   readonly #heap: Heap;
-  readonly #site: Site;
+  readonly #site: PaxosContext;
   readonly #polls: Polls;
   readonly #proposer: Refresher;
   /** The earliest due time noted since the heap was last read. */
@@ -25,7 +25,7 @@ export class Sweep {
   /** A sweep is running, or waits to be retried. */
   #isBusy = false;
 
-  constructor(heap: Heap, site: Site, polls: Polls, proposer: Refresher) {
+  constructor(heap: Heap, site: PaxosContext, polls: Polls, proposer: Refresher) {
     this.#heap = heap;
     this.#site = site;
     this.#polls = polls;

@@ -9,7 +9,7 @@ import { compare, isSame, NO_BALLOT } from "./ballot.ts";
 import type { Listed, Listing, Page } from "./messages.ts";
 import type { Need, Polls } from "./polls.ts";
 import { BACKGROUND_TIMEOUT_MS, type Refresher } from "./proposer.ts";
-import type { Site } from "./site.ts";
+import type { PaxosContext } from "./site.ts";
 import { together } from "./together.ts";
 
 /** A move decides every key again; the others only those on which the acceptors differ. */
@@ -40,7 +40,7 @@ function pageOf(listings: readonly Listing[]): Page {
 }
 
 export class Walks {
-  readonly #site: Site;
+  readonly #site: PaxosContext;
   readonly #polls: Polls;
   readonly #proposer: Refresher;
   #isWalking = false;
@@ -48,7 +48,7 @@ export class Walks {
   #movedIn = 0;
   #afterRest: (() => void) | null = null;
 
-  constructor(site: Site, polls: Polls, proposer: Refresher) {
+  constructor(site: PaxosContext, polls: Polls, proposer: Refresher) {
     this.#site = site;
     this.#polls = polls;
     this.#proposer = proposer;

@@ -5,10 +5,10 @@ import type { Ack, LogIndex } from "../../core/replication/machine.ts";
 import { majorityIn } from "../../core/replication/views.ts";
 import { feedAll, setReceivers } from "../log-shipping/feeding.ts";
 import { nonMembersOf } from "../log-shipping/readers.ts";
-import { type Replica, PrimaryState } from "./replica.ts";
+import { type PrimaryBackupReplica, PrimaryState } from "./replica.ts";
 import { RequiredAcks, type Durable } from "./required-acks.ts";
 
-export function becomePrimary(r: Replica): void {
+export function becomePrimary(r: PrimaryBackupReplica): void {
   invariant(!r.isVoid, "who has no state cannot reign");
   r.takeover = null;
   r.leader = r.id;
@@ -28,14 +28,14 @@ export function becomePrimary(r: Replica): void {
 }
 
 /** Sends our term history to all peers again. Snapshot transfers in progress continue. */
-export function replicateToAll(r: Replica): void {
+export function replicateToAll(r: PrimaryBackupReplica): void {
   setReceivers(
     r,
     [...r.view!.members, ...nonMembersOf(r)].filter((peer) => peer !== r.id),
   );
 }
 
-export function propose(r: Replica, id: RequestId, command: Uint8Array, ack: Ack): void {
+export function propose(r: PrimaryBackupReplica, id: RequestId, command: Uint8Array, ack: Ack): void {
   const { primaryState } = r;
   if (primaryState === null) {
     r.reply(id, { ok: false, error: "not-leader", leader: r.leader });
@@ -51,7 +51,7 @@ export function propose(r: Replica, id: RequestId, command: Uint8Array, ack: Ack
  * Commits the longest prefix whose entries have their required acknowledgements. The local disk and nearly
  * caught-up learners are always required.
  */
-export function advanceCommit(r: Replica, primaryState: PrimaryState): void {
+export function advanceCommit(r: PrimaryBackupReplica, primaryState: PrimaryState): void {
   if (!r.view!.established || r.commitIndex === r.log.lastIndex) return;
   let index = primaryState.asked.satisfied(durableAt(r));
   for (const learner of primaryState.counted) index = Math.min(index, r.peers.get(learner)!.match);
@@ -61,7 +61,7 @@ export function advanceCommit(r: Replica, primaryState: PrimaryState): void {
   r.applyCommitted();
 }
 
-function durableAt(r: Replica): Durable {
+function durableAt(r: PrimaryBackupReplica): Durable {
   const { members } = r.view!;
   const primary = r.out.durableIndex;
   const matches = members.map((id) => (id === r.id ? primary : r.peers.get(id)!.match));
@@ -71,14 +71,14 @@ function durableAt(r: Replica): Durable {
 }
 
 /** The highest index that another member has durably. */
-export const copiedUpTo = (r: Replica): LogIndex =>
+export const copiedUpTo = (r: PrimaryBackupReplica): LogIndex =>
   r.view!.members.reduce((most, id) => Math.max(most, r.peers.get(id)?.match ?? 0), 0);
 
 /**
  * Whether all members have everything acknowledged in earlier views (V3). During a takeover the commit index
  * is unknown, so they need the whole log.
  */
-export function isSynchronised(r: Replica): boolean {
+export function isSynchronised(r: PrimaryBackupReplica): boolean {
   if (r.takeover?.shares !== true && r.primaryState === null) return false;
   return (
     durableAt(r).all >=

@@ -35,7 +35,7 @@ import type { PrimaryInput, PrimaryMessage, PrimaryVocabulary } from "./messages
 import type { PrimaryOptions } from "./options.ts";
 import { advanceCommit, copiedUpTo, isSynchronised, propose } from "./primary-state.ts";
 import { onAnswer, onQuestion, serveReads } from "./reads.ts";
-import { Replica } from "./replica.ts";
+import { PrimaryBackupReplica } from "./replica.ts";
 import { checkReplica, replicaStatus, type Role, roleOf } from "./status.ts";
 import { askOthers, continueTakeover, onAsk, onFetch, onTell } from "./takeover.ts";
 import { requestFollow, onView, stepDown, waitsForPrimary } from "./view.ts";
@@ -45,10 +45,13 @@ import { requestFollow, onView, stepDown, waitsForPrimary } from "./view.ts";
  * long as the views keep their rules. Writes that only the primary had may be lost with it, and are then
  * reported (`diverged`).
  */
-export class Primary extends ShippingMachine<PrimaryMessage, Replica<StepEffects<PrimaryVocabulary>>> {
+export class Primary extends ShippingMachine<
+  PrimaryMessage,
+  PrimaryBackupReplica<StepEffects<PrimaryVocabulary>>
+> {
   constructor(options: PrimaryOptions, recovered: ShippingRecovered) {
     checkOptions(options);
-    super(new Replica(options, recovered, new StepEffects()));
+    super(new PrimaryBackupReplica(options, recovered, new StepEffects()));
   }
 
   protected take(input: PrimaryInput): void {
@@ -90,7 +93,7 @@ export class Primary extends ShippingMachine<PrimaryMessage, Replica<StepEffects
   }
 }
 
-function take(r: Replica, input: PrimaryInput): void {
+function take(r: PrimaryBackupReplica, input: PrimaryInput): void {
   switch (input.type) {
     case "view":
       onView(r, input.view);
@@ -114,7 +117,7 @@ function take(r: Replica, input: PrimaryInput): void {
   }
 }
 
-export function onMessage(r: Replica, from: NodeId, m: PrimaryMessage): void {
+export function onMessage(r: PrimaryBackupReplica, from: NodeId, m: PrimaryMessage): void {
   if (epochOf(m.term) < r.epoch) {
     if (m.type !== "stale") r.out.sendAfterState(from, { type: "stale", term: r.term });
     return;
@@ -151,7 +154,7 @@ export function onMessage(r: Replica, from: NodeId, m: PrimaryMessage): void {
  * Handles a message from the view's primary, its successor, or the member that the successor fetches from.
  */
 function onPrimaryMessage(
-  r: Replica,
+  r: PrimaryBackupReplica,
   from: NodeId,
   m: Extract<PrimaryMessage, { readonly type: "ask" | "fetch" | "follow" | "append" | "snapshot" }>,
 ): void {
@@ -184,7 +187,7 @@ function onPrimaryMessage(
 }
 
 /** Handles the retry timer: a response is overdue. */
-export function retry(r: Replica): void {
+export function retry(r: PrimaryBackupReplica): void {
   if (r.takeover !== null) {
     r.takeover.retries++;
     askOthers(r, r.takeover);
@@ -197,7 +200,7 @@ export function retry(r: Replica): void {
 }
 
 /** Runs at the end of each step: does the work that it enabled, and arms the retry timer if needed. */
-function settle(r: Replica): void {
+function settle(r: PrimaryBackupReplica): void {
   if (r.takeover !== null) continueTakeover(r, r.takeover);
   const { primaryState } = r;
   if (primaryState !== null) {
@@ -212,7 +215,7 @@ function settle(r: Replica): void {
   if (waitsForAnswer(r)) r.setTimer("retry", r.retryInterval);
 }
 
-export function reportSynchronised(r: Replica): void {
+export function reportSynchronised(r: PrimaryBackupReplica): void {
   if (!isNew(r.view) || r.reportedSynchronised || !isSynchronised(r)) return;
   r.reportedSynchronised = true;
   r.out.emit({ type: "synchronised", epoch: r.epoch });
@@ -220,7 +223,7 @@ export function reportSynchronised(r: Replica): void {
 
 const isNew = (view: View | null): boolean => view !== null && !view.established;
 
-export function waitsForAnswer(r: Replica): boolean {
+export function waitsForAnswer(r: PrimaryBackupReplica): boolean {
   if (r.takeover !== null || waitsForPrimary(r) || r.questions.areOpen) return true;
   if (r.primaryState !== null && (isNew(r.view) || r.primaryState.reported.size > 0)) return true;
   for (const progress of r.peers.values()) if (isLagging(r, progress)) return true;

@@ -6,11 +6,11 @@
 import type { NodeId } from "../../core/ids.ts";
 import { learnCommit } from "../log-shipping/following.ts";
 import type { MessageOf } from "./messages.ts";
-import type { Replica } from "./replica.ts";
+import type { PrimaryBackupReplica } from "./replica.ts";
 import { roleOf } from "./status.ts";
 
 /** Runs at the end of each step and resolves the waiting reads that it can. */
-export function serveReads(r: Replica): void {
+export function serveReads(r: PrimaryBackupReplica): void {
   const { questions } = r;
   if (!questions.areAny) return;
   if (r.ready) r.out.emit({ type: "read-ready", ids: questions.takeAll(), index: r.commitIndex });
@@ -22,13 +22,17 @@ export function serveReads(r: Replica): void {
 }
 
 /** Answers with the commit index. If that is not known yet, the asker retries. */
-export function onQuestion(r: Replica, from: NodeId, { life, question }: MessageOf<"question">): void {
+export function onQuestion(
+  r: PrimaryBackupReplica,
+  from: NodeId,
+  { life, question }: MessageOf<"question">,
+): void {
   if (!r.ready) return;
   const { term, commitIndex: commit } = r;
   r.out.sendAfterState(from, { type: "answer", term, life, question, commit });
 }
 
-export function onAnswer(r: Replica, m: MessageOf<"answer">): void {
+export function onAnswer(r: PrimaryBackupReplica, m: MessageOf<"answer">): void {
   const ids = r.questions.answered(m);
   if (ids.length === 0) return;
   learnCommit(r, m.commit);

@@ -10,7 +10,7 @@ import type { Outlet } from "../ordered/outbox.ts";
 import type { PrimaryVocabulary, MessageOf } from "./messages.ts";
 import type { PrimaryOptions } from "./options.ts";
 import { ReplicationDelay } from "./replication-delay.ts";
-import { RequiredAcks } from "./required-acks.ts";
+import type { RequiredAcks } from "./required-acks.ts";
 
 export interface Takeover {
   readonly answers: Map<NodeId, MessageOf<"tell">>;
@@ -41,7 +41,7 @@ export class PrimaryState implements Learners {
   }
 }
 
-export class Replica<
+export class PrimaryBackupReplica<
   Out extends Outlet<PrimaryVocabulary> = Outlet<PrimaryVocabulary>,
 > extends ShippingReplica<Out> {
   /** Set during a takeover. */

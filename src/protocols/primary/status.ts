@@ -3,12 +3,12 @@ import { invariant } from "../../core/assert.ts";
 import type { PlainData } from "../../core/replication/machine.ts";
 import { checkShipping } from "../log-shipping/shipping-replica.ts";
 import { epochOf } from "../log-shipping/terms.ts";
-import type { Replica } from "./replica.ts";
+import type { PrimaryBackupReplica } from "./replica.ts";
 
 /** `outsider`: the present view does not have it, or it has not been told yet. */
 export type Role = "leader" | "successor" | "backup" | "learner" | "reader" | "outsider";
 
-export function roleOf(r: Replica): Role {
+export function roleOf(r: PrimaryBackupReplica): Role {
   if (r.primaryState !== null) return "leader";
   if (r.takeover !== null) return "successor";
   const { view } = r;
@@ -19,7 +19,7 @@ export function roleOf(r: Replica): Role {
 }
 
 /** Keys in a fixed order: transcripts compare it. */
-export function replicaStatus(r: Replica): Readonly<Record<string, PlainData>> {
+export function replicaStatus(r: PrimaryBackupReplica): Readonly<Record<string, PlainData>> {
   return {
     id: r.id,
     role: roleOf(r),
@@ -49,7 +49,7 @@ export function replicaStatus(r: Replica): Readonly<Record<string, PlainData>> {
 }
 
 /** Invariants of one replica, by the letters of SPEC.md. Those between replicas are the test bench's. */
-export function checkReplica(r: Replica): void {
+export function checkReplica(r: PrimaryBackupReplica): void {
   checkShipping(r);
   const { log, primaryState, takeover, view } = r;
   invariant(primaryState === null || takeover === null, "R1: it reigns, and is about to");

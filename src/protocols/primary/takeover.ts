@@ -10,18 +10,18 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import { dismissPeers, feed, sendFollow } from "../log-shipping/feeding.ts";
-import { Progress } from "../log-shipping/progress.ts";
+import { ReceiverProgress } from "../log-shipping/progress.ts";
 import type { MessageOf } from "./messages.ts";
 import { becomePrimary, replicateToAll } from "./primary-state.ts";
-import type { Replica, Takeover } from "./replica.ts";
+import type { PrimaryBackupReplica, Takeover } from "./replica.ts";
 
-export function beginTakeover(r: Replica): void {
+export function beginTakeover(r: PrimaryBackupReplica): void {
   r.takeover = { answers: new Map(), source: null, shares: false, retries: 0 };
   askOthers(r, r.takeover);
 }
 
 /** Sends, or resends, the takeover requests that are still unanswered. */
-export function askOthers(r: Replica, { answers, source, shares }: Takeover): void {
+export function askOthers(r: PrimaryBackupReplica, { answers, source, shares }: Takeover): void {
   if (shares) return;
   if (source !== null) {
     r.out.sendAfterState(source, { type: "fetch", term: r.term });
@@ -32,19 +32,19 @@ export function askOthers(r: Replica, { answers, source, shares }: Takeover): vo
   }
 }
 
-export function onAsk(r: Replica, from: NodeId): void {
+export function onAsk(r: PrimaryBackupReplica, from: NodeId): void {
   // Do not answer while a snapshot is being installed: it will advance our log. The sender retries.
   if (r.installing) return;
   const { lastIndex, lastTerm } = r.log;
   r.out.sendAfterLog(from, { type: "tell", term: r.term, lastIndex, lastTerm });
 }
 
-export function onTell(r: Replica, from: NodeId, m: MessageOf<"tell">): void {
+export function onTell(r: PrimaryBackupReplica, from: NodeId, m: MessageOf<"tell">): void {
   r.takeover?.answers.set(from, m);
 }
 
 /** The new primary asks for our log, which is the most advanced. */
-export function onFetch(r: Replica, from: NodeId): void {
+export function onFetch(r: PrimaryBackupReplica, from: NodeId): void {
   // A late request: the sender already has everything.
   if (r.follows) return;
   const known = r.peers.get(from);
@@ -53,13 +53,13 @@ export function onFetch(r: Replica, from: NodeId): void {
     return;
   }
   dismissPeers(r);
-  const progress = new Progress();
+  const progress = new ReceiverProgress();
   r.peers.set(from, progress);
   sendFollow(r, from, progress);
 }
 
 /** Runs at the end of each step during a takeover and advances it if possible. */
-export function continueTakeover(r: Replica, takeover: Takeover): void {
+export function continueTakeover(r: PrimaryBackupReplica, takeover: Takeover): void {
   if (!takeover.shares) {
     if (takeover.source === null) chooseSource(r, takeover);
     if (!hasEverything(r, takeover)) return;
@@ -73,7 +73,7 @@ export function continueTakeover(r: Replica, takeover: Takeover): void {
 }
 
 /** A member that told of the same last entry has our whole log durably. Knowing that saves a round trip. */
-function countEqualLogs(r: Replica, { answers }: Takeover): void {
+function countEqualLogs(r: PrimaryBackupReplica, { answers }: Takeover): void {
   for (const [member, { lastIndex, lastTerm }] of answers) {
     const progress = r.peers.get(member);
     if (progress === undefined || lastIndex !== r.log.lastIndex || lastTerm !== r.log.lastTerm) continue;
@@ -82,7 +82,7 @@ function countEqualLogs(r: Replica, { answers }: Takeover): void {
   }
 }
 
-function chooseSource(r: Replica, takeover: Takeover): void {
+function chooseSource(r: PrimaryBackupReplica, takeover: Takeover): void {
   const { answers } = takeover;
   if (r.installing || !r.view!.members.every((member) => member === r.id || answers.has(member))) return;
   let best: { readonly lastIndex: number; readonly lastTerm: number } = r.log;
@@ -97,7 +97,7 @@ function chooseSource(r: Replica, takeover: Takeover): void {
   else askOthers(r, takeover);
 }
 
-function hasEverything(r: Replica, { answers, source }: Takeover): boolean {
+function hasEverything(r: PrimaryBackupReplica, { answers, source }: Takeover): boolean {
   if (source === null || source === r.id) return source !== null;
   return r.follows && !r.isVoid && !r.installing && r.log.lastIndex >= answers.get(source)!.lastIndex;
 }

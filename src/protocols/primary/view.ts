@@ -2,19 +2,19 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { View } from "../../core/replication/views.ts";
 import { dismissPeers } from "../log-shipping/feeding.ts";
-import { meetNonMembers } from "../log-shipping/readers.ts";
+import { probeNonMembers } from "../log-shipping/readers.ts";
 import { firstTermOf, nextTerm } from "../log-shipping/terms.ts";
 import { becomePrimary, replicateToAll } from "./primary-state.ts";
-import type { Replica } from "./replica.ts";
+import type { PrimaryBackupReplica } from "./replica.ts";
 import { beginTakeover } from "./takeover.ts";
 
-export function onView(r: Replica, view: View): void {
+export function onView(r: PrimaryBackupReplica, view: View): void {
   const known = r.view;
   if (view.epoch < r.epoch || (known !== null && view.epoch < known.epoch)) return;
   if (view.epoch === known?.epoch) {
     if (!view.established || known.established) return;
     r.view = { ...known, established: true };
-    meetNonMembers(r);
+    probeNonMembers(r);
     return;
   }
   // A primary that continues in the very next view has the most advanced log: only it has appended.
@@ -40,7 +40,7 @@ export function onView(r: Replica, view: View): void {
 }
 
 /** Steps down on seeing a later term. */
-export function stepDown(r: Replica, term: number): void {
+export function stepDown(r: PrimaryBackupReplica, term: number): void {
   r.primaryState = null;
   r.takeover = null;
   r.leader = null;
@@ -49,7 +49,7 @@ export function stepDown(r: Replica, term: number): void {
 }
 
 /** Whether we know this term's view, and have not heard from its primary yet. */
-export function waitsForPrimary(r: Replica): boolean {
+export function waitsForPrimary(r: PrimaryBackupReplica): boolean {
   const { view, leader } = r;
   if (view === null || view.epoch !== r.epoch || r.follows || leader === null || leader === r.id)
     return false;
@@ -57,6 +57,6 @@ export function waitsForPrimary(r: Replica): boolean {
 }
 
 /** Asks the primary for a `follow`: after our restart it may not know that we are back. */
-export function requestFollow(r: Replica): void {
+export function requestFollow(r: PrimaryBackupReplica): void {
   if (waitsForPrimary(r)) r.out.sendAfterState(r.leader as NodeId, { type: "lost", term: r.term });
 }

@@ -12,7 +12,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import type { Leadership } from "./leadership.ts";
 import { requestPromises } from "./promises.ts";
 import { hasEverything, isIdle, isQuiet, offer, wake } from "./quiescence.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 import { openRound, sendHeartbeat } from "./replication.ts";
 
 /**
@@ -21,7 +21,7 @@ import { openRound, sendHeartbeat } from "./replication.ts";
  */
 const PAUSE_OF_HEARTBEAT = 1 / 4;
 
-const isPause = (r: Replica, since: Millis): boolean =>
+const isPause = (r: RaftReplica, since: Millis): boolean =>
   r.now - since >= r.options.heartbeatInterval * PAUSE_OF_HEARTBEAT;
 
 /**
@@ -30,7 +30,7 @@ const isPause = (r: Replica, since: Millis): boolean =>
 const LOOKS = 2;
 
 /** Records how many groups on this node were recently active or received requests. */
-export function noteActiveGroups(r: Replica, lead: Leadership, activeGroups: number): void {
+export function noteActiveGroups(r: RaftReplica, lead: Leadership, activeGroups: number): void {
   lead.isOverGroupLimit =
     activeGroups > r.options.mostAwake && r.options.sleepAfter !== Number.POSITIVE_INFINITY;
   lead.limitCheckedAt = r.now;
@@ -39,14 +39,14 @@ export function noteActiveGroups(r: Replica, lead: Leadership, activeGroups: num
 /**
  * A leader that always quiesces at once never heartbeats, so a local timer refreshes its active-group count.
  */
-export function scheduleLimitCheck(r: Replica, lead: Leadership): void {
+export function scheduleLimitCheck(r: RaftReplica, lead: Leadership): void {
   if (!r.asleep || !lead.isOverGroupLimit || r.now - lead.limitCheckedAt < r.options.sleepAfter / LOOKS)
     return;
   lead.limitCheckedAt = r.now;
   r.setTimer("crowd", r.options.heartbeatInterval, r.options.heartbeatInterval);
 }
 
-export function onLimitCheckTimer(r: Replica, activeGroups: number): void {
+export function onLimitCheckTimer(r: RaftReplica, activeGroups: number): void {
   if (r.lead !== null) noteActiveGroups(r, r.lead, activeGroups);
 }
 
@@ -54,7 +54,7 @@ export function onLimitCheckTimer(r: Replica, activeGroups: number): void {
  * Offers to quiesce instead of heartbeating: it costs the same and saves all rounds until the next request.
  * Returns false if heartbeats are needed.
  */
-export function quiesceEarly(r: Replica, lead: Leadership): boolean {
+export function quiesceEarly(r: RaftReplica, lead: Leadership): boolean {
   if (!lead.isOverGroupLimit) return false;
   if (!lead.wasOfferTaken) {
     // A follower that declines to quiesce answers only heartbeats.
@@ -67,7 +67,7 @@ export function quiesceEarly(r: Replica, lead: Leadership): boolean {
   return true;
 }
 
-function offerInNewRound(r: Replica, lead: Leadership): void {
+function offerInNewRound(r: RaftReplica, lead: Leadership): void {
   lead.lastAppend = null;
   openRound(r, lead);
   requestPromises(r, lead);
@@ -78,7 +78,7 @@ function offerInNewRound(r: Replica, lead: Leadership): void {
 
 // ---- writes
 
-export function noteProposal(r: Replica, lead: Leadership): void {
+export function noteProposal(r: RaftReplica, lead: Leadership): void {
   lead.isLoneWrite = lead.isOverGroupLimit && isPause(r, lead.proposedAt);
   lead.proposedAt = r.now;
 }
@@ -92,7 +92,7 @@ export function skipsBeat(lead: Leadership): boolean {
   return lead.hasSkippedBeat;
 }
 
-export function quiesceAfterLoneWrite(r: Replica, lead: Leadership): void {
+export function quiesceAfterLoneWrite(r: RaftReplica, lead: Leadership): void {
   if (!lead.isLoneWrite || lead.confirming !== null || !isQuiet(r, lead)) return;
   if (lead.commitTimerSet) r.cancelTimer("commit");
   lead.commitTimerSet = false;
@@ -102,13 +102,13 @@ export function quiesceAfterLoneWrite(r: Replica, lead: Leadership): void {
 // ---- reads
 
 /** Whether the leader can stay quiesced while it answers this peer's read-index request. */
-export function staysQuiescedForRead(r: Replica, from: NodeId): boolean {
+export function staysQuiescedForRead(r: RaftReplica, from: NodeId): boolean {
   const progress = r.lead?.isOverGroupLimit === true ? r.lead.progress.get(from) : undefined;
   return progress !== undefined && !progress.absent && hasEverything(r, progress);
 }
 
 /** Opens a read confirmation round with a quiesce offer. Returns false if heartbeats are needed. */
-export function confirmByOffer(r: Replica, lead: Leadership): boolean {
+export function confirmByOffer(r: RaftReplica, lead: Leadership): boolean {
   const isQuiescing = r.asleep || lead.sleepers !== null;
   wake(r);
   if (!lead.isOverGroupLimit || !isQuiescing || !isQuiet(r, lead)) return false;
@@ -117,6 +117,6 @@ export function confirmByOffer(r: Replica, lead: Leadership): boolean {
 }
 
 /** A read was served by a lease that ends at `until`: the next ones should not have to wait for a round. */
-export function renewLease(r: Replica, lead: Leadership, until: Millis): void {
+export function renewLease(r: RaftReplica, lead: Leadership, until: Millis): void {
   if (r.asleep && until - r.now < r.options.heartbeatInterval + r.roundTrip) confirmByOffer(r, lead);
 }

@@ -11,9 +11,9 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Leadership } from "./leadership.ts";
-import type { Progress } from "./progress.ts";
+import type { PeerProgress } from "./progress.ts";
 import { voteOutcome } from "./quorum.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 
 /** How often per `spareDelay` the leader checks that the prompt peers still answer quickly. */
 const LOOKS = 2;
@@ -23,7 +23,7 @@ const NEARLY = 0.9;
 const READS_LAST_MS = 1000;
 
 /** Whether new entries for this peer are held back until the next check. */
-export function holdsBack(r: Replica, lead: Leadership, progress: Progress): boolean {
+export function holdsBack(r: RaftReplica, lead: Leadership, progress: PeerProgress): boolean {
   // After a lone write there is nothing to batch.
   if (r.options.spareDelay === 0 || lead.isLoneWrite) return false;
   if (progress.state !== "replicate" || progress.next > r.log.lastIndex) return false;
@@ -33,7 +33,7 @@ export function holdsBack(r: Replica, lead: Leadership, progress: Progress): boo
   return true;
 }
 
-function lookSoon(r: Replica, lead: Leadership): void {
+function lookSoon(r: RaftReplica, lead: Leadership): void {
   if (lead.deferTimerSet) return;
   lead.deferTimerSet = true;
   const delay = r.options.spareDelay / LOOKS;
@@ -41,11 +41,14 @@ function lookSoon(r: Replica, lead: Leadership): void {
 }
 
 /** Chooses the deferred followers. Returns the peers that must be sent their missing entries now. */
-export function chooseDeferred(r: Replica, lead: Leadership): readonly (readonly [NodeId, Progress])[] {
+export function chooseDeferred(
+  r: RaftReplica,
+  lead: Leadership,
+): readonly (readonly [NodeId, PeerProgress])[] {
   const { now, configuration } = r;
   const ranked = rankPeers(r, lead);
   const prompt = new Map<NodeId, boolean>().set(r.id, true);
-  const due: (readonly [NodeId, Progress])[] = [];
+  const due: (readonly [NodeId, PeerProgress])[] = [];
   for (const { id, progress } of ranked) {
     const isThere = progress.state === "replicate" && !progress.absent;
     const isWanted = lead.transfer !== null || progress.leavingUntil !== null || now < progress.readsUntil;
@@ -67,12 +70,12 @@ export function chooseDeferred(r: Replica, lead: Leadership): readonly (readonly
 
 interface Ranked {
   readonly id: NodeId;
-  readonly progress: Progress;
+  readonly progress: PeerProgress;
   readonly rank: number;
 }
 
 /** The quickest first. By insertion: a call of `sort` costs more than ordering so few. */
-function rankPeers({ now, roundTrip }: Replica, lead: Leadership): readonly Ranked[] {
+function rankPeers({ now, roundTrip }: RaftReplica, lead: Leadership): readonly Ranked[] {
   const ranked: Ranked[] = [];
   for (const [id, progress] of lead.progress) {
     const peer = { id, progress, rank: progress.answerTime.rank(now, progress.deferred, roundTrip) };
@@ -87,7 +90,7 @@ const compare = (a: Ranked, b: Ranked): number =>
   a.rank - b.rank || Number(a.progress.deferred) - Number(b.progress.deferred) || a.id - b.id;
 
 /** The peer serves reads: it needs to be up to date. */
-export function noteReads(r: Replica, progress: Progress): void {
+export function noteReads(r: RaftReplica, progress: PeerProgress): void {
   progress.readsUntil = r.now + READS_LAST_MS;
   progress.deferred = false;
 }

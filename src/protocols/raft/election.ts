@@ -12,7 +12,7 @@ import type { MessageOf } from "./messages.ts";
 import { inheritPromise, promiseLeft } from "./promises.ts";
 import { voteOutcome } from "./quorum.ts";
 import { holdsQuestion, waitForReadIndex } from "./reads.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 import {
   becomeFollower,
   electionTimeoutIsOver,
@@ -23,7 +23,7 @@ import {
 } from "./roles.ts";
 import { wake } from "./quiescence.ts";
 
-export function onElectionTimer(r: Replica): void {
+export function onElectionTimer(r: RaftReplica): void {
   if (r.role === "leader" || !electionTimeoutIsOver(r)) return;
   if (!r.promotable) {
     forgetLeader(r);
@@ -41,7 +41,7 @@ export function onElectionTimer(r: Replica): void {
   }
 }
 
-function campaignForPreVotes(r: Replica): void {
+function campaignForPreVotes(r: RaftReplica): void {
   r.role = "pre-candidate";
   r.votes.clear();
   r.votes.set(r.id, true);
@@ -53,7 +53,7 @@ function campaignForPreVotes(r: Replica): void {
 }
 
 /** Starts a new term and votes for itself. Like any vote, it counts only once durable. */
-export function campaign(r: Replica, transfer: boolean): void {
+export function campaign(r: RaftReplica, transfer: boolean): void {
   r.selfVoteWrite = r.setHardState(r.term + 1, r.id);
   r.role = "candidate";
   r.votes.clear();
@@ -62,13 +62,13 @@ export function campaign(r: Replica, transfer: boolean): void {
   requestVotes(r, false, transfer);
 }
 
-function waitForVotes(r: Replica): void {
+function waitForVotes(r: RaftReplica): void {
   r.electionPhase = "campaign";
   const { electionTimeoutMin, electionTimeoutMax } = r.options;
   r.setTimer("election", electionTimeoutMin + r.roundTrip, electionTimeoutMax + 2 * r.roundTrip);
 }
 
-function requestVotes(r: Replica, pre: boolean, transfer: boolean): void {
+function requestVotes(r: RaftReplica, pre: boolean, transfer: boolean): void {
   const { lastIndex, lastTerm } = r.log;
   const term = pre ? r.term + 1 : r.term;
   for (const peer of members(r.configuration)) {
@@ -77,7 +77,7 @@ function requestVotes(r: Replica, pre: boolean, transfer: boolean): void {
   }
 }
 
-function countVotes(r: Replica): void {
+function countVotes(r: RaftReplica): void {
   const outcome = voteOutcome(r.configuration, r.votes);
   if (outcome === "pending") return;
   if (outcome === "lost") becomeFollower(r, r.term, null);
@@ -86,13 +86,13 @@ function countVotes(r: Replica): void {
 }
 
 /** Our own vote has become durable. */
-export function onSelfVoteDurable(r: Replica): void {
+export function onSelfVoteDurable(r: RaftReplica): void {
   r.selfVoteWrite = null;
   r.votes.set(r.id, true);
   countVotes(r);
 }
 
-export function onVoteRequest(r: Replica, from: NodeId, m: MessageOf<"vote-request">): void {
+export function onVoteRequest(r: RaftReplica, from: NodeId, m: MessageOf<"vote-request">): void {
   if (r.asleep && !m.transfer) {
     if (isOutsider(r, from, m)) return;
     wake(r);
@@ -127,7 +127,7 @@ export function onVoteRequest(r: Replica, from: NodeId, m: MessageOf<"vote-reque
  * pre-vote picks one: the longer log goes first, and of two pre-candidates with equal logs the lower id. A
  * replica yields once, as its rival may be unable to win.
  */
-function avoidSplitVote(r: Replica, from: NodeId, m: MessageOf<"vote-request">, granted: boolean): void {
+function avoidSplitVote(r: RaftReplica, from: NodeId, m: MessageOf<"vote-request">, granted: boolean): void {
   if (r.role === "leader" || r.role === "candidate") return;
   if (!granted) {
     // Our log is ahead. The peer may have ignored our request while it stood by the leader.
@@ -146,17 +146,21 @@ function avoidSplitVote(r: Replica, from: NodeId, m: MessageOf<"vote-request">, 
  * Whether the sender was removed without learning of it. A sender whose log is ahead of ours may have been
  * added without our knowledge.
  */
-function isOutsider(r: Replica, from: NodeId, { lastIndex, lastTerm }: MessageOf<"vote-request">): boolean {
+function isOutsider(
+  r: RaftReplica,
+  from: NodeId,
+  { lastIndex, lastTerm }: MessageOf<"vote-request">,
+): boolean {
   const knowsMore = lastTerm > r.log.lastTerm || lastIndex > r.log.lastIndex;
   return !knowsMore && !members(r.configuration).includes(from);
 }
 
-function standsByLeaderUntil(r: Replica): number {
+function standsByLeaderUntil(r: RaftReplica): number {
   if (r.lead === null) return r.stickyUntil;
   return Math.max(r.stickyUntil, r.lead.confirmedAt + r.options.electionTimeoutMin);
 }
 
-export function onVoteResponse(r: Replica, from: NodeId, m: MessageOf<"vote-response">): void {
+export function onVoteResponse(r: RaftReplica, from: NodeId, m: MessageOf<"vote-response">): void {
   const grantedPreVote = m.pre && m.granted;
   if (m.term > r.term && !grantedPreVote) {
     becomeFollower(r, m.term, null);
@@ -170,7 +174,7 @@ export function onVoteResponse(r: Replica, from: NodeId, m: MessageOf<"vote-resp
 }
 
 /** The leader wants us to take over (thesis, 3.10). */
-export function onTimeoutNow(r: Replica, from: NodeId, m: MessageOf<"timeout-now">): void {
+export function onTimeoutNow(r: RaftReplica, from: NodeId, m: MessageOf<"timeout-now">): void {
   if (m.term !== r.term || r.role !== "follower" || r.leader !== from) return;
   if (!r.promotable || r.installing) return;
   wake(r);

@@ -5,10 +5,10 @@ import type { LogIndex } from "../../core/replication/machine.ts";
 import type { MessageOf } from "./messages.ts";
 import { quiesce, waitsForOutcome } from "./quiescence.ts";
 import { repeatQuestion } from "./reads.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 import { followLeader, standByLeader, waitForAnswer } from "./roles.ts";
 
-export function onAppend(r: Replica, from: NodeId, m: MessageOf<"append">): void {
+export function onAppend(r: RaftReplica, from: NodeId, m: MessageOf<"append">): void {
   followLeader(r, from, m.term);
   const { log } = r;
   // Committed entries always match the leader's log, so only the uncommitted part is compared.
@@ -31,7 +31,7 @@ export function onAppend(r: Replica, from: NodeId, m: MessageOf<"append">): void
 /**
  * Appends what we lack, and replaces from the first conflict on. An old or repeated message changes nothing.
  */
-function store(r: Replica, m: MessageOf<"append">): void {
+function store(r: RaftReplica, m: MessageOf<"append">): void {
   for (let at = Math.max(0, r.commitIndex - m.prevIndex); at < m.entries.length; at++) {
     const index = m.prevIndex + 1 + at;
     const term = r.log.termAt(index);
@@ -45,7 +45,7 @@ function store(r: Replica, m: MessageOf<"append">): void {
   }
 }
 
-function reject(r: Replica, from: NodeId, m: MessageOf<"append">): void {
+function reject(r: RaftReplica, from: NodeId, m: MessageOf<"append">): void {
   const { log } = r;
   const conflict = m.prevIndex > log.lastIndex ? undefined : log.termAt(m.prevIndex);
   const hintTerm = conflict ?? 0;
@@ -62,12 +62,12 @@ function reject(r: Replica, from: NodeId, m: MessageOf<"append">): void {
 }
 
 /** The leader has committed up to `commit`; so have we, as far as our log is known to equal its log. */
-export function learnCommit(r: Replica, commit: LogIndex): void {
+export function learnCommit(r: RaftReplica, commit: LogIndex): void {
   r.commitTo(Math.min(commit, r.matchedIndex));
   r.applyCommitted();
 }
 
-export function onHeartbeat(r: Replica, from: NodeId, m: MessageOf<"heartbeat">): void {
+export function onHeartbeat(r: RaftReplica, from: NodeId, m: MessageOf<"heartbeat">): void {
   followLeader(r, from, m.term);
   learnCommit(r, m.commit);
   r.out.sendAfterState(from, {
@@ -80,7 +80,7 @@ export function onHeartbeat(r: Replica, from: NodeId, m: MessageOf<"heartbeat">)
   repeatQuestion(r);
 }
 
-export function onCommit(r: Replica, from: NodeId, m: MessageOf<"commit">): void {
+export function onCommit(r: RaftReplica, from: NodeId, m: MessageOf<"commit">): void {
   followLeader(r, from, m.term);
   learnCommit(r, m.commit);
 }
@@ -89,7 +89,7 @@ export function onCommit(r: Replica, from: NodeId, m: MessageOf<"commit">): void
  * Handles an offer to quiesce. A follower accepts if it has the whole log, knows it to be committed, and
  * waits for nothing but a read index.
  */
-export function onSleep(r: Replica, from: NodeId, m: MessageOf<"sleep">): void {
+export function onSleep(r: RaftReplica, from: NodeId, m: MessageOf<"sleep">): void {
   const sleepsOn = r.asleep && m.term === r.term && m.commit === r.commitIndex;
   if (sleepsOn) standByLeader(r);
   else {

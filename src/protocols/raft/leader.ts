@@ -14,13 +14,13 @@ import { Leadership } from "./leadership.ts";
 import { dropLeavers, leaveJoint, syncProgress } from "./membership.ts";
 import type { MessageOf } from "./messages.ts";
 import { SNAPSHOT_PROBE_HEARTBEATS } from "./options.ts";
-import type { Progress } from "./progress.ts";
+import type { PeerProgress } from "./progress.ts";
 import { requestPromises } from "./promises.ts";
 import { offerQuiesce, onAsleep, maybeQuiesceLeader } from "./quiescence.ts";
 import { quorumValue } from "./quorum.ts";
 import { scheduleReaders } from "./readers.ts";
 import { finishConfirmation, startConfirmation } from "./reads.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 import {
   acknowledge,
   backUp,
@@ -48,7 +48,7 @@ const STEPS_OF_ANSWER = 3;
  * A candidate has won: it appends an entry of its own term, without which it must not commit earlier ones
  * (5.4.2).
  */
-export function becomeLeader(r: Replica): void {
+export function becomeLeader(r: RaftReplica): void {
   invariant(r.role === "candidate" && r.vote === r.id, `a ${r.role} becomes leader`);
   r.role = "leader";
   r.incoming = null;
@@ -70,7 +70,7 @@ export function becomeLeader(r: Replica): void {
   r.setTimer("heartbeat", r.options.heartbeatInterval, r.options.heartbeatInterval);
 }
 
-export function propose(r: Replica, id: RequestId, command: Uint8Array): void {
+export function propose(r: RaftReplica, id: RequestId, command: Uint8Array): void {
   const { lead } = r;
   if (lead === null || handsOver(r, lead)) {
     r.reply(id, { ok: false, error: "not-leader", leader: lead === null ? r.leader : null });
@@ -83,7 +83,7 @@ export function propose(r: Replica, id: RequestId, command: Uint8Array): void {
 }
 
 /** Records a peer's response in this term. Returns its progress, or undefined if it is no member. */
-function contact(r: Replica, lead: Leadership, from: NodeId, round: number): Progress | undefined {
+function contact(r: RaftReplica, lead: Leadership, from: NodeId, round: number): PeerProgress | undefined {
   const progress = lead.progress.get(from);
   if (progress === undefined) return undefined;
   progress.lastHeard = r.now;
@@ -96,7 +96,7 @@ function contact(r: Replica, lead: Leadership, from: NodeId, round: number): Pro
 }
 
 export function onAppendAccepted(
-  r: Replica,
+  r: RaftReplica,
   lead: Leadership,
   from: NodeId,
   m: MessageOf<"append-accepted">,
@@ -108,7 +108,7 @@ export function onAppendAccepted(
 }
 
 export function onAppendRejected(
-  r: Replica,
+  r: RaftReplica,
   lead: Leadership,
   from: NodeId,
   m: MessageOf<"append-rejected">,
@@ -120,7 +120,7 @@ export function onAppendRejected(
 }
 
 export function onHeartbeatResponse(
-  r: Replica,
+  r: RaftReplica,
   lead: Leadership,
   from: NodeId,
   m: MessageOf<"heartbeat-response">,
@@ -132,13 +132,18 @@ export function onHeartbeatResponse(
   sendAppends(r, lead, from, progress);
 }
 
-export function onMemberQuiesced(r: Replica, lead: Leadership, from: NodeId, m: MessageOf<"asleep">): void {
+export function onMemberQuiesced(
+  r: RaftReplica,
+  lead: Leadership,
+  from: NodeId,
+  m: MessageOf<"asleep">,
+): void {
   const progress = contact(r, lead, from, m.round);
   if (progress !== undefined) onAsleep(lead, from, progress, m);
 }
 
 /** Handles the heartbeat timer: checks the quorum, drops stale work, and sends heartbeats. */
-export function onHeartbeatTimer(r: Replica, late: Millis, activeGroups: number): void {
+export function onHeartbeatTimer(r: RaftReplica, late: Millis, activeGroups: number): void {
   const { lead } = r;
   if (lead === null) return;
   const { checkQuorum, electionTimeoutMax } = r.options;
@@ -168,7 +173,7 @@ export function onHeartbeatTimer(r: Replica, late: Millis, activeGroups: number)
  * Whether to delay the heartbeat: it would wake followers that accepted the quiesce offer before the others
  * can answer. The delay is shorter when reads are waiting.
  */
-function awaitsQuiesceAcks(r: Replica, lead: Leadership, late: Millis): boolean {
+function awaitsQuiesceAcks(r: RaftReplica, lead: Leadership, late: Millis): boolean {
   if (lead.sleepers === null || lead.round !== lead.offeredIn) return false;
   const { heartbeatInterval, electionTimeoutMin } = r.options;
   const timeout =
@@ -180,7 +185,7 @@ function awaitsQuiesceAcks(r: Replica, lead: Leadership, late: Millis): boolean 
  * Handles a lost connection to a peer: messages in flight may be lost. A quiesced group stays quiesced,
  * because a peer that returns without knowing the leader requests votes.
  */
-export function onPeerUnreachable(r: Replica, lead: Leadership, peer: NodeId): void {
+export function onPeerUnreachable(r: RaftReplica, lead: Leadership, peer: NodeId): void {
   const progress = lead.progress.get(peer);
   if (progress === undefined) return;
   progress.absent = true;
@@ -192,7 +197,7 @@ export function onPeerUnreachable(r: Replica, lead: Leadership, peer: NodeId): v
  * Delays the commit notification, so that it does not wake followers in the middle of the next write.
  * The `spare` timer serves for it where it runs anyway.
  */
-function spreadCommitSoon(r: Replica, lead: Leadership): void {
+function spreadCommitSoon(r: RaftReplica, lead: Leadership): void {
   const { commitDelay } = r.options;
   if (commitDelay === 0) spreadCommit(r, lead);
   else if (!lead.commitTimerSet && !lead.deferTimerSet && hasUnsentCommit(r, lead)) {
@@ -201,21 +206,21 @@ function spreadCommitSoon(r: Replica, lead: Leadership): void {
   }
 }
 
-export function onSpareTimer(r: Replica): void {
+export function onSpareTimer(r: RaftReplica): void {
   if (r.lead === null) return;
   r.lead.deferTimerSet = false;
   flushDeferred(r, r.lead);
   spreadCommit(r, r.lead);
 }
 
-export function onCommitTimer(r: Replica): void {
+export function onCommitTimer(r: RaftReplica): void {
   if (r.lead === null) return;
   r.lead.commitTimerSet = false;
   spreadCommit(r, r.lead);
 }
 
 /** Runs at the end of each leader step and does the work that the step has enabled. */
-export function settle(r: Replica): void {
+export function settle(r: RaftReplica): void {
   const { lead } = r;
   if (lead === null) return;
   advanceCommit(r, lead);
@@ -234,7 +239,7 @@ export function settle(r: Replica): void {
 }
 
 /** Only entries of the own term are committed by counting; earlier ones along with them (5.4.2, figure 8). */
-function advanceCommit(r: Replica, lead: Leadership): void {
+function advanceCommit(r: RaftReplica, lead: Leadership): void {
   if (r.now < lead.commitsFrom) return;
   const index = quorumValue(r.configuration, (id) =>
     id === r.id ? r.out.durableIndex : (lead.progress.get(id)?.match ?? 0),

@@ -2,7 +2,7 @@
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { MessageOf, ReadId } from "./messages.ts";
-import type { Progress } from "./progress.ts";
+import type { PeerProgress } from "./progress.ts";
 
 /** Reads that share one confirmation of leadership (6.4). `remote`: the questions of followers. */
 export interface ReadBatch {
@@ -29,7 +29,7 @@ export class Leadership {
   readonly since: Millis;
   /** Until then an earlier leader may hold an extended lease, so nothing is committed (promises.ts). */
   readonly commitsFrom: Millis;
-  readonly progress = new Map<NodeId, Progress>();
+  readonly progress = new Map<NodeId, PeerProgress>();
   /**
    * The last append that was sent. Peers that are equally far get the same message, so that the host encodes
    * it once.

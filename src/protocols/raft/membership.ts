@@ -10,13 +10,13 @@ import { configuration, isJoint, members, sameIds } from "./configuration.ts";
 import type { Configuration } from "./configuration.ts";
 import type { Leadership } from "./leadership.ts";
 import { membersProblem } from "../ordered/members.ts";
-import { Progress } from "./progress.ts";
+import { PeerProgress } from "./progress.ts";
 import { broadcastAppends } from "./replication.ts";
 import { newVotersHavePromised } from "./promises.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 
 export function requestChange(
-  r: Replica,
+  r: RaftReplica,
   id: RequestId,
   voters: readonly NodeId[],
   learners: readonly NodeId[],
@@ -49,13 +49,13 @@ export function requestChange(
 }
 
 /** Appends C_new once the joint configuration is committed. */
-export function leaveJoint(r: Replica, lead: Leadership): void {
+export function leaveJoint(r: RaftReplica, lead: Leadership): void {
   if (!r.ready || !isJoint(r.configuration) || r.configurations.latestIndex > r.commitIndex) return;
   if (!newVotersHavePromised(r, lead)) return;
   appendConfiguration(r, lead, configuration(r.configuration.voters, r.configuration.learners));
 }
 
-function appendConfiguration(r: Replica, lead: Leadership, next: Configuration): void {
+function appendConfiguration(r: RaftReplica, lead: Leadership, next: Configuration): void {
   r.append([{ kind: "configuration", term: r.term, configuration: next }]);
   syncProgress(r, lead);
   broadcastAppends(r, lead);
@@ -65,7 +65,7 @@ function appendConfiguration(r: Replica, lead: Leadership, next: Configuration):
  * Matches the progress map to the configuration and the readers. Removed members stay until they can learn of
  * their removal: see `dropLeavers`.
  */
-export function syncProgress(r: Replica, lead: Leadership): void {
+export function syncProgress(r: RaftReplica, lead: Leadership): void {
   const all = new Set([...members(r.configuration), ...r.readers]);
   all.delete(r.id);
   for (const id of all) {
@@ -73,7 +73,8 @@ export function syncProgress(r: Replica, lead: Leadership): void {
     const returns = progress !== undefined && progress.leavingUntil !== null;
     // A removed peer may have deleted its log by now.
     if (returns) abandonSnapshot(progress);
-    if (progress === undefined || returns) lead.progress.set(id, new Progress(r.log.lastIndex + 1, r.now));
+    if (progress === undefined || returns)
+      lead.progress.set(id, new PeerProgress(r.log.lastIndex + 1, r.now));
   }
   for (const [id, progress] of lead.progress) {
     if (all.has(id)) {
@@ -95,7 +96,7 @@ export function syncProgress(r: Replica, lead: Leadership): void {
  * election timeout after that commit. It may miss the news: then it can only ask for pre-votes, which nobody
  * gives it.
  */
-export function dropLeavers(r: Replica, lead: Leadership, tick: boolean): void {
+export function dropLeavers(r: RaftReplica, lead: Leadership, tick: boolean): void {
   const removedAt = r.configurations.latestIndex;
   if (removedAt > r.commitIndex) return;
   for (const [id, progress] of lead.progress) {

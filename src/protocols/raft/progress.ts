@@ -11,7 +11,7 @@ import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import { Inflight } from "../ordered/inflight.ts";
 import type { SnapshotSender } from "../ordered/snapshot-sender.ts";
 
-export class Progress {
+export class PeerProgress {
   /** The highest index known to match the leader's log and to be durable at the peer. */
   match: LogIndex = 0;
   /** The leader's round when that was last learnt. */

@@ -13,7 +13,7 @@ import { isVoter } from "./configuration.ts";
 import type { Leadership } from "./leadership.ts";
 import type { MessageOf } from "./messages.ts";
 import { quorumValue } from "./quorum.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 
 /** An answer may take so many measured round trips, and so much longer, without a gap in the lease. */
 const ROUND_TRIPS = 1.1;
@@ -22,7 +22,7 @@ const SLACK_MS = 50;
 const STEP_MS = 100;
 
 /** The length that keeps a lease without gaps; 0 if the ordinary lease does, or none may be extended. */
-function wantedLength({ roundTrip, leaseMargin, options }: Replica): Millis {
+function wantedLength({ roundTrip, leaseMargin, options }: RaftReplica): Millis {
   if (leaseMargin === null || roundTrip + leaseMargin === 0) return 0;
   if (leaseMargin === 0 && !options.lease) return 0;
   const needed = ROUND_TRIPS * roundTrip + options.heartbeatInterval + SLACK_MS + leaseMargin;
@@ -31,7 +31,7 @@ function wantedLength({ roundTrip, leaseMargin, options }: Replica): Millis {
 }
 
 /** Called with every round of heartbeats. The leader promises too: it is one of the quorum. */
-export function requestPromises(r: Replica, lead: Leadership): void {
+export function requestPromises(r: RaftReplica, lead: Leadership): void {
   const length = wantedLength(r);
   if (length === 0) return;
   const until = Math.floor(r.now - lead.since + length * (1 - r.options.maxClockDrift));
@@ -42,25 +42,25 @@ export function requestPromises(r: Replica, lead: Leadership): void {
 }
 
 /** Wakes no quiesced replica, and does not count as a heartbeat. */
-export function onPromiseRequest(r: Replica, from: NodeId, m: MessageOf<"promise-request">): void {
+export function onPromiseRequest(r: RaftReplica, from: NodeId, m: MessageOf<"promise-request">): void {
   promise(r, m.length);
   r.out.sendAfterWrite(from, { type: "promise", term: r.term, until: m.until }, r.promiseWrite);
 }
 
 /** The stored length always covers what is left of all promises, since a restart forgets their ends (E2). */
-function promise(r: Replica, length: Millis): void {
+function promise(r: RaftReplica, length: Millis): void {
   const coversEarlier = r.promisedUntil <= r.now + length;
   r.promisedUntil = Math.max(r.promisedUntil, r.now + length);
   if (length > r.promiseLength || (coversEarlier && length < r.promiseLength / 2)) storeLength(r, length);
 }
 
-function storeLength(r: Replica, length: Millis): void {
+function storeLength(r: RaftReplica, length: Millis): void {
   r.promiseLength = length;
   r.promiseWrite = r.out.record({ type: "promise", length });
 }
 
 /** Once the network is fast again, a restart need not wait for promises. */
-export function forgetPromises(r: Replica): void {
+export function forgetPromises(r: RaftReplica): void {
   if (r.promiseLength > 0 && r.now >= r.promisedUntil && wantedLength(r) === 0) storeLength(r, 0);
 }
 
@@ -70,7 +70,7 @@ export function onPromise(lead: Leadership, from: NodeId, m: MessageOf<"promise"
 }
 
 /** Until when, on the leader's clock, a quorum has promised. */
-export function extendedLeaseEnd(r: Replica, lead: Leadership): Millis {
+export function extendedLeaseEnd(r: RaftReplica, lead: Leadership): Millis {
   if (r.now >= lead.ownPromiseUntil) return -Infinity;
   const own = r.out.isDurable(r.promiseWrite) ? lead.ownPromiseUntil : -Infinity;
   return quorumValue(r.configuration, (id) =>
@@ -79,13 +79,13 @@ export function extendedLeaseEnd(r: Replica, lead: Leadership): Millis {
 }
 
 /** What a vote has to report, in whole milliseconds (E3). */
-export const promiseLeft = (r: Replica): Millis => Math.max(0, Math.ceil(r.promisedUntil - r.now));
+export const promiseLeft = (r: RaftReplica): Millis => Math.max(0, Math.ceil(r.promisedUntil - r.now));
 
 /** A candidate takes on a voter's promise, which ends by a clock that may be slower. */
-export function inheritPromise(r: Replica, left: Millis): void {
+export function inheritPromise(r: RaftReplica, left: Millis): void {
   r.promisedUntil = Math.max(r.promisedUntil, r.now + left / (1 - r.options.maxClockDrift));
 }
 
 /** Whether every quorum of the new voters knows of the extended leases that were handed out (E5). */
-export const newVotersHavePromised = (r: Replica, lead: Leadership): boolean =>
+export const newVotersHavePromised = (r: RaftReplica, lead: Leadership): boolean =>
   r.now >= lead.extendedLeaseUntil || extendedLeaseEnd(r, lead) >= lead.extendedLeaseUntil;

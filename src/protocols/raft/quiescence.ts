@@ -14,13 +14,13 @@ import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";
 import type { Leadership } from "./leadership.ts";
 import type { MessageOf, RaftMessage } from "./messages.ts";
-import type { Progress } from "./progress.ts";
+import type { PeerProgress } from "./progress.ts";
 import { voteOutcome } from "./quorum.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 import { waitForAnswer, waitForElection } from "./roles.ts";
 
 /** Notes a request to the group, and wakes the replica. */
-export function noteActivity(r: Replica): void {
+export function noteActivity(r: RaftReplica): void {
   if (r.lead !== null) {
     r.lead.busyAt = r.now;
     r.lead.sleepers = null;
@@ -30,7 +30,7 @@ export function noteActivity(r: Replica): void {
 }
 
 /** Notes a read. A quiesced follower wakes only far enough to detect a leader that does not answer. */
-export function noteReadActivity(r: Replica): void {
+export function noteReadActivity(r: RaftReplica): void {
   if (r.lead === null) {
     if (!r.asleep) return;
     wake(r);
@@ -39,7 +39,7 @@ export function noteReadActivity(r: Replica): void {
 }
 
 /** Quiesces again after a read-index response, which the leader may have sent while quiesced. */
-export function quiesceAgain(r: Replica, leader: NodeId, commit: LogIndex): void {
+export function quiesceAgain(r: RaftReplica, leader: NodeId, commit: LogIndex): void {
   if (!r.halfAwake || r.log.lastIndex !== commit) return;
   waitForElection(r);
   quiesce(r, leader);
@@ -49,7 +49,7 @@ export function quiesceAgain(r: Replica, leader: NodeId, commit: LogIndex): void
  * Stays active until the peer has answered: its replica may be opened much later, and an empty replica knows
  * no members to wake.
  */
-export function onPeerReachable(r: Replica, peer: NodeId): void {
+export function onPeerReachable(r: RaftReplica, peer: NodeId): void {
   const progress = r.lead?.progress.get(peer);
   if (progress !== undefined) progress.absent = false;
   // A reader is contacted without waking the members (readers.ts).
@@ -57,7 +57,7 @@ export function onPeerReachable(r: Replica, peer: NodeId): void {
   else wake(r);
 }
 
-export function wake(r: Replica): void {
+export function wake(r: RaftReplica): void {
   if (!r.asleep) return;
   const { lead } = r;
   if (lead === null) {
@@ -73,7 +73,7 @@ export function wake(r: Replica): void {
 }
 
 /** After a round of heartbeats, a leader that has been idle long enough offers to quiesce. */
-export function offerQuiesce(r: Replica, lead: Leadership): void {
+export function offerQuiesce(r: RaftReplica, lead: Leadership): void {
   // The heartbeat has woken the followers that accepted the last offer.
   lead.sleepers = null;
   const { sleepAfter } = r.options;
@@ -84,7 +84,7 @@ export function offerQuiesce(r: Replica, lead: Leadership): void {
   if (isIdle(r, lead)) offer(r, lead);
 }
 
-export function offer(r: Replica, lead: Leadership): void {
+export function offer(r: RaftReplica, lead: Leadership): void {
   lead.busyAt = r.now;
   lead.sleepers = new Map<NodeId, boolean>().set(r.id, true);
   lead.offeredIn = lead.round;
@@ -94,16 +94,16 @@ export function offer(r: Replica, lead: Leadership): void {
   for (const [peer, progress] of lead.progress) sendOffer(r, lead, peer, progress);
 }
 
-export function sendOffer(r: Replica, lead: Leadership, to: NodeId, progress: Progress): void {
+export function sendOffer(r: RaftReplica, lead: Leadership, to: NodeId, progress: PeerProgress): void {
   progress.sentCommit = r.commitIndex;
   r.out.send(to, { type: "sleep", term: r.term, round: lead.round, commit: r.commitIndex });
 }
 
-export const hasEverything = (r: Replica, { state, match }: Progress): boolean =>
+export const hasEverything = (r: RaftReplica, { state, match }: PeerProgress): boolean =>
   state === "replicate" && match >= r.log.lastIndex;
 
 /** Whether all entries are committed and on all reachable members, and only reads are pending. */
-export function isQuiet(r: Replica, lead: Leadership): boolean {
+export function isQuiet(r: RaftReplica, lead: Leadership): boolean {
   const { commitIndex } = r;
   if (!r.ready || r.log.lastIndex > commitIndex || r.appliedIndex < commitIndex) return false;
   if (lead.transfer !== null || waitsForOutcome(r)) return false;
@@ -115,7 +115,7 @@ export function isQuiet(r: Replica, lead: Leadership): boolean {
 }
 
 /** Whether the group is quiet, all members know the commit index, and no read is pending. */
-export function isIdle(r: Replica, lead: Leadership): boolean {
+export function isIdle(r: RaftReplica, lead: Leadership): boolean {
   if (lead.confirming !== null || lead.commitTimerSet || !isQuiet(r, lead)) return false;
   if (lead.waiting.local.length > 0 || lead.waiting.remote.size > 0) return false;
   for (const { sentCommit, absent, isReader } of lead.progress.values()) {
@@ -124,16 +124,21 @@ export function isIdle(r: Replica, lead: Leadership): boolean {
   return true;
 }
 
-export const waitsForOutcome = (r: Replica): boolean =>
+export const waitsForOutcome = (r: RaftReplica): boolean =>
   r.pending.size > 0 || r.changes.length > 0 || r.handover !== null;
 
-export function onAsleep(lead: Leadership, from: NodeId, progress: Progress, m: MessageOf<"asleep">): void {
+export function onAsleep(
+  lead: Leadership,
+  from: NodeId,
+  progress: PeerProgress,
+  m: MessageOf<"asleep">,
+): void {
   progress.quiescedIn = Math.max(progress.quiescedIn, m.round);
   if (m.round === lead.offeredIn) lead.sleepers?.set(from, true);
 }
 
 /** Quiesces the leader once all reachable members have quiesced and form a quorum. */
-export function maybeQuiesceLeader(r: Replica, lead: Leadership): void {
+export function maybeQuiesceLeader(r: RaftReplica, lead: Leadership): void {
   const { sleepers } = lead;
   // A later round has woken them.
   if (sleepers === null || lead.round !== lead.offeredIn) return;
@@ -148,7 +153,7 @@ export function maybeQuiesceLeader(r: Replica, lead: Leadership): void {
 
 /** Whether a quiesced replica ignores the message: it predates the offer, or is late or duplicated. */
 export function staysQuiesced(
-  r: Replica,
+  r: RaftReplica,
   m: Extract<RaftMessage, { readonly type: LeaderMessage }>,
 ): boolean {
   if (!r.asleep || r.lead !== null || m.term !== r.term) return false;
@@ -158,7 +163,7 @@ export function staysQuiesced(
 type LeaderMessage = "append" | "heartbeat" | "commit" | "sleep" | "snapshot";
 
 /** Quiesces the replica, as far as a follower's pending read-index requests allow. */
-export function quiesce(r: Replica, leader: NodeId): void {
+export function quiesce(r: RaftReplica, leader: NodeId): void {
   r.halfAwake = r.forwarded.asked !== null;
   if (r.halfAwake) return;
   r.asleep = true;

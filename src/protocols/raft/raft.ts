@@ -53,7 +53,7 @@ import {
   waitForReadIndex,
 } from "./reads.ts";
 import type { RaftRecovered } from "./recovery.ts";
-import { Replica } from "./replica.ts";
+import { RaftReplica } from "./replica.ts";
 import type { Role } from "./replica.ts";
 import { becomeFollower, onLeaderUnreachable, waitForAnswer } from "./roles.ts";
 import { onInstallSnapshot, onSnapshotStored } from "./snapshot-receiver.ts";
@@ -69,10 +69,10 @@ import { onTransferTimer, requestTransfer } from "./transfer.ts";
  * count from it. After a restart, `apply` effects start over behind the log's start; the host skips what its
  * state already has. Administrative requests always end in a `reply`, never in an `apply`.
  */
-export class Raft extends LogMachine<RaftVocabulary, Replica> {
+export class Raft extends LogMachine<RaftVocabulary, RaftReplica> {
   constructor(options: RaftOptions, recovered: RaftRecovered) {
     checkOptions(options);
-    super(new Replica(options, recovered));
+    super(new RaftReplica(options, recovered));
   }
 
   protected take(input: RaftInput): void {
@@ -172,7 +172,7 @@ export class Raft extends LogMachine<RaftVocabulary, Replica> {
 }
 
 /** The first step of a process. */
-function start(r: Replica): void {
+function start(r: RaftReplica): void {
   // Just before it stopped, this replica may have answered a leader, whose lease rests on that answer.
   if (r.term > 0) r.stickyUntil = r.now + r.options.electionTimeoutMin;
   if (r.promiseLength > 0) r.promisedUntil = r.now + r.promiseLength;
@@ -185,7 +185,7 @@ function start(r: Replica): void {
   waitForAnswer(r);
 }
 
-function take(r: Replica, input: RaftInput): void {
+function take(r: RaftReplica, input: RaftInput): void {
   switch (input.type) {
     case "start":
     case "executed":
@@ -251,7 +251,7 @@ function take(r: Replica, input: RaftInput): void {
   }
 }
 
-function onMessage(r: Replica, from: NodeId, m: RaftMessage): void {
+function onMessage(r: RaftReplica, from: NodeId, m: RaftMessage): void {
   switch (m.type) {
     case "vote-request":
       onVoteRequest(r, from, m);
@@ -297,7 +297,7 @@ type Answer = Exclude<
 >;
 
 /** Messages that count only within their term. */
-function onAnswer(r: Replica, from: NodeId, m: Answer): void {
+function onAnswer(r: RaftReplica, from: NodeId, m: Answer): void {
   if (m.term > r.term) becomeFollower(r, m.term, null);
   if (m.term < r.term && m.type !== "read-index") return;
   const { lead } = r;

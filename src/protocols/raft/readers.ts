@@ -8,12 +8,12 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Leadership } from "./leadership.ts";
 import { syncProgress } from "./membership.ts";
-import type { Progress } from "./progress.ts";
+import type { PeerProgress } from "./progress.ts";
 import { hasEverything, sendOffer } from "./quiescence.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 import { broadcastAppends, giveUpOnSilentPeer, openRound, sendHeartbeat } from "./replication.ts";
 
-export function onReaders(r: Replica, readers: readonly NodeId[]): void {
+export function onReaders(r: RaftReplica, readers: readonly NodeId[]): void {
   r.readers = readers;
   if (r.lead === null) return;
   syncProgress(r, r.lead);
@@ -21,20 +21,20 @@ export function onReaders(r: Replica, readers: readonly NodeId[]): void {
 }
 
 /** Whether the peer is a connected reader that lacks entries, or would miss a leader that stays silent. */
-const isAwakeReader = (r: Replica, progress: Progress): boolean =>
+const isAwakeReader = (r: RaftReplica, progress: PeerProgress): boolean =>
   progress.isReader &&
   !progress.absent &&
   (progress.quiescedIn < progress.wokenIn || !hasEverything(r, progress));
 
 /** Runs at the end of each leader step. */
-export function scheduleReaders(r: Replica, lead: Leadership): void {
+export function scheduleReaders(r: RaftReplica, lead: Leadership): void {
   if (!r.asleep || r.readers.length === 0 || lead.readersTimerSet) return;
   if (![...lead.progress.values()].some((progress) => isAwakeReader(r, progress))) return;
   lead.readersTimerSet = true;
   r.setTimer("readers", r.options.heartbeatInterval, r.options.heartbeatInterval);
 }
 
-export function onReadersTimer(r: Replica): void {
+export function onReadersTimer(r: RaftReplica): void {
   const { lead } = r;
   if (lead === null) return;
   lead.readersTimerSet = false;

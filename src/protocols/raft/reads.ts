@@ -17,11 +17,11 @@ import type { MessageOf, ReadId } from "./messages.ts";
 import { extendedLeaseEnd } from "./promises.ts";
 import { quiesceAgain } from "./quiescence.ts";
 import { quorumValue } from "./quorum.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 import { broadcastHeartbeat, sendAppends } from "./replication.ts";
 import { failForwardedReads, waitForAnswer } from "./roles.ts";
 
-export function requestRead(r: Replica, id: RequestId, lease: boolean | "needed"): void {
+export function requestRead(r: RaftReplica, id: RequestId, lease: boolean | "needed"): void {
   const { lead, forwarded } = r;
   if (lead !== null) {
     const validUntil = lease === "needed" || (lease && r.options.lease) ? leaseEnd(r, lead) : null;
@@ -54,7 +54,7 @@ export function requestRead(r: Replica, id: RequestId, lease: boolean | "needed"
  * When the lease ends, or null without one. It is short by `maxClockDrift`, so that it ends first on every
  * clock. A leader that hands over waits until what it has promised is over, and promises nothing beyond that.
  */
-export function leaseEnd(r: Replica, lead: Leadership): Millis | null {
+export function leaseEnd(r: RaftReplica, lead: Leadership): Millis | null {
   if (!r.ready || lead.timeoutNowSent || lead.confirmedAt <= lead.resumedAt) return null;
   const end = lead.confirmedAt + r.options.electionTimeoutMin * (1 - r.options.maxClockDrift);
   const promised = extendedLeaseEnd(r, lead);
@@ -64,7 +64,7 @@ export function leaseEnd(r: Replica, lead: Leadership): Millis | null {
 }
 
 /** The clock has stood still, so the followers' promises may be over. The leader keeps its own. */
-export function dropLease({ lead }: Replica, resumedAt: Millis): void {
+export function dropLease({ lead }: RaftReplica, resumedAt: Millis): void {
   if (lead === null || resumedAt <= lead.resumedAt) return;
   lead.resumedAt = resumedAt;
   lead.voidPromisesUntil = lead.ownPromiseUntil;
@@ -74,7 +74,7 @@ export function dropLease({ lead }: Replica, resumedAt: Millis): void {
  * Opens a round for the reads that wait, unless one is under way or the leader does not know yet what is
  * committed.
  */
-export function startConfirmation(r: Replica, lead: Leadership): void {
+export function startConfirmation(r: RaftReplica, lead: Leadership): void {
   if (lead.confirming !== null || !r.ready) return;
   const { local, remote } = lead.waiting;
   if (local.length === 0 && remote.size === 0) return;
@@ -85,7 +85,7 @@ export function startConfirmation(r: Replica, lead: Leadership): void {
 }
 
 /** Answers the reads whose round a quorum has answered. */
-export function finishConfirmation(r: Replica, lead: Leadership): void {
+export function finishConfirmation(r: RaftReplica, lead: Leadership): void {
   const batch = lead.confirming;
   if (batch === null || lead.confirmedRound < batch.round) return;
   lead.confirming = null;
@@ -98,7 +98,7 @@ export function finishConfirmation(r: Replica, lead: Leadership): void {
 
 // ---- a follower's reads
 
-function askLeader(r: Replica): void {
+function askLeader(r: RaftReplica): void {
   const { forwarded } = r;
   if (forwarded.asked !== null || forwarded.waiting.length === 0 || r.leader === null) return;
   const waiting = forwarded.waiting;
@@ -113,7 +113,7 @@ function askLeader(r: Replica): void {
   sendQuestion(r);
 }
 
-function sendQuestion(r: Replica): void {
+function sendQuestion(r: RaftReplica): void {
   const { asked } = r.forwarded;
   if (asked === null || r.leader === null) return;
   asked.sentAt = r.now;
@@ -123,25 +123,25 @@ function sendQuestion(r: Replica): void {
 }
 
 /** Whether the read-index request still waits for our disk. */
-export const holdsQuestion = (r: Replica): boolean =>
+export const holdsQuestion = (r: RaftReplica): boolean =>
   r.forwarded.asked !== null && !r.out.isDurable(r.incarnationWrite!);
 
 /** Restarts the election timeout. A follower that woke only for a read still quiesces after it. */
-export function waitForReadIndex(r: Replica): void {
+export function waitForReadIndex(r: RaftReplica): void {
   const { halfAwake } = r;
   waitForAnswer(r);
   r.halfAwake = halfAwake;
 }
 
 /** Repeats the read-index request if a live leader has not answered for a while: a message was lost. */
-export function repeatQuestion(r: Replica): void {
+export function repeatQuestion(r: RaftReplica): void {
   const { asked } = r.forwarded;
   if (asked === null || holdsQuestion(r)) return;
   if (r.now - asked.sentAt >= r.options.heartbeatInterval + r.roundTrip) sendQuestion(r);
 }
 
 export function onReadIndexResponse(
-  r: Replica,
+  r: RaftReplica,
   from: NodeId,
   message: MessageOf<"read-index-response">,
 ): void {
@@ -163,7 +163,7 @@ export function onReadIndexResponse(
 
 // ---- a follower's question at the leader
 
-function answer(r: Replica, to: NodeId, { life, read }: ReadId, index: LogIndex | null): void {
+function answer(r: RaftReplica, to: NodeId, { life, read }: ReadId, index: LogIndex | null): void {
   r.out.send(to, { type: "read-index-response", term: r.term, life, read, index });
 }
 
@@ -171,10 +171,10 @@ function answer(r: Replica, to: NodeId, { life, read }: ReadId, index: LogIndex 
  * Whether leader and asker form a quorum. Neither knew a later term after the reads arrived, so no later
  * leader had been elected by then.
  */
-const provesLeadership = (r: Replica, asker: NodeId): boolean =>
+const provesLeadership = (r: RaftReplica, asker: NodeId): boolean =>
   r.ready && quorumValue(r.configuration, (id) => Number(id === r.id || id === asker)) > 0;
 
-export function onReadIndex(r: Replica, from: NodeId, message: MessageOf<"read-index">): void {
+export function onReadIndex(r: RaftReplica, from: NodeId, message: MessageOf<"read-index">): void {
   const { lead } = r;
   if (lead === null || !lead.progress.has(from)) {
     answer(r, from, message, null);

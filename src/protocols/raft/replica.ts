@@ -50,7 +50,7 @@ export interface PendingChange {
   joint: boolean;
 }
 
-export class Replica extends LogReplica<RaftOptions, StepEffects<RaftVocabulary>> {
+export class RaftReplica extends LogReplica<RaftOptions, StepEffects<RaftVocabulary>> {
   // Durable, besides term and log.
   vote: NodeId | null;
   life: number;

@@ -8,10 +8,10 @@ import { chooseDeferred, holdsBack } from "./deferral.ts";
 import type { Leadership } from "./leadership.ts";
 import type { Entry, MessageOf } from "./messages.ts";
 import { SNAPSHOT_HOLD_TIMEOUTS } from "./options.ts";
-import type { Progress } from "./progress.ts";
+import type { PeerProgress } from "./progress.ts";
 import { requestPromises } from "./promises.ts";
 import { quorumValue } from "./quorum.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 
 /**
  * Appends open a round of their own this many times per heartbeat interval: under load, leases stay fresh.
@@ -26,7 +26,7 @@ const MAX_OPEN_ROUNDS = 4096;
  * 6.4.1). The time is taken before anything of the round is sent, so the lease that rests on it errs on the
  * short side.
  */
-export function openRound(r: Replica, lead: Leadership): number {
+export function openRound(r: RaftReplica, lead: Leadership): number {
   lead.round++;
   lead.roundTimes.push(r.now);
   if (lead.roundTimes.length > MAX_OPEN_ROUNDS) {
@@ -39,7 +39,7 @@ export function openRound(r: Replica, lead: Leadership): number {
 }
 
 /** Advances the highest round that a quorum has answered. Returns true if it moved. */
-export function noteConfirmedRounds(r: Replica, lead: Leadership): boolean {
+export function noteConfirmedRounds(r: RaftReplica, lead: Leadership): boolean {
   const confirmed = quorumValue(r.configuration, (id) =>
     id === r.id ? lead.round : (lead.progress.get(id)?.ackedRound ?? 0),
   );
@@ -54,7 +54,7 @@ export function noteConfirmedRounds(r: Replica, lead: Leadership): boolean {
   return true;
 }
 
-export function sendHeartbeat(r: Replica, lead: Leadership, to: NodeId, progress: Progress): void {
+export function sendHeartbeat(r: RaftReplica, lead: Leadership, to: NodeId, progress: PeerProgress): void {
   if (progress.state === "replicate" && progress.lossCheck === null) {
     progress.lossCheck = { round: lead.round, sentUpTo: progress.next - 1 };
   }
@@ -64,7 +64,7 @@ export function sendHeartbeat(r: Replica, lead: Leadership, to: NodeId, progress
 }
 
 /** A round of heartbeats to everybody. */
-export function broadcastHeartbeat(r: Replica, lead: Leadership): void {
+export function broadcastHeartbeat(r: RaftReplica, lead: Leadership): void {
   // Drop the cached append: its entries may have been compacted.
   lead.lastAppend = null;
   openRound(r, lead);
@@ -73,7 +73,7 @@ export function broadcastHeartbeat(r: Replica, lead: Leadership): void {
 }
 
 /** Sends the peer the entries it lacks, as far as its window allows, unless it is deferred. */
-export function sendAppends(r: Replica, lead: Leadership, peer: NodeId, progress: Progress): void {
+export function sendAppends(r: RaftReplica, lead: Leadership, peer: NodeId, progress: PeerProgress): void {
   if (holdsBack(r, lead, progress)) return;
   while (progress.state !== "snapshot") {
     const replicating = progress.state === "replicate";
@@ -97,10 +97,10 @@ export function sendAppends(r: Replica, lead: Leadership, peer: NodeId, progress
 }
 
 function sendAppend(
-  r: Replica,
+  r: RaftReplica,
   lead: Leadership,
   peer: NodeId,
-  progress: Progress,
+  progress: PeerProgress,
   prevIndex: LogIndex,
   prevTerm: number,
 ): MessageOf<"append"> {
@@ -117,7 +117,7 @@ function sendAppend(
 
 /** Builds the append that follows `prevIndex`, reusing the previous message if it is identical. */
 function appendFrom(
-  r: Replica,
+  r: RaftReplica,
   lead: Leadership,
   prevIndex: LogIndex,
   prevTerm: number,
@@ -145,7 +145,7 @@ function totalBytes(entries: readonly Entry[]): number {
   return bytes;
 }
 
-function windowIsFull(r: Replica, progress: Progress): boolean {
+function windowIsFull(r: RaftReplica, progress: PeerProgress): boolean {
   const { inflight } = progress;
   return (
     inflight.count >= r.options.maxInflightMessages + entriesUnderWay(r.roundTrip) ||
@@ -153,17 +153,17 @@ function windowIsFull(r: Replica, progress: Progress): boolean {
   );
 }
 
-export function broadcastAppends(r: Replica, lead: Leadership): void {
+export function broadcastAppends(r: RaftReplica, lead: Leadership): void {
   for (const [peer, progress] of lead.progress) sendAppends(r, lead, peer, progress);
 }
 
 /** Chooses the deferred followers again, and sends the entries that have waited long enough. */
-export function flushDeferred(r: Replica, lead: Leadership): void {
+export function flushDeferred(r: RaftReplica, lead: Leadership): void {
   for (const [peer, progress] of chooseDeferred(r, lead)) sendAppends(r, lead, peer, progress);
 }
 
 /** The peer's log equals ours up to `match`, durably: go on from there. */
-export function acknowledge(r: Replica, lead: Leadership, progress: Progress, match: LogIndex): void {
+export function acknowledge(r: RaftReplica, lead: Leadership, progress: PeerProgress, match: LogIndex): void {
   // A match beyond our log cannot come from a follower of this term.
   if (match > r.log.lastIndex) return;
   if (match > progress.match) {
@@ -189,9 +189,9 @@ export function acknowledge(r: Replica, lead: Leadership, progress: Progress, ma
  * optimisation).
  */
 export function backUp(
-  r: Replica,
+  r: RaftReplica,
   peer: NodeId,
-  progress: Progress,
+  progress: PeerProgress,
   message: MessageOf<"append-rejected">,
 ): void {
   const { prevIndex, hintIndex, hintTerm, round } = message;
@@ -219,9 +219,9 @@ export function backUp(
 
 /** Uses a heartbeat response to detect lost appends and to find where to resume. */
 export function noteHeartbeatResponse(
-  r: Replica,
+  r: RaftReplica,
   lead: Leadership,
-  progress: Progress,
+  progress: PeerProgress,
   message: MessageOf<"heartbeat-response">,
 ): void {
   if (message.durable > progress.match) acknowledge(r, lead, progress, message.durable);
@@ -237,13 +237,13 @@ export function noteHeartbeatResponse(
 }
 
 /** Whether the peer lacks the commit index, and no append or answer is due that would bring it. */
-const awaitsCommit = (r: Replica, progress: Progress): boolean =>
+const awaitsCommit = (r: RaftReplica, progress: PeerProgress): boolean =>
   progress.sentCommit < r.commitIndex &&
   progress.state === "replicate" &&
   (progress.inflight.count === 0 || progress.isReader) &&
   progress.next > r.log.lastIndex;
 
-export function hasUnsentCommit(r: Replica, lead: Leadership): boolean {
+export function hasUnsentCommit(r: RaftReplica, lead: Leadership): boolean {
   for (const progress of lead.progress.values()) if (awaitsCommit(r, progress)) return true;
   return false;
 }
@@ -253,7 +253,7 @@ export function hasUnsentCommit(r: Replica, lead: Leadership): boolean {
  * appends under way will answer one of them and is told then, or by the next append. A distant reader
  * would wait a round trip for that, and so is told at once.
  */
-export function spreadCommit(r: Replica, lead: Leadership): void {
+export function spreadCommit(r: RaftReplica, lead: Leadership): void {
   for (const [peer, progress] of lead.progress) {
     if (!awaitsCommit(r, progress)) continue;
     progress.sentCommit = r.commitIndex;
@@ -262,14 +262,14 @@ export function spreadCommit(r: Replica, lead: Leadership): void {
 }
 
 /** Since when a quorum has been in contact (6.2). The leader itself always is. */
-export function quorumHeardAt(r: Replica, lead: Leadership): Millis {
+export function quorumHeardAt(r: RaftReplica, lead: Leadership): Millis {
   return quorumValue(r.configuration, (id) =>
     id === r.id ? r.now : (lead.progress.get(id)?.lastHeard ?? Number.NEGATIVE_INFINITY),
   );
 }
 
 /** The entries that the peer needs are compacted. No snapshot is prepared for a peer that is not heard. */
-function startSnapshot(r: Replica, peer: NodeId, progress: Progress): void {
+function startSnapshot(r: RaftReplica, peer: NodeId, progress: PeerProgress): void {
   if (r.now - progress.lastHeard > r.options.electionTimeoutMax) return;
   progress.state = "snapshot";
   progress.inflight.clear();
@@ -286,7 +286,7 @@ function startSnapshot(r: Replica, peer: NodeId, progress: Progress): void {
 }
 
 /** Releases the snapshot of a peer that stays silent, since holding it costs the host resources. */
-export function giveUpOnSilentPeer(r: Replica, progress: Progress): void {
+export function giveUpOnSilentPeer(r: RaftReplica, progress: PeerProgress): void {
   if (progress.transfer === null) return;
   if (r.now - progress.lastHeard <= SNAPSHOT_HOLD_TIMEOUTS * r.options.electionTimeoutMax) return;
   abandonSnapshot(progress);

@@ -4,10 +4,10 @@ import type { NodeId } from "../../core/ids.ts";
 import { abandonSnapshot } from "../ordered/snapshot-sender.ts";
 import type { Leadership, ReadBatch } from "./leadership.ts";
 import { FAR_SPREAD_MS, UNREACHABLE_SPREAD_MS } from "./options.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 
 /** Follows `leader` (or nobody yet) in `term`, which is not older than ours. */
-export function becomeFollower(r: Replica, term: number, leader: NodeId | null): void {
+export function becomeFollower(r: RaftReplica, term: number, leader: NodeId | null): void {
   const newTerm = term > r.term;
   const followed = r.role === "follower";
   if (newTerm) r.setHardState(term, null);
@@ -22,7 +22,7 @@ export function becomeFollower(r: Replica, term: number, leader: NodeId | null):
   if (!followed || r.asleep) waitForElection(r);
 }
 
-function endLeadership(r: Replica): void {
+function endLeadership(r: RaftReplica): void {
   const { lead } = r;
   if (lead === null) return;
   for (const progress of lead.progress.values()) abandonSnapshot(progress);
@@ -35,7 +35,7 @@ function endLeadership(r: Replica): void {
 }
 
 /** Fails the local reads of a deposed leader. Followers fail their own when they see the new term. */
-function failLeaderReads(r: Replica, lead: Leadership): void {
+function failLeaderReads(r: RaftReplica, lead: Leadership): void {
   const fail = (batch: ReadBatch): void => {
     for (const id of batch.local) r.reply(id, { ok: false, error: "no-leader" });
   };
@@ -44,7 +44,7 @@ function failLeaderReads(r: Replica, lead: Leadership): void {
 }
 
 /** Fails the reads that wait for the leader's read index, so that the host retries them. */
-export function failForwardedReads(r: Replica): void {
+export function failForwardedReads(r: RaftReplica): void {
   const { asked, waiting } = r.forwarded;
   r.forwarded.asked = null;
   r.forwarded.waiting = [];
@@ -52,7 +52,7 @@ export function failForwardedReads(r: Replica): void {
   for (const { id } of waiting) r.reply(id, { ok: false, error: "no-leader" });
 }
 
-export function setLeader(r: Replica, leader: NodeId | null): void {
+export function setLeader(r: RaftReplica, leader: NodeId | null): void {
   if (r.leader === leader) return;
   r.leader = leader;
   r.halfAwake = false;
@@ -67,7 +67,7 @@ export function setLeader(r: Replica, leader: NodeId | null): void {
 }
 
 /** `from` leads in `term`, which is not older than ours: follow it, and note that it was heard. */
-export function followLeader(r: Replica, from: NodeId, term: number): void {
+export function followLeader(r: RaftReplica, from: NodeId, term: number): void {
   if (term > r.term || r.role !== "follower" || r.leader !== from) {
     invariant(
       term > r.term || (r.role !== "leader" && (r.leader === null || r.leader === from)),
@@ -80,13 +80,13 @@ export function followLeader(r: Replica, from: NodeId, term: number): void {
 }
 
 /** Refuses votes for a while: the leader's lease will depend on the response about to be sent. */
-export function standByLeader(r: Replica): void {
+export function standByLeader(r: RaftReplica): void {
   r.stickyUntil = Math.max(r.stickyUntil, r.now + r.options.electionTimeoutMin);
   r.quietSince = r.now;
 }
 
 /** Restarts the election timeout. A running guard timer re-arms itself when it fires, so it is not reset. */
-export function waitForElection(r: Replica): void {
+export function waitForElection(r: RaftReplica): void {
   r.quietSince = r.now;
   r.asleep = false;
   r.halfAwake = false;
@@ -94,14 +94,14 @@ export function waitForElection(r: Replica): void {
 }
 
 /** Restarts the election timeout where the next message of a leader cannot arrive before a round trip. */
-export function waitForAnswer(r: Replica): void {
+export function waitForAnswer(r: RaftReplica): void {
   waitForElection(r);
   if (r.roundTrip === 0) return;
   r.quietSince += r.roundTrip;
   armGuard(r);
 }
 
-function armGuard(r: Replica): void {
+function armGuard(r: RaftReplica): void {
   r.electionPhase = "guard";
   const left = r.quietSince + r.options.electionTimeoutMin - r.now;
   r.setTimer("election", left, left);
@@ -111,7 +111,7 @@ function armGuard(r: Replica): void {
  * The election timeout, random in [min, max] since the last word of a leader, in two steps: the fixed part,
  * which re-arms itself, and the random rest. True once it is over.
  */
-export function electionTimeoutIsOver(r: Replica): boolean {
+export function electionTimeoutIsOver(r: RaftReplica): boolean {
   const { electionTimeoutMin, electionTimeoutMax } = r.options;
   if (r.electionPhase === "off") return false;
   if (r.electionPhase === "campaign") return true;
@@ -132,7 +132,7 @@ export function electionTimeoutIsOver(r: Replica): boolean {
  * The connection to the leader broke: most likely its process died. Shortens the random part of the timeout,
  * and never the fixed part, on which leases rest.
  */
-export function onLeaderUnreachable(r: Replica): void {
+export function onLeaderUnreachable(r: RaftReplica): void {
   const { electionTimeoutMin, electionTimeoutMax } = r.options;
   const left = Math.max(0, r.quietSince + electionTimeoutMin - r.now);
   r.asleep = false;
@@ -146,7 +146,7 @@ export function onLeaderUnreachable(r: Replica): void {
 }
 
 /** Forgets a silent leader, at the point where a voter would campaign. */
-export function forgetLeader(r: Replica): void {
+export function forgetLeader(r: RaftReplica): void {
   r.electionPhase = "off";
   setLeader(r, null);
 }

@@ -9,10 +9,10 @@ import type { LogIndex, SnapshotId } from "../../core/replication/machine.ts";
 import { sameSnapshot, START } from "../ordered/snapshots.ts";
 import type { Configuration } from "./configuration.ts";
 import type { MessageOf } from "./messages.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 import { followLeader } from "./roles.ts";
 
-export function onInstallSnapshot(r: Replica, from: NodeId, m: MessageOf<"snapshot">): void {
+export function onInstallSnapshot(r: RaftReplica, from: NodeId, m: MessageOf<"snapshot">): void {
   followLeader(r, from, m.term);
   if (r.commitIndex >= m.snapshot.index) {
     // No longer needed.
@@ -51,13 +51,13 @@ export function onInstallSnapshot(r: Replica, from: NodeId, m: MessageOf<"snapsh
   r.out.emit({ type: "snapshot-store", snapshot: m.snapshot, chunk: m.chunk });
 }
 
-function expect(r: Replica, to: NodeId, snapshot: SnapshotId, cursor: Uint8Array): void {
+function expect(r: RaftReplica, to: NodeId, snapshot: SnapshotId, cursor: Uint8Array): void {
   r.out.send(to, { type: "snapshot-response", term: r.term, snapshot, cursor });
 }
 
 /** The host has stored a piece, or, with the last one, replaced the state. */
 export function onSnapshotStored(
-  r: Replica,
+  r: RaftReplica,
   snapshot: SnapshotId,
   next: Uint8Array | null,
   installed: boolean,
@@ -80,7 +80,7 @@ export function onSnapshotStored(
 }
 
 /** The state includes the snapshot, so the log restarts at its index. */
-function takeOver(r: Replica, index: LogIndex, term: number, configuration: Configuration): void {
+function takeOver(r: RaftReplica, index: LogIndex, term: number, configuration: Configuration): void {
   r.incoming = null;
   r.installSnapshot(index, term, configuration);
   r.matchedIndex = Math.max(r.matchedIndex, index);

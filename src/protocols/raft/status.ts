@@ -3,10 +3,10 @@ import { invariant } from "../../core/assert.ts";
 import type { PlainData } from "../../core/replication/machine.ts";
 import { checkLog } from "../ordered/replica.ts";
 import type { Configuration } from "./configuration.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 
 /** Keys in a fixed order: transcripts compare it. */
-export function replicaStatus(r: Replica): PlainData {
+export function replicaStatus(r: RaftReplica): PlainData {
   return {
     id: r.id,
     role: r.role,
@@ -32,7 +32,7 @@ function plainConfiguration(configuration: Configuration): PlainData {
   };
 }
 
-function plainPeers(r: Replica): PlainData {
+function plainPeers(r: RaftReplica): PlainData {
   return [...r.lead!.progress]
     .sort(([a], [b]) => a - b)
     .map(([id, progress]) => ({
@@ -49,7 +49,7 @@ function plainPeers(r: Replica): PlainData {
 const CHECKED_TAIL = 16;
 
 /** Invariants of one replica, by the numbers of SPEC.md. Those between replicas are the test bench's. */
-export function checkReplica(r: Replica): void {
+export function checkReplica(r: RaftReplica): void {
   const { log, lead } = r;
   checkLog(r);
   invariant(r.matchedIndex <= log.lastIndex, "L7: matched beyond the log");

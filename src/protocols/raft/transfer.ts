@@ -5,11 +5,11 @@
  */
 import type { NodeId, RequestId } from "../../core/ids.ts";
 import type { Leadership } from "./leadership.ts";
-import type { Replica } from "./replica.ts";
+import type { RaftReplica } from "./replica.ts";
 import { flushDeferred } from "./replication.ts";
 import { becomeFollower } from "./roles.ts";
 
-export function requestTransfer(r: Replica, id: RequestId, to: NodeId): void {
+export function requestTransfer(r: RaftReplica, id: RequestId, to: NodeId): void {
   const { lead } = r;
   if (lead === null) {
     r.reply(id, { ok: false, error: "not-leader", leader: r.leader });
@@ -25,7 +25,7 @@ export function requestTransfer(r: Replica, id: RequestId, to: NodeId): void {
   }
 }
 
-function startTransfer(r: Replica, lead: Leadership, to: NodeId, retiring: boolean): void {
+function startTransfer(r: RaftReplica, lead: Leadership, to: NodeId, retiring: boolean): void {
   const readyAt = Math.max(r.now, lead.leasePromisedUntil);
   // The target catches up, is told, is elected, and says so.
   const deadline = readyAt + r.options.electionTimeoutMax + 3 * r.roundTrip;
@@ -36,12 +36,12 @@ function startTransfer(r: Replica, lead: Leadership, to: NodeId, retiring: boole
 }
 
 /** While true, proposals are refused: the target must be able to catch up. */
-export function handsOver(r: Replica, lead: Leadership): boolean {
+export function handsOver(r: RaftReplica, lead: Leadership): boolean {
   return lead.transfer !== null && r.now >= lead.transfer.readyAt;
 }
 
 /** Runs at the end of every step of a leader: tells the target as soon as it may. */
-export function driveTransfer(r: Replica, lead: Leadership): void {
+export function driveTransfer(r: RaftReplica, lead: Leadership): void {
   const { transfer } = lead;
   if (transfer === null || transfer.sent || !handsOver(r, lead)) return;
   const progress = lead.progress.get(transfer.to);
@@ -53,13 +53,13 @@ export function driveTransfer(r: Replica, lead: Leadership): void {
 }
 
 /** Sends `timeout-now` again, in case it was lost. */
-export function repeatTimeoutNow(r: Replica, lead: Leadership): void {
+export function repeatTimeoutNow(r: RaftReplica, lead: Leadership): void {
   if (lead.transfer?.sent === true) {
     r.out.send(lead.transfer.to, { type: "timeout-now", term: r.term });
   }
 }
 
-export function onTransferTimer(r: Replica): void {
+export function onTransferTimer(r: RaftReplica): void {
   const transfer = r.lead?.transfer ?? null;
   if (transfer !== null && r.now < transfer.deadline) {
     const wait = (r.now < transfer.readyAt ? transfer.readyAt : transfer.deadline) - r.now;
@@ -80,7 +80,7 @@ export function onTransferTimer(r: Replica): void {
  * Steps down a leader that the committed configuration removes (section 6 of the paper), transferring
  * leadership to the most up-to-date voter.
  */
-export function retire(r: Replica, lead: Leadership): void {
+export function retire(r: RaftReplica, lead: Leadership): void {
   if (lead.transfer !== null || r.configuration.voters.includes(r.id)) return;
   if (r.configuration.outgoing.length > 0 || r.configurations.latestIndex > r.commitIndex) return;
   let best: NodeId | null = null;

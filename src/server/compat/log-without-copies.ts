@@ -5,7 +5,7 @@
 import { promisesOf } from "../../core/replication/replications.ts";
 import { type Catalog, DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import type { CursorFeed, CursorStep } from "../backup/cluster/cursor-feed.ts";
-import { ChangesLost } from "../backup/cluster/suppliers.ts";
+import { ChangesLost } from "../backup/cluster/source-replicas.ts";
 import type { Cursor } from "../backup/endpoint.ts";
 import { BackupError } from "../backup/errors.ts";
 import { timeText } from "../backup/repository/manifest.ts";

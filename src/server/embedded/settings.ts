@@ -328,7 +328,7 @@ export interface NodeSettings {
   };
   readonly quarantine?: {
     /**
-     * A request that ends or stalls this process is refused by all nodes from then on. Off: this node accuses
+     * A request that ends or stalls this process is refused by all nodes from then on. Off: this node reports
      * no request, and still refuses those that others have. Default: true.
      */
     readonly enabled?: boolean;

@@ -86,7 +86,7 @@ export const integrity = z.strictObject({
 export const quarantine = z.strictObject({
   enabled: toggle(
     DEFAULT_QUARANTINE.enabled,
-    "A request that ends or stalls this process is refused by all nodes from then on. Off: this node accuses no request, and still refuses those that others have.",
+    "A request that ends or stalls this process is refused by all nodes from then on. Off: this node reports no request, and still refuses those that others have.",
   ),
   stallAfter: duration(
     DEFAULT_QUARANTINE.stallAfter,

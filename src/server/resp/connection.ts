@@ -37,7 +37,7 @@ import {
   ScriptOperation,
 } from "./operations.ts";
 import { CommandOrder } from "./order.ts";
-import { ProtocolError, RequestParser } from "./parser.ts";
+import { FramingError, RequestParser } from "./parser.ts";
 import type { Recipient } from "./recipient.ts";
 import type { Command, LoginCommand, ReplyMode, ServerContext, SubscriptionCommand } from "./session.ts";
 import { deferredSubcommand } from "./subcommands.ts";
@@ -74,7 +74,7 @@ import {
   readNothing,
 } from "./databases.ts";
 import { Unconfirmed } from "./unconfirmed.ts";
-import type { Quota } from "../security/quotas.ts";
+import type { UserQuota } from "../security/quotas.ts";
 import type { Throttle } from "../security/throttle.ts";
 import { SubscriberAccess } from "./subscriber-access.ts";
 import { asTryAgain } from "./try-again.ts";
@@ -130,7 +130,7 @@ export class RespConnection implements MultiClient {
   cluster: string | null;
   principal: Principal | null = null;
   /** Of the last user who logged in. RESET keeps it, or it would be a way around the limits. */
-  quota: Quota | undefined = undefined;
+  quota: UserQuota | undefined = undefined;
   tracker: Tracker | null = null;
   isDismissed = false;
 
@@ -623,7 +623,7 @@ export class RespConnection implements MultiClient {
     try {
       work();
     } catch (error) {
-      if (!(error instanceof ProtocolError)) {
+      if (!(error instanceof FramingError)) {
         this.server.log.error({ client: this.peer, error: String(error) }, "internal error on the RESP port");
         this.kill("a defect of Kvorum");
         return;

@@ -13,7 +13,7 @@ import type { CallOptions } from "../../node/api.ts";
 import { carriesValues } from "../../node/requests/calls/key-groups.ts";
 import { guaranteeOf, isBestEffort } from "../../node/network/channels/guarantees.ts";
 import type { DataCommand } from "./command-facts.ts";
-import { type Access, type CommandOrder, Operation } from "./order.ts";
+import { type Access, type CommandOrder, PipelinedCommand } from "./order.ts";
 import type { ScriptCalls } from "./script-calls.ts";
 import { callOptionsFor, forScripts } from "./session/call-options.ts";
 import {
@@ -82,7 +82,7 @@ function runsApart({ server: { node } }: OperationClient, call: DatabaseCall): b
 const accessOfLinearizableRead = ({ consistency }: Session): Access =>
   consistency === "sequential" ? "exclusive" : "read";
 
-export abstract class RunningCommand extends Operation implements Slot {
+export abstract class RunningCommand extends PipelinedCommand implements Slot {
   readonly connection: OperationClient;
   readonly version: RespVersion;
   readonly silent: boolean;

@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Access, CommandOrder, Operation } from "./order.ts";
+import { type Access, CommandOrder, PipelinedCommand } from "./order.ts";
 import { tries } from "../../../test/extent.ts";
 
-class Probe extends Operation {
+class Probe extends PipelinedCommand {
   readonly access: Access;
   readonly touched: readonly string[];
   started = false;

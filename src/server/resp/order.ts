@@ -24,7 +24,7 @@
 
 export type Access = "read" | "write" | "exclusive" | "barrier" | "publish";
 
-export abstract class Operation {
+export abstract class PipelinedCommand {
   abstract readonly access: Access;
   /** Binary strings; not asked for while all operations under way are of one kind. Unused for a barrier. */
   abstract keys(): readonly string[];
@@ -35,14 +35,14 @@ export abstract class Operation {
   isScript = false;
 
   /** Owned by `CommandOrder`: links in the list of unfinished operations, and the keys still awaited. */
-  before: Operation | null = null;
-  next: Operation | null = null;
+  before: PipelinedCommand | null = null;
+  next: PipelinedCommand | null = null;
   waitingFor = 0;
   held: readonly string[] | null = null;
 }
 
 /** A barrier that does nothing. */
-class Fence extends Operation {
+class Fence extends PipelinedCommand {
   readonly access = "barrier";
   readonly #order: CommandOrder;
 
@@ -66,7 +66,7 @@ class KeyWaiters {
   holders = 0;
   /** Holders still waiting for another key. Nothing may overtake them, not even compatible operations. */
   unstarted = 0;
-  #waiting: Operation[] = [];
+  #waiting: PipelinedCommand[] = [];
   #head = 0;
 
   constructor(access: Access) {
@@ -89,11 +89,11 @@ class KeyWaiters {
     this.unstarted++;
   }
 
-  wait(operation: Operation): void {
+  wait(operation: PipelinedCommand): void {
     this.#waiting.push(operation);
   }
 
-  peek(): Operation | undefined {
+  peek(): PipelinedCommand | undefined {
     return this.#waiting[this.#head];
   }
 
@@ -108,8 +108,8 @@ class KeyWaiters {
 
 export class CommandOrder {
   /** Unfinished operations in order, as a linked list. Those behind a barrier are in `#behind` instead. */
-  #first: Operation | null = null;
-  #last: Operation | null = null;
+  #first: PipelinedCommand | null = null;
+  #last: PipelinedCommand | null = null;
   #unfinished = 0;
   #unfinishedScripts = 0;
   /** The access kind of all unfinished operations, while keys are not tracked. */
@@ -118,16 +118,16 @@ export class CommandOrder {
   readonly #keys = new Map<string, KeyWaiters>();
 
   /** An operation that could not start yet, and all that came after it. */
-  #behind: Operation[] = [];
+  #behind: PipelinedCommand[] = [];
   #behindHead = 0;
   #barrierRuns = false;
 
   /** May start now; run in a loop, so that operations that finish at once do not nest. */
-  #ready: Operation[] = [];
+  #ready: PipelinedCommand[] = [];
   #running = false;
   #stopped = false;
 
-  submit(operation: Operation): void {
+  submit(operation: PipelinedCommand): void {
     if (this.#stopped) return;
     if (this.#barrierRuns || this.#behindHead < this.#behind.length) this.#behind.push(operation);
     else this.#admit(operation);
@@ -135,7 +135,7 @@ export class CommandOrder {
   }
 
   /** While a barrier runs: the operation that has so many others between itself and the barrier. */
-  behindBarrier(others: number): Operation | undefined {
+  behindBarrier(others: number): PipelinedCommand | undefined {
     return this.#behind[this.#behindHead + others];
   }
 
@@ -144,7 +144,7 @@ export class CommandOrder {
     if (!(this.#behind.at(-1) instanceof Fence)) this.submit(new Fence(this));
   }
 
-  finished(operation: Operation): void {
+  finished(operation: PipelinedCommand): void {
     if (operation.access === "barrier") this.#barrierRuns = false;
     this.#unlink(operation);
     if (operation.held !== null) this.#release(operation.held);
@@ -186,14 +186,14 @@ export class CommandOrder {
     }
   }
 
-  #staysBehind({ access, isScript }: Operation): boolean {
+  #staysBehind({ access, isScript }: PipelinedCommand): boolean {
     if (this.#unfinished === 0) return false;
     if (access === "publish" || this.#access === "publish") return access !== this.#access;
     if (access !== "write") return access === "barrier" || this.#unfinishedScripts > 0;
     return isScript && (this.#tracking || this.#access !== "write");
   }
 
-  #admit(operation: Operation): void {
+  #admit(operation: PipelinedCommand): void {
     const { access } = operation;
     if (this.#staysBehind(operation)) {
       this.#behind.push(operation);
@@ -212,7 +212,7 @@ export class CommandOrder {
   }
 
   /** Fast path: most commands wait for nothing and need no list. */
-  #startNow(operation: Operation): void {
+  #startNow(operation: PipelinedCommand): void {
     if (this.#running) {
       this.#ready.push(operation);
       return;
@@ -236,7 +236,7 @@ export class CommandOrder {
   }
 
   /** Requests all keys at once. Returns true if all were granted. */
-  #claim(operation: Operation): boolean {
+  #claim(operation: PipelinedCommand): boolean {
     const keys = distinct(operation.keys());
     operation.held = keys;
     for (const key of keys) {
@@ -263,7 +263,7 @@ export class CommandOrder {
   /**
    * Starts operations that hold all their keys. Compatible ones that this unblocks are appended to the list.
    */
-  #start(starting: Operation[]): void {
+  #start(starting: PipelinedCommand[]): void {
     for (const operation of starting) {
       this.#ready.push(operation);
       for (const key of operation.held!) {
@@ -275,7 +275,7 @@ export class CommandOrder {
   }
 
   #release(keys: readonly string[]): void {
-    const starting: Operation[] = [];
+    const starting: PipelinedCommand[] = [];
     for (const key of keys) {
       const queue = this.#keys.get(key)!;
       queue.holders--;
@@ -285,7 +285,7 @@ export class CommandOrder {
     this.#start(starting);
   }
 
-  #link(operation: Operation): void {
+  #link(operation: PipelinedCommand): void {
     operation.before = this.#last;
     if (this.#last === null) this.#first = operation;
     else this.#last.next = operation;
@@ -294,7 +294,7 @@ export class CommandOrder {
     if (operation.isScript) this.#unfinishedScripts++;
   }
 
-  #unlink(operation: Operation): void {
+  #unlink(operation: PipelinedCommand): void {
     if (operation.before === null) this.#first = operation.next;
     else operation.before.next = operation.next;
     if (operation.next === null) this.#last = operation.before;
@@ -310,7 +310,7 @@ const distinct = (keys: readonly string[]): readonly string[] =>
   keys.length > 1 ? [...new Set(keys)] : keys;
 
 /** Grants the key to the next waiters, and adds those that now hold all their keys to `starting`. */
-function grant(queue: KeyWaiters, starting: Operation[]): void {
+function grant(queue: KeyWaiters, starting: PipelinedCommand[]): void {
   for (let next = queue.peek(); next !== undefined && queue.admits(next.access); next = queue.peek()) {
     queue.shift();
     queue.hold(next.access);

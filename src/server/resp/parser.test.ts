@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { ARGUMENT_OVERHEAD, ProtocolError, RequestParser } from "./parser.ts";
+import { ARGUMENT_OVERHEAD, FramingError, RequestParser } from "./parser.ts";
 import { tries } from "../../../test/extent.ts";
 
 const LIMITS = { maxBulkBytes: 1000, maxCommandBytes: 4000 };
@@ -100,13 +100,13 @@ describe("the parser", () => {
       const feed = (): void => {
         for (let at = 0; at < wire.length; at += step) parser.feed(bytes(wire.slice(at, at + step)));
       };
-      expect(feed).toThrow(new ProtocolError(`Protocol error: ${complaint}`));
+      expect(feed).toThrow(new FramingError(`Protocol error: ${complaint}`));
     }
   });
 
   test("after a protocol error the rest of the stream is ignored", () => {
     const { commands, parser } = newParser();
-    expect(() => parser.feed(bytes("*x\r\n"))).toThrow(ProtocolError);
+    expect(() => parser.feed(bytes("*x\r\n"))).toThrow(FramingError);
     parser.feed(bytes(encode(["SET", "a", "b"])));
     expect(commands).toEqual([]);
   });

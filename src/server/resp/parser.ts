@@ -9,8 +9,8 @@
 import { concat } from "../../core/encoding/pieces.ts";
 
 /** An unrecoverable framing error. `message` is sent to the client before it is disconnected. */
-export class ProtocolError extends Error {
-  override readonly name = "ProtocolError";
+export class FramingError extends Error {
+  override readonly name = "FramingError";
 }
 
 /** Read for every argument, since the limits may change during a connection. */
@@ -110,7 +110,7 @@ export class RequestParser {
   }
 
   /**
-   * Consumes all of `chunk`, which the caller must not modify afterwards. Throws `ProtocolError`, after which
+   * Consumes all of `chunk`, which the caller must not modify afterwards. Throws `FramingError`, after which
    * the parser is unusable.
    */
   feed(chunk: Uint8Array): void {
@@ -157,7 +157,7 @@ export class RequestParser {
         const count = this.#number(chunk, at + 1, end);
         if (count === INCOMPLETE) return this.#keepHeader(chunk, at, "invalid multibulk length");
         if (count === INVALID || count > MAX_MULTIBULK) {
-          throw new ProtocolError("Protocol error: invalid multibulk length");
+          throw new FramingError("Protocol error: invalid multibulk length");
         }
         at = this.#after;
         if (count <= 0) continue;
@@ -168,7 +168,7 @@ export class RequestParser {
 
       if (chunk[at] !== DOLLAR) {
         const got = String.fromCharCode(chunk[at]!);
-        throw new ProtocolError(`Protocol error: expected '$', got '${got}'`);
+        throw new FramingError(`Protocol error: expected '$', got '${got}'`);
       }
       const length = this.#number(chunk, at + 1, end);
       if (length === INCOMPLETE) {
@@ -176,7 +176,7 @@ export class RequestParser {
         return this.#keepHeader(chunk, at, "invalid bulk length");
       }
       if (length < 0 || length > MAX_SKIPPED_BULK) {
-        throw new ProtocolError("Protocol error: invalid bulk length");
+        throw new FramingError("Protocol error: invalid bulk length");
       }
       at = this.#after;
       this.#commandBytes += length + ARGUMENT_OVERHEAD;
@@ -302,7 +302,7 @@ export class RequestParser {
   }
 
   #keepHeader(chunk: Uint8Array, at: number, complaint: string): void {
-    if (chunk.length - at > MAX_HEADER_BYTES) throw new ProtocolError(`Protocol error: ${complaint}`);
+    if (chunk.length - at > MAX_HEADER_BYTES) throw new FramingError(`Protocol error: ${complaint}`);
     this.#carry = chunk.slice(at);
   }
 
@@ -314,7 +314,7 @@ export class RequestParser {
     const newline = chunk.indexOf(LF, at);
     const stop = newline < 0 ? chunk.length : newline;
     if (this.#inlineBytes + stop - at > MAX_INLINE_BYTES) {
-      throw new ProtocolError("Protocol error: too big inline request");
+      throw new FramingError("Protocol error: too big inline request");
     }
     if (stop > at) {
       this.#inline.push(chunk.subarray(at, stop));
@@ -334,8 +334,8 @@ export class RequestParser {
   }
 }
 
-function unterminated(): ProtocolError {
-  return new ProtocolError("Protocol error: expected CR LF after a bulk");
+function unterminated(): FramingError {
+  return new FramingError("Protocol error: expected CR LF after a bulk");
 }
 
 const ESCAPES: Readonly<Record<string, number>> = { n: 10, r: 13, t: 9, b: 8, a: 7 };
@@ -355,7 +355,7 @@ function splitWords(line: Uint8Array): Uint8Array[] {
     let quote = 0;
     for (; ; at++) {
       if (at >= line.length) {
-        if (quote !== 0) throw new ProtocolError("Protocol error: unbalanced quotes in request");
+        if (quote !== 0) throw new FramingError("Protocol error: unbalanced quotes in request");
         break;
       }
       const byte = line[at]!;
@@ -365,7 +365,7 @@ function splitWords(line: Uint8Array): Uint8Array[] {
         else word.push(byte);
       } else if (byte === quote) {
         if (at + 1 < line.length && !isSpace(line[at + 1]!)) {
-          throw new ProtocolError("Protocol error: unbalanced quotes in request");
+          throw new FramingError("Protocol error: unbalanced quotes in request");
         }
         quote = 0;
       } else if (byte === 0x5c && quote === 0x22 && at + 1 < line.length) {

@@ -15,7 +15,7 @@ const REQUESTS_PER_LOGIN = 10;
 export const TOO_MANY_CONNECTIONS =
   "The user is at its limit of connections to this node: see `kvorum user list`.";
 
-export class Quota {
+export class UserQuota {
   limits: UserLimits | undefined;
   readonly throttle = new Throttle();
   readonly #sockets = new Map<Duplex, () => void>();
@@ -114,11 +114,11 @@ export class Quota {
 /** A user keeps its quota through all changes, so that new limits reach its open connections. */
 export function quotasFor(
   users: readonly CatalogUser[],
-  before: ReadonlyMap<string, Quota>,
-): ReadonlyMap<string, Quota> {
+  before: ReadonlyMap<string, UserQuota>,
+): ReadonlyMap<string, UserQuota> {
   return new Map(
     users.map(({ name, limits }) => {
-      const quota = before.get(name) ?? new Quota();
+      const quota = before.get(name) ?? new UserQuota();
       quota.configure(limits);
       return [name, quota];
     }),

@@ -17,7 +17,7 @@ import { Access, FULL_ACCESS } from "./access.ts";
 import { Attempts } from "./attempts.ts";
 import { AuditLog, type EndpointKind } from "./audit.ts";
 import { MAX_PASSWORD_BYTES, Passwords, TooBusyError } from "./password.ts";
-import { type Quota, quotasFor } from "./quotas.ts";
+import { type UserQuota, quotasFor } from "./quotas.ts";
 import { UNDECIDED_ACCESS } from "./starting.ts";
 
 /** An authenticated user. Call `access` for the user's current permissions. */
@@ -95,7 +95,7 @@ export class Security {
   readonly #underWay = new Map<string, Promise<unknown>>();
   #users: readonly CatalogUser[] = [];
   #known: ReadonlyMap<string, Known> = new Map();
-  #quotas: ReadonlyMap<string, Quota> = new Map();
+  #quotas: ReadonlyMap<string, UserQuota> = new Map();
 
   constructor(settings: SecuritySettings) {
     const now = settings.now ?? (() => performance.now());
@@ -129,12 +129,12 @@ export class Security {
   }
 
   /** By user. */
-  get quotas(): ReadonlyMap<string, Quota> {
+  get quotas(): ReadonlyMap<string, UserQuota> {
     this.#directory();
     return this.#quotas;
   }
 
-  quotaOf(principal: Principal | null): Quota | undefined {
+  quotaOf(principal: Principal | null): UserQuota | undefined {
     return principal === null ? undefined : this.quotas.get(principal.user);
   }
 

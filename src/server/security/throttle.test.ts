@@ -1,14 +1,14 @@
 import { PassThrough } from "node:stream";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { UserLimits } from "../../api/users.ts";
-import { Quota } from "./quotas.ts";
+import { UserQuota } from "./quotas.ts";
 import type { Throttle } from "./throttle.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] }));
 afterEach(() => void vi.useRealTimers());
 
-function quotaWith(limits: UserLimits): Quota {
-  const quota = new Quota();
+function quotaWith(limits: UserLimits): UserQuota {
+  const quota = new UserQuota();
   quota.configure(limits);
   return quota;
 }

@@ -4,19 +4,19 @@ import { mixOf } from "../faults/mixes.ts";
 import { Nemesis, type StrikeReport } from "../faults/nemesis.ts";
 import { drawSchedule, type Strike } from "../faults/schedule.ts";
 import { type FaultName, faultsOf } from "../faults/table.ts";
-import type { Scene } from "./scene.ts";
+import type { SwarmContext } from "./scene.ts";
 
 /** A disk that hangs for the whole run would leave no room for other faults. */
 const MAX_LASTS_MS = 6000;
 const AIMED_LASTS_MS = 3000;
 
 export class MachineFaults {
-  readonly #scene: Scene;
+  readonly #scene: SwarmContext;
   readonly #schedule: readonly Strike[];
   /** One for each cluster. */
   readonly #nemeses: Nemesis[] = [];
 
-  constructor(scene: Scene) {
+  constructor(scene: SwarmContext) {
     const { mix, duration, faults, schedule } = scene.options;
     const { faults: mixed, interval } = mixOf(mix);
     const lags = Array.from({ length: mixed.length / 2 }, () => "catalog-lag" as const);

@@ -18,7 +18,7 @@ import type { MachineFaults } from "./faults.ts";
 import { auditDatabase } from "./features/databases.ts";
 import { askAnyNode, readIds } from "./raw-client.ts";
 import { recoverFrom } from "./recovery.ts";
-import { DATABASE, KEYSPACES, RAW, type Scene, sleep, until } from "./scene.ts";
+import { DATABASE, KEYSPACES, RAW, type SwarmContext, sleep, until } from "./scene.ts";
 import type { Team } from "./team.ts";
 
 /**
@@ -48,7 +48,7 @@ const versionAt = (host: SimulatedHost): number => catalogOf(host)?.version ?? -
 export class SwarmOperator {
   /** What it is waiting for, should that never end. */
   readonly busy = new Set<string>();
-  readonly #scene: Scene;
+  readonly #scene: SwarmContext;
   readonly #faults: MachineFaults;
   readonly #backUp: BackUp;
   readonly #random: SimulatedRandom;
@@ -56,7 +56,7 @@ export class SwarmOperator {
   /** The highest version of the catalog that any node was seen with. */
   #version = 0;
 
-  constructor(scene: Scene, faults: MachineFaults, backUp: BackUp) {
+  constructor(scene: SwarmContext, faults: MachineFaults, backUp: BackUp) {
     this.#scene = scene;
     this.#faults = faults;
     this.#backUp = backUp;
@@ -462,7 +462,7 @@ export class SwarmOperator {
  *
  * Asks each shard once, so that faults do not hold up the operator. Throws for a stray key.
  */
-async function demandNoStrays({ cluster }: Scene, name: string): Promise<void> {
+async function demandNoStrays({ cluster }: SwarmContext, name: string): Promise<void> {
   const shards = cluster.hosts.flatMap(({ node }) => node?.shards() ?? []);
   const groups = new Set(
     shards.flatMap(({ keyspace, group }) => (keyspace === DEFAULT_KEYSPACE ? group : [])),

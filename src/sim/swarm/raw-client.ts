@@ -8,7 +8,7 @@ import { currentRuntime } from "../application/globals.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import { commandCall, textOf } from "../workloads/workload.ts";
-import type { Scene } from "./scene.ts";
+import type { SwarmContext } from "./scene.ts";
 import { callIn, type DatabaseCall } from "../../data/engine/database-call.ts";
 
 /** The node may have died with the request. */
@@ -35,13 +35,13 @@ export function askAnyNode<T>(
 }
 
 /** Rejects with the request's refusal. */
-export async function administer({ cluster }: Scene, request: AdminRequest): Promise<void> {
+export async function administer({ cluster }: SwarmContext, request: AdminRequest): Promise<void> {
   const result = await askAnyNode<AdminResult>(cluster, (node, done) => node.admin(request, done));
   if (!result.ok) throw new KvorumError(result.code as ErrorCode, result.message);
 }
 
 /** Resolves to a node that has caught up with the catalog since the call. */
-export async function currentNode({ cluster }: Scene, host?: SimulatedHost): Promise<Node> {
+export async function currentNode({ cluster }: SwarmContext, host?: SimulatedHost): Promise<Node> {
   const ask = (node: Node, done: (current: Node | null) => void): void =>
     node.catalog.catchUp((refusal) => done(refusal === null ? node : null));
   const node = await askAnyNode(cluster, ask, host);
@@ -50,11 +50,11 @@ export async function currentNode({ cluster }: Scene, host?: SimulatedHost): Pro
 }
 
 /** Runs one command, or several as MULTI does. Resolves to the last reply, or rejects with the first failure. */
-export const send = (scene: Scene, ...calls: readonly DatabaseCall[]): Promise<Reply> =>
+export const send = (scene: SwarmContext, ...calls: readonly DatabaseCall[]): Promise<Reply> =>
   sendWith(scene, {}, calls);
 
 export async function sendWith(
-  scene: Scene,
+  scene: SwarmContext,
   options: CallOptions,
   calls: readonly DatabaseCall[],
 ): Promise<Reply> {
@@ -75,7 +75,7 @@ export async function sendWith(
 
 export const push = (key: string, id: number): DatabaseCall => commandCall("rpush", key, String(id));
 
-export async function readIds(scene: Scene, key: string, database = 0): Promise<number[]> {
+export async function readIds(scene: SwarmContext, key: string, database = 0): Promise<number[]> {
   const reply = await send(scene, callIn(database, commandCall("lrange", key, "0", "-1")));
   return (reply as readonly Reply[]).map((each) => Number(textOf(each)));
 }

@@ -7,11 +7,11 @@ import { type OfflineWorld, openSurvivor, type Survivor } from "../../node/lifec
 import { SimulatedClock } from "../simulated-clock.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import { gateDisk } from "../world/gated-disk.ts";
-import { type Scene, until } from "./scene.ts";
+import { type SwarmContext, until } from "./scene.ts";
 
 /** Resolves when as many new machines serve. `mayBeDamaged`: disks that cannot be opened are left out. */
 export async function recoverFrom(
-  scene: Scene,
+  scene: SwarmContext,
   left: readonly SimulatedHost[],
   mayBeDamaged: boolean,
 ): Promise<Examination> {

@@ -42,7 +42,7 @@ export async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await sleep(POLL_MS);
 }
 
-export class Scene {
+export class SwarmContext {
   readonly cluster: SimulatedCluster;
   readonly options: SimulationOptions;
   readonly application: Application;

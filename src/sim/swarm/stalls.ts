@@ -4,17 +4,17 @@ import type { HistoryEvent } from "../history/event.ts";
 import { Recorder } from "../workloads/objects/recorder.ts";
 import { getCommand } from "../workloads/workload.ts";
 import { send } from "./raw-client.ts";
-import { KEYSPACES, type Scene, sleep } from "./scene.ts";
+import { KEYSPACES, type SwarmContext, sleep } from "./scene.ts";
 
 const PAUSE_MS = 100;
 
 /** A keyspace is closed until its restore has ended, however long that takes. From then on it must serve. */
-const isBeingRestored = (scene: Scene, name: string): boolean =>
+const isBeingRestored = (scene: SwarmContext, name: string): boolean =>
   scene.resetsOf(name).at(-1)?.cause === "restore" &&
   scene.absences.some(({ keyspace, until }) => keyspace === name && until > scene.now);
 
 /** Returns the history, which grows until the cluster is calm. */
-export function probeKeyspaces(scene: Scene): readonly HistoryEvent[] {
+export function probeKeyspaces(scene: SwarmContext): readonly HistoryEvent[] {
   const recorder = new Recorder(scene.cluster.scheduler);
   for (const name of KEYSPACES)
     new Incarnation(scene.application, `probe ${name}`, 0, "A probe").start(async () => {

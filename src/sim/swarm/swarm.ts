@@ -34,7 +34,7 @@ import { watches } from "./features/watches.ts";
 import { FEATURE_NAMES, type FeatureName } from "./ingredients.ts";
 import { type BackUp, SwarmOperator } from "./operator.ts";
 import { pairsOf } from "./pairs.ts";
-import { Scene, siteOf, sleep, until } from "./scene.ts";
+import { SwarmContext, siteOf, sleep, until } from "./scene.ts";
 import { probeKeyspaces } from "./stalls.ts";
 import { type Feature, Team } from "./team.ts";
 
@@ -65,7 +65,7 @@ const LIMIT_MS = 90_000;
 /** Reports an exception, such as a broken invariant, as a problem. */
 export async function trySwarm(
   options: SimulationOptions,
-  backupsOf: (scene: Scene) => BackUp,
+  backupsOf: (scene: SwarmContext) => BackUp,
   logIn: LogIn,
   newBackup: NewBackup,
 ): Promise<SimulationResult> {
@@ -77,13 +77,13 @@ export async function trySwarm(
 }
 
 class Swarm {
-  readonly #scene: Scene;
+  readonly #scene: SwarmContext;
   readonly #faults: MachineFaults;
   readonly #operator: SwarmOperator;
   #teams: readonly Team[] = [];
   #probes: readonly HistoryEvent[] = [];
 
-  constructor(options: SimulationOptions, backupsOf: (scene: Scene) => BackUp) {
+  constructor(options: SimulationOptions, backupsOf: (scene: SwarmContext) => BackUp) {
     const { seed, nodes, mix, realLink = false, swarm = [] } = options;
     const cluster = new SimulatedCluster({
       ...mixOf(mix).world,
@@ -97,7 +97,7 @@ class Swarm {
       nodes,
       realLink,
     });
-    this.#scene = new Scene(cluster, options);
+    this.#scene = new SwarmContext(cluster, options);
     this.#faults = new MachineFaults(this.#scene);
     this.#operator = new SwarmOperator(this.#scene, this.#faults, backupsOf(this.#scene));
   }

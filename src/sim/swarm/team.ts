@@ -15,10 +15,13 @@ import { below } from "../workloads/objects/journal.ts";
 import { Recorder } from "../workloads/objects/recorder.ts";
 import { FEATURE_NAMES, type FeatureName } from "./ingredients.ts";
 import type { Activity } from "./pairs.ts";
-import { KEYSPACES, type KeyspaceName, type Scene, sleep } from "./scene.ts";
+import { KEYSPACES, type KeyspaceName, type SwarmContext, sleep } from "./scene.ts";
 
 /** Starts a feature's processes. Returns its checks beyond those of `checkers/features/resets.ts`. */
-export type Feature = (team: Team, scene: Scene) => (operations: readonly Operation[]) => readonly Verdict[];
+export type Feature = (
+  team: Team,
+  scene: SwarmContext,
+) => (operations: readonly Operation[]) => readonly Verdict[];
 
 const TIMEOUT_MS = 15_000;
 /** For each feature of the run, so that a large swarm costs little more than a small one. */
@@ -27,12 +30,12 @@ const MAX_PAUSE_MS = 300;
 export class Team {
   readonly name: FeatureName;
   readonly recorder: Recorder;
-  readonly #scene: Scene;
+  readonly #scene: SwarmContext;
   readonly #faults: ApplicationFaults;
   readonly #processes: { readonly hasReturned: boolean }[] = [];
   readonly #check: ReturnType<Feature>;
 
-  constructor(name: FeatureName, feature: Feature, scene: Scene, faults: ApplicationFaults) {
+  constructor(name: FeatureName, feature: Feature, scene: SwarmContext, faults: ApplicationFaults) {
     this.name = name;
     this.recorder = new Recorder(scene.cluster.scheduler);
     this.#scene = scene;

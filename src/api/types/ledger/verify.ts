@@ -102,7 +102,7 @@ export function verifyConsistency(
 }
 
 /** Computes the head of a whole ledger from its entries, in O(log n) memory. */
-export class Audit {
+export class LedgerAudit {
   readonly #peaks: Hash[] = [];
   #last: Hash | undefined;
   size = 0;

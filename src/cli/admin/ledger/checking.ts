@@ -1,5 +1,11 @@
 /** Recomputes a whole ledger here, from a file or from a cluster, and trusts neither. */
-import { Audit, headText, isHead, type LedgerHead, sameHead } from "../../../api/types/ledger/verify.ts";
+import {
+  LedgerAudit,
+  headText,
+  isHead,
+  type LedgerHead,
+  sameHead,
+} from "../../../api/types/ledger/verify.ts";
 import { type JsonEntry, rawEntry, type Receipt, verifyReceipt } from "../../../client/ledger/receipts.ts";
 import { CliError, usage } from "../../shared/failure.ts";
 import { plural } from "../../shared/text/units.ts";
@@ -22,7 +28,7 @@ export const misfit = (source: string, index: number, problem: string): DoesNotF
 
 /** Verifies entries against their own head, and against earlier trusted heads. */
 class Check {
-  readonly #audit = new Audit();
+  readonly #audit = new LedgerAudit();
   readonly #source: string;
   readonly #size: number;
   /** The heads not reached yet, the smallest last. */

@@ -11,7 +11,7 @@ import { jsonText, okLine } from "../../shared/text/output.ts";
 import { oneLine } from "../../shared/text/printable.ts";
 import { plural } from "../../shared/text/units.ts";
 import { requireKeyspace } from "../keyspace/names.ts";
-import { findQueue, type Found, listQueues, type RemoteQueue } from "./remote.ts";
+import { findQueue, type Found, listQueues, type QueueAdmin } from "./remote.ts";
 import { jobsText, jobText, queuesText } from "./text.ts";
 
 interface Flags extends ReportFlags {
@@ -77,7 +77,7 @@ const find = async (name: string, { url }: Flags, { env, stderr }: CliContext): 
   findQueue(await reachCurrent(url, { env, stderr }), name);
 
 function report(
-  { name }: RemoteQueue,
+  { name }: QueueAdmin,
   outcome: object,
   text: string,
   { json }: Flags,

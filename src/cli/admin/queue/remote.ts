@@ -34,7 +34,7 @@ export async function listQueues(url: string, keyspace: string, most = Infinity)
   return listed.map((queue) => ({ name: wholeKey(keyspace, textOf(queue.key)), keyspace, ...queue }));
 }
 
-export class RemoteQueue {
+export class QueueAdmin {
   readonly name: string;
   readonly keyspace: string;
   readonly #data: RemoteData;
@@ -89,7 +89,7 @@ export class RemoteQueue {
 }
 
 export interface Found {
-  readonly queue: RemoteQueue;
+  readonly queue: QueueAdmin;
   readonly stats: QueueStats;
 }
 
@@ -117,15 +117,13 @@ export async function findQueue(reached: Reached, name: string): Promise<Found> 
   );
 }
 
-async function queueCalled(url: string, keyspaces: readonly string[], name: string): Promise<RemoteQueue> {
+async function queueCalled(url: string, keyspaces: readonly string[], name: string): Promise<QueueAdmin> {
   const owner = ownerOf(keyspaces, name);
-  if (owner !== undefined) return new RemoteQueue(url, owner, name.slice(owner.length + 1));
+  if (owner !== undefined) return new QueueAdmin(url, owner, name.slice(owner.length + 1));
   // What `ls` shows under this very name goes before the abbreviation.
   const abbreviates =
     keyspaces.includes(name) && !(keyspaces.includes(DEFAULT_KEYSPACE) && (await isListed(url, name)));
-  return abbreviates
-    ? new RemoteQueue(url, name, DEFAULT_QUEUE)
-    : new RemoteQueue(url, DEFAULT_KEYSPACE, name);
+  return abbreviates ? new QueueAdmin(url, name, DEFAULT_QUEUE) : new QueueAdmin(url, DEFAULT_KEYSPACE, name);
 }
 
 async function isListed(url: string, key: string): Promise<boolean> {

@@ -3,9 +3,15 @@ import type { Socket } from "node:net";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { type Client, Exchange, writeRefusal } from "./exchange.ts";
 import { Output } from "./http/output.ts";
-import { type Head, type MessageListener, MAX_HEAD_BYTES, Parser, type Sequel } from "./http/parser.ts";
+import {
+  type Head,
+  type MessageListener,
+  MAX_HEAD_BYTES,
+  MessageParser,
+  type Sequel,
+} from "./http/parser.ts";
 import type { Parts } from "./parts.ts";
-import { badRequest, type Refusal } from "./refusal.ts";
+import { badRequest, type ProxyRefusal } from "./refusal.ts";
 import { ProxiedRequest } from "./request.ts";
 
 /**
@@ -20,13 +26,13 @@ export class ClientConnection implements MessageListener, Client {
   readonly output: Output;
   readonly #parts: Parts;
   readonly #address: string;
-  readonly #parser = new Parser("REQUEST", this);
+  readonly #parser = new MessageParser("REQUEST", this);
   /** The first is being served. */
   readonly #exchanges: Exchange[] = [];
   /** The exchange whose body is being read; null if the body is discarded. */
   #reading: Exchange | null = null;
   /** If set, nothing more is read, and this is the last response. */
-  #fault: Refusal | null = null;
+  #fault: ProxyRefusal | null = null;
   #idleSince: Millis;
   #readAt: Millis = 0;
   #paused = false;

@@ -13,14 +13,14 @@ import { refusalOf } from "../../../node/replicas/quarantine/rules/cases.ts";
 import type { ForwardedRequest } from "../../../node/replicas/quarantine/rules/proxy-detector.ts";
 import type { Turn } from "./backends.ts";
 import type { Parts } from "./parts.ts";
-import { Refusal } from "./refusal.ts";
+import { ProxyRefusal } from "./refusal.ts";
 import type { ProxiedRequest } from "./request.ts";
 import type { ServerConnection } from "./server-connection.ts";
 import type { Server } from "./servers.ts";
 
 export interface Sender {
   send(connection: ServerConnection): void;
-  fail(refusal: Refusal): void;
+  fail(refusal: ProxyRefusal): void;
   /** Gives up the connection, on which no answer has begun. */
   hangUp(): void;
 }
@@ -31,25 +31,25 @@ const MAX_PAUSE_MS = 100;
  */
 const SUCCESSION_MS = 1000;
 
-const NO_SERVER = new Refusal(503, "no-server", "No server is up.");
-const NO_DIRECTORY = new Refusal(503, "unreachable", "The key's owner cannot be looked up.");
-const UNREACHABLE = new Refusal(503, "unreachable", "The server cannot be reached.");
-const NOT_MINE = new Refusal(503, "not-mine", "The key is changing its owner.");
-const SUSPECTED = new Refusal(
+const NO_SERVER = new ProxyRefusal(503, "no-server", "No server is up.");
+const NO_DIRECTORY = new ProxyRefusal(503, "unreachable", "The key's owner cannot be looked up.");
+const UNREACHABLE = new ProxyRefusal(503, "unreachable", "The server cannot be reached.");
+const NOT_MINE = new ProxyRefusal(503, "not-mine", "The key is changing its owner.");
+const SUSPECTED = new ProxyRefusal(
   503,
   "overloaded",
   "The request was under way when a server failed, and waits for its turn.",
 );
-const UNANSWERED = new Refusal(
+const UNANSWERED = new ProxyRefusal(
   502,
   "unknown",
   "The server gave no valid answer. It may have carried out the request.",
 );
 
-function quarantined(verdict: Case): Refusal {
+function quarantined(verdict: Case): ProxyRefusal {
   // Clients need not learn the names of servers.
   const incidents = verdict.incidents.map((incident) => ({ ...incident, victim: "a server" }));
-  return new Refusal(422, "quarantined", refusalOf({ ...verdict, incidents }));
+  return new ProxyRefusal(422, "quarantined", refusalOf({ ...verdict, incidents }));
 }
 
 export class Delivery {
@@ -190,7 +190,7 @@ export class Delivery {
         log.debug({ error }, "a look-up failed");
         const code = error instanceof KvorumError ? error.code : "internal";
         if (code === "forbidden" || code === "too-large")
-          this.#refuse(new Refusal(503, code, "The directory refuses to give the key an owner."));
+          this.#refuse(new ProxyRefusal(503, code, "The directory refuses to give the key an owner."));
         else this.#pause(code === "no-server" ? NO_SERVER : NO_DIRECTORY);
       },
     );
@@ -300,13 +300,13 @@ export class Delivery {
     this.seek();
   }
 
-  #pause(timeoutRefusal: Refusal): void {
+  #pause(timeoutRefusal: ProxyRefusal): void {
     this.#leave();
     this.#timeoutRefusal = timeoutRefusal;
     setTimeout(() => this.seek(), Math.min(MAX_PAUSE_MS, 5 * ++this.#pauses));
   }
 
-  #refuse(refusal: Refusal): void {
+  #refuse(refusal: ProxyRefusal): void {
     if (this.#phase === "done") return;
     this.#phase = "done";
     this.#leave();

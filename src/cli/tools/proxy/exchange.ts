@@ -23,7 +23,7 @@ import { FieldFilter, framingOf, UPGRADE_LINES } from "./http/fields.ts";
 import { COPIED_BYTES, type Output } from "./http/output.ts";
 import type { Head, Sequel } from "./http/parser.ts";
 import type { Parts } from "./parts.ts";
-import { badRequest, Refusal } from "./refusal.ts";
+import { badRequest, ProxyRefusal } from "./refusal.ts";
 import type { ProxiedRequest } from "./request.ts";
 import type { ServerConnection, ServerListener } from "./server-connection.ts";
 
@@ -87,7 +87,7 @@ const connectionLine = (keepsOpen: boolean): string =>
 
 export function writeRefusal(
   output: Output,
-  { status, code, body }: Refusal,
+  { status, code, body }: ProxyRefusal,
   keepsOpen: boolean,
   hasBody: boolean,
 ): void {
@@ -177,7 +177,7 @@ export class Exchange implements Sender, ServerListener {
     this.#connection = null;
   }
 
-  fail(refusal: Refusal): void {
+  fail(refusal: ProxyRefusal): void {
     if (this.#phase === "answering") return this.#breakOff();
     const keepsOpen = refusal.code !== "bad-request" && this.request.isComplete && this.#mayKeepClient();
     this.abandon();
@@ -328,7 +328,7 @@ export class Exchange implements Sender, ServerListener {
       if (this.#frames !== null && this.#client.socket.readableEnded) this.#endStream();
       else if (stopping || silence > options.streamTimeout) this.#dismiss(GOING_AWAY);
     } else if (this.#connection !== null && silence > options.timeout)
-      this.fail(new Refusal(504, "timeout", `Nothing was sent or answered for ${options.timeout} ms.`));
+      this.fail(new ProxyRefusal(504, "timeout", `Nothing was sent or answered for ${options.timeout} ms.`));
     else this.#delivery?.tick();
   }
 

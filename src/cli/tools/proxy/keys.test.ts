@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { encodedKey, keyOf, parseKeySource } from "./keys.ts";
-import { Refusal } from "./refusal.ts";
+import { ProxyRefusal } from "./refusal.ts";
 
 const SOURCES = ["path:/*/räume/{key}/*", "Header:X-Room", "cookie=room", "query:room"].map(
   (text) => parseKeySource(text)!,
@@ -18,7 +18,7 @@ test.each<[string, string[], string | null]>([
   ["/", ["X-Room", "%C3%A4".repeat(513)], "A key has at most 1024 bytes."],
 ])("the key of %s", (target, fields, expected) => {
   const key = keyOf(SOURCES, target, fields, "192.0.2.1");
-  expect(key instanceof Refusal ? key.message : key).toBe(expected);
+  expect(key instanceof ProxyRefusal ? key.message : key).toBe(expected);
 });
 
 test("a key stays within its header", () => {

@@ -1,7 +1,7 @@
 /** Finds the key of a request. */
 import { MAX_KEY_BYTES } from "../../../api/types/directory/limits.ts";
 import { valuesOf } from "./http/fields.ts";
-import { badRequest, type Refusal } from "./refusal.ts";
+import { badRequest, type ProxyRefusal } from "./refusal.ts";
 
 export interface KeySource {
   /** Returns all of the request's values for this source, not yet decoded. `client` is an IP address. */
@@ -91,7 +91,7 @@ export function keyOf(
   target: string,
   fields: readonly string[],
   client: string,
-): string | null | Refusal {
+): string | null | ProxyRefusal {
   for (const source of sources) {
     const found = source(target, fields, client);
     // With conflicting values, the service might use a different key than the proxy.

@@ -1,7 +1,7 @@
 /** The proxy's metrics. */
 import { Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { Millis } from "../../../core/replication/machine.ts";
-import type { Refusal } from "./refusal.ts";
+import type { ProxyRefusal } from "./refusal.ts";
 
 export class Metrics {
   readonly #registry = new Registry();
@@ -32,7 +32,7 @@ export class Metrics {
     this.#seconds.observe(took / 1000);
   }
 
-  refused({ code }: Refusal): void {
+  refused({ code }: ProxyRefusal): void {
     this.#refusals.inc({ code });
   }
 

@@ -20,7 +20,7 @@ import { Metrics } from "./metrics.ts";
 import type { Certificate, ProxyOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { QuarantineCoordinator, type CaseList } from "./quarantine-coordinator.ts";
-import { Refusal } from "./refusal.ts";
+import { ProxyRefusal } from "./refusal.ts";
 import { Servers } from "./servers.ts";
 
 export interface ProxyCluster {
@@ -33,7 +33,7 @@ export interface ProxyCluster {
 const TICK_MS = 100;
 const SHARE_MS = 1000;
 const BACKLOG = 4096;
-const TOO_MANY_CONNECTIONS = new Refusal(503, "overloaded", "The proxy has too many connections.");
+const TOO_MANY_CONNECTIONS = new ProxyRefusal(503, "overloaded", "The proxy has too many connections.");
 
 export class ReverseProxy {
   readonly #parts: Parts;

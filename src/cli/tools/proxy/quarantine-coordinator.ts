@@ -80,7 +80,7 @@ export class QuarantineCoordinator {
     return this.detector.admit(forwarded, Date.now());
   }
 
-  /** Returns whether the server is alive. If it has died or stalls, its unanswered requests are accused. */
+  /** Returns whether the server is alive. If it has died or stalls, its unanswered requests are reported. */
   async examine(server: Server, upstream: Upstream, forwarded: ForwardedRequest | null): Promise<boolean> {
     if (forwarded !== null) this.#doubted.set(forwarded.fingerprint, forwarded);
     const pulse = await upstream.probe();

@@ -1,7 +1,7 @@
 /** An answer of the proxy's own, in the form of the nodes' errors. */
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
 
-export class Refusal {
+export class ProxyRefusal {
   readonly status: number;
   readonly code: ErrorCode;
   readonly message: string;
@@ -18,5 +18,5 @@ export class Refusal {
   }
 }
 
-export const badRequest = (message: string, status = 400): Refusal =>
-  new Refusal(status, "bad-request", message);
+export const badRequest = (message: string, status = 400): ProxyRefusal =>
+  new ProxyRefusal(status, "bad-request", message);

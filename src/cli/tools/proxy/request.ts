@@ -5,7 +5,7 @@ import type { Output } from "./http/output.ts";
 import type { Head } from "./http/parser.ts";
 import { encodedKey, keyOf } from "./keys.ts";
 import type { ProxyOptions } from "./options.ts";
-import { badRequest, Refusal } from "./refusal.ts";
+import { badRequest, ProxyRefusal } from "./refusal.ts";
 
 const OWN = "kvorum-(key|token|fence|shared)|proxy";
 const FROM_ANYBODY = new FieldFilter(new RegExp(`^(${OWN}|x-forwarded-.*|forwarded|x-real-ip)$`));
@@ -21,7 +21,7 @@ export class ProxiedRequest {
   /** Path and query. */
   readonly target: string;
   readonly key: string | null;
-  readonly problem: Refusal | null;
+  readonly problem: ProxyRefusal | null;
   readonly isWebSocket: boolean;
   /** The client's IP address; behind a trusted load balancer, as that has seen it. */
   readonly client: string;
@@ -56,8 +56,8 @@ export class ProxiedRequest {
     this.expectsContinue = this.fields.expect !== "" && head.modern;
     this.client = this.#trusted("x-forwarded-for")?.split(",").at(-1)!.trim() ?? address;
     const key = keyOf(options.key, this.target, head.fields, this.client);
-    this.key = key instanceof Refusal ? null : key;
-    this.problem = key instanceof Refusal ? key : this.#check();
+    this.key = key instanceof ProxyRefusal ? null : key;
+    this.problem = key instanceof ProxyRefusal ? key : this.#check();
   }
 
   get isComplete(): boolean {
@@ -161,7 +161,7 @@ export class ProxiedRequest {
       : lines.replace(MAX_FORWARDS_LINE, (_, name: string) => `${name}${left - 1n}\r`);
   }
 
-  #check(): Refusal | null {
+  #check(): ProxyRefusal | null {
     const { method, modern } = this.head;
     const { hosts, coding, length, expect } = this.fields;
     if (method === "") return badRequest("The proxy speaks HTTP/1.0 and HTTP/1.1.", 505);

@@ -4,7 +4,7 @@ import { connect as connectTls, type SecureContext } from "node:tls";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Address } from "../../../core/world.ts";
 import { Output } from "./http/output.ts";
-import { type Head, type MessageListener, Parser, type Sequel } from "./http/parser.ts";
+import { type Head, type MessageListener, MessageParser, type Sequel } from "./http/parser.ts";
 
 export interface ServerListener extends MessageListener {
   /** After all that one read has brought. `tunnelled` is valid during the call only. */
@@ -33,7 +33,7 @@ export class ServerConnection implements MessageListener {
    */
   listener: ServerListener | null = null;
   idleSince: Millis = 0;
-  readonly #parser = new Parser("RESPONSE", this);
+  readonly #parser = new MessageParser("RESPONSE", this);
   /**
    * Replaced by a private buffer once the connection has carried a large body, which is then written to the
    * client from there.

@@ -12,7 +12,7 @@ import { takeBackup } from "../../../server/backup/take.ts";
 import { runAs, type Runtime } from "../../../sim/application/globals.ts";
 import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import type { BackUp } from "../../../sim/swarm/operator.ts";
-import { type Scene, until } from "../../../sim/swarm/scene.ts";
+import { type SwarmContext, until } from "../../../sim/swarm/scene.ts";
 
 interface Server {
   readonly runtime: Runtime;
@@ -31,7 +31,7 @@ interface Endpoints extends Omit<Server, "runtime"> {
 /** A node has one holder, whoever asks it. */
 const servers = new WeakMap<Node, Server>();
 
-export function simulatedEndpoints({ cluster, application }: Scene): Endpoints {
+export function simulatedEndpoints({ cluster, application }: SwarmContext): Endpoints {
   const random = cluster.random.fork("backups");
   let asked = 0;
   const supervision: Supervision = {
@@ -72,7 +72,7 @@ export function simulatedEndpoints({ cluster, application }: Scene): Endpoints {
   };
 }
 
-export function simulatedBackups(scene: Scene): BackUp {
+export function simulatedBackups(scene: SwarmContext): BackUp {
   const { backups, restores, supervision, chooseNode } = simulatedEndpoints(scene);
   return async (keyspace) => {
     const chunks = inMemory();

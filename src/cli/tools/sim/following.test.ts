@@ -8,7 +8,7 @@ import type { Replication } from "../../../core/replication/replications.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { Backups } from "../../../server/backup/cluster/backups.ts";
 import { Cutter } from "../../../server/backup/cluster/cut.ts";
-import { Suppliers } from "../../../server/backup/cluster/suppliers.ts";
+import { SourceReplicas } from "../../../server/backup/cluster/source-replicas.ts";
 import { Interruption } from "../../../server/backup/errors.ts";
 import type { ChangeFollower } from "../../../server/backup/follower.ts";
 import { withPoint } from "../../../server/backup/point.ts";
@@ -19,14 +19,14 @@ import { Incarnation } from "../../../sim/application/incarnation.ts";
 import type { SimulationOptions } from "../../../sim/simulate.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 import { send } from "../../../sim/swarm/raw-client.ts";
-import { Scene, sleep, until } from "../../../sim/swarm/scene.ts";
+import { SwarmContext, sleep, until } from "../../../sim/swarm/scene.ts";
 import { commandCall } from "../../../sim/workloads/workload.ts";
 import { choosePoint } from "../../admin/backup/choose.ts";
 import { inMemory } from "./backups.ts";
 import { SimulatedFollowing } from "./following.ts";
 
 class Followed extends Story {
-  readonly #scene = new Scene(this.cluster, { swarm: [] } as unknown as SimulationOptions);
+  readonly #scene = new SwarmContext(this.cluster, { swarm: [] } as unknown as SimulationOptions);
   readonly backup = new SimulatedFollowing(this.#scene);
   readonly endpoints = this.backup.endpoints;
   /** The keyspaces to follow. Empty: all. */
@@ -229,9 +229,9 @@ test.each([
 /** The keyspace goes on serving, and answers too late for moments until the returned function is called. */
 function delayProbesOf(...names: string[]): (name: string) => void {
   const late = new Set(names);
-  const { warmUp } = Suppliers.prototype;
-  const spy = vi.spyOn(Suppliers.prototype, "warmUp").mockImplementation(async function (
-    this: Suppliers,
+  const { warmUp } = SourceReplicas.prototype;
+  const spy = vi.spyOn(SourceReplicas.prototype, "warmUp").mockImplementation(async function (
+    this: SourceReplicas,
     ...args
   ) {
     while (late.has(args[0].name)) await sleep(500);
@@ -499,7 +499,7 @@ test("a log of version 6 ends when a new keyspace takes keys out of default", as
   await expect(story.through(create)).rejects.toThrow("q has taken keys over");
 });
 
-test("a log has what the supplier of a gossip keyspace learns after a partition", async () => {
+test("a backup log has what the source replica of a gossip keyspace learns after a partition", async () => {
   const story = new Followed("gossip");
   const [replayed, taken] = await story.through(async () => {
     story.isolate(story.host("n3"));
@@ -510,7 +510,7 @@ test("a log has what the supplier of a gossip keyspace learns after a partition"
   expect([replayed.notes, contentOf(replayed)]).toEqual([[], contentOf(taken)]);
 });
 
-test("a log goes on without the supplier of a gossip keyspace", async () => {
+test("a backup log goes on without the source replica of a gossip keyspace", async () => {
   const story = new Followed("gossip");
   const [replayed, taken] = await story.through(async () => {
     story.host("n1").crash();
@@ -519,14 +519,14 @@ test("a log goes on without the supplier of a gossip keyspace", async () => {
   expect([replayed.notes, contentOf(replayed)]).toEqual([[], contentOf(taken)]);
 });
 
-test("without the supplier of a gossip keyspace, a log of version 6 goes on for the others", async () => {
+test("without the source replica of a gossip keyspace, a backup log of version 6 goes on for the others", async () => {
   const story = new Followed("gossip", 1, 6);
   const [replayed, taken] = await story.through(async () => story.host("n1").crash());
   expect(contentOf(replayed, "default")).toEqual(contentOf(taken, "default"));
   expect(replayed.notes.join()).toContain("p is as of");
 });
 
-function withPrimaryAsSupplier(version: number) {
+function withPrimaryAsSource(version: number) {
   const story = new Followed("primary", 1, version);
   story.do("n1", "sadd p:set 0");
   const primary = story.leaderOf("p:set");
@@ -535,7 +535,7 @@ function withPrimaryAsSupplier(version: number) {
 }
 
 test("a backup log survives its source primary, and drops the write that failover rolls back", async () => {
-  const { story, primary } = withPrimaryAsSupplier(PEER_VERSION);
+  const { story, primary } = withPrimaryAsSource(PEER_VERSION);
   const { group } = primary.node!.keyspaces().find(({ name }) => name === "p")!.shardList[0]!;
   const [replayed, taken] = await story.through(async () => {
     // Shortly before the next moment, the backups stop hearing their primary.
@@ -560,7 +560,7 @@ test("a backup log survives its source primary, and drops the write that failove
 });
 
 test("a log of version 6 ends with the primary that supplied it, whose last writes may be lost", async () => {
-  const { story, primary } = withPrimaryAsSupplier(6);
+  const { story, primary } = withPrimaryAsSource(6);
   await expect(story.through(async () => primary.crash())).rejects.toThrow("no running replica of p/0");
 });
 

@@ -13,7 +13,7 @@ import type {
   RestoredKeyspace,
   RestoredMoment,
 } from "../../../sim/swarm/features/following.ts";
-import type { Scene } from "../../../sim/swarm/scene.ts";
+import type { SwarmContext } from "../../../sim/swarm/scene.ts";
 import { inMemory, simulatedEndpoints } from "./backups.ts";
 
 const RESOLUTION_MS = 500;
@@ -24,14 +24,14 @@ export class SimulatedFollowing implements FollowedBackup {
   readonly endpoints: ReturnType<typeof simulatedEndpoints>;
   follower!: ChangeFollower;
   manifest!: Manifest;
-  readonly #scene: Scene;
+  readonly #scene: SwarmContext;
   readonly #chunks = inMemory();
   /** The chunks and moments of each file. The log has no name. */
   readonly #files = new Map<string | undefined, (Uint8Array | number)[]>();
   /** By the time of each moment: when it was being taken. */
   readonly #periods = new Map<number, Period>();
 
-  constructor(scene: Scene) {
+  constructor(scene: SwarmContext) {
     this.#scene = scene;
     this.endpoints = simulatedEndpoints(scene);
   }

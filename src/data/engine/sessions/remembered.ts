@@ -25,7 +25,7 @@ import { copyOf, expiryId, splitExpiryId, u64 } from "../keys/header.ts";
 import { allocate } from "../keys/slab.ts";
 import type { Operation } from "../state/batch.ts";
 import type { ShardContext, ShardState } from "../state/shard-state.ts";
-import { Session, SESSIONS } from "./session.ts";
+import { StoredSession, SESSIONS } from "./session.ts";
 
 /** A session that is not used for so long (log time) ends. */
 export const SESSION_LIFETIME_MS = 15 * 60_000;
@@ -103,7 +103,7 @@ export function remember(
 ): void {
   const maxBytes = maxKeptBytes(keepsWhole(holdsTakenData, context.clusterVersion));
   if (envelope.kind === "session") {
-    const session = Session.read(records, envelope.token);
+    const session = StoredSession.read(records, envelope.token);
     // The operation itself may have ended the session.
     if (session === undefined) return;
     session.acknowledge(envelope.acknowledged);
@@ -133,7 +133,7 @@ export const rangesOfOpening = (context: ShardContext): readonly RangeRequest[] 
 function newToken(records: RecordWriter, context: ShardContext): number {
   if (context.clusterVersion < SINCE.randomTokens) return context.version;
   let token = (context.version % 2 ** 21) * 2 ** 31 + Math.floor(context.random() * 2 ** 31) + 1;
-  while (Session.read(records, token) !== undefined) token++;
+  while (StoredSession.read(records, token) !== undefined) token++;
   return token;
 }
 
@@ -144,7 +144,7 @@ export function openSession(records: RecordWriter, context: ShardContext): numbe
   const oldest = context.loaded[0]?.entries[0];
   if (oldest !== undefined) endSession(records, shard, oldest.id);
   const expires = time + SESSION_LIFETIME_MS;
-  const session = new Session(records, u64(token));
+  const session = new StoredSession(records, u64(token));
   session.expires = expires;
   session.hasInlineReplies = context.clusterVersion >= SINCE.inlineReplies;
   session.write();
@@ -156,7 +156,7 @@ export function openSession(records: RecordWriter, context: ShardContext): numbe
 
 /** Closes the session and returns whether it existed. */
 export function closeSession(records: RecordWriter, { shard }: ShardContext, token: number): boolean {
-  const session = Session.read(records, token);
+  const session = StoredSession.read(records, token);
   if (session !== undefined) endSession(records, shard, expiryId(session.expires, u64(token)));
   return session !== undefined;
 }
@@ -170,7 +170,7 @@ function endSession(records: RecordWriter, shard: ShardState, id: string): void 
 }
 
 function recallInSession(records: RecordWriter, envelope: SessionEnvelope): Reply | undefined {
-  const session = Session.read(records, envelope.token);
+  const session = StoredSession.read(records, envelope.token);
   if (session === undefined) return EXPIRED;
   const reply = earlierReply(
     session,
@@ -183,7 +183,7 @@ function recallInSession(records: RecordWriter, envelope: SessionEnvelope): Repl
   return reply;
 }
 
-function earlierReply(session: Session, sequence: number, acknowledged: number): Reply | undefined {
+function earlierReply(session: StoredSession, sequence: number, acknowledged: number): Reply | undefined {
   if (sequence < acknowledged) return ACKNOWLEDGED;
   if (sequence >= acknowledged + SESSION_WINDOW) return WINDOW_FULL;
   const remembered = session.replyTo(sequence);
@@ -191,7 +191,7 @@ function earlierReply(session: Session, sequence: number, acknowledged: number):
 }
 
 /** Returns whether the session's expiry has moved, and is to be written. */
-function renew(records: RecordWriter, context: ShardContext, token: number, session: Session): boolean {
+function renew(records: RecordWriter, context: ShardContext, token: number, session: StoredSession): boolean {
   const expires = context.time + SESSION_LIFETIME_MS;
   // It ends later than a new one would only if the log time was set back.
   if (expires >= session.expires && expires < session.expires + RENEWAL_STEP_MS) return false;
@@ -292,7 +292,7 @@ export function postponeSession(
   length: number,
 ): number {
   const { expiry, key } = splitExpiryId(id);
-  const session = Session.read(records, readU64(binaryBytes(key), 0))!;
+  const session = StoredSession.read(records, readU64(binaryBytes(key), 0))!;
   session.expires = expiry + length;
   session.write();
   records.delete(SESSIONS_BY_EXPIRY, id);

@@ -22,7 +22,7 @@ const MAX_INLINE_BYTES = 768;
 const NO_BYTES = new Uint8Array(0);
 const writer = new ByteWriter(4096, { slabs: true });
 
-export class Session {
+export class StoredSession {
   expires = 0;
   /** The replies to lower numbers are forgotten. */
   acknowledged = 1;
@@ -41,11 +41,11 @@ export class Session {
     this.#id = id;
   }
 
-  static read(records: RecordWriter, token: number): Session | undefined {
+  static read(records: RecordWriter, token: number): StoredSession | undefined {
     const id = u64(token);
     const record = records.get(SESSIONS, id);
     if (record === undefined) return undefined;
-    const session = new Session(records, id);
+    const session = new StoredSession(records, id);
     const reader = new ByteReader(record);
     session.expires = reader.varint();
     session.acknowledged = reader.varint();

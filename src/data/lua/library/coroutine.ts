@@ -1,7 +1,7 @@
 /** Lua's `coroutine` library. A coroutine is a stack of routines (`runtime/routines.ts`). */
 import { calling } from "../runtime/callbacks.ts";
 import { all, extend } from "../runtime/calls.ts";
-import { ACROSS_BOUNDARY, CallStack, Interruption, Yield } from "../runtime/routines.ts";
+import { ACROSS_BOUNDARY, CallStack, StackPause, Yield } from "../runtime/routines.ts";
 import {
   allocate,
   charge,
@@ -42,7 +42,7 @@ class Coroutine {
   }
 
   /** Returns what it yields or returns, or its error. */
-  *resume(args: Arguments): Generator<Interruption, readonly Value[] | LuaError> {
+  *resume(args: Arguments): Generator<StackPause, readonly Value[] | LuaError> {
     if (this.status !== "suspended") return new LuaError(`cannot resume ${this.status} coroutine`);
     charge(SWITCH_STEPS + args.length);
     const { frame, stackWords } = vm;
@@ -60,7 +60,7 @@ class Coroutine {
       for (;;) {
         const step = this.#stack.advance();
         if (step instanceof Yield) return this.#suspend(step);
-        if (!(step instanceof Interruption)) return all(step);
+        if (!(step instanceof StackPause)) return all(step);
         yield step;
       }
     } catch (error) {

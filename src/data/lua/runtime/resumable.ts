@@ -1,5 +1,5 @@
 /** A run in pieces. Other runs may take place between two of its pieces. */
-import { CallStack, Interruption, Yield } from "./routines.ts";
+import { CallStack, StackPause, Yield } from "./routines.ts";
 import { close, open, type RunOptions } from "./run.ts";
 import { type State, vm } from "./state.ts";
 import type { Results, Routine } from "./table.ts";
@@ -16,7 +16,7 @@ export interface Pieces {
  * run cannot be suspended, `otherwise` is called first instead.
  */
 export function* suspend(otherwise: () => void, then: () => Results): Routine {
-  yield new Interruption(otherwise);
+  yield new StackPause(otherwise);
   return then();
 }
 
@@ -50,7 +50,7 @@ export class ResumableRun {
       vm.pauseAt = vm.steps - this.#pieces.steps;
       const step = this.#stack.advanceUntil((interruption) => !(interruption instanceof Yield));
       this.#saved = { ...vm };
-      return !(step instanceof Interruption);
+      return !(step instanceof StackPause);
     } finally {
       close();
     }

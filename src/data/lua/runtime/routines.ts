@@ -10,7 +10,7 @@ import { LuaTable, type Results, type Routine, type Value, LuaError } from "./ta
 export const ACROSS_BOUNDARY = "attempt to yield across metamethod/C-call boundary";
 
 /** Yielded by a routine to suspend all calls of its stack. */
-export class Interruption {
+export class StackPause {
   /** Called instead where the calls cannot be suspended, as in a metamethod. */
   readonly otherwise: () => void;
 
@@ -20,7 +20,7 @@ export class Interruption {
 }
 
 /** The interruption of `coroutine.yield`. It suspends a coroutine; all others suspend the whole run. */
-export class Yield extends Interruption {
+export class Yield extends StackPause {
   readonly values: readonly Value[];
 
   constructor(values: readonly Value[]) {
@@ -31,7 +31,7 @@ export class Yield extends Interruption {
   }
 }
 
-const END_OF_PIECE = new Interruption(() => undefined);
+const END_OF_PIECE = new StackPause(() => undefined);
 
 export function isRoutine(results: unknown): results is Routine {
   return (
@@ -59,9 +59,9 @@ export class CallStack {
   }
 
   /** Runs until the outermost call returns, or an interruption. `error` is thrown where it was suspended. */
-  advance(error?: LuaError): Results | Interruption {
+  advance(error?: LuaError): Results | StackPause {
     const routines = this.#routines;
-    let value: Results | Interruption = this.next;
+    let value: Results | StackPause = this.next;
     this.next = undefined;
     for (let thrown = error; ;) {
       try {
@@ -73,7 +73,7 @@ export class CallStack {
           const routine = routines[routines.length - 1];
           if (routine === undefined) return value;
           const step: IteratorResult<unknown, Results> = this.#resume(routine, value as Results, thrown);
-          value = step.value as Results | Interruption;
+          value = step.value as Results | StackPause;
           thrown = undefined;
         }
       } catch (caught) {
@@ -81,7 +81,7 @@ export class CallStack {
         thrown = caught;
         continue;
       }
-      if (value instanceof Interruption) return value;
+      if (value instanceof StackPause) return value;
       // A pending tail call is global state, so it is made before other runs get their turn.
       if (vm.steps < vm.pauseAt && value !== PENDING) {
         this.next = value;
@@ -99,14 +99,14 @@ export class CallStack {
   }
 
   /** Like `advance`, but stops only for interruptions that `suspends` accepts. */
-  advanceUntil(suspends: (interruption: Interruption) => boolean): Results | Interruption {
+  advanceUntil(suspends: (interruption: StackPause) => boolean): Results | StackPause {
     let step = this.advance();
-    while (step instanceof Interruption && !suspends(step)) step = this.advance(refusalOf(step));
+    while (step instanceof StackPause && !suspends(step)) step = this.advance(refusalOf(step));
     return step;
   }
 }
 
-function refusalOf(interruption: Interruption): LuaError | undefined {
+function refusalOf(interruption: StackPause): LuaError | undefined {
   try {
     interruption.otherwise();
     return undefined;

@@ -28,7 +28,7 @@ import {
   serial,
   text,
 } from "./arguments.ts";
-import { Directory } from "./directory.ts";
+import { DirectoryState } from "./directory.ts";
 import { resume, successorOf } from "./outages.ts";
 import { assign, move, release, share } from "./ownership.ts";
 import {
@@ -51,7 +51,7 @@ const CANNOT_MERGE = because("the sides of a partition would each give a key an 
 interface Definition<Request> extends ParsedDefinition<Request> {
   readonly parse: (words: ArgumentReader, clusterVersion?: number) => Request;
   /** Answers a value of `api/types/directory/replies.ts`. */
-  readonly run: (directory: Directory, request: Request) => unknown;
+  readonly run: (directory: DirectoryState, request: Request) => unknown;
 }
 
 const write = <Request>(definition: Definition<Request>): CommandSpec =>
@@ -63,7 +63,7 @@ const write = <Request>(definition: Definition<Request>): CommandSpec =>
     event: "g directory",
     run: (records, args, context) =>
       orFailure(() => {
-        const directory = new Directory(records, context, keyArg(args, 0));
+        const directory = new DirectoryState(records, context, keyArg(args, 0));
         expire(directory);
         const request = parsed((words) => definition.parse(words, context.clusterVersion), args);
         const reply = toReply(definition.run(directory, request));
@@ -84,7 +84,7 @@ const read = <Request>(definition: Definition<Request> & { readonly overview?: t
     run: (records: RecordReader, args, context) =>
       orFailure(() => {
         const now = definition.overview ? Math.floor(context.clock) : context.time;
-        const directory = new Directory(records, context, keyArg(args, 0), now);
+        const directory = new DirectoryState(records, context, keyArg(args, 0), now);
         return toReply(definition.run(directory, parsed(definition.parse, args)));
       }),
   });

@@ -12,7 +12,7 @@ import { findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/k
 import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
-import { type Entry, Index, type Ownership, type Root, type Server, Table } from "./records.ts";
+import { type Entry, Index, type Ownership, type Root, type Server, RecordTable } from "./records.ts";
 
 export const DIRECTORY = TYPES.directory.code;
 
@@ -42,14 +42,14 @@ function newRoot(serial: number): Root {
   };
 }
 
-export class Directory {
+export class DirectoryState {
   readonly context: ShardContext;
   readonly now: Millis;
   readonly draft: Draft;
   readonly root: Root;
-  readonly servers: Table<number, Server>;
-  readonly ownerships: Table<number, Ownership>;
-  readonly entries: Table<string, Entry>;
+  readonly servers: RecordTable<number, Server>;
+  readonly ownerships: RecordTable<number, Ownership>;
+  readonly entries: RecordTable<string, Entry>;
   readonly owned: Index;
   /** Orders that their server has not confirmed. */
   readonly orders: Index;
@@ -59,7 +59,7 @@ export class Directory {
   readonly changes: Tree;
   readonly #key: string;
   readonly #header: Header | undefined;
-  readonly #roots: Table<"", Root>;
+  readonly #roots: RecordTable<"", Root>;
   #up: readonly Server[] | undefined;
   /** Whether to notify watchers; renewals and reports do not. */
   #notifies = false;
@@ -73,11 +73,11 @@ export class Directory {
     this.draft = draft;
     this.#key = key;
     this.#header = header;
-    this.#roots = new Table(draft, "m");
+    this.#roots = new RecordTable(draft, "m");
     this.root = this.#roots.find("") ?? newRoot(0);
-    this.servers = new Table(draft, "s");
-    this.ownerships = new Table(draft, "t");
-    this.entries = new Table(draft, "k");
+    this.servers = new RecordTable(draft, "s");
+    this.ownerships = new RecordTable(draft, "t");
+    this.entries = new RecordTable(draft, "k");
     this.owned = new Index(draft, "T");
     this.orders = new Index(draft, "O");
     this.recalls = new Index(draft, "R");

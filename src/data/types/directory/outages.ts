@@ -4,12 +4,12 @@
  */
 import type { Registration } from "../../../api/types/directory/calls.ts";
 import { MAX_SERVERS } from "../../../api/types/directory/limits.ts";
-import { type Directory, NEVER } from "./directory.ts";
+import { type DirectoryState, NEVER } from "./directory.ts";
 import type { Server } from "./records.ts";
 import { SINCE } from "../../../core/versions.ts";
 
 /** Called for leases that were just ended because they had run out. */
-export function keepDormant(directory: Directory, lapsed: readonly number[]): void {
+export function keepDormant(directory: DirectoryState, lapsed: readonly number[]): void {
   const { root, now, context } = directory;
   if (context.clusterVersion < SINCE.resumedLeases) return;
   // Servers renew at least twice within a lease.
@@ -24,7 +24,7 @@ export function keepDormant(directory: Directory, lapsed: readonly number[]): vo
 }
 
 /** Gives up on the dormant leases once other servers have been up for as long as they would last. */
-export function reviewDormant(directory: Directory): void {
+export function reviewDormant(directory: DirectoryState): void {
   const { root, now, servers } = directory;
   const { dormant } = root;
   if (dormant === undefined) return;
@@ -39,7 +39,7 @@ export function reviewDormant(directory: Directory): void {
  * Before a server joins with RESUME. If it has outlived a dormant lease, the others probably have too. So all
  * of them run once more, and the first server that is back does not get their keys.
  */
-export function resume(directory: Directory, { name, instance }: Registration): void {
+export function resume(directory: DirectoryState, { name, instance }: Registration): void {
   const { root, now, servers } = directory;
   const isOwn = (server: Server): boolean =>
     instance !== "" && server.instance === instance && server.name === name;
@@ -51,7 +51,7 @@ export function resume(directory: Directory, { name, instance }: Registration): 
   own.expiry = Math.max(own.expiry, now + own.ttl);
 }
 
-function revive(directory: Directory, dormant: readonly Server[]): void {
+function revive(directory: DirectoryState, dormant: readonly Server[]): void {
   const { root, now } = directory;
   const instances = new Map(directory.members().map(({ name, instance }) => [name, instance]));
   // The newest lease of a name has replaced the others.
@@ -77,7 +77,10 @@ function revive(directory: Directory, dormant: readonly Server[]): void {
 }
 
 /** The later lease of the same process, to which it hands back the keys of this one. */
-export function successorOf(directory: Directory, { status, name, instance }: Server): number | undefined {
+export function successorOf(
+  directory: DirectoryState,
+  { status, name, instance }: Server,
+): number | undefined {
   if (status !== "replaced" || instance === "" || directory.context.clusterVersion < SINCE.resumedLeases)
     return undefined;
   const successor = directory.named(name);

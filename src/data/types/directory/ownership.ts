@@ -10,7 +10,7 @@ import { Failure } from "../../../core/reply.ts";
 import { shown } from "../../engine/arguments/argument-reader.ts";
 import { copyOf } from "../../engine/keys/header.ts";
 import { refuse } from "../../engine/refusal.ts";
-import type { Directory } from "./directory.ts";
+import type { DirectoryState } from "./directory.ts";
 import { type Entry, type Ownership, PARKED, type Server } from "./records.ts";
 
 /**
@@ -28,15 +28,21 @@ interface Succession {
 
 const stateId = (token: number): string => `v${token}`;
 
-export const stateOf = ({ draft }: Directory, { token, hasState }: Ownership): Uint8Array | undefined =>
+export const stateOf = ({ draft }: DirectoryState, { token, hasState }: Ownership): Uint8Array | undefined =>
   hasState === true ? draft.get(stateId(token)) : undefined;
 
-export function dropState({ draft }: Directory, ownership: Ownership): void {
+export function dropState({ draft }: DirectoryState, ownership: Ownership): void {
   if (ownership.hasState === true) draft.delete(stateId(ownership.token));
   delete ownership.hasState;
 }
 
-function grant(directory: Directory, key: string, entry: Entry, server?: Server, state?: Uint8Array): void {
+function grant(
+  directory: DirectoryState,
+  key: string,
+  entry: Entry,
+  server?: Server,
+  state?: Uint8Array,
+): void {
   const token = directory.nextSerial();
   const lease = server?.lease ?? PARKED;
   const ownership = directory.ownerships.add(token, { token, key, lease, owners: entry.owners });
@@ -52,7 +58,7 @@ function grant(directory: Directory, key: string, entry: Entry, server?: Server,
   directory.orders.add(lease, token, token);
 }
 
-function remove(directory: Directory, ownership: Ownership): void {
+function remove(directory: DirectoryState, ownership: Ownership): void {
   const { token, key, lease } = ownership;
   const entry = directory.entries.get(key);
   entry.tokens = entry.tokens.filter((other) => other !== token);
@@ -68,7 +74,7 @@ function remove(directory: Directory, ownership: Ownership): void {
   directory.noteChange(key);
 }
 
-function forgetIfUnowned(directory: Directory, key: string): void {
+function forgetIfUnowned(directory: DirectoryState, key: string): void {
   if (directory.entries.get(key).tokens.length > 0) return;
   directory.entries.delete(key);
   directory.root.keys--;
@@ -76,7 +82,7 @@ function forgetIfUnowned(directory: Directory, key: string): void {
 }
 
 /** Gives the key the owners that it lacks. */
-function fill(directory: Directory, key: string, { state, to, from }: Succession): void {
+function fill(directory: DirectoryState, key: string, { state, to, from }: Succession): void {
   const entry = directory.entries.get(key);
   const present = directory.ownershipsOf(key);
   // Exclusive and shared owners never overlap: all of the old kind go first.
@@ -101,7 +107,7 @@ function fill(directory: Directory, key: string, { state, to, from }: Succession
 }
 
 /** Clears an ownership that is parked, or whose lease has ended. */
-export function vacate(directory: Directory, ownership: Ownership): void {
+export function vacate(directory: DirectoryState, ownership: Ownership): void {
   const server = directory.servers.find(ownership.lease);
   // A server that has confirmed a state may have changed it since.
   const state = ownership.token > (server?.seen ?? 0) ? stateOf(directory, ownership) : undefined;
@@ -114,7 +120,7 @@ export function vacate(directory: Directory, ownership: Ownership): void {
 }
 
 /** Afterwards the key has an owner whose lease runs, unless no server is up. */
-export function assign(directory: Directory, key: string, to?: number): void {
+export function assign(directory: DirectoryState, key: string, to?: number): void {
   if (directory.up().length === 0) return;
   for (const ownership of directory.ownershipsOf(key))
     if (directory.leased(ownership.lease) === undefined) vacate(directory, ownership);
@@ -131,7 +137,7 @@ export function assign(directory: Directory, key: string, to?: number): void {
 }
 
 /** Orders the owner to release the key. */
-export function recall(directory: Directory, ownership: Ownership, to?: number): void {
+export function recall(directory: DirectoryState, ownership: Ownership, to?: number): void {
   if (ownership.recall !== undefined) {
     ownership.recall.to = to;
     return;
@@ -145,7 +151,7 @@ export function recall(directory: Directory, ownership: Ownership, to?: number):
 
 /** False: the token is not, or no longer, this server's. So a release can be repeated. */
 export function release(
-  directory: Directory,
+  directory: DirectoryState,
   server: Server,
   { token, state, forget, failed, keep, lost }: Release,
   successor?: number,
@@ -182,7 +188,7 @@ export function release(
 export const noServer = (why: string): never => refuse(new Failure(`NOSERVER ${why}`, "no-server"));
 
 /** Starts moving the key to `target`, or without one to any other server. */
-export function move(directory: Directory, key: string, target: Server | undefined): void {
+export function move(directory: DirectoryState, key: string, target: Server | undefined): void {
   if (target !== undefined && target.status !== "up")
     noServer(`${shown(target.name)} is ${target.status}, and takes no keys.`);
   assign(directory, key, target?.lease);
@@ -199,7 +205,7 @@ export function move(directory: Directory, key: string, target: Server | undefin
 }
 
 /** All present owners release the key, so that each of the next ones begins with its state. */
-export function share(directory: Directory, key: string, wanted: number): void {
+export function share(directory: DirectoryState, key: string, wanted: number): void {
   if (directory.up().length === 0) noServer("No server is up.");
   assign(directory, key);
   const entry = directory.entries.get(key);

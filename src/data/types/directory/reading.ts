@@ -15,14 +15,14 @@ import type {
 } from "../../../api/types/directory/replies.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
-import type { Directory } from "./directory.ts";
+import type { DirectoryState } from "./directory.ts";
 import { stateOf } from "./ownership.ts";
 import { moving } from "./rebalance.ts";
 import { PARKED, type Server } from "./records.ts";
 import { suspicions } from "./reports.ts";
 import { dueIn } from "./settle.ts";
 
-export function placement(directory: Directory, key: string): Placement {
+export function placement(directory: DirectoryState, key: string): Placement {
   const ownerships = directory.ownershipsOf(key);
   const owners: Owner[] = [];
   for (const { lease, token, owners: count } of ownerships) {
@@ -33,12 +33,12 @@ export function placement(directory: Directory, key: string): Placement {
   return { key, owners, moving: ownerships.some(({ recall }) => recall !== undefined) };
 }
 
-export const placements = (directory: Directory, keys: Iterable<string>): Placements => ({
+export const placements = (directory: DirectoryState, keys: Iterable<string>): Placements => ({
   version: directory.root.version,
   keys: Array.from(keys, (key) => placement(directory, key)),
 });
 
-export const leaseOf = ({ now }: Directory, { lease, expiry, latest }: Server): Lease => ({
+export const leaseOf = ({ now }: DirectoryState, { lease, expiry, latest }: Server): Lease => ({
   lease,
   ttl: expiry - now,
   latest,
@@ -54,7 +54,7 @@ const listed = ({ name, url, zone, lease, weight, status }: Server): DirectorySe
 });
 
 export function serverInfo(
-  directory: Directory,
+  directory: DirectoryState,
   server: Server,
   suspicion = suspicions(directory),
 ): ServerInfo {
@@ -62,7 +62,7 @@ export function serverInfo(
   return { ...listed(server), keys, load, ttl: expiry - directory.now, suspicion: suspicion(server) };
 }
 
-export function info(directory: Directory): DirectoryInfo {
+export function info(directory: DirectoryState): DirectoryInfo {
   const { version, keys, settings, totals } = directory.root;
   const suspicion = suspicions(directory);
   const servers = directory.members().map((server) => serverInfo(directory, server, suspicion));
@@ -77,7 +77,7 @@ export function info(directory: Directory): DirectoryInfo {
   };
 }
 
-export function ordersAfter(directory: Directory, server: Server, after: number): Orders {
+export function ordersAfter(directory: DirectoryState, server: Server, after: number): Orders {
   const orders: Order[] = [];
   let cursor = server.latest;
   let bytes = 0;
@@ -94,7 +94,7 @@ export function ordersAfter(directory: Directory, server: Server, after: number)
   return { cursor, status: server.status, orders, dueIn: dueIn(directory) };
 }
 
-export function changesAfter(directory: Directory, after: number): Changes {
+export function changesAfter(directory: DirectoryState, after: number): Changes {
   const { changes, root } = directory;
   const behind = root.version - after;
   const reset = behind < 0 || behind > changes.size;
@@ -114,7 +114,7 @@ export function changesAfter(directory: Directory, after: number): Changes {
 
 /** Server by server, so a shared key comes once for each owner. */
 export function keysAfter(
-  directory: Directory,
+  directory: DirectoryState,
   servers: readonly Server[],
   [lastLease, lastToken]: readonly [number, number],
   count: number,
@@ -131,7 +131,7 @@ export function keysAfter(
 }
 
 /** LOCK.CHECK of a directory. */
-export function checkToken(directory: Directory, token: number): Reply {
+export function checkToken(directory: DirectoryState, token: number): Reply {
   const ownership = directory.ownerships.find(token);
   if (ownership === undefined || directory.leased(ownership.lease) === undefined)
     return new Failure(`FENCED Token ${token} owns no key of the directory.`, "fenced");

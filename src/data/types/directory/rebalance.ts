@@ -3,7 +3,7 @@
  * and replanning would overshoot.
  */
 import { BATCH, MAX_BACKLOG } from "../../../api/types/directory/limits.ts";
-import type { Directory } from "./directory.ts";
+import type { DirectoryState } from "./directory.ts";
 import { recall } from "./ownership.ts";
 import type { Server, Ownership, Transfer } from "./records.ts";
 
@@ -27,11 +27,11 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a +
 const isMovable = ({ owners, recall }: Ownership): boolean => owners === 1 && recall === undefined;
 
 /** Keys that are on their way, or planned to be. */
-export const moving = ({ root, recalls }: Directory): number =>
+export const moving = ({ root, recalls }: DirectoryState): number =>
   recalls.size + sum(root.transfers.map(({ count }) => count));
 
 /** If no server reports a load, each key counts 1. */
-function serverLoads(directory: Directory): ServerLoad[] {
+function serverLoads(directory: DirectoryState): ServerLoad[] {
   const up = directory.up();
   const reported = up.some(({ load }) => load > 0);
   const loadOf = ({ load, keys }: Server): number => (reported ? load : keys);
@@ -53,7 +53,7 @@ const fullestFirst = (all: readonly ServerLoad[]): ServerLoad[] =>
   all.toSorted((a, b) => b.surplus - a.surplus);
 
 /** Hot keys shift the most load for the least churn. */
-function moveHotKeys(directory: Directory, all: readonly ServerLoad[], budget: number): number {
+function moveHotKeys(directory: DirectoryState, all: readonly ServerLoad[], budget: number): number {
   let moved = 0;
   let to = fullestFirst(all).at(-1)!;
   for (const from of fullestFirst(all)) {
@@ -93,7 +93,7 @@ function coldTransfers(all: readonly ServerLoad[]): Transfer[] {
  * Plans moves and returns their number. Plans none while keys are moving, since the loads do not reflect
  * those yet.
  */
-export function rebalance(directory: Directory, most?: number): number {
+export function rebalance(directory: DirectoryState, most?: number): number {
   const { root } = directory;
   if (moving(directory) > 0) return 0;
   root.rebalancedAt = directory.now;
@@ -113,7 +113,7 @@ export function rebalance(directory: Directory, most?: number): number {
 }
 
 /** Recalls the next keys of the plan, so that a batch of them is under way. */
-export function advanceTransfers(directory: Directory): void {
+export function advanceTransfers(directory: DirectoryState): void {
   const { transfers } = directory.root;
   for (let steps = BATCH - directory.recalls.size; steps > 0 && transfers.length > 0; steps--) {
     const transfer = transfers[0]!;

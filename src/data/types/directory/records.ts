@@ -89,7 +89,7 @@ export interface Entry {
 }
 
 /** Records as objects that a command changes in place; `flush` writes those that differ. */
-export class Table<Id extends string | number, Row> {
+export class RecordTable<Id extends string | number, Row> {
   readonly #draft: Draft;
   readonly #letter: string;
   readonly #slots = new Map<Id, { readonly stored: string | undefined; row: Row | undefined }>();

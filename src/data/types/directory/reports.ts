@@ -1,12 +1,12 @@
 /** Weighs clients' reports of unreachable servers. */
-import type { Directory } from "./directory.ts";
+import type { DirectoryState } from "./directory.ts";
 import type { Report, Server } from "./records.ts";
 import { setStatus } from "./servers.ts";
 
 /** Reports kept per server; the oldest are dropped. */
 const MAX_REPORTS = 32;
 
-const recent = ({ now, root }: Directory, { reports }: Server): Report[] =>
+const recent = ({ now, root }: DirectoryState, { reports }: Server): Report[] =>
   reports.filter(({ at }) => at + root.settings.shunFor > now);
 
 /**
@@ -14,7 +14,7 @@ const recent = ({ now, root }: Directory, { reports }: Server): Report[] =>
  * since the fault is probably its own. Clients in one zone share a network, so all but the heaviest count
  * half.
  */
-export function suspicions(directory: Directory): (server: Server) => number {
+export function suspicions(directory: DirectoryState): (server: Server) => number {
   const blamed = new Map<string, number>();
   for (const server of directory.up())
     for (const { reporter } of recent(directory, server))
@@ -32,11 +32,11 @@ export function suspicions(directory: Directory): (server: Server) => number {
   };
 }
 
-export function withdraw(directory: Directory, server: Server, reporter: string): void {
+export function withdraw(directory: DirectoryState, server: Server, reporter: string): void {
   server.reports = recent(directory, server).filter((other) => other.reporter !== reporter);
 }
 
-export function report(directory: Directory, server: Server, reporter: string, zone: string): void {
+export function report(directory: DirectoryState, server: Server, reporter: string, zone: string): void {
   const { root, now } = directory;
   const { shunAt, shunFor } = root.settings;
   withdraw(directory, server, reporter);

@@ -7,21 +7,21 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure } from "../../../core/reply.ts";
 import { shown } from "../../engine/arguments/argument-reader.ts";
 import { refuse } from "../../engine/refusal.ts";
-import { type Directory, NEVER } from "./directory.ts";
+import { type DirectoryState, NEVER } from "./directory.ts";
 import { dropState } from "./ownership.ts";
 import type { Server } from "./records.ts";
 
 const fenced = (lease: number): never =>
   refuse(new Failure(`FENCED Lease ${lease} has ended: drop its keys and join again.`, "fenced"));
 
-export const holderOf = (directory: Directory, lease: number): Server =>
+export const holderOf = (directory: DirectoryState, lease: number): Server =>
   directory.leased(lease) ?? fenced(lease);
 
-export const serverNamed = (directory: Directory, name: string): Server =>
+export const serverNamed = (directory: DirectoryState, name: string): Server =>
   directory.named(name) ??
   refuse(new Failure(`UNKNOWNSERVER The directory has no server named ${shown(name)}.`, "unknown-server"));
 
-export function setStatus(directory: Directory, server: Server, status: ServerStatus): void {
+export function setStatus(directory: DirectoryState, server: Server, status: ServerStatus): void {
   if (server.status === status || server.status === "replaced") return;
   if (server.status === "up") server.progressAt = directory.now;
   if (status === "up") server.reports = [];
@@ -32,14 +32,14 @@ export function setStatus(directory: Directory, server: Server, status: ServerSt
 }
 
 /** Ends all shunning if no server is up: one that some clients reach is better than none. */
-function keepSomeUp(directory: Directory): void {
+function keepSomeUp(directory: DirectoryState): void {
   if (directory.up().length > 0) return;
   for (const server of directory.members())
     if (server.status === "shunned") setStatus(directory, server, "up");
 }
 
 /** `lost`: the lease that this instance has given up on. */
-export function join(directory: Directory, registration: Registration, lost: number): Server {
+export function join(directory: DirectoryState, registration: Registration, lost: number): Server {
   directory.create();
   const { root, now } = directory;
   const { name, instance, ttl } = registration;
@@ -72,7 +72,7 @@ export function join(directory: Directory, registration: Registration, lost: num
 }
 
 /** Since when the server has kept a key that it should have released. */
-function owesSince(directory: Directory, { lease, status, keys, progressAt }: Server): Millis {
+function owesSince(directory: DirectoryState, { lease, status, keys, progressAt }: Server): Millis {
   const [oldest] = directory.recalls.list(lease, 0, 1);
   const recalled = oldest === undefined ? NEVER : directory.ownerships.get(oldest.token).recall!.at;
   return Math.min(recalled, status !== "up" && keys > 0 ? progressAt : NEVER);
@@ -82,7 +82,7 @@ function owesSince(directory: Directory, { lease, status, keys, progressAt }: Se
  * Renews a lease, unless the server is overdue in releasing a key: its renewals would stall the move for
  * ever. A granted lease is never shortened.
  */
-export function renew(directory: Directory, server: Server): void {
+export function renew(directory: DirectoryState, server: Server): void {
   if (server.isRevived === true) fenced(server.lease);
   const from = Math.min(directory.now, owesSince(directory, server) + server.handover);
   server.expiry = Math.max(server.expiry, from + server.ttl);
@@ -92,7 +92,7 @@ export function renew(directory: Directory, server: Server): void {
  * Confirms the server's orders up to `cursor`. Any not cleared here are cleared by a later renewal, or with
  * their ownership.
  */
-export function confirm(directory: Directory, server: Server, cursor: number): void {
+export function confirm(directory: DirectoryState, server: Server, cursor: number): void {
   if (cursor > server.latest) refuse(`${cursor} is not a cursor of this lease`);
   server.seen = Math.max(server.seen, cursor);
   for (const { serial, token } of directory.orders.list(server.lease, 0, 4 * BATCH)) {
@@ -102,7 +102,7 @@ export function confirm(directory: Directory, server: Server, cursor: number): v
   }
 }
 
-export function endLeases(directory: Directory, servers: readonly Server[]): void {
+export function endLeases(directory: DirectoryState, servers: readonly Server[]): void {
   const { root } = directory;
   const leases = new Set(servers.map(({ lease }) => lease));
   root.leases = root.leases.filter((lease) => !leases.has(lease));

@@ -4,14 +4,14 @@
  */
 import { BATCH, BATCH_BYTES, MAX_DURATION_MS } from "../../../api/types/directory/limits.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { type Directory, NEVER } from "./directory.ts";
+import { type DirectoryState, NEVER } from "./directory.ts";
 import { keepDormant, reviewDormant } from "./outages.ts";
 import { stateOf, vacate } from "./ownership.ts";
 import { advanceTransfers, rebalance } from "./rebalance.ts";
 import { PARKED } from "./records.ts";
 import { endLeases, setStatus } from "./servers.ts";
 
-function nextDue({ root, servers }: Directory): Millis {
+function nextDue({ root, servers }: DirectoryState): Millis {
   return root.leases.reduce((due, lease) => {
     const { expiry, status, shunnedUntil } = servers.get(lease);
     return Math.min(due, expiry, status === "shunned" ? shunnedUntil : NEVER);
@@ -19,7 +19,7 @@ function nextDue({ root, servers }: Directory): Millis {
 }
 
 /** Ends the leases and shunnings that are due. Runs before every write. */
-export function expire(directory: Directory): void {
+export function expire(directory: DirectoryState): void {
   const { root, now } = directory;
   if (root.due > now) return;
   for (const server of directory.members())
@@ -37,13 +37,13 @@ export function expire(directory: Directory): void {
 }
 
 /** A lease whose ownerships can be cleared. */
-function orphaned(directory: Directory): number | undefined {
+function orphaned(directory: DirectoryState): number | undefined {
   const { root, owned } = directory;
   return root.ended[0] ?? (owned.count(PARKED) > 0 && directory.up().length > 0 ? PARKED : undefined);
 }
 
 /** Clears a bounded number of orphaned keys and continues rebalancing. Runs after every write. */
-export function advance(directory: Directory): void {
+export function advance(directory: DirectoryState): void {
   const { root, now } = directory;
   reviewDormant(directory);
   for (let steps = BATCH / 2, bytes = 0; steps > 0 && bytes < BATCH_BYTES; steps--) {
@@ -67,7 +67,7 @@ export function advance(directory: Directory): void {
  * Milliseconds until a write may have work to do. Uses the reader's clock, because log time stands still
  * without writes.
  */
-export function dueIn(directory: Directory): Millis {
+export function dueIn(directory: DirectoryState): Millis {
   if (orphaned(directory) !== undefined) return 0;
   const clock = Math.floor(directory.context.clock);
   const due = directory.root.due > clock ? directory.root.due : nextDue(directory);

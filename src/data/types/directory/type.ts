@@ -11,7 +11,7 @@ import { indexScan } from "../../engine/keys/scan-steps.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { boundToKey, type DataType } from "../descriptor.ts";
 import { directoryCommands } from "./commands.ts";
-import { Directory, NEVER } from "./directory.ts";
+import { DirectoryState, NEVER } from "./directory.ts";
 
 /**
  * Moves a directory's times together with its shard's log time.
@@ -25,7 +25,7 @@ function shiftDirectory(
   now: number,
   shift: (time: number) => number,
 ): number {
-  const directory = new Directory(records, context, key, now);
+  const directory = new DirectoryState(records, context, key, now);
   const { root, servers, recalls, ownerships } = directory;
   root.due = shift(root.due);
   root.rebalancedAt = shift(root.rebalancedAt);
@@ -59,7 +59,7 @@ export const directoryType: DataType<"directory"> = {
     "WRONGTYPE A directory cannot expire: that would end leases which their servers still act on",
   ),
   whyKeyStays: (records, context, key) =>
-    new Directory(records, context, key).members().length > 0 ? IN_USE : null,
+    new DirectoryState(records, context, key).members().length > 0 ? IN_USE : null,
   *rewind(records, context, key, rewind) {
     shiftDirectory(records, context, key, rewind.to, (time) => rewind.setBack(time));
     yield;
@@ -71,7 +71,7 @@ export const directoryType: DataType<"directory"> = {
     );
   },
   skipTokens(records, context, key) {
-    const directory = new Directory(records, context, key);
+    const directory = new DirectoryState(records, context, key);
     directory.skipAhead();
     directory.save(records);
   },

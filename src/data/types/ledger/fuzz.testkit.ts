@@ -13,7 +13,7 @@ import {
   inclusionOf,
 } from "../../../api/types/ledger/replies.ts";
 import {
-  Audit,
+  LedgerAudit,
   findMisfit,
   type LedgerHead,
   type RawEntry,
@@ -190,7 +190,7 @@ export class ProofFuzz {
   }
 
   #audit(): void {
-    const audit = new Audit();
+    const audit = new LedgerAudit();
     for (const entry of this.#entries) {
       ok(audit.add(sealed({ ...entry, previous: digest() })), "an audit passes a broken chain");
       same(audit.add(entry), null, "an audit refuses a sound entry");

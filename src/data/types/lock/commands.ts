@@ -21,7 +21,7 @@ import { type CommandFacts, readCommand, writeCommand } from "../../engine/defin
 import { headerType } from "../../engine/keys/header.ts";
 import { EMPTY, findKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
-import { Directory, DIRECTORY } from "../directory/directory.ts";
+import { DirectoryState, DIRECTORY } from "../directory/directory.ts";
 import { checkToken } from "../directory/reading.ts";
 import { type Claiming, parseClaim, parseInfo, parseOwner, parseRenewal, parseToken } from "./arguments.ts";
 import { Lock } from "./lock.ts";
@@ -176,7 +176,7 @@ const orOfDirectory = (check: ReadCommand): ReadCommand => ({
     const header = findKey(records, context, key);
     if (header === undefined || headerType(header) !== DIRECTORY || token instanceof Failure)
       return check.run(records, args, context);
-    return checkToken(new Directory(records, context, key), token);
+    return checkToken(new DirectoryState(records, context, key), token);
   },
 });
 

@@ -7,7 +7,7 @@ import type { CatalogCommand } from "../../catalog/command-types.ts";
 import { type Catalog, type CatalogGroup, EMPTY_CATALOG } from "../../catalog/state.ts";
 import { firstView } from "../../catalog/views.ts";
 import type { LeaseMessage } from "./leases.ts";
-import { Views } from "./views.ts";
+import { ViewManager } from "./views.ts";
 
 const [LEADER, QUIET, OTHER] = [nodeId(1), nodeId(2), nodeId(3)];
 const MEMBERS = [QUIET, OTHER];
@@ -24,7 +24,7 @@ function leader() {
   const catalog: Catalog = { ...EMPTY_CATALOG, version: 1, groups: [group as CatalogGroup] };
   const told: [NodeId, LeaseMessage["type"]][] = [];
   const changes: { readonly command: CatalogCommand; readonly done: (ok: boolean) => void }[] = [];
-  const views = new Views({
+  const views = new ViewManager({
     clock,
     logger: SILENT,
     self: LEADER,

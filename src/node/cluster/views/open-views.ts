@@ -1,19 +1,19 @@
-/** Connects `Views` to the node's replicas. */
+/** Connects `ViewManager` to the node's replicas. */
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
 import type { NodeContext } from "../../context.ts";
 import { encodeJsonFrame } from "../../network/peers/frames.ts";
 import type { OrderedReplica } from "../../replicas/log/ordered-replica.ts";
-import { Views, type ViewsHost } from "./views.ts";
+import { ViewManager, type ViewsHost } from "./views.ts";
 
 interface Disks extends Pick<ViewsHost, "givesWay" | "ownDelay"> {
   /** This node's disk is slow, so it cannot expect more of the others. */
   isSlow(): boolean;
 }
 
-export function openViews(context: NodeContext, { givesWay, ownDelay, isSlow }: Disks): Views {
+export function openViews(context: NodeContext, { givesWay, ownDelay, isSlow }: Disks): ViewManager {
   const { replicas, table, send, change } = context;
   const system = (): OrderedReplica | undefined => replicas.ordered(SYSTEM_GROUP);
-  return new Views({
+  return new ViewManager({
     ...context,
     catalog: () => table().catalog,
     systemLeader: () => system()?.leader ?? null,

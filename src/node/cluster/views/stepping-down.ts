@@ -8,7 +8,7 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { AdminOutcome, OrderedReplica } from "../../replicas/log/ordered-replica.ts";
 import type { Replica } from "../../replicas/replica.ts";
-import type { Views } from "./views.ts";
+import type { ViewManager } from "./views.ts";
 
 /**
  * The maximum wait for writes in flight. The replica then resumes or, if its node is stopping, leaves its
@@ -20,7 +20,7 @@ const DRAIN_TIMEOUT_MS: Millis = 250;
 export function handOverPlace(
   replica: OrderedReplica,
   to: NodeId,
-  views: Views,
+  views: ViewManager,
   clock: Clock,
   done: (outcome: AdminOutcome) => void,
 ): void {
@@ -42,7 +42,12 @@ export function handOverPlace(
 }
 
 /** The node stops: other members go on without it. */
-export function leaveViews(replicas: Iterable<Replica>, views: Views, clock: Clock, done: () => void): void {
+export function leaveViews(
+  replicas: Iterable<Replica>,
+  views: ViewManager,
+  clock: Clock,
+  done: () => void,
+): void {
   const own = [...replicas].filter(
     (replica): replica is OrderedReplica =>
       replica.kind === "ordered" && replica.hasViews && replica.failure === null,

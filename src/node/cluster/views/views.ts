@@ -79,7 +79,7 @@ type Changes<Type extends ViewCommand["type"]> = Extract<
   { type: Type; views: unknown }
 >["views"];
 
-export class Views {
+export class ViewManager {
   readonly short: ShortShards;
   readonly #host: ViewsHost;
   readonly #held = new HeldLease();

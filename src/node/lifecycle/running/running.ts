@@ -30,7 +30,7 @@ import { verifyGroup } from "../../cluster/verify-group.ts";
 import type { LeaseMessage } from "../../cluster/views/leases.ts";
 import { openViews } from "../../cluster/views/open-views.ts";
 import { handOverPlace } from "../../cluster/views/stepping-down.ts";
-import type { Views } from "../../cluster/views/views.ts";
+import type { ViewManager } from "../../cluster/views/views.ts";
 import { Withdrawal } from "../../cluster/withdrawal.ts";
 import type { NodeContext } from "../../context.ts";
 import { TurnLoop } from "../../loop.ts";
@@ -93,7 +93,7 @@ export class Running {
   readonly members: Members | null;
   readonly #host: RunningHost;
   readonly #loop: TurnLoop;
-  readonly #views: Views;
+  readonly #views: ViewManager;
   readonly #withdrawal: Withdrawal;
   readonly #recovery: Recovery;
   readonly #ranges: RangeKeeper;

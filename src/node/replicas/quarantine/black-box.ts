@@ -40,7 +40,7 @@ export interface BlackBox {
 }
 
 export interface QuarantineOptions {
-  /** If false, this node accuses no request, but still refuses what the cluster has quarantined. */
+  /** If false, this node reports no request, but still refuses what the cluster has quarantined. */
   readonly enabled: boolean;
   readonly stallAfter: Millis;
   /** 0: never. */

@@ -1,9 +1,9 @@
 /**
- * Detects poison requests: tracks the running operation, and accuses it if it throws, stalls or terminates
+ * Detects poison requests: tracks the running operation, and reports it if it throws, stalls or terminates
  * the process. A normal operation costs a few memory writes. Only a suspected or long-running one is hashed
  * and noted outside the process.
  */
-import type { Accusation, Incident, Fingerprint } from "../../../api/quarantine.ts";
+import type { IncidentReport, Incident, Fingerprint } from "../../../api/quarantine.ts";
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import { CodecError } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
@@ -35,14 +35,14 @@ interface Note {
   readonly instance: string;
   /** How often this node died in quick succession before this incarnation. */
   readonly deaths: number;
-  readonly accusation?: Accusation;
+  readonly accusation?: IncidentReport;
   readonly site?: Site | undefined;
 }
 
 /** Tracking state of the running operation. */
 interface Tracking {
   /** Its last incident is this process' own. */
-  accusation: Accusation;
+  accusation: IncidentReport;
   isAnnounced: boolean;
   isSlow: boolean;
   isProven: boolean;
@@ -127,7 +127,7 @@ export class Detector implements Interrupts {
   }
 
   /** Called instead of `leave` when the operation throws. Returns null if it is not to blame. */
-  threw(error: unknown): Accusation | null {
+  threw(error: unknown): IncidentReport | null {
     this.#box.leave();
     const tracking = isMachinesFault(error) ? null : this.#beginTracking();
     if (tracking === null) {
@@ -190,7 +190,7 @@ export class Detector implements Interrupts {
     return this.#stage === "check" && hint?.evidence === "bystander" ? undefined : hint;
   }
 
-  /** Returns null if no operation is running that could be accused. */
+  /** Returns null if no operation is running that could be reported. */
   #beginTracking(): Tracking | null {
     const operation = this.#operation;
     const { options, clock, name, epoch } = this.#parts;
@@ -206,7 +206,7 @@ export class Detector implements Interrupts {
       harm: "death",
       evidence: "noted",
     };
-    const accusation: Accusation = {
+    const accusation: IncidentReport = {
       fingerprint,
       service: null,
       request: describeOperation(operation, this.#parts.isPinned),

@@ -1,6 +1,6 @@
 /**
  * Stops a poison request, one that harms the process running it, from spreading (docs/operating/quarantine.md).
- * Connects the parts: the detector accuses, the store holds the cases, the router refuses, and a guard at
+ * Connects the parts: the detector reports, the store holds the cases, the router refuses, and a guard at
  * each replica handles writes that are already in a log.
  *
  * Its limits:

@@ -3,7 +3,7 @@
  * are persisted: a restarted node replays its logs before its catalog is current, and the poison request may
  * have cost the system group its majority.
  */
-import type { Case, Accusation } from "../../../api/quarantine.ts";
+import type { Case, IncidentReport } from "../../../api/quarantine.ts";
 import { parseStored } from "../../../core/encoding/formats.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { BlackBox } from "./black-box.ts";
@@ -100,9 +100,9 @@ export class QuarantineStore {
   }
 
   /** Counts a refusal, and returns its message. */
-  refuse(accusation: Accusation): string {
+  refuse(report: IncidentReport): string {
     this.refusals++;
-    return refusalOf(accusation);
+    return refusalOf(report);
   }
 
   follow({ quarantine = EMPTY_QUARANTINE }: CatalogView): void {

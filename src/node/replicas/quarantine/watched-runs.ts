@@ -1,5 +1,5 @@
 /** Wraps checks, reads and batches so that the detector knows which operation is running. */
-import type { Accusation, Fingerprint } from "../../../api/quarantine.ts";
+import type { IncidentReport, Fingerprint } from "../../../api/quarantine.ts";
 import { InvariantError } from "../../../core/assert.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Failure } from "../../../core/reply.ts";
@@ -12,8 +12,8 @@ import type { Applying, Detector } from "./detector.ts";
 import { identify } from "./operations.ts";
 import type { QuarantineStore } from "./store.ts";
 
-const refuse = (store: QuarantineStore, accusation: Accusation): Failure =>
-  failureReply("quarantined", store.refuse(accusation));
+const refuse = (store: QuarantineStore, report: IncidentReport): Failure =>
+  failureReply("quarantined", store.refuse(report));
 
 /**
  * `refuseMalformed` under watch. It runs wherever a client connects, so a request that crashes it could reach
@@ -32,9 +32,9 @@ export function watchedCheck(
     detector.leave(false);
     return refusal;
   } catch (error) {
-    const accusation = detector.threw(error);
-    if (accusation === null) throw error;
-    return refuse(store, accusation);
+    const report = detector.threw(error);
+    if (report === null) throw error;
+    return refuse(store, report);
   }
 }
 
@@ -71,14 +71,14 @@ export class WatchedRead<Step extends AnyStep> implements Stepped<Step> {
       return step;
     } catch (error) {
       // A read changes nothing, so the process can go on. A broken invariant stops its replica, as always.
-      const accusation = detector.threw(error);
-      if (accusation === null || error instanceof InvariantError) throw error;
-      return this.#refuse(accusation);
+      const report = detector.threw(error);
+      if (report === null || error instanceof InvariantError) throw error;
+      return this.#refuse(report);
     }
   }
 
-  #refuse(accusation: Accusation): Step {
-    return this.#refused(refuse(this.#store, accusation));
+  #refuse(report: IncidentReport): Step {
+    return this.#refused(refuse(this.#store, report));
   }
 }
 

@@ -18,7 +18,7 @@ import { AT_SNAPSHOT } from "./journal.ts";
 import type { KeyspaceProbes } from "./probes.ts";
 import { accessOf, currentKeyspaces } from "./shards.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
-import { type Supplied, Suppliers } from "./suppliers.ts";
+import { type SourceMark, SourceReplicas } from "./source-replicas.ts";
 
 /** With each such time since a keyspace's last moment, writes may pause for longer. */
 const PATIENCE_MS = 5000;
@@ -53,13 +53,13 @@ function merged(sets: readonly (readonly string[])[]): string[][] {
   return [...new Set(setOf.values())].filter((names) => names.length > 1);
 }
 
-/** `suppliers`: the snapshots whose replicas have opened journals. */
+/** `sources`: the snapshots whose replicas have opened journals. */
 export function firstCursor(
   moment: Omit<Cursor, "followed" | "others">,
   keyspaces: readonly KeyspaceInfo[],
-  suppliers: readonly Snapshot[],
+  sources: readonly Snapshot[],
 ): Cursor {
-  const nodes = new Map(suppliers.map(({ shard, at }) => [shard.group, at]));
+  const nodes = new Map(sources.map(({ shard, at }) => [shard.group, at]));
   const isFollowed = ({ shardList }: KeyspaceInfo): boolean =>
     shardList.some(({ group }) => nodes.has(group));
   const followed = keyspaces.filter(isFollowed).map(({ name, replication, shardList }) => ({
@@ -79,7 +79,7 @@ export class CursorFeed {
   readonly #cut: string;
   readonly #cursor: Cursor;
   readonly #cutter: Cutter;
-  readonly #suppliers: Suppliers;
+  readonly #sources: SourceReplicas;
   #pauseMilliseconds = 0;
 
   constructor(holder: Holder, probes: KeyspaceProbes, cut: string, cursor: Cursor) {
@@ -88,7 +88,7 @@ export class CursorFeed {
     this.#cut = cut;
     this.#cursor = cursor;
     this.#cutter = new Cutter(holder, cut, holder.node.inquiries.self);
-    this.#suppliers = new Suppliers(holder.node, this.#cutter, cursor);
+    this.#sources = new SourceReplicas(holder.node, this.#cutter, cursor);
   }
 
   /** Throws a `BackupError` if no later attempt can succeed. */
@@ -136,7 +136,7 @@ export class CursorFeed {
   #tellStored(keyspaces: readonly KeyspaceInfo[]): void {
     const shards = keyspaces.flatMap(({ replication, shardList }) =>
       shardList.flatMap(({ group }): StoredShard[] => {
-        const stored = this.#suppliers.storedOf(group);
+        const stored = this.#sources.storedOf(group);
         if (stored === undefined) return [];
         return [[group, stored.index, promisesOf(replication).ordered, stored.copy ?? group]];
       }),
@@ -145,10 +145,10 @@ export class CursorFeed {
   }
 
   /** Marks the journals of the keyspaces that answer in time. Merging shards are not marked again. */
-  async #warmUp(keyspaces: readonly KeyspaceInfo[]): Promise<Supplied[]> {
+  async #warmUp(keyspaces: readonly KeyspaceInfo[]): Promise<SourceMark[]> {
     const outcomes = await inParallel(keyspaces, Infinity, async (keyspace) => {
       const outcome = await this.#probes.run(this.#cut, keyspace.name, () =>
-        this.#suppliers.warmUp(keyspace, this.#lagOf(keyspace.name)),
+        this.#sources.warmUp(keyspace, this.#lagOf(keyspace.name)),
       );
       if (!(outcome instanceof Error)) return outcome;
       this.troubles.set(keyspace.name, outcome);
@@ -158,7 +158,7 @@ export class CursorFeed {
   }
 
   /** Tries once more without the keyspaces that are in the way. Null: no keyspace is part of a moment. */
-  async #moment(warm: readonly Supplied[]): Promise<{ time: number; marks: Supplied[] } | null> {
+  async #moment(warm: readonly SourceMark[]): Promise<{ time: number; marks: SourceMark[] } | null> {
     for (let tries = 0; tries < 2; tries++) {
       const left = warm.filter(({ shard }) => !this.troubles.has(shard.keyspace));
       if (left.length === 0 && this.troubles.size > 0) break;
@@ -168,7 +168,7 @@ export class CursorFeed {
         const { snapshots, time, pauseMilliseconds } = await this.#cutter.moment(
           ordered.map(({ shard }) => shard),
           Math.ceil(lag / PATIENCE_MS),
-          (i, commandNumber, earlier = ordered[i]!) => this.#suppliers.markAgain(earlier, commandNumber),
+          (i, commandNumber, earlier = ordered[i]!) => this.#sources.markAgain(earlier, commandNumber),
           ordered,
         );
         this.#pauseMilliseconds += pauseMilliseconds;
@@ -182,13 +182,13 @@ export class CursorFeed {
     return null;
   }
 
-  #advanced({ keyspaces }: Survey, time: number, marks: readonly Supplied[], since: number): Cursor {
+  #advanced({ keyspaces }: Survey, time: number, marks: readonly SourceMark[], since: number): Cursor {
     const before = this.#cursor;
-    const reached = new Map(marks.map((mark) => [mark.shard.group, this.#suppliers.reachedBy(mark)]));
+    const reached = new Map(marks.map((mark) => [mark.shard.group, this.#sources.reachedBy(mark)]));
     const followed = keyspaces.filter(isFollowable).map(({ name, replication, shardList }) => ({
       name,
       replication,
-      shards: shardList.flatMap(({ group }) => reached.get(group) ?? this.#suppliers.storedOf(group) ?? []),
+      shards: shardList.flatMap(({ group }) => reached.get(group) ?? this.#sources.storedOf(group) ?? []),
       ...(this.troubles.has(name) && { time: this.#timeOf(name) }),
     }));
     const others = keyspaces.flatMap((each) => (isFollowable(each) ? [] : each.name));
@@ -205,7 +205,7 @@ export class CursorFeed {
   }
 
   /** Sets of keyspaces that may share transactions, or between which keys have moved (B19). */
-  #links(keyspaces: readonly KeyspaceInfo[], marks: readonly Supplied[]): string[][] {
+  #links(keyspaces: readonly KeyspaceInfo[], marks: readonly SourceMark[]): string[][] {
     const { followed } = this.#cursor;
     const { groups } = accessOf(this.#holder.node).catalog;
     const names = new Map(marks.map(({ shard }) => [shard.group, shard.keyspace]));

@@ -13,7 +13,7 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import type { ChannelRole, Role } from "../../../api/users.ts";
 import { invariant } from "../../../core/assert.ts";
 import type { Access, Need } from "../../security/access.ts";
-import { type Quota, TOO_MANY_CONNECTIONS } from "../../security/quotas.ts";
+import { type UserQuota, TOO_MANY_CONNECTIONS } from "../../security/quotas.ts";
 import { LOADING, type LoginOutcome, type Principal, type Security } from "../../security/security.ts";
 import { UNDECIDED_ACCESS, USERS_LOADING } from "../../security/starting.ts";
 import { parseToken } from "../../security/token.ts";
@@ -397,7 +397,7 @@ const pipelined = new WeakMap<Socket, number>();
  *
  * Resolves in the request's turn, before its body is read. Throws an `HttpProblem` if it must not run.
  */
-async function awaitQuota(quota: Quota, request: FastifyRequest, reply: FastifyReply): Promise<void> {
+async function awaitQuota(quota: UserQuota, request: FastifyRequest, reply: FastifyReply): Promise<void> {
   const { socket } = request.raw;
   if (reply.raw.socket === null) await awaitEarlierResponses(socket, reply);
   reply.raw.once("close", () => quota.release(socket));
@@ -417,7 +417,7 @@ async function awaitEarlierResponses(socket: Socket, { raw }: FastifyReply): Pro
   pipelined.set(socket, pipelined.get(socket)! - 1);
 }
 
-async function awaitRate(quota: Quota, request: FastifyRequest, { raw }: FastifyReply): Promise<void> {
+async function awaitRate(quota: UserQuota, request: FastifyRequest, { raw }: FastifyReply): Promise<void> {
   const { socket, headers } = request.raw;
   const { bytesRead, bytesWritten } = socket;
   const declared = Number(headers["content-length"] ?? 0);

@@ -16,7 +16,7 @@ const incident = z.strictObject({
   evidence: z.enum(EVIDENCE),
 });
 
-/** Only of a service: Kvorum's own requests are accused by the nodes that ran them. */
+/** Only of a service: Kvorum's own requests are reported by the nodes that ran them. */
 const accusation = z.strictObject({
   fingerprint,
   service: name,

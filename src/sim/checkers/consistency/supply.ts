@@ -20,7 +20,7 @@ interface ByCall {
  */
 export class SupplyAndDemand {
   readonly #required: readonly { readonly operation: Operation; readonly op: Compiled }[];
-  readonly #suppliers: ReadonlyMap<string, ByCall>;
+  readonly #producers: ReadonlyMap<string, ByCall>;
   readonly #demanders: ReadonlyMap<string, ByCall>;
   readonly #demandersByReturn = new Map<string, readonly number[]>();
   readonly #avoiders: ByCall;
@@ -31,11 +31,11 @@ export class SupplyAndDemand {
 
   constructor(required: readonly { readonly operation: Operation; readonly op: Compiled }[]) {
     this.#required = required;
-    const suppliers = new Map<string, number[]>();
+    const producers = new Map<string, number[]>();
     const demanders = new Map<string, number[]>();
     const avoiders: number[] = [];
     required.forEach(({ op }, index) => {
-      for (const value of op.gives ?? []) pushAt(suppliers, value, index);
+      for (const value of op.gives ?? []) pushAt(producers, value, index);
       for (const value of op.needs ?? []) pushAt(demanders, value, index);
       if (op.avoids !== undefined) avoiders.push(index);
     });
@@ -48,7 +48,7 @@ export class SupplyAndDemand {
     };
     const all = (lists: ReadonlyMap<string, readonly number[]>): ReadonlyMap<string, ByCall> =>
       new Map([...lists].map(([value, indices]) => [value, byCall(indices)]));
-    this.#suppliers = all(suppliers);
+    this.#producers = all(producers);
     this.#demanders = all(demanders);
     for (const [value, indices] of demanders) {
       this.#demandersByReturn.set(
@@ -64,8 +64,8 @@ export class SupplyAndDemand {
 
   /** Whether an operation that is not placed yet, and that is invoked before `time`, produces the value. */
   canSupply(value: string, time: number, deadline: number, placed: Uint8Array): boolean {
-    const suppliers = this.#suppliers.get(value);
-    return suppliers !== undefined && this.#someUnplaced(suppliers, time, deadline, placed, () => true);
+    const producers = this.#producers.get(value);
+    return producers !== undefined && this.#someUnplaced(producers, time, deadline, placed, () => true);
   }
 
   /**
@@ -88,9 +88,9 @@ export class SupplyAndDemand {
    */
   canBeServed(index: number, value: string, isInitial: boolean): boolean {
     if (isInitial && this.#firstChange >= this.#call(index)) return true;
-    const suppliers = this.#suppliers.get(value);
-    if (suppliers === undefined) return false;
-    const { indices } = suppliers;
+    const producers = this.#producers.get(value);
+    if (producers === undefined) return false;
+    const { indices } = producers;
     const end = firstAtLeast(indices, this.#return(index), (other) => this.#call(other));
     for (let position = end - 1; position >= 0; position--) {
       const other = indices[position]!;

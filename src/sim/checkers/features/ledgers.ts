@@ -10,7 +10,7 @@
  * | `read` | | all entries |
  */
 import {
-  Audit,
+  LedgerAudit,
   findMisfit,
   type LedgerHead,
   type RawEntry,
@@ -59,7 +59,7 @@ function checkLedger(label: string, operations: readonly Operation[]): Verdict {
       f === "append" && outcome !== "fail" ? (input as Append)[0] : [],
     ),
   );
-  const audit = new Audit();
+  const audit = new LedgerAudit();
   const heads = [audit.head];
   for (const entry of entries) {
     const problem = offered.delete(entry[4])

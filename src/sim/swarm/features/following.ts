@@ -12,7 +12,7 @@ import type { Operation } from "../../history/event.ts";
 import { below } from "../../workloads/objects/journal.ts";
 import { commandCall, textOf } from "../../workloads/workload.ts";
 import { send } from "../raw-client.ts";
-import { KEYSPACES, RAW, type Scene, until } from "../scene.ts";
+import { KEYSPACES, RAW, type SwarmContext, until } from "../scene.ts";
 import type { Feature, Team } from "../team.ts";
 
 export interface RestoredKeyspace {
@@ -40,7 +40,7 @@ export interface FollowedBackup {
   restoreAll(): Promise<RestoredMoment[]>;
 }
 
-export type NewBackup = (scene: Scene) => FollowedBackup;
+export type NewBackup = (scene: SwarmContext) => FollowedBackup;
 
 const NAMES = [...KEYSPACES, "default"] as const;
 const SETS = ["set0", "set1", "set2", "set3"];
@@ -68,7 +68,7 @@ export const following =
   };
 
 /** What the operator has done to the keyspaces. */
-type Actions = Pick<Scene, "resets" | "resetsOf" | "absences" | "has">;
+type Actions = Pick<SwarmContext, "resets" | "resetsOf" | "absences" | "has">;
 
 export function checkMoments(
   moments: readonly RestoredMoment[],
@@ -84,7 +84,7 @@ export function checkMoments(
   ];
 }
 
-function write(team: Team, scene: Scene): void {
+function write(team: Team, scene: SwarmContext): void {
   const keyspaces = { a: set<number>(), b: set<number>(), default: set<number>() };
   team.work(keyspaces, async (db, one) => {
     const other = NAMES[below(NAMES.length)]!;
@@ -111,7 +111,7 @@ function write(team: Team, scene: Scene): void {
 }
 
 /** Resolves once a moment of the calm cluster has all keyspaces. Only an upgrade or a recovery needs a new backup. */
-async function follow(scene: Scene, newBackup: NewBackup, backups: FollowedBackup[]): Promise<void> {
+async function follow(scene: SwarmContext, newBackup: NewBackup, backups: FollowedBackup[]): Promise<void> {
   for (;;) {
     const [backup, cluster] = [newBackup(scene), scene.cluster.retired.length];
     await backup.begin();

@@ -14,7 +14,7 @@ import { below } from "../../workloads/objects/journal.ts";
 import { throwUnlessOfKvorum } from "../../workloads/objects/served.ts";
 import { ServedTable, Table } from "../../workloads/objects/table.ts";
 import { compareRows, type Row, writeRows } from "../../workloads/objects/tables.ts";
-import { KEYSPACES, type KeyspaceName, type Scene, sleep } from "../scene.ts";
+import { KEYSPACES, type KeyspaceName, type SwarmContext, sleep } from "../scene.ts";
 import type { Feature, Team } from "../team.ts";
 import { useGateways } from "./visitors.ts";
 
@@ -102,7 +102,7 @@ export const objects: Feature = (team, scene) => {
   };
 };
 
-function useServed(team: Team, scene: Scene, name: KeyspaceName, other: KeyspaceName): void {
+function useServed(team: Team, scene: SwarmContext, name: KeyspaceName, other: KeyspaceName): void {
   const keyspaces = { [name]: served(Echoing), [other]: replicated(Table, { snapshotEvery: 12 }) };
   team.spawn(keyspaces, async (db) => {
     const [journals, copies] = [db[name] as ServedKeyspace<Echoing>, db[other] as ReplicatedKeyspace<Table>];

@@ -8,14 +8,14 @@ import { Browser } from "../../workloads/objects/browser.ts";
 import { drawTraits, Site, TABLE } from "../../workloads/objects/site.ts";
 import { nextRelease, type ServedTable, Table } from "../../workloads/objects/table.ts";
 import { VisitorsEnd } from "../../workloads/objects/visitors-end.ts";
-import { type KeyspaceName, type Scene, sleep, until } from "../scene.ts";
+import { type KeyspaceName, type SwarmContext, sleep, until } from "../scene.ts";
 import type { Team } from "../team.ts";
 
 const BROWSERS = 2;
 
 export function useGateways(
   team: Team,
-  scene: Scene,
+  scene: SwarmContext,
   Class: new () => ServedTable,
   [one, other]: readonly [served: KeyspaceName, replicated: KeyspaceName],
 ): Site {

@@ -23,7 +23,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "own-disk-passed-over",
     breaks: "A member passes on what those before it have durably, and does not wait for its own disk.",
-    file: "link.ts",
+    file: "replica.ts",
     find: `return Math.min(this.heldBefore, index);`,
     replace: `return Math.min(this.heldBefore, this.log.lastIndex);`,
     scenarios,
@@ -63,7 +63,7 @@ export const CHAIN_BUGS: readonly PlantedBug[] = [
   {
     name: "chain-learner-not-counted",
     breaks: "After a learner was reported, entries are committed without it.",
-    file: "link.ts",
+    file: "replica.ts",
     find: `    for (const learner of this.trackedLearners.counted) index = Math.min(index, this.peers.get(learner)?.match ?? 0);
 `,
     replace: "",

@@ -89,8 +89,8 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     name: "hash-differs-on-one-node",
     breaks: "One node computes the shard of a key by another function than the others.",
     file: "lifecycle.ts",
-    find: `this.#state.table = new RoutingTable(catalog, this.#closings.follow(catalog));`,
-    replace: `const table = (this.#state.table = new RoutingTable(catalog, this.#closings.follow(catalog)));
+    find: `this.#state.table = new RoutingTable(catalog, this.#closedKeys.follow(catalog));`,
+    replace: `const table = (this.#state.table = new RoutingTable(catalog, this.#closedKeys.follow(catalog)));
     const groupOfKey = table.groupOfKey.bind(table);
     if (this.#state.running?.identity.node === 3)
       table.groupOfKey = (keyspace, key) =>

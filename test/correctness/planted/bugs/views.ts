@@ -6,7 +6,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     name: "answers-without-a-lease",
     breaks: "A former primary goes on answering when its lease is over.",
     file: "ordered-replica.ts",
-    find: `return !this.#protocol.hasViews || this.host.clock.now() <= this.host.leaseUntil(this.group);`,
+    find: `return !this.protocol.hasViews || this.host.clock.now() <= this.host.leaseUntil(this.group);`,
     replace: `return true;`,
     scenarios: ["primaries", "primaries-far-away"],
   },

@@ -56,7 +56,7 @@ const METHODS: Readonly<Record<number, string>> = { ...methods.slice(0, 34), 46:
 const SEQUELS = { body: 0, none: 1, tunnel: 2 } as const;
 const NO_FIELDS: readonly string[] = [];
 
-export class Parser {
+export class MessageParser {
   readonly #native = new HTTPParser();
   readonly #kind: Kind;
   readonly #listener: MessageListener;

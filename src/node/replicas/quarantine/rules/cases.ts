@@ -11,7 +11,7 @@ import {
   type Fingerprint,
   EVIDENCE,
   type Incident,
-  type Accusation,
+  type IncidentReport,
   type Case,
   type Finding,
 } from "../../../../api/quarantine.ts";
@@ -33,12 +33,12 @@ const isSufficient = (incidents: readonly Incident[]): boolean =>
 export const openCases = (cases: readonly Case[], now: Millis): readonly Case[] =>
   cases.filter(({ state, until }) => state !== "released" && until > now);
 
-export function accuse(cases: readonly Case[], accusation: Accusation): readonly Case[] {
-  const now = Math.max(...accusation.incidents.map(({ at }) => at));
+export function addIncidents(cases: readonly Case[], report: IncidentReport): readonly Case[] {
+  const now = Math.max(...report.incidents.map(({ at }) => at));
   const current = cases.filter(({ until }) => until > now);
-  const known = current.find(({ fingerprint }) => fingerprint === accusation.fingerprint);
+  const known = current.find(({ fingerprint }) => fingerprint === report.fingerprint);
   const { incidents: before = [], dismissed = [], until = 0 } = known ?? {};
-  const incidents = [...before, ...accusation.incidents]
+  const incidents = [...before, ...report.incidents]
     .filter((incident) => !dismissed.some((old) => isSame(old, incident)))
     .sort((a, b) => weightOf(b) - weightOf(a))
     .filter((incident, at, all) => all.findIndex((other) => isSame(other, incident)) === at)
@@ -46,11 +46,11 @@ export function accuse(cases: readonly Case[], accusation: Accusation): readonly
   if (incidents.every((incident) => before.includes(incident))) return cases;
   const state = isSufficient(incidents) ? "quarantined" : "suspected";
   const updated: Case = {
-    ...accusation,
+    ...report,
     incidents,
     dismissed,
     state,
-    until: Math.max(until, accusation.until),
+    until: Math.max(until, report.until),
   };
   const next = [...current.filter((other) => other !== known), updated];
   if (next.length <= MAX_CASES) return next;
@@ -59,7 +59,7 @@ export function accuse(cases: readonly Case[], accusation: Accusation): readonly
 }
 
 /** A process has survived the request. That clears a suspect, and never lifts a quarantine. */
-export const acquit = (cases: readonly Case[], fingerprint: Fingerprint): readonly Case[] =>
+export const clearSuspicion = (cases: readonly Case[], fingerprint: Fingerprint): readonly Case[] =>
   dismiss(cases, (each) => each.fingerprint === fingerprint && each.state === "suspected");
 
 export const release = (cases: readonly Case[], fingerprint: Fingerprint): readonly Case[] =>
@@ -74,16 +74,16 @@ function dismiss(cases: readonly Case[], isMeant: (each: Case) => boolean): read
 }
 
 export function withFinding(cases: readonly Case[], finding: Finding): readonly Case[] {
-  if (finding.type === "quarantine-acquit") return acquit(cases, finding.fingerprint);
-  const { accusation } = finding;
-  if (finding.type === "quarantine-accuse") return accuse(cases, accusation);
-  return acquit(accuse(acquit(cases, accusation.fingerprint), accusation), accusation.fingerprint);
+  if (finding.type === "quarantine-acquit") return clearSuspicion(cases, finding.fingerprint);
+  const report = finding.accusation;
+  if (finding.type === "quarantine-accuse") return addIncidents(cases, report);
+  return clearSuspicion(addIncidents(clearSuspicion(cases, report.fingerprint), report), report.fingerprint);
 }
 
 const HARM_VERBS = { exception: "threw an exception at", stall: "stalled", death: "ended" } as const;
 
 /** Such as "stalled n1, ended n2". */
-export const describeHarm = ({ incidents }: Accusation): string =>
+export const describeHarm = ({ incidents }: IncidentReport): string =>
   [
     ...new Set(
       incidents.toSorted((a, b) => a.at - b.at).map(({ harm, victim }) => `${HARM_VERBS[harm]} ${victim}`),
@@ -91,5 +91,5 @@ export const describeHarm = ({ incidents }: Accusation): string =>
   ].join(", ");
 
 /** For the caller whose request is refused. */
-export const refusalOf = (accusation: Accusation): string =>
-  `It ${describeHarm(accusation)}, and is refused until ${new Date(accusation.until).toISOString()} (fingerprint ${accusation.fingerprint}).`;
+export const refusalOf = (report: IncidentReport): string =>
+  `It ${describeHarm(report)}, and is refused until ${new Date(report.until).toISOString()} (fingerprint ${report.fingerprint}).`;

@@ -116,15 +116,15 @@ export class ProxyDetector {
 
   /** The server `victim` has died, or answers not even probes. Ends all its requests. */
   lost(loss: Omit<Incident, "evidence">): void {
-    const accused = new Set<Fingerprint>();
+    const reported = new Set<Fingerprint>();
     for (const forwarded of this.#inFlight) {
       const { fingerprint, server } = forwarded;
       if (server !== loss.victim) continue;
       const wasTried = this.#trials.get(forwarded) === true;
       this.abandoned(forwarded);
       if (this.#answered.has(fingerprint)) continue;
-      if (!wasTried && (accused.has(fingerprint) || accused.size >= MAX_SUSPECTS)) continue;
-      accused.add(fingerprint);
+      if (!wasTried && (reported.has(fingerprint) || reported.size >= MAX_SUSPECTS)) continue;
+      reported.add(fingerprint);
       const accusation = {
         fingerprint,
         service: this.#service,

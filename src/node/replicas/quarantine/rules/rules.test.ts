@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
-import { type Accusation, type Case, type Incident, FINGERPRINT } from "../../../../api/quarantine.ts";
+import { type IncidentReport, type Case, type Incident, FINGERPRINT } from "../../../../api/quarantine.ts";
 import { binaryBytes } from "../../../../core/bytes.ts";
-import { accuse, acquit, MAX_CASES, openCases, release, withFinding } from "./cases.ts";
+import { addIncidents, clearSuspicion, MAX_CASES, openCases, release, withFinding } from "./cases.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 import { type ForwardedRequest, ProxyDetector } from "./proxy-detector.ts";
 
 const print = (...parts: string[]): string => fingerprintOf(0, parts.map(binaryBytes));
 const NONE: readonly Case[] = [];
 
-const against = (victim: string, evidence: Incident["evidence"], request = "x", at = 0): Accusation => ({
+const against = (victim: string, evidence: Incident["evidence"], request = "x", at = 0): IncidentReport => ({
   fingerprint: print(request),
   service: null,
   request,
@@ -42,23 +42,23 @@ describe("cases", () => {
     [[against("a", "bystander"), against("a", "noted")], "suspected"],
     [["a", "b", "c", "d"].map((victim) => against(victim, "bystander")), "suspected"],
     [[against("a", "noted"), against("b", "noted", "x", 1001)], "suspected"],
-  ])("get their state from their evidence: %#", (accusations, state) => {
-    const cases = accusations.reduce(accuse, NONE);
+  ])("get their state from their evidence: %#", (reports, state) => {
+    const cases = reports.reduce(addIncidents, NONE);
     expect(cases).toMatchObject([{ state }]);
-    expect(accuse(cases, accusations.at(-1)!)).toBe(cases);
+    expect(addIncidents(cases, reports.at(-1)!)).toBe(cases);
   });
 
   test("survival clears a suspect only, and a late report does not undo a release", () => {
-    const cleared = acquit(accuse(NONE, against("a", "noted")), print("x"));
-    expect(accuse(cleared, against("b", "noted"))).toMatchObject([{ state: "suspected" }]);
-    const quarantined = accuse(NONE, against("a", "proof"));
-    expect(acquit(quarantined, print("x"))).toBe(quarantined);
-    expect(openCases(accuse(release(quarantined, print("x")), against("a", "proof")), 0)).toEqual([]);
+    const cleared = clearSuspicion(addIncidents(NONE, against("a", "noted")), print("x"));
+    expect(addIncidents(cleared, against("b", "noted"))).toMatchObject([{ state: "suspected" }]);
+    const quarantined = addIncidents(NONE, against("a", "proof"));
+    expect(clearSuspicion(quarantined, print("x"))).toBe(quarantined);
+    expect(openCases(addIncidents(release(quarantined, print("x")), against("a", "proof")), 0)).toEqual([]);
   });
 
   test("suspects do not crowd out a quarantined request", () => {
     const suspects = Array.from({ length: 2 * MAX_CASES }, (_, i) => against("a", "bystander", `r${i}`));
-    const cases = [against("a", "proof"), ...suspects].reduce(accuse, NONE);
+    const cases = [against("a", "proof"), ...suspects].reduce(addIncidents, NONE);
     expect(cases).toHaveLength(MAX_CASES);
     expect(cases[0]).toMatchObject({ request: "x", state: "quarantined" });
   });

@@ -8,7 +8,7 @@ import type { Run } from "../log-shipping/history.ts";
 import type { ShippingRecovered } from "../log-shipping/recovery.ts";
 import { Inflight } from "../ordered/inflight.ts";
 import { StepEffects } from "../ordered/outbox.ts";
-import { Replica } from "../primary/replica.ts";
+import { PrimaryBackupReplica } from "../primary/replica.ts";
 import type { ActiveVocabulary } from "./messages.ts";
 import type { Multicast } from "./multicast.ts";
 import { OpenRequests } from "./open-requests.ts";
@@ -56,7 +56,7 @@ export const isUniform = (entry: LogEntry): boolean => entry.kind !== "command" 
  * An active replica. Only the view's first member has a `primaryState`: it begins terms and catches up lagging
  * members.
  */
-export class Member extends Replica<StepEffects<ActiveVocabulary>> {
+export class ActiveReplica extends PrimaryBackupReplica<StepEffects<ActiveVocabulary>> {
   declare readonly options: ActiveOptions;
   /** An earlier process may have taken part in the multicasts of terms up to this one. */
   readonly forgottenTerm: number;

@@ -22,13 +22,13 @@ const TRANSACTIONS_MS = 2000;
 const POLL_MS = 5;
 
 /** A mark, and the cursor after which its journal has all changes. */
-export interface Supplied extends IndexedMark {
+export interface SourceMark extends IndexedMark {
   readonly stored: ShardCursor;
   /** Null in a shard whose replicas merge. */
   readonly state: ShardState | null;
 }
 
-type Ordered = Supplied & { readonly state: ShardState };
+type Ordered = SourceMark & { readonly state: ShardState };
 
 /** No running replica has the changes of a shard. */
 export class ChangesLost extends BackupError {
@@ -37,7 +37,7 @@ export class ChangesLost extends BackupError {
   }
 }
 
-export class Suppliers {
+export class SourceReplicas {
   readonly #node: KvorumNode;
   readonly #cutter: Cutter;
   readonly #stored: ReadonlyMap<number, ShardCursor>;
@@ -55,7 +55,7 @@ export class Suppliers {
   }
 
   /** Marks a journal of each shard. `lagMs`: since the keyspace's last moment. */
-  async warmUp({ replication, shardList }: KeyspaceInfo, lagMs: number): Promise<Supplied[]> {
+  async warmUp({ replication, shardList }: KeyspaceInfo, lagMs: number): Promise<SourceMark[]> {
     const { ordered } = promisesOf(replication);
     const found = await inParallel(shardList, Infinity, async (shard) => {
       const number = ordered ? await this.#cutter.commandNumberOf(shard) : null;
@@ -75,7 +75,7 @@ export class Suppliers {
   }
 
   /** Blames the keyspace for a failure. */
-  markAgain({ shard, stored, at }: Supplied, commandNumber: number): Promise<Ordered> {
+  markAgain({ shard, stored, at }: SourceMark, commandNumber: number): Promise<Ordered> {
     return this.#markOrdered(shard, stored, commandNumber, at).catch((error: unknown) => {
       if (!(error instanceof Interruption || error instanceof ChangesLost)) throw error;
       throw new NoConsistentCut(error.message, [shard]);
@@ -87,7 +87,7 @@ export class Suppliers {
    * new floor may still hold entries that the others have lost, and whose indexes they will use again. So its mark
    * stays in the earlier history.
    */
-  reachedBy({ stored, at, index, state }: Supplied): ShardCursor {
+  reachedBy({ stored, at, index, state }: SourceMark): ShardCursor {
     const { floor, hasViews } = this.#historyOf(stored);
     const isEarlier = state !== null && state.floor < floor && hasViews;
     return { ...stored, at, index, floor: isEarlier ? stored.floor : floor };
@@ -99,7 +99,7 @@ export class Suppliers {
   }
 
   /** `commandNumber`: null if the replicas merge. They have different records, so none can stand in for another. */
-  async #mark(shard: ShardInfo, stored: ShardCursor, commandNumber: number | null): Promise<Supplied> {
+  async #mark(shard: ShardInfo, stored: ShardCursor, commandNumber: number | null): Promise<SourceMark> {
     const at = nodeId(stored.at);
     if (commandNumber !== null) return this.#markOrdered(shard, stored, commandNumber, at);
     const mark = this.#isUp(at) ? await this.#cutter.markAfter(shard, at, stored, false) : null;
@@ -142,7 +142,7 @@ export class Suppliers {
   }
 
   /** Waits out the transactions that are prepared at the mark, so that one in doubt costs no pause of writes. */
-  async #afterTransactions(first: Supplied): Promise<Supplied> {
+  async #afterTransactions(first: SourceMark): Promise<SourceMark> {
     const ids = [...(first.state?.transactions.prepared.keys() ?? [])];
     const end = performance.now() + TRANSACTIONS_MS;
     let mark = first;

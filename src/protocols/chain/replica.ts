@@ -25,7 +25,7 @@ interface Early {
   readonly behind: Extract<ChainMessage, { readonly type: "append" | "held" }>[];
 }
 
-export class Link extends ShippingReplica<StepEffects<ChainVocabulary>> {
+export class ChainReplica extends ShippingReplica<StepEffects<ChainVocabulary>> {
   headState: HeadState | null = null;
   /** All members before us have the log durably up to here. */
   heldBefore: LogIndex = 0;

@@ -1,6 +1,6 @@
 /**
  * Nodes tell each other directly which keys a restore has closed. A node that was cut off could otherwise get
- * restored keys through its shards before it gets their closing through the catalog.
+ * restored keys through its shards before its catalog says that they are closed.
  */
 import type { NodeId } from "../../core/ids.ts";
 import { RoutingTable } from "../catalog/routing-table.ts";
@@ -18,7 +18,7 @@ interface Notice {
 
 const NONE: Notice = { version: 0, restoring: [] };
 
-export class Closings {
+export class ClosedKeyNotices {
   readonly #state: NodeState;
   readonly #inquiries: Inquiries;
   #newest = NONE;
