@@ -61,6 +61,8 @@ export class CommitQueue {
   #writing = 0;
   #isCommitting = false;
   #isHeld = false;
+  /** The last entry when the next call began to wait. Generators may add incomplete ones without end. */
+  #awaited: Entry | undefined;
   /** How many of the next calls commit alone, to find the one for which a shared commit was refused. */
   #alone = 0;
 
@@ -75,12 +77,10 @@ export class CommitQueue {
 
   /** A call waits for the writes of those before, which it may read, and which the cluster may refuse. */
   get admitsCall(): boolean {
-    const entries = this.#entries;
     if (this.#isHeld || this.#writing > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
-    for (let at = entries.length - 1; at >= 0; at--) {
-      if (!entries[at]!.isComplete) return false;
-      if (entries[at - 1]?.joinsNext !== true) break;
-    }
+    this.#awaited ??= this.#entries.at(-1);
+    if (this.#awaited?.isComplete === false) return false;
+    this.#awaited = undefined;
     return true;
   }
 
@@ -199,6 +199,7 @@ export class CommitQueue {
     const entries = this.#entries.splice(0, error === null ? count : Infinity);
     this.#bytes = error === null ? this.#bytes - bytes : 0;
     if (this.#writing > 0) this.#writing -= entries.filter(hasWrites).length;
+    if (error !== null) this.#awaited = undefined;
     this.#isCommitting = false;
     const hasNextFailed = this.#nextFailure !== null;
     if (!hasNextFailed) this.#commit();

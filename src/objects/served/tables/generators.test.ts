@@ -86,6 +86,55 @@ describe("a generator", () => {
   );
 
   test(
+    "stores a late change of what cannot be frozen: bytes, and its own objects",
+    play(async ({ db, write, read }) => {
+      await write((posts) => (posts.set("bytes", { image: Uint8Array.of(0) }), posts.set("mixed", {})));
+      await first(db, async (posts, self) => {
+        const [own, tags]: [Post, string[]] = [{}, []];
+        const { image } = (await posts.get("bytes"))!;
+        (await posts.get("mixed"))!.tags = tags;
+        posts.set("own", own);
+        fill(1_100, () => ({}))(posts, self);
+        await sleep(100);
+        image![0] = tags.push((own.text = "late"));
+      });
+      expect((await read((posts) => posts.last(3))).map(({ value }) => value)).toEqual([
+        { image: Uint8Array.of(1) },
+        { tags: ["late"] },
+        { text: "late" },
+      ]);
+    }),
+  );
+
+  test(
+    "fails if it changes such a row after it has had to let it go, unless it stores it again",
+    play(async ({ db }) => {
+      const rows = Array.from({ length: 140 }, (): Post => ({ text: "x".repeat(250_000) }));
+      const changing = first(db, async (posts) => {
+        for (const [at, row] of rows.entries()) await sleep((posts.set(`row ${at}`, row), 20));
+        rows[0]!.text = rows[1]!.text = "late";
+        posts.set("row 0", rows[0]!);
+      });
+      await expect(changing).rejects.toThrow('A change of the row "row 1" of posts was not stored');
+    }, table),
+  );
+
+  test(
+    "that sets new keys without yielding lets calls run",
+    play(async ({ db, write, read }) => {
+      let count = 0;
+      const setting = first(db, async (posts) => {
+        for (; count < 400; await sleep(1)) posts.set(`key ${count++ % 300}`, {});
+      });
+      await sleep(100);
+      await write(fill(1));
+      expect(count).toBeLessThan(300);
+      await setting;
+      expect(await read((posts) => posts.count())).toBe(301);
+    }),
+  );
+
+  test(
     "that only reads waits for a new index, and keeps a bounded amount of later changes",
     play(
       async ({ db, write, deploy }) => {

@@ -6,6 +6,8 @@ import { type Contents, contentsOf, hasChanged } from "./contents.ts";
 /** What a generator keeps of each table, besides the rows of its largest read. Each of its commits compares them. */
 const KEPT_ROWS = 1_000;
 const KEPT_LENGTH = 16 * 1024 * 1024;
+/** It keeps so many more that cannot be frozen, and as long. These are cold: most of its commits do not compare them. */
+const COLD_ROWS = 10_000;
 
 export interface HeldRow {
   readonly name: string;
@@ -20,43 +22,69 @@ export interface HeldRow {
   readonly copies: ReadonlyMap<unknown, unknown> | undefined;
 }
 
+/** By key, the last used one last. */
+class Tier {
+  readonly rows = new Map<string, HeldRow>();
+  #length = 0;
+
+  add(row: HeldRow): void {
+    this.rows.set(row.key, row);
+    this.#length += row.text.length;
+  }
+
+  delete(row: HeldRow): void {
+    if (this.rows.delete(row.key)) this.#length -= row.text.length;
+  }
+
+  /** The oldest rows, for as long as there are too many. */
+  *beyond(count: number): Generator<HeldRow> {
+    for (const row of this.rows.values()) {
+      if (this.rows.size <= count && this.#length <= KEPT_LENGTH) return;
+      yield row;
+    }
+  }
+}
+
 export class HeldRows {
   largestRead = 0;
-  /** By table and key, the last used one last. */
-  readonly #tables = new Map<string, { readonly rows: Map<string, HeldRow>; length: number }>();
+  readonly #tables = new Map<string, { readonly hot: Tier; readonly cold: Tier }>();
   /** The row in which each object was first met. */
   readonly #homes = new Map<object, HeldRow>();
   /** The objects that the program fills anew for each row that it stores. */
   #reused: WeakSet<object> | null = null;
 
   get(name: string, key: string): HeldRow | undefined {
-    const row = this.#tables.get(name)?.rows.get(key);
+    const row = this.#find(name, key);
     return row?.decoded === null && this.#reused?.has(row.value) ? undefined : row;
   }
 
+  #find(name: string, key: string): HeldRow | undefined {
+    const table = this.#tables.get(name);
+    return table?.hot.rows.get(key) ?? table?.cold.rows.get(key);
+  }
+
   keys(name: string): string[] {
-    return [...(this.#tables.get(name)?.rows.keys() ?? [])];
+    const table = this.#tables.get(name);
+    return table === undefined ? [] : [...table.cold.rows.keys(), ...table.hot.rows.keys()];
   }
 
   hold(row: HeldRow): HeldRow {
     const { name, key } = row;
-    if (!this.#tables.has(name)) this.#tables.set(name, { rows: new Map(), length: 0 });
+    if (!this.#tables.has(name)) this.#tables.set(name, { hot: new Tier(), cold: new Tier() });
     this.drop(name, key);
     for (const { object } of row.contents)
       if (this.#homeOf(object) === undefined) this.#homes.set(object, row);
-    const table = this.#tables.get(name)!;
-    table.rows.set(key, row);
-    table.length += row.text.length;
+    this.#tables.get(name)!.hot.add(row);
     return row;
   }
 
   drop(name: string, key: string): void {
     const table = this.#tables.get(name);
-    const row = table?.rows.get(key);
+    const row = this.#find(name, key);
     if (table === undefined || row === undefined) return;
     for (const { object } of row.contents) if (this.#homes.get(object) === row) this.#homes.delete(object);
-    table.length -= row.text.length;
-    table.rows.delete(key);
+    table.hot.delete(row);
+    table.cold.delete(row);
   }
 
   /** Holds a value that the program has stored. `copy` is given for `add`, which shares nothing with other places. */
@@ -93,26 +121,47 @@ export class HeldRows {
     return row && this.get(row.name, row.key);
   }
 
-  /** The rows that differ from what was last stored, of one table or of all. */
+  /** The hot rows that differ from what was last stored, of one table or of all. */
   changed(only?: string): HeldRow[] {
     const changed: HeldRow[] = [];
-    for (const [name, { rows }] of this.#tables)
+    for (const [name, { hot }] of this.#tables)
       if ((only ?? name) === name)
-        for (const row of rows.values())
-          if (hasChanged(row.contents) && this.get(name, row.key) === row) changed.push(row);
+        for (const row of hot.rows.values())
+          if (this.#hasChanged(row)) changed.push(row);
     return changed;
   }
 
-  /** Drops the unchanged rows beyond what a generator keeps, and returns them. */
-  trim(): HeldRow[] {
+  #hasChanged(row: HeldRow): boolean {
+    return hasChanged(row.contents) && this.get(row.name, row.key) === row;
+  }
+
+  /** Makes the cold rows hot that have changed. */
+  compareCold(): void {
+    for (const { cold } of this.#tables.values())
+      for (const row of cold.rows.values()) if (this.#hasChanged(row)) this.hold(row);
+  }
+
+  /** Drops the unchanged rows beyond what a generator keeps, and returns those whose objects stood for them. */
+  trim(canFreeze: (row: HeldRow) => boolean): HeldRow[] {
     const dropped: HeldRow[] = [];
-    for (const [name, table] of this.#tables)
-      for (const row of table.rows.values()) {
-        if (table.rows.size <= KEPT_ROWS + this.largestRead && table.length <= KEPT_LENGTH) break;
-        if (this.get(name, row.key) === row && hasChanged(row.contents)) continue;
-        this.drop(name, row.key);
-        dropped.push(row);
+    const drop = (row: HeldRow): void => {
+      if (this.get(row.name, row.key) === row) dropped.push(row);
+      this.drop(row.name, row.key);
+    };
+    for (const { hot, cold } of this.#tables.values()) {
+      for (const row of hot.beyond(KEPT_ROWS + this.largestRead)) {
+        if (this.#hasChanged(row)) continue;
+        if (canFreeze(row)) drop(row);
+        else {
+          hot.delete(row);
+          cold.add(row);
+        }
       }
+      for (const row of cold.beyond(COLD_ROWS)) {
+        if (this.#hasChanged(row)) this.hold(row);
+        else drop(row);
+      }
+    }
     return dropped;
   }
 }

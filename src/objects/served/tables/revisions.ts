@@ -21,6 +21,8 @@ const MAX_FIELDS_PER_READ = 100;
 /** Only the rows that a call replaces are asked for in such numbers. They are in memory until it has committed. */
 const MAX_REPLACED_BYTES = 32 * 1024 * 1024;
 export const MAX_FIELDS_PER_PAGE = 1_000;
+/** So many revisions read the rows that they replace at once, so that they keep up with a generator that never yields. */
+const MAX_READING_REVISIONS = 256;
 const BYTES_PER_STEP = 1024;
 const BYTES_PER_CHANGE = 128;
 
@@ -144,12 +146,13 @@ export class Revisions {
   }
 
   async texts(at: Revision, fields: readonly string[], confirms = true): Promise<Text[]> {
-    await at.ready;
+    await (confirms ? at : this.#uncommitted.at(-MAX_READING_REVISIONS)?.revision)?.ready;
     const texts: Text[] = [];
     let bytes = 0;
     for (let from = 0; from < fields.length; from += MAX_FIELDS_PER_READ) {
       const some = fields.slice(from, from + MAX_FIELDS_PER_READ);
       const [values, pending, later] = await this.#read(at, hashCalls.getMany(some), confirms);
+      await at.ready;
       for (const [position, field] of some.entries()) {
         const [undone, written] = [
           later.find((each) => each.has(field)),
@@ -165,6 +168,7 @@ export class Revisions {
         );
       }
     }
+    await at.ready;
     return texts;
   }
 

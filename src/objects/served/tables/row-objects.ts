@@ -11,11 +11,13 @@ import type { Backend } from "../storage/backend.ts";
 import { decodeRow, encodeRow, type Text } from "./catalog.ts";
 import { contentsOf, freeze, hasChanged, isFrozen, restore } from "./contents.ts";
 import { type HeldRow, HeldRows } from "./held-rows.ts";
+import { DroppedObjects } from "./late-changes.ts";
 import { rowClasses } from "./row-classes.ts";
 import type { Written } from "./written.ts";
 
 /** Bounds the memory of a scan that never pauses. */
 const MAX_RECENT_READS = 10_000;
+const LIMIT = "A generator can change the last 1,000 rows that it has used of a table. Read the row again.";
 
 interface Tables {
   readonly backend: Backend;
@@ -35,7 +37,7 @@ export class RowObjects {
   /** For a generator: by table, the keys that it has read since it last paused, and whether another run has replaced them. */
   #recent: Map<string, Map<string, boolean>> | null = null;
   #isRunning = (): boolean => false;
-  #hasFrozen = false;
+  #dropped: DroppedObjects | null = null;
 
   constructor(tables: Tables) {
     this.#tables = tables;
@@ -117,6 +119,7 @@ export class RowObjects {
 
   store(name: string, key: string, value: unknown, text: Text, isAdded: boolean): void {
     if (text === null) return this.#held.drop(name, key);
+    this.#dropped?.forget(contentsOf(value));
     this.#held.store(name, key, value, text, isAdded ? (object) => this.#copy(object) : undefined);
   }
 
@@ -141,6 +144,7 @@ export class RowObjects {
         encodeRow(this.#tables.backend, name, value, copies),
       );
       if (text !== row.text) write(name, key, text);
+      for (const other of this.#tables.generators) other.#dropped?.forget(row.contents);
       hasAny ||= text !== row.text;
       this.#held.hold({
         ...row,
@@ -237,21 +241,43 @@ export class RowObjects {
   /** Freezes the rows that a generator lets go, so that a change throws instead of being lost. */
   #trim(): void {
     if (this.#recent === null) return;
-    for (const { name, key, value, decoded } of this.#held.trim()) {
-      if (decoded === null || this.#ofOthers(name, key)?.value === value) continue;
-      freeze(decoded);
-      this.#hasFrozen = true;
+    for (const row of this.#held.trim((each) => this.#canFreeze(each))) {
+      if (row.decoded !== null && !this.#isShared(row)) freeze(row.decoded);
+      (this.#dropped ??= new DroppedObjects()).add(row);
     }
+  }
+
+  #isShared({ name, key, value }: HeldRow): boolean {
+    return this.#ofOthers(name, key)?.value === value;
+  }
+
+  /** The program's own objects may have other uses. */
+  #canFreeze(row: HeldRow): boolean {
+    if (row.decoded === null || this.#isShared(row)) return false;
+    const decoded = new Set(row.decoded.map(({ object }) => object));
+    return row.contents.every(({ object, kind }) => kind !== "bytes" && decoded.has(object));
+  }
+
+  /** Has the next commit store the changes of all rows that it holds. */
+  compareAll(): void {
+    this.#held.compareCold();
+  }
+
+  /** As a step ends. Throws if it finds a change of a row that was let go. */
+  checkDropped(isLast: boolean): void {
+    const row = this.#dropped?.findChanged(isLast);
+    if (row === undefined) return;
+    const problem = `A change of the row ${JSON.stringify(row.key)} of ${row.name} was not stored.`;
+    throw refusal(new KvorumError("too-large", `${problem} ${LIMIT}`));
   }
 
   /** Adds the likely cause to the error of a write to a frozen object. */
   explain(thrown: unknown): void {
     if (
-      this.#hasFrozen &&
+      this.#dropped !== null &&
       thrown instanceof TypeError &&
       /read.?only|not extensible|delete/.test(thrown.message)
     )
-      thrown.message +=
-        ". A generator can change the last 1,000 rows that it has used of a table. Read the row again.";
+      thrown.message += `. ${LIMIT}`;
   }
 }

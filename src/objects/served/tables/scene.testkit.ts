@@ -15,6 +15,7 @@ export interface Post {
   author?: string | null;
   text?: string;
   tags?: string[] | null;
+  image?: Uint8Array;
   score?: number | Date;
 }
 
