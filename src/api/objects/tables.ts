@@ -25,13 +25,23 @@ export interface StoredTable {
   indexes: StoredIndex[];
   /** The rows from this key on have yet to be indexed or migrated. */
   cursor?: string | undefined;
-  /** The pass has done so many `rows` before this `cursor`. One that repeats failed rows stops before the key `end`. */
-  pass?: { readonly cursor: string; readonly rows: number; readonly end?: string | undefined } | undefined;
+  pass?: Pass | undefined;
   /** No row has an earlier version. Release 0.5.0 does not tell. */
   oldest?: number | undefined;
   /** Rows before this version have yet to pass the table's `migrate`. */
   migratesTo?: number | undefined;
   failed?: FailedRows | undefined;
+}
+
+/** It has done so many `rows` before this `cursor`. One that repeats failed rows stops before the key `end`. */
+interface Pass {
+  readonly cursor: string;
+  readonly rows: number;
+  readonly end?: string | undefined;
+  /** A migration begins with a dry run, which goes on at this key. Null once that has ended. */
+  readonly dryRun?: string | null;
+  /** The ids of the indexes in which `migrate` has moved no row so far. */
+  readonly unchanged?: readonly number[];
 }
 
 /** The rows that the last pass could not migrate, which lie among others from the key `first` to `last`. */
@@ -45,11 +55,21 @@ interface FailedRows {
   readonly server: string;
 }
 
-/** Whether an index lists each row by its present values. Only the end of a migration shows which those are. */
-export const isUsable = (table: StoredTable | undefined, field: string): boolean =>
-  table === undefined ||
-  ((table.cursor === undefined || (table.migratesTo === undefined && table.cursor !== "")) &&
-    table.indexes.some((index) => index.field === field && index.isBuilt));
+/** The indexes that will answer after the dry run of a migration, unless that finds a row which moves in them. */
+export const indexesInDryRun = ({ migratesTo, pass, indexes }: StoredTable): StoredIndex[] =>
+  migratesTo === undefined || pass === undefined || pass.dryRun === null
+    ? []
+    : indexes.filter(({ id, isBuilt }) => pass.unchanged?.includes(id) ?? isBuilt);
+
+/** Whether an index lists each row by its present values. */
+export function isUsable(table: StoredTable | undefined, field: string): boolean {
+  if (table === undefined) return true;
+  const { cursor, migratesTo, pass, indexes } = table;
+  const index = indexes.find((each) => each.field === field);
+  if (index?.isBuilt !== true) return false;
+  if (cursor === undefined || (migratesTo === undefined && cursor !== "")) return true;
+  return pass?.dryRun === null && pass.unchanged!.includes(index.id);
+}
 
 /** The version up to which the rows are known to need no `migrate`. */
 export const migratedVersion = ({ version, oldest, migratesTo, cursor, pass }: StoredTable): number =>

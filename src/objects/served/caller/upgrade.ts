@@ -94,7 +94,7 @@ async function passedTables(
     const tables = found.tables.filter(isKeptUp);
     const unfinished = tables.find(({ cursor }) => cursor !== undefined);
     if (unfinished === undefined) return tables;
-    const position = tableField(unfinished.id, unfinished.cursor!);
+    const position = tableField(unfinished.id, unfinished.pass?.dryRun ?? unfinished.cursor!);
     [last, stalls] = [position, position === last ? stalls + 1 : 1];
     if (stalls * POLL_MS >= MAX_STALL_MS) {
       const problem = `No row of ${unfinished.name} was rewritten within ${MAX_STALL_MS} ms.`;

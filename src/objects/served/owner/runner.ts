@@ -13,6 +13,7 @@ import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WritingSource } from "../streams/sources.ts";
 import { mustWait } from "../tables/index-waits.ts";
+import { waitOfCall } from "../tables/unbuilt-index.ts";
 import { Run } from "./run.ts";
 import { type CallTask, methodOf, type Task } from "./tasks.ts";
 
@@ -60,7 +61,7 @@ export class TaskRunner {
     if ("ok" in plan) return void this.finish(task, run, loaded, plan);
     const startedAt = host.caller.driver.clock.now();
     const running = (this.running = { task, run, loaded, isVoid: false });
-    if (tables !== null && mustWait(task)) this.#putOffForIndexes(run);
+    if (tables !== null) this.#putOffForIndexes(task, run);
     // Not a promise: neither a read nor a generator may find the state ahead of the commit queue.
     const onEnded = (outcome: Applied): void => {
       run.hasEnded = true;
@@ -92,10 +93,11 @@ export class TaskRunner {
   }
 
   /** The run is aborted, so that it cannot take a missing index for an error, and its task begins again later. */
-  #putOffForIndexes(run: Run): void {
+  #putOffForIndexes(task: Task, run: Run): void {
     const { host, tables } = this.#object;
-    run.tableDraft!.onIndexWait = (error) => {
+    run.tableDraft!.onIndexWait = (error, waited) => {
       if (this.running?.run !== run) throw error;
+      if (!mustWait(task, error)) return waitOfCall(error, waited);
       if (host.caller.driver.clock.now() < tables!.waits.graceEndsAt) return;
       tables!.waits.reasons.set(run.cause, error);
       this.requeue();

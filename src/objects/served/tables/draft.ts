@@ -1,6 +1,6 @@
 /** The tables as one run sees them: its writes, which commit with its call, and the limits of a run. */
-import type { StoredTables } from "../../../api/objects/tables.ts";
-import type { TableDeclaration } from "../../classes/table.ts";
+import type { StoredTable, StoredTables } from "../../../api/objects/tables.ts";
+import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
 import type { Backend } from "../storage/backend.ts";
 import {
   allEntriesOf,
@@ -38,7 +38,10 @@ export interface Tables {
   /** Counts the revisions that calls have made, as opposed to upkeep. */
   readonly changes: number;
   readonly released: ReleasedRows | null;
-  readonly upkeep: { readonly isDue: boolean };
+  readonly upkeep: {
+    readonly isDue: boolean;
+    migrate(at: Revision, table: StoredTable, rows: readonly TableEntry<string>[]): Map<string, string>;
+  };
   readonly waits: { readonly reasons: ReadonlyMap<string, UnbuiltIndexError> };
 }
 

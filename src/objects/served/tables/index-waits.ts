@@ -6,10 +6,16 @@ import type { ObjectHost, Task } from "../owner/tasks.ts";
 import type { Timer } from "../timers/table.ts";
 import { MAX_INDEX_WAIT_MS, type UnbuiltIndexError } from "./unbuilt-index.ts";
 
-/** Whether nobody could be told to try the task again. */
-export function mustWait(task: Task): boolean {
-  if (task.kind === "call") return task.request.kind === "message" || isLeave(task.origin, task.sequence);
+/** Whether the task is put off: if nobody could be told to try it again, or if the index may be right. */
+export function mustWait(task: Task, { isInDryRun }: UnbuiltIndexError): boolean {
+  if (task.kind === "call") return isInDryRun || task.request.kind === "message" || isLeave(task.origin, task.sequence);
   return task.kind === "timer" || (task.kind === "socket" && task.hook !== "onConnect");
+}
+
+/** The tasks of one sender keep their order. Messages have their own. */
+function senderOf(task: Task): string | null {
+  if (task.kind === "socket") return task.socket;
+  return task.kind === "call" && task.request.kind !== "message" ? task.origin : null;
 }
 
 export interface WaitingObject {
@@ -26,7 +32,7 @@ export class IndexWaits {
   readonly reasons = new Map<string, UnbuiltIndexError>();
   readonly #object: WaitingObject;
   readonly #held: Task[] = [];
-  readonly #sockets = new Set<string>();
+  readonly #senders = new Set<string>();
   #unpin: (() => void) | null = null;
 
   constructor(object: WaitingObject) {
@@ -34,13 +40,13 @@ export class IndexWaits {
     this.graceEndsAt = object.host.caller.driver.clock.now() + MAX_INDEX_WAIT_MS;
   }
 
-  /** Takes a task whose run was given up, or that follows such an event of its socket. */
+  /** Takes a task whose run was given up, or that follows such a task of its sender. */
   holds(task: Task): boolean {
-    if (!this.reasons.has(task.id) && !(task.kind === "socket" && this.#sockets.has(task.socket)))
-      return false;
+    const sender = senderOf(task);
+    if (!this.reasons.has(task.id) && !(sender !== null && this.#senders.has(sender))) return false;
     const { host, name, scheduler, crashes } = this.#object;
     crashes.clear(task, false);
-    if (task.kind === "socket") this.#sockets.add(task.socket);
+    if (sender !== null) this.#senders.add(sender);
     if (task.kind === "timer") scheduler.onPaused(task.timer);
     this.#held.push(task);
     this.#unpin ??= host.pin(name);
@@ -56,7 +62,7 @@ export class IndexWaits {
 
   /** Hands back the tasks that it holds, in order. */
   release(): Task[] {
-    this.#sockets.clear();
+    this.#senders.clear();
     this.#unpin?.();
     this.#unpin = null;
     return this.#held.splice(0);

@@ -30,6 +30,7 @@ import {
 } from "./order.ts";
 import { TableReads } from "./reads.ts";
 import { MAX_FIELDS_PER_PAGE, type Page, type Revision, stepsSince } from "./revisions.ts";
+import { checkListed, needsMigration } from "./row-migration.ts";
 import { SupersededError } from "./stored-fields.ts";
 import { Written } from "./written.ts";
 
@@ -117,7 +118,7 @@ export class OpenTable implements Table<unknown> {
   get(key: string): Promise<unknown> {
     return this.#read(
       null,
-      (source) => this.#fetch(source, [checkedKey(key)]),
+      (source) => this.#fetch(source, [checkedKey(key)]).then((rows) => this.#migrated(source, rows, null)),
       ([found], source) => this.#values(source, [{ key, value: found?.value ?? null }])[0]!.value,
     );
   }
@@ -400,7 +401,26 @@ export class OpenTable implements Table<unknown> {
     const read = found < limit ? span : isReverse ? { ...span, from: end.from } : { ...span, to: end.to };
     if (limit > 0) source.reads?.spans.push(read);
     if (isReverse) paging?.positions.reverse();
-    return isReverse ? entries.reverse() : entries;
+    return this.#migrated(source, isReverse ? entries.reverse() : entries, field);
+  }
+
+  /** Brings rows that the pass has not reached to the present version. `field`: the index that has listed them. */
+  async #migrated(
+    { revision, stored }: Source,
+    rows: TableEntry<string>[],
+    field: string | null,
+  ): Promise<TableEntry<string>[]> {
+    const { backend, declared, upkeep, revisions } = this.#draft.tables;
+    const declaration = declared.get(this.#name)!;
+    const old = rows.filter(({ value }) => stored && needsMigration(stored, declaration, value));
+    if (old.length === 0) return rows;
+    const texts = upkeep.migrate(revision, stored!, old);
+    // The commit of any other run follows that of the rows.
+    if (texts.size > 0 && this.#draft.run.isReadOnly) await revisions.committed();
+    if (field !== null)
+      for (const { key, value } of old)
+        checkListed(stored!, field, { key, value }, decodeRow(backend, declaration, texts.get(key) ?? value));
+    return rows.map(({ key, value }) => ({ key, value: texts.get(key) ?? value }));
   }
 
   /** The rows of these keys that exist. `known` has their stored texts, if a range has brought them. */

@@ -14,7 +14,7 @@ import type { LoadedState } from "../storage/loaded-state.ts";
 import { allEntriesOf, bytesOfRow, copyOf, type Text, tooLarge } from "./catalog.ts";
 import { Counts } from "./counts.ts";
 import { compare, contains, successor } from "./order.ts";
-import { readConfirmed, type TableOwner } from "./stored-fields.ts";
+import { readConfirmed, SupersededError, type TableOwner } from "./stored-fields.ts";
 
 /** Of one request. With rows of the largest size, its answer still fits into a reply. */
 const MAX_FIELDS_PER_READ = 100;
@@ -135,6 +135,12 @@ export class Revisions {
 
   get isLoaded(): boolean {
     return this.#owner.loaded === this.#loaded;
+  }
+
+  /** Resolves when the latest revision is committed. */
+  async committed(): Promise<void> {
+    if (!(await this.#owner.committed()) || !this.isLoaded)
+      throw new SupersededError("its object has to be loaded again");
   }
 
   onCommitted(): void {

@@ -199,6 +199,55 @@ test(
 );
 
 test(
+  "calls outwait a dry run in their order, and then use the indexes that the migration leaves alone",
+  play({ by }, async ({ call, deploy, stored }) => {
+    const { page } = Revisions.prototype;
+    holdPasses();
+    vi.mocked(Revisions.prototype.page).mockImplementationOnce(function (this: Revisions, at, span) {
+      return sleep(8_000).then(() => page.call(this, at, span, 2 * ROWS));
+    });
+    const { db } = await deploy(2, { by, migrate: (old: Order) => ({ ...old, words: [1] }) });
+    const patient = db.shops.get("shop").call;
+    const calls = Promise.all([patient.search("call"), patient.note("after")]);
+    await sleep(3_000);
+    await call.note("other caller");
+    await calls;
+    expect(await call.status()).toEqual({ log: ["other caller", "call 1", "after"], steps: 1 });
+    expect((await stored()).cursor).toBeDefined();
+  }),
+);
+
+test(
+  "a migrate that comes out differently each time stores what it has shown",
+  play({}, async ({ call, deploy }) => {
+    const release = holdPasses();
+    let price = 0;
+    const options = { migrate: () => ({ price: ++price }) };
+    await deploy(2, options);
+    const read = () => call.priceOf(addedKey(ROWS));
+    const shown = await Promise.all([read(), read()]);
+    const { upgrade } = await deploy(2, options);
+    release();
+    await upgrade();
+    expect(shown).toEqual([await read(), await read()]);
+  }),
+);
+
+test(
+  "a row whose migration has failed is never found by its old value",
+  play({ by }, async ({ call, deploy }) => {
+    let options = negating(ROWS);
+    const { upgrade } = await deploy(2, { by, migrate: (old: Order) => options.migrate!(old, 1) });
+    await upgrade();
+    await expect(call.find(ROWS)).rejects.toThrow("no rate");
+    options = negating();
+    await expect(call.find(ROWS)).rejects.toThrow("still listed by its old price");
+    await upgrade();
+    expect([await call.find(ROWS), await call.find(-ROWS)]).toEqual([0, 1]);
+  }),
+);
+
+test(
   "upgrade() builds an index, and runs a migrate, that came without a new version",
   play({}, async ({ sim, call, deploy, stored }) => {
     const ahead = await sim.connect({ keyspaces: keyspacesOf(1, { by }) });

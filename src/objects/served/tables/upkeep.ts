@@ -1,31 +1,33 @@
 /** Builds indexes, migrates rows and removes what was dropped, in small commits between the calls of the object. */
 import { AGAIN } from "../../../api/objects/messages.ts";
 import {
+  indexesInDryRun,
   keyIn,
+  type Span,
   spanOf,
   type StoredTable,
   type StoredTables,
   tableField,
-  versionOfRow,
 } from "../../../api/objects/tables.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import type { TableDeclaration } from "../../classes/table.ts";
-import { contained, logFailure } from "../../state/calls/floating.ts";
+import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
 import { recordOf } from "../../state/errors.ts";
 import type { ObjectHost, StepTask, Task } from "../owner/tasks.ts";
 import type { CommitQueue } from "../storage/commit-queue.ts";
 import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { uniqueId } from "../unique-id.ts";
-import { allEntriesOf, copyOf, decodeRow, encodeRow } from "./catalog.ts";
+import { allEntriesOf, copyOf } from "./catalog.ts";
 import { compare } from "./order.ts";
 import { endPass, retryFailed, withOwedMigrations } from "./passes.ts";
-import { type Page, type Revisions, type RowWrite, stepsSince } from "./revisions.ts";
+import { type Page, type Revision, type Revisions, type RowWrite, stepsSince } from "./revisions.ts";
+import { migratedRow, needsMigration, noteMigration } from "./row-migration.ts";
 import { SupersededError, type TableOwner } from "./stored-fields.ts";
 
 /** Each step holds up its shard for a few milliseconds. */
 const FIELDS_PER_STEP = 500;
+const ROWS_PER_DRY_STEP = 5_000;
 /** A step ends with the row that brings it to so many rows and index entries, or to so much time in `migrate`. */
 const MAX_STEP_WORK = 2_000;
 const MAX_STEP_MS = 20;
@@ -55,7 +57,7 @@ export class Upkeep {
   #from: string | undefined;
   /** Follows what the steps manage, so that costly rows are not fetched many times. */
   #rowsPerRead = FIELDS_PER_STEP;
-  #lastStep: StepTask | null = null;
+  readonly #steps = new WeakSet<Task>();
 
   constructor(
     object: UpkeptObject,
@@ -86,12 +88,40 @@ export class Upkeep {
     this.resume();
   }
 
+  /**
+   * The new texts of rows that a run has read at a revision, by key, without those that fail. A `migrate` may come out
+   * differently each time, so its first result is stored, and every reader gets that.
+   */
+  migrate(at: Revision, { id }: StoredTable, rows: readonly TableEntry<string>[]): Map<string, string> {
+    const { host, upkeepRefusedAt } = this.#object;
+    const texts = new Map<string, string>();
+    const unwritten = new Map(rows.map(({ key, value }) => [key, value]));
+    for (const step of stepsSince(at))
+      for (const { table, key, before, after, isUpkeep } of step.writes)
+        if (table.id === id && before !== after && unwritten.delete(key) && isUpkeep) texts.set(key, after!);
+    const stored = copyOf(this.#revisions.latest.stored);
+    const table = stored.tables.find((each) => each.id === id);
+    // A full keyspace must stay readable.
+    const isRefused = host.caller.driver.clock.now() < upkeepRefusedAt + 2 * PAUSE_AFTER_REFUSAL_MS;
+    if (table?.cursor === undefined || isRefused) return texts;
+    const declaration = withOwedMigrations(this.#declared, stored).get(table.name)!;
+    const writes: RowWrite[] = [];
+    for (const [key, before] of unwritten) {
+      const after = migratedRow(host, table, declaration, before);
+      if (typeof after !== "string") continue;
+      texts.set(key, after);
+      writes.push({ table, key, before, after, isUpkeep: true });
+    }
+    if (writes.length > 0) this.#commit(stored, writes);
+    return texts;
+  }
+
   /** The cluster has refused a commit, and with it these tasks. */
   onRefused(error: Error, tasks: readonly Task[]): void {
-    if (!tasks.includes(this.#lastStep!)) return;
+    if (!tasks.some((task) => this.#steps.has(task))) return;
     const { host, name } = this.#object;
     this.#object.upkeepRefusedAt = host.caller.driver.clock.now();
-    if (tasks[0] === this.#lastStep && error instanceof KvorumError && error.code !== "conflict")
+    if (this.#steps.has(tasks[0]!) && error instanceof KvorumError && error.code !== "conflict")
       host.report(
         new KvorumError(error.code, `The upkeep of the tables of "${name}" waits. ${error.message}`),
       );
@@ -117,7 +147,8 @@ export class Upkeep {
       await driver.sleep(Math.max(0, upkeepRefusedAt + PAUSE_AFTER_REFUSAL_MS - driver.clock.now()));
       while (this.isDue) {
         const table = this.#unfinished;
-        await (table === undefined ? this.#removeGarbage() : this.#passOver(table));
+        if (table === undefined) await this.#removeGarbage();
+        else await (indexesInDryRun(table).length > 0 ? this.#dryRun(table) : this.#passOver(table));
         await this.#object.commitQueue.committed();
       }
     } catch (error) {
@@ -149,16 +180,39 @@ export class Upkeep {
     this.#commit(stored, [], texts);
   }
 
-  async #passOver({ id, cursor, pass }: StoredTable): Promise<void> {
+  /** Runs `migrate` without storing rows, which takes a fraction of the pass, to find the indexes that need not wait for that. */
+  async #dryRun(from: StoredTable): Promise<void> {
+    const [revisions, { host }] = [this.#revisions, this.#object];
+    const { driver } = host.caller;
+    const span = restOfPass(from, from.pass!.dryRun ?? from.cursor!);
+    const { texts, rest } = await revisions.page(revisions.latest, span, ROWS_PER_DRY_STEP);
+    const declaration = this.#declared.get(from.name)!;
+    // Without its `migrate`, nothing says where a row belongs.
+    const indexes = declaration.migrate === undefined ? [] : indexesInDryRun(from);
+    const trial = { ...from, pass: { ...from.pass!, unchanged: indexes.map(({ id }) => id) } };
+    let deadline = driver.clock.now() + MAX_STEP_MS;
+    for (const before of texts.values()) {
+      if (trial.pass.unchanged.length === 0 || !revisions.isLoaded) break;
+      if (!needsMigration(from, declaration, before)) continue;
+      const after = migratedRow(host, from, declaration, before);
+      if (typeof after === "string") noteMigration(trial, before, after);
+      if (driver.clock.now() < deadline) continue;
+      await driver.sleep(1);
+      deadline = driver.clock.now() + MAX_STEP_MS;
+    }
+    const stored = copyOf(revisions.latest.stored);
+    const table = stored.tables.find(({ id }) => id === from.id);
+    if (table === undefined) return;
+    table.pass = { ...trial.pass, dryRun: rest && keyIn(rest.from) };
+    this.#commit(stored, []);
+  }
+
+  async #passOver(from: StoredTable): Promise<void> {
+    const { id, cursor, pass } = from;
     const revisions = this.#revisions;
     const { clock } = this.#object.host.caller.driver;
     const at = revisions.latest;
-    const { end } = pass!;
-    const span = {
-      from: tableField(id, cursor!),
-      to: end === undefined ? spanOf(id).to : tableField(id, end),
-    };
-    const { texts, rest } = await revisions.page(at, span, this.#rowsPerRead);
+    const { texts, rest } = await revisions.page(at, restOfPass(from, cursor!), this.#rowsPerRead);
     const stored = copyOf(revisions.latest.stored);
     const table = stored.tables.find((each) => each.id === id);
     if (table === undefined) return;
@@ -182,7 +236,7 @@ export class Upkeep {
     this.#rowsPerRead = Math.min(FIELDS_PER_STEP, 2 * (done || this.#rowsPerRead));
     const next = fields[done] ?? rest?.from;
     if (next === undefined) endPass(table, this.#declared.get(table.name)!.migrate !== undefined);
-    else table.pass = { cursor: (table.cursor = keyIn(next)), rows: pass!.rows + done, end };
+    else table.pass = { ...table.pass, cursor: (table.cursor = keyIn(next)), rows: pass!.rows + done };
     this.#commit(stored, writes);
   }
 
@@ -193,14 +247,15 @@ export class Upkeep {
     { key, text, place }: { key: string; text: string; place: number },
   ): string {
     const { host, name } = this.#object;
-    if (declaration.migrate === undefined || versionOfRow(text) >= (table.migratesTo ?? table.version))
-      return text;
+    if (!needsMigration(table, declaration, text)) return text;
     table.migratesTo ??= table.version;
-    try {
-      return contained("the migrate of a table", logFailure, () =>
-        encodeRow(host, table.name, decodeRow(host, declaration, text)),
-      );
-    } catch (cause) {
+    const after = migratedRow(host, table, declaration, text);
+    if (typeof after === "string") {
+      // The dry run may have had other results, as with another server's code.
+      noteMigration(table, text, after);
+      return after;
+    }
+    const { cause } = after;
       const { message } = recordOf(cause);
       const problem = message.slice(0, MAX_PROBLEM_LENGTH);
       const failed = table.failed ?? {
@@ -216,7 +271,6 @@ export class Upkeep {
           new Error(`The row ${key} of ${table.name} in "${name}" cannot be migrated: ${message}`, { cause }),
         );
       return text;
-    }
   }
 
   #commit(stored: StoredTables, writes: readonly RowWrite[], garbage?: Page["texts"]): void {
@@ -235,10 +289,15 @@ export class Upkeep {
       start: nothing,
       onRefused: nothing,
     };
-    this.#lastStep = task;
+    this.#steps.add(task);
     const { saving, progress } = loaded;
     object.commitQueue.add({ task, answer: AGAIN, fields, saving, progress, writes: [], kept: undefined });
   }
 }
+
+const restOfPass = ({ id, pass }: StoredTable, key: string): Span => ({
+  from: tableField(id, key),
+  to: pass?.end === undefined ? spanOf(id).to : tableField(id, pass.end),
+});
 
 const nothing = (): void => undefined;
