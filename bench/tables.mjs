@@ -1,14 +1,16 @@
 /**
  * A served object with a large table against one with 100 rows, on three nodes. This process is caller, server and gateway.
  *
- *   node bench/tables.mjs [--only add,wake,cpu,reshard,erase] [--peers] [--rows 1000000] [--calls 300] [--rounds 5]
+ *   node bench/tables.mjs [--only add,wake,cpu,index,migrate,reshard,erase] [--peers] [--rows 1000000] [--calls 300] [--rounds 5]
  *     [--port 24400]
  *
  *   add       the time of a call that adds a row of 150 bytes, and of reading the last 50; with --peers, also in workerd
  *   wake      the time until the first view of the last 50 rows of a sleeping object, and the heap that it takes
  *   cpu       the nodes' processor time for a call that adds a row with one index, and for one that changes a field
- *   reshard   the longest wait of calls of 16 other objects, and of its own, while the large one moves to another shard
- *   erase     the same while it is erased, until its rows are gone
+ *   index     the longest wait of calls of 16 other objects, and of its own, while the large one builds an index
+ *   migrate   the same while its rows are migrated, and how long a writing call waits for an index that does not change
+ *   reshard   the same while it moves to another shard
+ *   erase     the same while it is erased, until the nodes' stores have given back four fifths of its space
  */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
@@ -23,7 +25,7 @@ import { median } from "./lib/statistics.mjs";
 import { mib, table, times, whole } from "./lib/table.mjs";
 
 const flags = readFlags({
-  only: "add,wake,cpu,reshard,erase",
+  only: "add,wake,cpu,index,migrate,reshard,erase",
   peers: false,
   rows: 1_000_000,
   calls: 300,
@@ -38,21 +40,27 @@ const OTHERS = Array.from({ length: 16 }, (_, at) => `other ${at}`);
 const LARGE = "large";
 
 /**
- * @typedef {{ author: string, text: string }} Message
+ * @typedef {{ author: string, text: string, time: number }} Message
  * @typedef {{ post(count?: number): Promise<unknown>, latest(): Promise<unknown> }} AnyChannel
  */
+
+/** @type {import("../dist/entries/client.js").TableOptions<Message>} */
+let declaration = { by: ["author"] };
 
 class Channel {
   topic = "";
   /** @type {import("../dist/entries/client.js").Table<Message>} */
-  messages = tableOf({ by: ["author"] });
+  messages = tableOf(declaration);
 
   post(count = 1) {
     for (let at = 0; at < count; at++)
-      this.messages.add({ author: `user ${Math.floor(100 * Math.random())}`, text: TEXT });
+      this.messages.add({ author: `user ${Math.floor(100 * Math.random())}`, text: TEXT, time: Math.random() });
   }
   rename() {
     this.topic = String(Math.random());
+  }
+  async search() {
+    this.topic = String((await this.messages.by("author", "user 1").last(1)).length);
   }
   latest() {
     return this.messages.last(50);
@@ -70,8 +78,12 @@ setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc");
 const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
-const keyspaces = { channels: served(Channel, { shards: 1, readOnly: ["latest"] }) };
-const db = await connect(cluster.url, { keyspaces, ensure: true });
+const connected = (version = 1) =>
+  connect(cluster.url, {
+    keyspaces: { channels: served(Channel, { shards: 1, version, readOnly: ["latest"] }) },
+    ensure: true,
+  });
+let db = await connected();
 let server = await db.channels.serve();
 /** @param {string} name */
 const channel = (name) => db.channels.get(name, { timeout: 600_000 }).call;
@@ -203,14 +215,50 @@ async function waitsDuring(what, work) {
     return longest;
   };
   const waits = Promise.all([LARGE, ...OTHERS].map(longestWaitOf));
+  let [heap, resident] = [0, 0];
+  const sampling = setInterval(() => {
+    heap = Math.max(heap, process.memoryUsage().heapUsed);
+    resident = Math.max(resident, ...cluster.nodes.map((node) => cluster.memory(node).own));
+  }, 100);
   const time = await timeOf(work);
+  clearInterval(sampling);
   done.abort();
   const [own, ...others] = await waits;
   const ofOthers = `${whole(median(others))} ms for the median other object, ${whole(Math.max(...others))} ms for the worst`;
   console.log(
     `${what} takes ${(time / 1000).toFixed(1)} s. The longest call: ${ofOthers}, ${whole(own)} ms for the large one.`,
+    `At most ${mib(heap)} MiB of heap here, and ${mib(resident)} MiB in a node.`,
   );
 }
+
+/** @param {typeof declaration} change */
+async function deploy(change) {
+  await server.close();
+  db.close();
+  declaration = { ...declaration, ...change };
+  db = await connected(declaration.migrate === undefined ? 1 : 2);
+  server = await db.channels.serve();
+}
+
+async function upgrade() {
+  const { failed } = await db.channels.upgrade();
+  if (failed.length > 0) throw failed[0].error;
+}
+
+async function index() {
+  await deploy({ by: ["author", "time"] });
+  await waitsDuring("Building an index", upgrade);
+}
+
+async function migrate() {
+  await deploy({ migrate: (old) => ({ ...old, isEdited: false }) });
+  console.log(`A call waits ${whole(await timeOf(() => channel(LARGE).search()))} ms for the dry run.`);
+  await waitsDuring("Migrating", upgrade);
+}
+
+/** Without the logs, which keep their segments. */
+const storedBytes = () =>
+  cluster.nodes.reduce((sum, node) => sum + cluster.disk(node).state, 0);
 
 async function reshard() {
   const keyspace = async () => {
@@ -231,14 +279,20 @@ async function reshard() {
 async function erase() {
   const hashes = await connect(cluster.url, { keyspaces: { channels: map() } });
   await waitsDuring("Erasing", async () => {
+    const [before, from] = [storedBytes(), performance.now()];
     await db.channels.delete(LARGE);
     while ((await hashes.channels.size(servedKey(LARGE))) > SMALL_ROWS) await sleep(200);
+    console.log(`The rows are gone after ${whole(performance.now() - from)} ms.`);
+    // A small table may never have left the stores' buffers.
+    while (storedBytes() > Math.max(before / 5, 8 * 2 ** 20) && performance.now() - from < flags.rows / 4)
+      await sleep(200);
+    console.log(`The stores have shrunk from ${mib(before)} to ${mib(storedBytes())} MiB.`);
   });
   hashes.close();
 }
 
 /** @type {Record<string, () => Promise<void>>} */
-const MEASUREMENTS = { add, wake, cpu, reshard, erase };
+const MEASUREMENTS = { add, wake, cpu, index, migrate, reshard, erase };
 const chosen = chosenNames(Object.keys(MEASUREMENTS), flags.only);
 await fill(channel("small").post, SMALL_ROWS);
 const filling = await timeOf(() => fill(channel(LARGE).post, flags.rows));

@@ -172,9 +172,9 @@ export class Cluster {
     return { resident: kib("VmRSS") * KIB, own: kib("RssAnon") * KIB, file: kib("RssFile") * KIB };
   }
 
-  /** Bytes on the disk, of the log and of the rest. */
+  /** Bytes on the disk, of the log, of the state store, and of all. */
   disk(node) {
-    return { log: bytesIn(join(node.dataDir, "log")), all: bytesIn(node.dataDir) };
+    return { log: bytesIn(join(node.dataDir, "log")), state: bytesIn(join(node.dataDir, "state")), all: bytesIn(node.dataDir) };
   }
 }
 

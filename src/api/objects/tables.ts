@@ -135,6 +135,12 @@ export const keyIn = (field: string): string => field.slice(field.indexOf(":") +
 
 export const spanOf = (id: number): Span => ({ from: `~${id}:`, to: `~${id};` });
 
+/** All fields of an object, except those of these tables and indexes. */
+export function spansWithout(ids: readonly number[]): Span[] {
+  const gaps = ids.map(spanOf).sort((one, other) => (one.from < other.from ? -1 : 1));
+  return ["", ...gaps.map(({ to }) => to)].map((from, at) => ({ from, to: gaps[at]?.from ?? "\x7f" }));
+}
+
 /** `value` is encoded as an argument is. `version` is that of the class which wrote it. */
 export const rowText = (version: number, value: string): string => `${version} ${value}`;
 

@@ -6,6 +6,7 @@ import type { Progress } from "../../../api/objects/served.ts";
 import type { Operation } from "../../../client/calls/operation.ts";
 import { sharedTrace } from "../../classes/telemetry/traceparent.ts";
 import type { Task } from "../owner/tasks.ts";
+import type { Extras } from "./commits.ts";
 import type { Fields } from "./fields.ts";
 import type { ObjectStore } from "./store.ts";
 
@@ -25,6 +26,7 @@ export interface Ended {
   readonly writes: readonly Operation<unknown>[];
   /** Keeps the reply under its idempotency key. */
   readonly kept: Operation<unknown> | undefined;
+  readonly drops?: Extras["drops"];
 }
 
 interface Entry {
@@ -168,7 +170,7 @@ export class CommitQueue {
     this.#isCommitting = true;
     let { ended: last, bytes } = first;
     const { fields } = last;
-    let { writes } = last;
+    let { writes, drops } = last;
     const kept = last.kept === undefined ? [] : [last.kept];
     let traceparent = last.task.measurement?.traceparent;
     let count = 1;
@@ -187,10 +189,11 @@ export class CommitQueue {
       if (last.writes.length > 0) writes = writes.concat(last.writes);
       if (last.kept !== undefined) kept.push(last.kept);
       traceparent = sharedTrace(traceparent, last.task.measurement?.traceparent);
+      drops ??= last.drops;
       bytes += next.bytes;
       for (const [field, value] of last.fields) fields.set(field, value);
     }
-    this.#store.commit(fields, last.progress, { writes, kept, traceparent }, (error) =>
+    this.#store.commit(fields, last.progress, { writes, kept, traceparent, drops }, (error) =>
       this.#listener.guard(() => this.#onAnswer(error, count, bytes)),
     );
   }

@@ -32,6 +32,8 @@ export interface Extras {
   /** Of the replies under idempotency keys. */
   readonly kept: readonly Operation<unknown>[];
   readonly traceparent: string | undefined;
+  /** The hash is deleted, which takes constant time, and written anew without these tables and indexes. */
+  readonly drops?: readonly number[] | undefined;
 }
 
 export const NO_EXTRAS: Extras = { writes: [], kept: [], traceparent: undefined };
@@ -101,7 +103,8 @@ export class Commits {
   /** Never calls back before it returns. */
   commit(hash: WatchedKey, change: Change, done: Committed): void {
     const commit = commitOf(hash, change, done);
-    if (change.extras.writes.length + change.extras.kept.length > 0) return void this.#sendAlone(commit);
+    const { writes, kept, drops } = change.extras;
+    if (writes.length + kept.length > 0 || drops !== undefined) return void this.#sendAlone(commit);
     // While a hash moves, its commit would hold up those that share its write, and in the end its whole session.
     if (change.isLarge) void this.#send([commit]);
     else this.#batches.add(commit);
@@ -205,8 +208,9 @@ function commandOf({ key, version, change: { expiry, freed }, removed, set }: Co
 }
 
 /** The same for an atomic transaction that watches the hash. The last one answers the new version. */
-function plainCommandsOf({ key, change: { expiry }, removed, set }: Commit): ClientCommand[] {
+function plainCommandsOf({ key, change: { expiry, extras }, removed, set }: Commit): ClientCommand[] {
   const calls: ClientCommand[] = [{ name: "hset", args: [key, ...set] }];
+  if (extras.drops !== undefined) calls.unshift({ name: "del", args: [key] });
   if (removed.length > 0) calls.push({ name: "hdel", args: [key, ...removed] });
   if (expiry === 0) calls.push({ name: "persist", args: [key] });
   else if (expiry !== null) calls.push({ name: "pexpire", args: [key, word(expiry)] });

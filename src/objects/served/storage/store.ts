@@ -9,7 +9,7 @@ import {
   SERVED_FORMAT,
   servedKey,
 } from "../../../api/objects/served.ts";
-import { BEFORE_TABLES, bytesOfTables, fieldRange } from "../../../api/objects/tables.ts";
+import { BEFORE_TABLES, bytesOfTables, fieldRange, type Span, spansWithout, tableField } from "../../../api/objects/tables.ts";
 import type { Call } from "../../../api/types/call.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import { arrayOf, countOf } from "../../../api/types/replies.ts";
@@ -58,6 +58,9 @@ const ABSENT = 1;
 /** As much as a shard moves in one step. */
 const LARGE_TABLES_BYTES = 1024 * 1024;
 const MAX_FIELDS_PER_READ = 10_000;
+/** Of a hash that is written anew, with so much for each field besides its value. */
+const MAX_REWRITTEN_BYTES = 4 * 1024 * 1024;
+const FIELD_BYTES = 64;
 
 export class ObjectStore {
   /** The version of the hash that was last read or written. */
@@ -195,23 +198,49 @@ export class ObjectStore {
     for (const [at, value] of values.entries()) if (value !== null) usual.set(USUAL_FIELDS[at]!, value);
     if (usual.size === size && (size === 0 || version === versionOfSize)) return [version, usual];
     if (usual.has(PROGRESS_FIELD) && progressOf(usual.get(PROGRESS_FIELD)!).tables !== undefined)
-      return this.#readWithoutTables();
+      return this.#readSpans([BEFORE_TABLES]);
     const [versionOfAll, all] = await this.read(hashCalls.getAll());
     return [versionOfAll, new Map(all.map(([field, value]) => [textOf(field), value]))];
   }
 
-  async #readWithoutTables(): Promise<readonly [version: number, StoredFields]> {
+  async #readSpans(spans: readonly Span[]): Promise<readonly [version: number, StoredFields]> {
     const stored = new Map<string, Uint8Array>();
     let first: number | undefined;
-    for (let { from } = BEFORE_TABLES; ;) {
-      const [version, { fields, hasMore }] = await this.read(
-        fieldRange({ ...BEFORE_TABLES, from }, MAX_FIELDS_PER_READ),
-      );
+    for await (const { version, fields } of this.#pages(spans)) {
       if (version !== (first ??= version)) throw new KvorumError("conflict");
       for (const [field, value] of fields) stored.set(field, value);
-      if (!hasMore) return [version, stored];
-      from = `${fields.at(-1)![0]}\0`;
     }
+    return [first!, stored];
+  }
+
+  async *#pages(spans: readonly Span[]) {
+    for (const span of spans)
+      for (let { from } = span; ; ) {
+        const [version, { fields, hasMore }] = await this.read(fieldRange({ ...span, from }, MAX_FIELDS_PER_READ));
+        yield { version, fields };
+        if (!hasMore) break;
+        from = `${fields.at(-1)![0]}\0`;
+      }
+  }
+
+  /** Whether writing the hash anew without these tables and indexes costs less than removing their fields. */
+  async isWorthRewriting(garbage: readonly number[]): Promise<boolean> {
+    const [, count] = await this.read(hashCalls.size());
+    let left = Math.min(MAX_REWRITTEN_BYTES, (FIELD_BYTES * count) / 2);
+    if ((this.#progress?.size ?? 0) + bytesOfTables(this.#progress?.tables) > left) return false;
+    for await (const { fields } of this.#pages(spansWithout(garbage))) {
+      for (const [field, value] of fields) left -= FIELD_BYTES + field.length + value.length;
+      if (left < 0) return false;
+    }
+    return true;
+  }
+
+  /** Turns the changes into all fields that the hash is to have. If another owner has written, their commit fails. */
+  async #complete(fields: Fields, garbage: readonly number[]): Promise<void> {
+    const [, stored] = await this.#readSpans(spansWithout(garbage));
+    for (const [field, value] of stored) if (!fields.has(field)) fields.set(field, value);
+    for (const [field, value] of fields)
+      if (value === null || garbage.some((id) => field.startsWith(tableField(id, "")))) fields.delete(field);
   }
 
   /** Linearizable, and with the version that the hash had. */
@@ -241,7 +270,7 @@ export class ObjectStore {
       (stored?.size ?? 0) + bytesOfTables(stored?.tables) - progress.size - bytesOfTables(progress.tables);
     const frees = freed >= 0;
     const isLarge =
-      bytesOfTables(progress.tables) > LARGE_TABLES_BYTES || Boolean(progress.tables?.garbage.length);
+      bytesOfTables(progress.tables) > LARGE_TABLES_BYTES || Boolean(progress.tables?.garbage.length) || extras.drops !== undefined;
     const change = { fields: withProgress(all, progress), expiry, freed, isLarge, extras };
     this.#claim = null;
     const write = (): void =>
@@ -255,7 +284,9 @@ export class ObjectStore {
         done(null);
       });
     const indexed = dueIndex.add(this.#name, stored, progress, frees);
-    if (indexed === null) write();
+    if (extras.drops !== undefined)
+      Promise.all([indexed, this.#complete(change.fields, extras.drops)]).then(write, done);
+    else if (indexed === null) write();
     else indexed.then(write, done);
   }
 }

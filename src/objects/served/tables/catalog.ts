@@ -80,9 +80,13 @@ export function createTable(
   return table;
 }
 
+/** Those of the tables and their indexes. */
+export const idsOf = (tables: readonly StoredTable[]): number[] =>
+  tables.flatMap((table) => [table, ...table.indexes].map(({ id }) => id));
+
 export function dropTables(stored: StoredTables, dropped: readonly StoredTable[]): StoredTables {
   stored.tables = stored.tables.filter((table) => !dropped.includes(table));
-  stored.garbage.push(...dropped.flatMap((table) => [table, ...table.indexes].map(({ id }) => id)));
+  stored.garbage.push(...idsOf(dropped));
   return stored;
 }
 

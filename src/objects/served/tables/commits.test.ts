@@ -3,6 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { Caller } from "../../../client/calls/caller.ts";
 import { servedContext } from "../../../entries/client.ts";
 import { currentRun } from "../owner/run.ts";
+import { Commits } from "../storage/commits.ts";
 import { CommitQueue } from "../storage/commit-queue.ts";
 import { blogWith, fill, indexed, play, type Script, scripts, sleep, textsOf } from "./scene.testkit.ts";
 
@@ -39,10 +40,26 @@ test.each<[string, Script<unknown>]>([
 );
 
 test(
+  "a hash that is mostly garbage is written anew in one commit, with all else that it holds",
+  play(async ({ write, read, deploy, fields, until }) => {
+    await write(fill(1_200));
+    const commits = vi.spyOn(Commits.prototype, "commit");
+    onTestFinished(() => commits.mockRestore());
+    await write((posts, self) => (posts.clear(), (self.note = "kept")));
+    for (let round = 0; round < 20; round++) await write(fill(1));
+    await until("the rows are gone", async () => (await fields()) < 60);
+    expect(Math.max(...commits.mock.calls.map(([, change]) => change.fields.size))).toBeLessThan(60);
+    await deploy(blogWith(indexed));
+    const found = await read(async (posts, self) => [self.note, (await posts.by("author", "u0").first(99)).length]);
+    expect(found).toEqual(["kept", 20]);
+  }),
+);
+
+test(
   "the next server goes on removing a cleared table, although no call comes",
   play(async ({ write, deploy, fields, until }) => {
     await write(fill(1_200));
-    await write((posts) => posts.clear());
+    await write((posts, self) => (posts.clear(), void (self.note = "too large to rewrite".repeat(9_000))));
     await deploy(blogWith(indexed));
     expect(await fields()).toBeGreaterThan(500);
     await sleep(30_000);

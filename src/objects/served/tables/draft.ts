@@ -90,11 +90,13 @@ export class TableDraft {
   /** Has all reads see the calls that have ended by now, or an earlier revision, until `unpin`. */
   pin(revision: Revision = this.tables.revisions.latest): void {
     this.pinned = { revision, reads: new TableReads(revision) };
+    this.tables.revisions.readers.add(this);
   }
 
   /** A run may be kept for long by what its method has started, and must not keep all later changes. */
   unpin(): TableReads {
     const { reads } = this.pinned!;
+    this.tables.revisions.readers.delete(this);
     this.pinned = null;
     return reads!;
   }
@@ -105,6 +107,7 @@ export class TableDraft {
     let kept = 0;
     const unpin = (): void => {
       revisions.onGrowth.delete(onGrowth);
+      revisions.readers.delete(this);
       this.pinned = null;
     };
     const onGrowth = (revision: Revision, bytes: number): void => {
@@ -115,6 +118,7 @@ export class TableDraft {
       else if ((kept += bytes) > MAX_PINNED_BYTES) unpin();
     };
     revisions.onGrowth.add(onGrowth);
+    revisions.readers.add(this);
     this.isReadOnlyStream = true;
     // It holds up nobody, so it outwaits a migration, up to its `streamTimeout`.
     this.onIndexWait = (error, waited) => {

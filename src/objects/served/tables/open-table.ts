@@ -273,7 +273,9 @@ export class OpenTable implements Table<unknown> {
           const reads = new TableReads(draft.revision);
           reads.tables.add(this.#name);
           const source = this.#source(reads);
-          const found = await read(source);
+          const { readers } = draft.tables.revisions;
+          readers.add(source);
+          const found = await read(source).finally(() => readers.delete(source));
           stepping.commitOpen(index !== null);
           if (tries === MAX_TRIES || !reads.isStale()) return finish(found, source);
         }

@@ -11,7 +11,7 @@ import type { Call } from "../../../api/types/call.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { allEntriesOf, bytesOfRow, copyOf, type Text, tooLarge } from "./catalog.ts";
+import { allEntriesOf, bytesOfRow, copyOf, idsOf, type Text, tooLarge } from "./catalog.ts";
 import { Counts } from "./counts.ts";
 import { compare, contains, successor } from "./order.ts";
 import { readConfirmed, SupersededError, type TableOwner } from "./stored-fields.ts";
@@ -73,10 +73,15 @@ export class Revisions {
   latest: Revision;
   /** Told for each new revision about how many bytes it adds to what an earlier one keeps in memory. */
   readonly onGrowth = new Set<(revision: Revision, bytes: number) => void>();
+  /** The runs that keep an earlier revision. */
+  readonly readers = new Set<{ readonly revision: Revision }>();
   readonly #owner: TableOwner;
   readonly #loaded: LoadedState;
   readonly #counts = new Counts();
   #uncommitted: Step[] = [];
+  /** The first revision whose tables are all still stored, or can be restored from the steps. */
+  #firstReadable = 0;
+  #lastDrop = 0;
 
   constructor(owner: TableOwner, loaded: LoadedState) {
     this.#owner = owner;
@@ -127,10 +132,18 @@ export class Revisions {
       this.#loaded.saveAfter(revision.ready);
     }
     stored.revision = previous.stored.revision + 1;
+    if (stored.garbage.some((id) => idsOf(previous.stored.tables).includes(id))) this.#lastDrop = stored.revision;
     previous.next = step;
     this.#uncommitted.push(step);
     this.latest = revision;
     this.#loaded.tables = stored;
+  }
+
+  /** Gives up the revisions that have dropped tables, unless a run still keeps one. Returns whether it has. */
+  releaseGarbage(): boolean {
+    if ([...this.readers].some(({ revision }) => revision.stored.revision < this.#lastDrop)) return false;
+    this.#firstReadable = this.#lastDrop;
+    return true;
   }
 
   get isLoaded(): boolean {
@@ -237,6 +250,8 @@ export class Revisions {
     const result = confirms
       ? await readConfirmed(this.#owner, this.#loaded, call)
       : (await this.#owner.store.read(call))[1];
+    // An unconfirmed read holds back all later commits.
+    if (confirms && at.stored.revision < this.#firstReadable) throw new SupersededError("a table was cleared");
     const later = [...stepsSince(at)].filter(({ revision }) => this.#isCommitted(revision));
     return [result, pending.map(({ changes }) => changes), later.map(({ changes }) => changes)];
   }

@@ -13,6 +13,7 @@ export interface TableOwner {
   readonly store: {
     readonly version: number;
     readonly tablesRevision: number;
+    isWorthRewriting(garbage: readonly number[]): Promise<boolean>;
     read<R>(call: Call<R>): Promise<readonly [version: number, R]>;
   };
   readonly loaded: LoadedState | null;

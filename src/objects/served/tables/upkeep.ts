@@ -9,6 +9,7 @@ import {
   type StoredTables,
   tableField,
 } from "../../../api/objects/tables.ts";
+import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
@@ -18,7 +19,7 @@ import type { CommitQueue } from "../storage/commit-queue.ts";
 import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { uniqueId } from "../unique-id.ts";
-import { allEntriesOf, copyOf } from "./catalog.ts";
+import { allEntriesOf, copyOf, idsOf } from "./catalog.ts";
 import { compare } from "./order.ts";
 import { endPass, retryFailed, withOwedMigrations } from "./passes.ts";
 import { type Page, type Revision, type Revisions, type RowWrite, stepsSince } from "./revisions.ts";
@@ -55,6 +56,8 @@ export class Upkeep {
   readonly #declared: ReadonlyMap<string, TableDeclaration>;
   /** Where the removal of garbage goes on. A read from its beginning would pass over all tombstones. */
   #from: string | undefined;
+  /** The garbage for which writing the hash anew was found to cost too much. */
+  #slowGarbage = "";
   /** Follows what the steps manage, so that costly rows are not fetched many times. */
   #rowsPerRead = FIELDS_PER_STEP;
   readonly #steps = new WeakSet<Task>();
@@ -165,12 +168,11 @@ export class Upkeep {
     const at = revisions.latest;
     const starts = at.stored.garbage.map((id) => spanOf(id).from).sort();
     const from = this.#from ?? starts[0]!;
-    const used = at.stored.tables
-      .flatMap((table) => [table, ...table.indexes])
-      .map(({ id }) => spanOf(id).from);
+    const used = idsOf(at.stored.tables).map((id) => spanOf(id).from);
     const ends = at.stored.garbage.map((id) => spanOf(id).to).sort();
     const to = [...used.filter((start) => start > from), ends.at(-1)!].sort()[0]!;
     const { texts, covered, rest } = await revisions.page(at, { from, to }, FIELDS_PER_STEP);
+    if (rest !== null && (await this.#dropAtOnce(at.stored.garbage))) return;
     const removed = new Set(
       at.stored.garbage.filter((id) => spanOf(id).to > from && spanOf(id).to <= covered.to),
     );
@@ -178,6 +180,28 @@ export class Upkeep {
     stored.garbage = stored.garbage.filter((id) => !removed.has(id));
     this.#from = rest?.from;
     this.#commit(stored, [], texts);
+  }
+
+  /** Writes a hash anew that is mostly garbage, as after an erasure. Returns whether it has. */
+  async #dropAtOnce(garbage: readonly number[]): Promise<boolean> {
+    if (garbage.join() === this.#slowGarbage || !this.#revisions.releaseGarbage()) return false;
+    const { store, commitQueue, upkeepRefusedAt } = this.#object;
+    await commitQueue.committed();
+    try {
+      // A node that has refused a step may be short of disk space, and still take removals.
+      if (upkeepRefusedAt > -Infinity || !(await store.isWorthRewriting(garbage))) {
+        this.#slowGarbage = garbage.join();
+        return false;
+      }
+    } catch (error) {
+      if (isTransient(error)) return false;
+      throw error;
+    }
+    const stored = copyOf(this.#revisions.latest.stored);
+    stored.garbage = stored.garbage.filter((id) => !garbage.includes(id));
+    this.#from = undefined;
+    this.#commit(stored, [], undefined, garbage);
+    return true;
   }
 
   /** Runs `migrate` without storing rows, which takes a fraction of the pass, to find the indexes that need not wait for that. */
@@ -273,7 +297,7 @@ export class Upkeep {
       return text;
   }
 
-  #commit(stored: StoredTables, writes: readonly RowWrite[], garbage?: Page["texts"]): void {
+  #commit(stored: StoredTables, writes: readonly RowWrite[], garbage?: Page["texts"], drops?: readonly number[]): void {
     const [object, loaded] = [this.#object, this.#loaded];
     if (object.loaded !== loaded) return;
     const { driver } = object.host.caller;
@@ -291,7 +315,7 @@ export class Upkeep {
     };
     this.#steps.add(task);
     const { saving, progress } = loaded;
-    object.commitQueue.add({ task, answer: AGAIN, fields, saving, progress, writes: [], kept: undefined });
+    object.commitQueue.add({ task, answer: AGAIN, fields, saving, progress, writes: [], kept: undefined, drops });
   }
 }
 
