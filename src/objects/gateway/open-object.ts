@@ -84,6 +84,7 @@ export class OpenObject {
     const { state } = this.follower!;
     // Visitors may come and go for ever without a change.
     if (views.size > 2 * this.viewers.size) views.forget();
+    views.copier.expire(this.#host.clock.now(), isFirst);
     return contained(what, this.#host.report, () => views[isFirst ? "anew" : "of"](state!, identity));
   }
 

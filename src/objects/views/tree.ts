@@ -92,15 +92,28 @@ interface Copy {
 const isUnchanged = (revision: Revision | null, since: Copy): boolean =>
   revision !== null && revision.number !== 0 && revision.number <= since.asOf;
 
+/** Bounds both how far behind its view a `toJSON` is, and what repeating it costs an object that changes often. */
+const MAX_TO_JSON_AGE_MS = 1_000;
+
 export class Copier {
   readonly #maxSize: number;
   readonly #instances: Instances | undefined;
-  readonly #copies = new WeakMap<Part, Copy>();
+  #copies = new WeakMap<Part, Copy>();
+  #hasRunUserCode = false;
+  #expiresAt = -Infinity;
 
   /** Without `instances`, an instance is copied as its fields. */
   constructor(maxSize: number, instances?: Instances) {
     this.#instances = instances;
     this.#maxSize = maxSize;
+  }
+
+  /** Before a view runs. A `toJSON` may have read the clock, so its result is not kept for long, nor given to a new reader. */
+  expire(now: number, hasNewReader: boolean): void {
+    if (now < this.#expiresAt && !hasNewReader) return;
+    if (this.#hasRunUserCode) this.#copies = new WeakMap();
+    this.#hasRunUserCode = false;
+    this.#expiresAt = now + MAX_TO_JSON_AGE_MS;
   }
 
   /** Throws `too-large`, or a `TypeError` for what cannot travel. */
@@ -132,6 +145,7 @@ export class Copier {
   /** `same` is returned for a value that travels as it is. */
   #formOf(value: unknown, same: unknown): unknown {
     const form = this.#instances === undefined ? value : this.#instances.formOf(value);
+    this.#hasRunUserCode ||= form !== value || typeof (value as { toJSON?: unknown }).toJSON === "function" && !(value instanceof Date);
     return form === value ? same : form;
   }
 

@@ -31,7 +31,7 @@ export class Views {
   readonly #name: string;
   readonly #view: ViewFunction;
   readonly #host: ViewHost | undefined;
-  readonly #copier: Copier;
+  readonly copier: Copier;
   /** Of the state that the groups show. */
   #revision: number | undefined;
   #groups: Group[] = [];
@@ -40,7 +40,7 @@ export class Views {
     this.#host = host;
     this.#name = name;
     this.#view = view;
-    this.#copier = new Copier(maxSize, host?.instances);
+    this.copier = new Copier(maxSize, host?.instances);
   }
 
   /** How many views are remembered. */
@@ -80,7 +80,7 @@ export class Views {
             onTransient: (field, isMissing) => this.#host?.onTransientField(field, isMissing),
             compute: () => synchronous(this.#view(state, visitor), awaits),
           },
-          (view) => this.#copier.copy(view),
+          (view) => this.copier.copy(view),
         ),
       (field) => this.#host?.onMissingField(field),
     );
