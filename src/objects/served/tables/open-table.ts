@@ -205,6 +205,10 @@ export class OpenTable implements Table<unknown> {
     const { revision, stored, written, reads } = source;
     const { field } = order;
     const id = idOf(stored, field);
+    if (field !== null && stored?.failed !== undefined)
+      throw badRequest(
+        `${this.#name} cannot count by ${field} until upgrade() has migrated the row ${stored.failed.first}: ${stored.failed.problem}`,
+      );
     const whole = order.whole(id);
     const span = narrowed(whole, range, (bound) => order.bound(id, bound));
     if (stored !== undefined) reads?.counted.push(span);

@@ -44,6 +44,9 @@ function keyspacesOf(version: number, options: Options) {
     async find(price: number): Promise<number> {
       return (await this.orders.by("price", price).first(9)).length;
     }
+    count(price: number): Promise<number> {
+      return this.orders.by("price", price).count();
+    }
     note(text: string): void {
       this.log.push(text);
     }
@@ -240,6 +243,7 @@ test(
     const { upgrade } = await deploy(2, { by, migrate: (old: Order) => options.migrate!(old, 1) });
     await upgrade();
     await expect(call.find(ROWS)).rejects.toThrow("no rate");
+    await expect(call.count(ROWS)).rejects.toThrow("no rate");
     options = negating();
     await expect(call.find(ROWS)).rejects.toThrow("still listed by its old price");
     await upgrade();
