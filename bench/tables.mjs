@@ -54,7 +54,11 @@ class Channel {
 
   post(count = 1) {
     for (let at = 0; at < count; at++)
-      this.messages.add({ author: `user ${Math.floor(100 * Math.random())}`, text: TEXT, time: Math.random() });
+      this.messages.add({
+        author: `user ${Math.floor(100 * Math.random())}`,
+        text: TEXT,
+        time: Math.random(),
+      });
   }
   rename() {
     this.topic = String(Math.random());
@@ -257,8 +261,7 @@ async function migrate() {
 }
 
 /** Without the logs, which keep their segments. */
-const storedBytes = () =>
-  cluster.nodes.reduce((sum, node) => sum + cluster.disk(node).state, 0);
+const storedBytes = () => cluster.nodes.reduce((sum, node) => sum + cluster.disk(node).state, 0);
 
 async function reshard() {
   const keyspace = async () => {

@@ -174,7 +174,11 @@ export class Cluster {
 
   /** Bytes on the disk, of the log, of the state store, and of all. */
   disk(node) {
-    return { log: bytesIn(join(node.dataDir, "log")), state: bytesIn(join(node.dataDir, "state")), all: bytesIn(node.dataDir) };
+    return {
+      log: bytesIn(join(node.dataDir, "log")),
+      state: bytesIn(join(node.dataDir, "state")),
+      all: bytesIn(node.dataDir),
+    };
   }
 }
 

@@ -145,7 +145,7 @@ export class Copier {
   /** `same` is returned for a value that travels as it is. */
   #formOf(value: unknown, same: unknown): unknown {
     const form = this.#instances === undefined ? value : this.#instances.formOf(value);
-    this.#hasRunUserCode ||= form !== value || typeof (value as { toJSON?: unknown }).toJSON === "function" && !(value instanceof Date);
+    this.#hasRunUserCode ||= form !== value;
     return form === value ? same : form;
   }
 

@@ -9,7 +9,14 @@ import {
   SERVED_FORMAT,
   servedKey,
 } from "../../../api/objects/served.ts";
-import { BEFORE_TABLES, bytesOfTables, fieldRange, type Span, spansWithout, tableField } from "../../../api/objects/tables.ts";
+import {
+  BEFORE_TABLES,
+  bytesOfTables,
+  fieldRange,
+  type Span,
+  spansWithout,
+  tableField,
+} from "../../../api/objects/tables.ts";
 import type { Call } from "../../../api/types/call.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import { arrayOf, countOf } from "../../../api/types/replies.ts";
@@ -215,8 +222,10 @@ export class ObjectStore {
 
   async *#pages(spans: readonly Span[]) {
     for (const span of spans)
-      for (let { from } = span; ; ) {
-        const [version, { fields, hasMore }] = await this.read(fieldRange({ ...span, from }, MAX_FIELDS_PER_READ));
+      for (let { from } = span; ;) {
+        const [version, { fields, hasMore }] = await this.read(
+          fieldRange({ ...span, from }, MAX_FIELDS_PER_READ),
+        );
         yield { version, fields };
         if (!hasMore) break;
         from = `${fields.at(-1)![0]}\0`;
@@ -270,7 +279,9 @@ export class ObjectStore {
       (stored?.size ?? 0) + bytesOfTables(stored?.tables) - progress.size - bytesOfTables(progress.tables);
     const frees = freed >= 0;
     const isLarge =
-      bytesOfTables(progress.tables) > LARGE_TABLES_BYTES || Boolean(progress.tables?.garbage.length) || extras.drops !== undefined;
+      bytesOfTables(progress.tables) > LARGE_TABLES_BYTES ||
+      Boolean(progress.tables?.garbage.length) ||
+      extras.drops !== undefined;
     const change = { fields: withProgress(all, progress), expiry, freed, isLarge, extras };
     this.#claim = null;
     const write = (): void =>

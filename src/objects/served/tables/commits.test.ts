@@ -50,7 +50,10 @@ test(
     await until("the rows are gone", async () => (await fields()) < 60);
     expect(Math.max(...commits.mock.calls.map(([, change]) => change.fields.size))).toBeLessThan(60);
     await deploy(blogWith(indexed));
-    const found = await read(async (posts, self) => [self.note, (await posts.by("author", "u0").first(99)).length]);
+    const found = await read(async (posts, self) => [
+      self.note,
+      (await posts.by("author", "u0").first(99)).length,
+    ]);
     expect(found).toEqual(["kept", 20]);
   }),
 );

@@ -9,6 +9,7 @@ import {
   fill,
   indexed,
   play,
+  type Post,
   type Scene,
   type Script,
   scripts,

@@ -126,8 +126,7 @@ export class HeldRows {
     const changed: HeldRow[] = [];
     for (const [name, { hot }] of this.#tables)
       if ((only ?? name) === name)
-        for (const row of hot.rows.values())
-          if (this.#hasChanged(row)) changed.push(row);
+        for (const row of hot.rows.values()) if (this.#hasChanged(row)) changed.push(row);
     return changed;
   }
 

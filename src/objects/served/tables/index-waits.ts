@@ -8,7 +8,8 @@ import { MAX_INDEX_WAIT_MS, type UnbuiltIndexError } from "./unbuilt-index.ts";
 
 /** Whether the task is put off: if nobody could be told to try it again, or if the index may be right. */
 export function mustWait(task: Task, { isInDryRun }: UnbuiltIndexError): boolean {
-  if (task.kind === "call") return isInDryRun || task.request.kind === "message" || isLeave(task.origin, task.sequence);
+  if (task.kind === "call")
+    return isInDryRun || task.request.kind === "message" || isLeave(task.origin, task.sequence);
   return task.kind === "timer" || (task.kind === "socket" && task.hook !== "onConnect");
 }
 

@@ -132,7 +132,8 @@ export class Revisions {
       this.#loaded.saveAfter(revision.ready);
     }
     stored.revision = previous.stored.revision + 1;
-    if (stored.garbage.some((id) => idsOf(previous.stored.tables).includes(id))) this.#lastDrop = stored.revision;
+    if (stored.garbage.some((id) => idsOf(previous.stored.tables).includes(id)))
+      this.#lastDrop = stored.revision;
     previous.next = step;
     this.#uncommitted.push(step);
     this.latest = revision;
@@ -251,7 +252,8 @@ export class Revisions {
       ? await readConfirmed(this.#owner, this.#loaded, call)
       : (await this.#owner.store.read(call))[1];
     // An unconfirmed read holds back all later commits.
-    if (confirms && at.stored.revision < this.#firstReadable) throw new SupersededError("a table was cleared");
+    if (confirms && at.stored.revision < this.#firstReadable)
+      throw new SupersededError("a table was cleared");
     const later = [...stepsSince(at)].filter(({ revision }) => this.#isCommitted(revision));
     return [result, pending.map(({ changes }) => changes), later.map(({ changes }) => changes)];
   }

@@ -39,7 +39,12 @@ export function noteMigration(table: StoredTable, before: string, after: string)
  * A row that could not be migrated keeps its entries, so that a read fails instead of silently leaving it out. If its
  * `migrate` now returns a `row`, that must not pass for one with the old value.
  */
-export function checkListed(table: StoredTable, field: string, { key, value }: TableEntry<string>, row: unknown): void {
+export function checkListed(
+  table: StoredTable,
+  field: string,
+  { key, value }: TableEntry<string>,
+  row: unknown,
+): void {
   const index = table.indexes.find((each) => each.field === field)!;
   if (allEntriesOf([index], key, value).join() === entriesOf(index, key, row).join()) return;
   throw badRequest(

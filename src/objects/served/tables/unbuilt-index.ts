@@ -1,5 +1,11 @@
 /** What a read meets while its index cannot answer. */
-import { indexesInDryRun, isUsable, passText, type StoredTable, type StoredTables } from "../../../api/objects/tables.ts";
+import {
+  indexesInDryRun,
+  isUsable,
+  passText,
+  type StoredTable,
+  type StoredTables,
+} from "../../../api/objects/tables.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { named } from "./catalog.ts";

@@ -113,7 +113,7 @@ export class Upkeep {
       const after = migratedRow(host, table, declaration, before);
       if (typeof after !== "string") continue;
       texts.set(key, after);
-      writes.push({ table, key, before, after, isUpkeep: true });
+      writes.push(rewriteOf(table, key, before, after));
     }
     if (writes.length > 0) this.#commit(stored, writes);
     return texts;
@@ -252,7 +252,7 @@ export class Upkeep {
       if (written.has(field)) continue;
       const [key, before] = [keyIn(field), texts.get(field)!];
       const after = this.#migrated(table, declaration, { key, text: before, place });
-      writes.push({ table, key, before, after, isUpkeep: true });
+      writes.push(rewriteOf(table, key, before, after));
       for (const text of new Set([before, after]))
         work += 1 + allEntriesOf(table.indexes, key, text).flat().length;
       if (work >= MAX_STEP_WORK || clock.now() >= deadline) break;
@@ -280,24 +280,29 @@ export class Upkeep {
       return after;
     }
     const { cause } = after;
-      const { message } = recordOf(cause);
-      const problem = message.slice(0, MAX_PROBLEM_LENGTH);
-      const failed = table.failed ?? {
-        count: 0,
-        first: key,
-        rowsBefore: place,
-        problem,
-        server: host.server,
-      };
-      table.failed = { ...failed, count: failed.count + 1, last: key };
-      if (failed.count < MAX_REPORTED_ROWS)
-        host.report(
-          new Error(`The row ${key} of ${table.name} in "${name}" cannot be migrated: ${message}`, { cause }),
-        );
-      return text;
+    const { message } = recordOf(cause);
+    const problem = message.slice(0, MAX_PROBLEM_LENGTH);
+    const failed = table.failed ?? {
+      count: 0,
+      first: key,
+      rowsBefore: place,
+      problem,
+      server: host.server,
+    };
+    table.failed = { ...failed, count: failed.count + 1, last: key };
+    if (failed.count < MAX_REPORTED_ROWS)
+      host.report(
+        new Error(`The row ${key} of ${table.name} in "${name}" cannot be migrated: ${message}`, { cause }),
+      );
+    return text;
   }
 
-  #commit(stored: StoredTables, writes: readonly RowWrite[], garbage?: Page["texts"], drops?: readonly number[]): void {
+  #commit(
+    stored: StoredTables,
+    writes: readonly RowWrite[],
+    garbage?: Page["texts"],
+    drops?: readonly number[],
+  ): void {
     const [object, loaded] = [this.#object, this.#loaded];
     if (object.loaded !== loaded) return;
     const { driver } = object.host.caller;
@@ -315,9 +320,27 @@ export class Upkeep {
     };
     this.#steps.add(task);
     const { saving, progress } = loaded;
-    object.commitQueue.add({ task, answer: AGAIN, fields, saving, progress, writes: [], kept: undefined, drops });
+    object.commitQueue.add({
+      task,
+      answer: AGAIN,
+      fields,
+      saving,
+      progress,
+      writes: [],
+      kept: undefined,
+      drops,
+    });
   }
 }
+
+/** For the pass, and for a read that comes before it. */
+const rewriteOf = (table: StoredTable, key: string, before: string, after: string): RowWrite => ({
+  table,
+  key,
+  before,
+  after,
+  isUpkeep: true,
+});
 
 const restOfPass = ({ id, pass }: StoredTable, key: string): Span => ({
   from: tableField(id, key),
