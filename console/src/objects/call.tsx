@@ -17,6 +17,14 @@ function argumentsOf(text: string): unknown[] {
   }
 }
 
+function visitorOf(text: string): { id: string } {
+  try {
+    return text.startsWith("{") ? (JSON.parse(text) as { id: string }) : { id: text };
+  } catch (cause) {
+    throw new Error("The visitor is not JSON. Put names and text in double quotes.", { cause });
+  }
+}
+
 interface End {
   readonly result?: unknown;
   readonly error?: { readonly message: string };
@@ -50,9 +58,13 @@ export function CallMethod(input: Pick<Input<typeof CALL>, "params" | "query">):
     <FormButton
       label="Call method"
       need={{ role: "call", keyspace: input.params.keyspace }}
-      initial={{ method: "", args: "" }}
-      submit={async ({ method, args }, once) => {
-        const body = { method: method.trim(), args: argumentsOf(args) };
+      initial={{ method: "", args: "", visitor: "" }}
+      submit={async ({ method, args, visitor }, once) => {
+        const body = {
+          method: method.trim(),
+          args: argumentsOf(args),
+          ...(visitor.trim() !== "" && { visitor: visitorOf(visitor.trim()) }),
+        };
         const headers = { "idempotency-key": `${once["idempotency-key"]}-${errors.current}` };
         try {
           reading.current?.abort();
@@ -78,6 +90,12 @@ export function CallMethod(input: Pick<Input<typeof CALL>, "params" | "query">):
             rows={4}
             mono
             {...bind("args")}
+          />
+          <Field
+            label="As visitor"
+            description='Optional: an id, or JSON such as {"id":"ada","team":1}. Needs the role write.'
+            mono
+            {...bind("visitor")}
           />
         </>
       )}

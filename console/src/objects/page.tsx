@@ -22,6 +22,8 @@ import {
 } from "../ui/index.ts";
 import { Activity, Visitors } from "./activity.tsx";
 import { CallMethod } from "./call.tsx";
+import { Migrations } from "./migrations.tsx";
+import { TableRows } from "./rows.tsx";
 
 type Summary = Output<"GET /v1/keyspaces/{keyspace}/objects">["objects"][number];
 type Shown = Output<"GET /v1/keyspaces/{keyspace}/objects/{name}">;
@@ -78,11 +80,6 @@ const LOG_COLUMNS: readonly Column<Logged>[] = [
   { header: "In the state shown", cell: ({ inState }) => (inState ? "yes" : "no") },
 ];
 
-const ROW_COLUMNS: readonly Column<Shown["tables"][number]["last"][number]>[] = [
-  { header: "Key", cell: ({ key }) => <Line value={key} /> },
-  { header: "Value", cell: ({ value }) => <Line value={value} /> },
-];
-
 export const ObjectsPage = (): ReactNode => (
   <KeyedPage<Listed>
     subject={OBJECTS}
@@ -133,8 +130,9 @@ function Details({ heading, at }: Keyed): ReactNode {
               />
               <State {...object} />
             </Card>
+            {object.way === "served" && (object.version ?? 1) > 1 && <Migrations keyspace={keyspace} />}
             {object.tables.map((table) => (
-              <Rows key={table.name} {...table} />
+              <TableRows key={`${keyspace}:${name}:${table.name}`} table={table} {...input} />
             ))}
             {object.way === "replicated" && object.problem === null && <Log {...object} />}
             {object.way === "served" && object.problem === null && (
@@ -167,24 +165,6 @@ function State({ state, size, problem }: Shown): ReactNode {
       <p className="muted">{size === null ? "It has no snapshot yet." : "Its state is too large to show."}</p>
     );
   return <Block title="State" value={state.text} />;
-}
-
-function Rows({ name, rows, bytes, indexes, last }: Shown["tables"][number]): ReactNode {
-  const indexed = indexes.map(({ field, built }) => `, indexed by ${field}${built ? "" : " (being built)"}`);
-  return (
-    <Card
-      title={`Table ${name}`}
-      description={`${plural(rows, "row", "rows")}, ${formatBytes(bytes)}${indexed.join("")}.`}
-    >
-      <Table
-        label={`The last rows of ${name}`}
-        columns={ROW_COLUMNS}
-        rows={last}
-        rowKey={({ key }) => key}
-        empty={<Empty title="No rows" />}
-      />
-    </Card>
-  );
 }
 
 function Log({ log, entries }: Shown): ReactNode {

@@ -114,6 +114,8 @@ export interface Alarm extends Wake {
 }
 
 export interface ServedSummary {
+  /** An object that no call has changed, or that was erased, can have a hash for its replies and messages. */
+  readonly exists: boolean;
   readonly version: number;
   /** Bytes of the state. */
   readonly size: number;
@@ -171,14 +173,15 @@ export function claimOf(bytes: Uint8Array): Claim {
 
 export const progressOf = (bytes: Uint8Array): Progress => parse(bytes) as Progress;
 
-/** A read of `servedKey(name)`. Answers null if the object does not exist. */
+/** A read of `servedKey(name)`. Answers null if there is no hash. */
 export const servedSummary = (): Call<ServedSummary | null, "hmget"> =>
   call("hmget", [CLAIM_FIELD, PROGRESS_FIELD], (reply) => {
     const [claim, progress] = arrayOf(reply).map(bytesOrNull);
     if (!claim || !progress) return null;
     const { version, server, token } = claimOf(claim);
-    const { size, calls, alarm, tables } = progressOf(progress);
+    const { size, calls, alarm, tables, isBlank, isKept } = progressOf(progress);
     return {
+      exists: !isBlank && isKept !== true,
       version,
       size,
       calls,

@@ -2,17 +2,11 @@
  * What a gateway knows of other releases: which of them run, and which calls of pages are meant for another release
  * of a class (../classes/releases/SPEC.md).
  */
+import { ALLOWS, isRunning } from "../../api/objects/published.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { ObjectAccess } from "../classes/access.ts";
 import type { Definition } from "../classes/definition.ts";
-import {
-  GRACE_MS,
-  isRecent,
-  isRunning,
-  pagesEntryOf,
-  published,
-  Publisher,
-} from "../classes/releases/published.ts";
+import { GRACE_MS, isRecent, pagesEntryOf, published, Publisher } from "../classes/releases/published.ts";
 import { isNamed } from "../classes/releases/release.ts";
 import { entriesOf, hasMethod } from "../compat/classes/dropped-inputs.ts";
 import { ArgumentCheck } from "../compat/gateway/argument-check.ts";
@@ -42,11 +36,12 @@ export class Releases {
     definition: Definition,
     exposed: readonly string[],
     views: readonly string[],
+    allow = "",
   ) {
     this.#access = access;
     this.#definition = definition;
     this.compat = new ArgumentCheck(definition, this.#published, () => this.#startedAt);
-    this.#exposed = [...exposed.map(exposureOf), ...views.map(viewingOf)];
+    this.#exposed = [...exposed.map(exposureOf), ...views.map(viewingOf), ALLOWS + allow];
   }
 
   /** Tells the other gateways of this one's class, and of what it exposes. `time` is the cluster's. */

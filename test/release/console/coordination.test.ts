@@ -6,7 +6,7 @@ import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { attemptId } from "../../../src/data/engine/transactions/transaction-steps.ts";
-import { connect, replicated, served, servedContext } from "../../../src/entries/client.ts";
+import { connect, replicated, served, servedContext, table } from "../../../src/entries/client.ts";
 import { gateway } from "../../../src/entries/gateway.ts";
 import { connectPage } from "../../../src/entries/page.ts";
 import { Requests } from "../../../src/node/requests/requests.ts";
@@ -257,6 +257,46 @@ test("a served object is called, and shows its visitors, recent calls and timers
     recentCalls: [],
     problem: null,
   });
+});
+
+test("a table is paged and searched, a call names a visitor, and migrations are checked", async () => {
+  class Forum {
+    posts = table<{ author: string; text: string }>({ by: ["author"] });
+
+    post(text: string, times = 1): void {
+      const author = servedContext().caller?.id ?? "nobody";
+      for (let at = 0; at < times; at++) this.posts.add({ author, text });
+    }
+  }
+  const keyspaces = { forums: served(Forum, { shards: 1, version: 2 }) };
+  const db = await connect(`kvorum://${node.server.addresses.resp}`, { keyspaces, ensure: true });
+  onTestFinished(() => db.close());
+  await db.forums.serve({ ttl: 10_000 });
+  await db.forums.get("news").call.post(`${"long ".repeat(30)}${MARKUP}`, 60);
+  await visit("objects?keyspace=forums&key=news");
+  const keys = () =>
+    expect.poll(async () => (await row("Rows of posts", "Show").allTextContents()).map(parseFloat));
+  await keys().toContain(60);
+  await press("Next");
+  await keys().toContain(35);
+  await press("Previous");
+  await keys().toContain(36);
+  await fill("To key", "000000000002");
+  await keys().toEqual([2, 1]);
+  await page.getByLabel("Order").selectOption("ascending");
+  await keys().toEqual([1, 2]);
+  await fill("Key", "000000000002");
+  await keys().toEqual([2]);
+  await press("Show");
+  await page.getByRole("dialog").getByText(MARKUP).waitFor();
+  await press("Close");
+  await act("Call method", { Method: "post", Arguments: '"hello"', "As visitor": "ada" });
+  await page.getByLabel("Index").selectOption("author");
+  await fill("Value", "ada");
+  await keys().toEqual([61]);
+  await press("Check all objects");
+  await see("migrate up to version 2 can go");
+  await expectAccessible();
 });
 
 test("a pattern subscription receives messages from a Redis client and from the console", async () => {

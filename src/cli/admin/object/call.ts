@@ -14,6 +14,7 @@ import { remote } from "../../shared/remote/login.ts";
 import { oneLine } from "../../shared/text/printable.ts";
 
 export interface CallFlags {
+  readonly as?: string;
   readonly idempotencyKey?: string;
   readonly timeout?: string;
 }
@@ -44,7 +45,7 @@ export async function callObject(
   object: string,
   method: string,
   words: readonly string[],
-  { idempotencyKey = randomUUID(), timeout }: CallFlags,
+  { idempotencyKey = randomUUID(), timeout, as }: CallFlags,
   onItem: OnItem,
 ): Promise<Called & { readonly streamed?: true }> {
   // The keyspace cannot be looked up: the role `call` does not show it.
@@ -53,7 +54,8 @@ export async function callObject(
     throw usage(`"${oneLine(object)}" is not KEYSPACE:NAME`, "For example: accounts:ada");
   if (!/^[!-~]{1,128}$/.test(idempotencyKey))
     throw usage("--idempotency-key must be 1 to 128 visible ASCII characters", "For example: payment-17");
-  const body = { method, args: words.map(argumentOf) };
+  const visitor = as === undefined ? undefined : /^\s*\{/.test(as) ? argumentOf(as) : { id: as };
+  const body = { method, args: words.map(argumentOf), visitor };
   const headers = {
     "idempotency-key": idempotencyKey,
     ...(timeout !== undefined && { "kvorum-timeout": Math.ceil(durationOf("--timeout", timeout, 1)!) }),

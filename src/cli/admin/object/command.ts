@@ -1,6 +1,7 @@
 /** `kvorum object`: the objects of replicated and served classes. */
 import type { Command } from "commander";
 import { pauseText } from "../../../api/objects/crashes.ts";
+import { migrationsText } from "../../../api/objects/migrations.ts";
 import { upkeepText } from "../../../api/objects/tables.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { DataAnswers } from "../../../server/http/data/routes.ts";
@@ -13,6 +14,7 @@ import {
   encoded,
   orderedKeyspaces,
   ownerOf,
+  type Query,
   RemoteData,
   wholeKey,
 } from "../../shared/remote/data.ts";
@@ -29,12 +31,24 @@ interface Flags extends ReportFlags {
   readonly limit?: string;
 }
 
+interface RowFlags extends Flags {
+  readonly by?: string;
+  readonly from?: string;
+  readonly to?: string;
+  readonly reverse?: true;
+  readonly cursor?: string;
+}
+
 const LISTED = 100;
 
 const EXAMPLES = [
   ["kvorum object ls", ""],
   ["kvorum object ls accounts --prefix eu-", ""],
   ["kvorum object show auctions:lamp", "its state and its recent log"],
+  ["kvorum object rows rooms:a posts --reverse", "the last rows first"],
+  ["kvorum object rows rooms:a posts 000000000017", "one row"],
+  ["kvorum object rows rooms:a posts --by author ada", ""],
+  ["kvorum object call rooms:a post hello --as ada", ""],
   ["kvorum object call accounts:ada deposit 100", "prints the result as JSON"],
 ] as const;
 
@@ -55,7 +69,9 @@ export function defineObject(parent: Command, { env, stdout, stderr, style }: Cl
       const shown = found.slice(0, limit);
       stdout.write(flags.json ? jsonText(shown) : objectsText(shown, style));
       if (found.length > limit) stderr.write("There are more: raise --limit.\n");
-      else if (!flags.json && flags.prefix === undefined) stdout.write(migrationsText(found));
+      const migrations = flags.json ? "" : migrationLines(found);
+      if (found.length <= limit && flags.prefix === undefined) stdout.write(migrations);
+      else if (migrations !== "") stderr.write("Only a list of all objects says whether migrate can go.\n");
     });
   subcommand("show <object>", "Show its state and its recent log.").action(
     async (name: string, flags: Flags) => {
@@ -63,7 +79,32 @@ export function defineObject(parent: Command, { env, stdout, stderr, style }: Cl
       stdout.write(flags.json ? jsonText(object) : objectText(object, style));
     },
   );
+  subcommand("rows <object> <table> [key]", "List or find rows.")
+    .option("--by <field>", "use this index, whose keys are the field's values: JSON, or else text")
+    .option("--from <key>", "the lowest")
+    .option("--to <key>", "the highest")
+    .option("--reverse", "in descending order")
+    .option("--limit <number>", `default: ${LISTED}`)
+    .option("--cursor <cursor>", "go on where a page has ended, in either direction")
+    .action(async (name: string, field: string, equals: string | undefined, flags: RowFlags) => {
+      const { by, from, to, reverse, cursor } = flags;
+      const limit = count("--limit", flags.limit) ?? LISTED;
+      const reached = await reachCurrent(flags.url, { env, stderr });
+      const page = await listRows(
+        reached,
+        name,
+        { table: field, by, equals, from, to, reverse, cursor },
+        limit,
+      );
+      const texts = page.rows.map(({ key, value }) => ({ key, value: JSON.stringify(value) }));
+      stdout.write(flags.json ? jsonText(page) : rowsText(texts, style));
+      if (flags.json) return;
+      if (page.cursor !== null) stderr.write(`There are more: add --cursor ${page.cursor}\n`);
+      else if (texts.length === 0 && by !== undefined)
+        stderr.write(`A value is JSON, or else text: 12, '"12"', ada or '{"$date":"2026-01-31"}'.\n`);
+    });
   subcommand("call <object> <method> [args...]", "Call a served object. Each argument is JSON, or else text.")
+    .option("--as <visitor>", `call as this id, or as '{"id":"ada","team":1}'; needs the role write`)
     .option("--idempotency-key <key>", "a repetition with this key gets the first call's result")
     .option("--timeout <duration>", "at most 25s; default: 10s")
     .action(async (name: string, method: string, args: string[], flags: Flags & CallFlags) => {
@@ -100,16 +141,11 @@ const upkeepLines = ({ keyspace, name, upkeep = [] }: ListedObject, style: Style
   upkeep.map((each) => `${style.yellow(oneLine(`${wholeKey(keyspace, name)}: ${upkeepText(each)}`))}\n`);
 
 /** Says for each served class whether its migrations can go. Needs all of its objects. */
-function migrationsText(all: readonly ListedObject[]): string {
+function migrationLines(all: readonly ListedObject[]): string {
   const served = all.filter(({ way, migrated }) => way === "served" && migrated !== undefined);
   const lines = [...new Set(served.map(({ keyspace }) => keyspace))].map((keyspace) => {
-    const objects = served.filter((object) => object.keyspace === keyspace);
-    const latest = objects.reduce((most, { version }) => Math.max(most, version ?? 1), 1);
-    const behind = objects.filter(({ migrated }) => migrated !== latest).length;
-    if (latest === 1) return "";
-    return behind === 0
-      ? `${keyspace}: migrate up to version ${latest} can go, once no older server is left.\n`
-      : `${keyspace}: ${plural(behind, "object")} may still need migrate. Keep it until upgrade() has succeeded.\n`;
+    const text = migrationsText(served.filter((object) => object.keyspace === keyspace));
+    return text === null ? "" : `${keyspace}: ${text}\n`;
   });
   return lines.join("");
 }
@@ -137,6 +173,11 @@ function stateLines({ way, size, state, problem }: ShownObject, style: Style): s
   return `${title}\n${oneLine(state.text)}${state.cut ? "…" : ""}`;
 }
 
+function rowsText(rows: readonly { readonly key: string; readonly value: string }[], style: Style): string {
+  const cells = rows.map(({ key, value }) => [oneLine(key), oneLine(value)]);
+  return rows.length === 0 ? "No rows.\n" : table(["KEY", "VALUE"], cells, style);
+}
+
 function objectText(object: ShownObject, style: Style): string {
   const parts = [objectsText([object], style), `${stateLines(object, style)}\n`];
   // A node of an earlier release leaves them out.
@@ -144,15 +185,12 @@ function objectText(object: ShownObject, style: Style): string {
     const indexed = indexes.map(
       ({ field, built }) => `, indexed by ${oneLine(field)}${built ? "" : " (being built)"}`,
     );
-    const lines = table(
-      ["KEY", "VALUE"],
-      last.map(({ key, value }) => [oneLine(key), oneLine(value)]),
-      style,
-    );
     parts.push(
-      `${style.bold(`TABLE ${oneLine(name)}`)}: ${plural(rows, "row")}, ${bytes(size)}${indexed.join("")}\n${rows > 0 ? lines : ""}`,
+      `${style.bold(`TABLE ${oneLine(name)}`)}: ${plural(rows, "row")}, ${bytes(size)}${indexed.join("")}\n${rows > 0 ? rowsText(last, style) : ""}`,
     );
   }
+  if (object.tables?.some(({ rows, last }) => rows > last.length))
+    parts.push("For all rows: kvorum object rows\n");
   if ((object.migrated ?? 1) > 1) parts.push(`It needs no migrate up to version ${object.migrated}.\n`);
   if (object.alarm !== null) parts.push(`Its alarm is due at ${moment(object.alarm)}.\n`);
   const rows = object.log.map(({ time, inState, call }) => [
@@ -171,6 +209,7 @@ interface Placed {
 }
 
 type ListedObject = Placed & DataAnswers["GET /objects"]["objects"][number];
+type RowPage = DataAnswers["GET /objects/{name}/rows"];
 type ShownObject = Placed & DataAnswers["GET /objects/{name}"];
 
 /** The first `most` objects of one keyspace, or of all that can have any. */
@@ -194,11 +233,28 @@ async function listObjects(
   return all;
 }
 
-async function showObject({ url, status }: Reached, whole: string): Promise<ShownObject> {
+function locate({ url, status }: Reached, whole: string) {
   const keyspaces = status.keyspaces.map(({ name }) => name);
   const owner = ownerOf(keyspaces, whole);
   const keyspace = owner ?? DEFAULT_KEYSPACE;
   const name = encoded(owner === undefined ? whole : whole.slice(owner.length + 1));
-  const data = new RemoteData(url, keyspace);
+  return { keyspace, name, data: new RemoteData(url, keyspace) };
+}
+
+async function showObject(reached: Reached, whole: string): Promise<ShownObject> {
+  const { keyspace, name, data } = locate(reached, whole);
   return { keyspace, ...(await data.get("/objects/{name}", { keyEncoding: "base64url" }, name)) };
+}
+
+/** The first `most` rows, and the cursor that follows them. */
+async function listRows(reached: Reached, whole: string, query: Query, most: number): Promise<RowPage> {
+  const { name, data } = locate(reached, whole);
+  let last: RowPage | undefined;
+  const read = async ({ limit, cursor = query["cursor"] }: Query): Promise<RowPage> =>
+    (last = await data.get(
+      "/objects/{name}/rows",
+      { ...query, limit, cursor, keyEncoding: "base64url" },
+      name,
+    ));
+  return { rows: await collect(read, ({ rows }) => rows, most), cursor: last!.cursor };
 }

@@ -30,7 +30,7 @@ const MAX_IDLE_ORIGINS = 1024;
 
 export interface NodeRequest extends Pick<
   Request,
-  "kind" | "object" | "method" | "timeout" | "caller" | "idempotencyKey" | "traceparent"
+  "kind" | "object" | "method" | "timeout" | "caller" | "allow" | "idempotencyKey" | "traceparent"
 > {
   readonly args: Uint8Array;
 }

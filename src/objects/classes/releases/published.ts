@@ -1,15 +1,14 @@
 /** What the servers and gateways of a keyspace have published of themselves, and the order of their releases. */
+import { type Published, publishedOf, RENEW_MS } from "../../../api/objects/published.ts";
 import { SIGNATURES_KEY } from "../../../api/objects/served.ts";
 import type { Call } from "../../../api/types/call.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
-import { decodeText } from "../../../client/schema/codec.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { idOfName, type Release } from "./release.ts";
 
-const RENEW_MS = 60_000;
 const RETRY_MS = 1_000;
 /** For so long after its last program has gone, a release is expected back. */
 export const GRACE_MS = 600_000;
@@ -19,24 +18,11 @@ interface Keyspace {
   readonly names: Names;
 }
 
-/** An entry, with the cluster's times at which it was first and last published. */
-export interface Published {
-  readonly entry: string;
-  readonly first: number;
-  readonly last: number;
-}
-
 export async function published(keyspace: Keyspace): Promise<Published[]> {
   const all = hashCalls.getAll();
   const reply = await keyspace.caller.read(...request(keyspace, all), { consistency: "linearizable" });
-  return all.decode(reply).map(([entry, times]) => {
-    const [first = 0, last = first] = decodeText(times).split(" ").map(Number);
-    return { entry: decodeText(entry), first, last };
-  });
+  return all.decode(reply).map(publishedOf);
 }
-
-/** Whether a program that publishes it is likely to be up. */
-export const isRunning = ({ last }: Published, now: number): boolean => now - last < 1.5 * RENEW_MS;
 
 export const isRecent = ({ last }: Published, now: number): boolean => now - last < GRACE_MS;
 

@@ -1,6 +1,6 @@
 /** A gateway runs the calls of a replicated class itself, so it checks their signatures as an owner does (../README.md). */
+import type { Published } from "../../../api/objects/published.ts";
 import type { Definition } from "../../classes/definition.ts";
-import type { Published } from "../../classes/releases/published.ts";
 import { droppedInputs, ignoredIn } from "../classes/dropped-inputs.ts";
 
 /** For so long, calls with the same ignored inputs pass without another look. */

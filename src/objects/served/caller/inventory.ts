@@ -1,28 +1,17 @@
 /** Tells from their hashes which objects are stored. It needs no server, and wakes no object. */
 import {
-  CLAIM_FIELD,
-  claimOf,
-  PROGRESS_FIELD,
-  progressOf,
   SERVED_PREFIX,
   servedKey,
   servedName,
+  type ServedSummary,
+  servedSummary,
 } from "../../../api/objects/served.ts";
-import type { StoredTable } from "../../../api/objects/tables.ts";
 import type { Call } from "../../../api/types/call.ts";
-import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import { KeyOperations, Keyspace } from "../../../client/keyspaces/keyspace.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
 
 const CONCURRENT_READS = 128;
-
-interface Found {
-  readonly exists: boolean;
-  readonly version: number;
-  readonly calls: number;
-  readonly tables: readonly StoredTable[];
-}
 
 class Hashes extends Keyspace<KeyOperations> {}
 
@@ -35,17 +24,9 @@ export class Inventory {
     this.#names = names;
   }
 
-  /** Null without a hash. An object that does not exist can have one, for its replies and messages. */
-  async find(object: string): Promise<Found | null> {
-    const [claim, progress] = await this.read(object, hashCalls.getMany([CLAIM_FIELD, PROGRESS_FIELD]));
-    if (!claim || !progress) return null;
-    const { isBlank, isKept, calls, tables } = progressOf(progress);
-    return {
-      exists: !isBlank && isKept !== true,
-      version: claimOf(claim).version,
-      calls,
-      tables: tables?.tables ?? [],
-    };
+  /** Null without a hash. */
+  find(object: string): Promise<ServedSummary | null> {
+    return this.read(object, servedSummary());
   }
 
   async read<R>(object: string, { name, rest, decode }: Call<R>): Promise<R> {

@@ -1,4 +1,5 @@
 /** The methods of a table within one run. Its reads combine a revision with the run's own writes. */
+import { keyInEntry } from "../../../api/objects/indexes.ts";
 import {
   isUsable,
   keyIn,
@@ -18,16 +19,7 @@ import { MAX_ROWS, type TableDraft } from "./draft.ts";
 import { reportIfChanged } from "./late-changes.ts";
 import { laterIndex } from "./later-index.ts";
 import { UnbuiltIndexError } from "./unbuilt-index.ts";
-import {
-  badRequest,
-  checkedKey,
-  compare,
-  fieldOfRow,
-  keyInEntry,
-  narrowed,
-  spanOfField,
-  spanOfValue,
-} from "./order.ts";
+import { badRequest, checkedKey, compare, fieldOfRow, narrowed, spanOfField, spanOfValue } from "./order.ts";
 import { TableReads } from "./reads.ts";
 import { MAX_FIELDS_PER_PAGE, type Page, type Revision, stepsSince } from "./revisions.ts";
 import { checkListed, needsMigration } from "./row-migration.ts";

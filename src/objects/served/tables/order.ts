@@ -1,17 +1,13 @@
 /** The order of keys and of indexed values, and the spans of fields that a range stands for. */
-import { bytesOfText } from "../../../api/objects/messages.ts";
-import { keyIn, type Span, tableField } from "../../../api/objects/tables.ts";
+import { entriesFor, entriesWith, LONE_SURROGATE, sortable } from "../../../api/objects/indexes.ts";
+import type { Span } from "../../../api/objects/tables.ts";
 import { checkRange } from "../../../client/calls/check-options.ts";
-import { murmur128 } from "../../../core/encoding/hash64.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { TableRange } from "../../classes/table.ts";
 import { refusal } from "../../state/errors.ts";
 import { utf8Length } from "../../state/values/storable.ts";
 
 const MAX_KEY_BYTES = 512;
-/** An index has the beginning of a longer string, and a hash of it all. */
-const MAX_INDEXED_LENGTH = 128;
-const LONE_SURROGATE = /\p{Surrogate}/u;
 
 export const badRequest = (problem: string): KvorumError => refusal(new KvorumError("bad-request", problem));
 
@@ -38,32 +34,6 @@ export function checkedKey(key: unknown): string {
   throw badRequest(`The key of a row is well-formed text of at most ${MAX_KEY_BYTES} bytes.`);
 }
 
-const float = /* @__PURE__ */ new DataView(/* @__PURE__ */ new ArrayBuffer(8));
-
-function sortableNumber(value: number): string {
-  // Adding 0 turns -0 into 0, and NaN has many patterns of bits.
-  float.setFloat64(0, Number.isNaN(value) ? Number.NaN : value + 0);
-  const bits = float.getBigUint64(0);
-  return (value < 0 ? BigInt.asUintN(64, ~bits) : bits | (1n << 63n)).toString(16).padStart(16, "0");
-}
-
-function sortableString(value: string): string {
-  const escaped = (text: string): string => text.replaceAll("\x01", "\x01\x02").replaceAll("\0", "\x01\x01");
-  if (value.length <= MAX_INDEXED_LENGTH && !LONE_SURROGATE.test(value)) return escaped(value);
-  const start = value.slice(0, MAX_INDEXED_LENGTH).replaceAll(/\p{Surrogate}/gu, "\uFFFD");
-  return `${escaped(start)}\x01\x03${murmur128(bytesOfText(JSON.stringify(value)), 0).join()}`;
-}
-
-/** A text without NUL that sorts as the value does. Undefined for a value that is not indexed. */
-function sortable(value: unknown): string | undefined {
-  if (value === null) return "0";
-  if (typeof value === "boolean") return `b${Number(value)}`;
-  if (typeof value === "number") return `n${sortableNumber(value)}`;
-  if (typeof value === "bigint") return `n${sortableNumber(Number(value))}${value}`;
-  if (typeof value === "string") return `s${sortableString(value)}`;
-  return value instanceof Date ? `d${sortableNumber(value.getTime())}` : undefined;
-}
-
 export const fieldOfRow = (row: unknown, field: string): unknown =>
   typeof row === "object" && row !== null && Object.hasOwn(row, field) ? Reflect.get(row, field) : undefined;
 
@@ -78,17 +48,12 @@ export const entriesOf = (
   { id, field }: { id: number; field: string },
   key: string,
   row: unknown,
-): string[] =>
-  [...new Set(indexedValues(row, field).map(sortable))].flatMap((text) =>
-    text === undefined ? [] : tableField(id, `${text}\0${key}`),
-  );
-
-export const keyInEntry = (entry: string): string => keyIn(entry).slice(keyIn(entry).indexOf("\0") + 1);
+): string[] => entriesFor(id, key, indexedValues(row, field).map(sortable));
 
 /** The entries of one value in an index. */
 export function spanOfValue(id: number, value: unknown): Span {
   const text = sortable(value);
-  if (text !== undefined) return { from: tableField(id, `${text}\0`), to: tableField(id, `${text}\x01`) };
+  if (text !== undefined) return entriesWith(id, text);
   const given = value === undefined ? "undefined" : Array.isArray(value) ? "arrays" : `this ${typeof value}`;
   throw badRequest(`An index has strings, numbers, booleans, dates and null, but not ${given}.`);
 }

@@ -2,8 +2,10 @@
 import { isUtf8 } from "node:buffer";
 import { z } from "zod";
 import { type Answer, textOf } from "../../../../api/objects/messages.ts";
-import { keyOfUser } from "../../../../api/objects/served.ts";
+import { allowMethodIn, publishedOf } from "../../../../api/objects/published.ts";
+import { keyOfUser, SIGNATURES_KEY } from "../../../../api/objects/served.ts";
 import { CLOSE, interruption, MIN_PULL_TIMEOUT_MS, pullBytes } from "../../../../api/objects/streams.ts";
+import * as hashCalls from "../../../../api/types/hash/calls.ts";
 import { binaryString } from "../../../../core/bytes.ts";
 import { KvorumError } from "../../../../core/errors.ts";
 import type { NodeRequest } from "../../../../node/network/call-relay/node-caller.ts";
@@ -13,7 +15,7 @@ import { HttpProblem } from "../../problems.ts";
 import { idempotencyOf, malformed, timeoutOf } from "../calls.ts";
 import { COMMON, text } from "../inputs.ts";
 import { answering, route } from "../route.ts";
-import { refuseWithoutLog } from "./keyspace.ts";
+import { keysOf, refuseWithoutLog } from "./keyspace.ts";
 import {
   decoded,
   errorRecord,
@@ -27,6 +29,7 @@ import {
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const MAX_NAME_BYTES = 512;
+const MAX_VISITOR_LENGTH = 16_384;
 
 const methodError = z.strictObject({
   error: z.strictObject({
@@ -44,12 +47,32 @@ function objectName(name: Uint8Array): string {
   return Buffer.from(name).toString();
 }
 
-function encoded(args: readonly unknown[]): Uint8Array {
+function encoded(name: string, value: unknown): string {
   try {
-    return Buffer.from(JSON.stringify(args));
+    return JSON.stringify(value);
   } catch (error) {
-    throw error instanceof RangeError ? malformed("args", "they are nested too deeply") : error;
+    throw error instanceof RangeError ? malformed(name, "nested too deeply") : error;
   }
+}
+
+const visitor = z
+  .looseObject({ id: text.min(1).max(256) })
+  .describe(
+    "The method's `context().caller`. Needs the role `write`. The method that gateways name in `allow` has to agree; " +
+      "their other options do not apply.",
+  );
+
+async function asVisitor(
+  request: Parameters<typeof keysOf>[0],
+  given: object,
+): Promise<Partial<NodeRequest>> {
+  // Whoever names the visitor could pose as anyone, and so needs the role of a gateway.
+  request.incoming.demand(request.incoming.keyspace.name, "write");
+  const caller = encoded("visitor", given);
+  if (caller.length > MAX_VISITOR_LENGTH)
+    throw malformed("visitor", `expected at most ${MAX_VISITOR_LENGTH} characters`);
+  const entries = await keysOf(request)(SIGNATURES_KEY)(hashCalls.getAll());
+  return { caller, allow: allowMethodIn(entries.map(publishedOf)) };
 }
 
 export const callRoute = route("POST /objects/{name}/call", {
@@ -62,7 +85,11 @@ export const callRoute = route("POST /objects/{name}/call", {
     "A method that streams answers with server-sent events: an `item` for each value, and an `end` with `result` or `error`.",
   query: COMMON,
   headers: ["idempotency-key"],
-  body: z.strictObject({ method: text.min(1).max(256), args: z.array(z.unknown()).default([]) }),
+  body: z.strictObject({
+    method: text.min(1).max(256),
+    args: z.array(z.unknown()).default([]),
+    visitor: visitor.optional(),
+  }),
   answers: {
     ...answering("The call is committed.", {
       result: z.unknown().optional().describe("Absent if the method returned nothing."),
@@ -77,13 +104,16 @@ export const callRoute = route("POST /objects/{name}/call", {
     const key = idempotencyOf(incoming)?.key;
     const traceparent = String(incoming.headers["traceparent"]);
     const access = incoming.access();
+    // Visitors do not share keys, or one would get the result of another.
+    const scope = body.visitor === undefined ? "" : `${JSON.stringify(body.visitor.id)}\n`;
     const call = {
       object: objectName(request.element("name")),
       method: body.method,
-      args: encoded(body.args),
+      args: Buffer.from(encoded("args", body.args)),
       timeout: timeoutOf(request).timeout ?? DEFAULT_TIMEOUT_MS,
-      idempotencyKey: key && keyOfUser(access.user, binaryString(key)),
+      idempotencyKey: key && keyOfUser(access.user, scope + binaryString(key)),
       traceparent: parseTraceparent(traceparent) === null ? undefined : traceparent,
+      ...(body.visitor && (await asVisitor(request, body.visitor))),
     };
     const user = access.in(incoming.keyspace.name, "write") ? null : access.user;
     const owner = new OwnerRequests(incoming, user);

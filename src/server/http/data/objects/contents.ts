@@ -93,13 +93,14 @@ const isShown = (stored: readonly Uint8Array[]): boolean =>
 
 const textOf = (...pieces: readonly Uint8Array[]): string => Buffer.concat(pieces).toString();
 
-async function served(keys: Keys, { name, size }: Summary): Promise<Contents> {
+async function served(keys: Keys, { name }: Summary): Promise<Contents> {
   const key = servedKey(name);
   const [progress] = await keys(key)(hashCalls.getMany([PROGRESS_FIELD]));
-  const stored = progress ? progressOf(progress).tables : undefined;
+  if (!progress) return NOTHING;
+  const { size, tables: stored } = progressOf(progress);
   const tables = await Promise.all((stored?.tables ?? []).map((table) => shown(keys, key, table)));
   const fields =
-    size! > MAX_STATE_BYTES ? new Map() : await (stored === undefined ? fieldsOf : fieldsOfState)(keys, key);
+    size > MAX_STATE_BYTES ? new Map() : await (stored === undefined ? fieldsOf : fieldsOfState)(keys, key);
   const [pieces, patches] = [numbered(fields, "s"), numbered(fields, "p")];
   if (!isShown([...pieces, ...patches])) return { ...NOTHING, tables };
   const texts = patches.map((patch) => textOf(patch));

@@ -22,6 +22,8 @@ export const errorRecord = thrown.extend({
 /** A space marks the base64 of a Buffer, and strict decoders would refuse it. */
 const BUFFER_MARK = /(?<=\{"\$bytes":") (?=[A-Za-z0-9+/=]*"\})/g;
 
+export const withPlainBytes = (text: string): string => text.replace(BUFFER_MARK, "");
+
 /** Undefined if the text is not JSON of this shape. */
 export function parsed<T>(text: string, schema: z.ZodType<T>): T | undefined {
   return orNull(SyntaxError, () => schema.safeParse(JSON.parse(text)))?.data;
@@ -29,7 +31,7 @@ export function parsed<T>(text: string, schema: z.ZodType<T>): T | undefined {
 
 /** For a text from the owner. */
 export function decoded<T>(text: string, schema: z.ZodType<T>): T {
-  const value = parsed(text.replace(BUFFER_MARK, ""), schema);
+  const value = parsed(withPlainBytes(text), schema);
   if (value === undefined) throw problem("unknown", "The answer of the object's server cannot be read.");
   return value;
 }

@@ -14,9 +14,7 @@ import {
 import { binaryBytes, binaryString } from "../../../../core/bytes.ts";
 import { Failure } from "../../../../core/reply.ts";
 import type { ChannelListener } from "../../../../node/api.ts";
-import { httpProblem } from "../../problems.ts";
 import { firstNames } from "../browsing/search.ts";
-import { asking } from "../browsing/shown.ts";
 import { cursorAt } from "../browsing/walk.ts";
 import { problemOf } from "../calls.ts";
 import { COMMON, cursorOut, jsonOf, PAGING, READING, text } from "../inputs.ts";
@@ -24,9 +22,10 @@ import { fromCursor } from "../pages.ts";
 import { answering, type Checked, type Incoming, route } from "../route.ts";
 import { activity, activityOf } from "./activity.ts";
 import { contents, contentsOf } from "./contents.ts";
-import { refuseWithoutLog } from "./keyspace.ts";
+import { keysOf, noSuchObject, refuseWithoutLog } from "./keyspace.ts";
 import { parsed } from "./owner.ts";
-import { type Keys, type Summary, summary, summaryOf } from "./summaries.ts";
+import { rowsRoute } from "./rows.ts";
+import { type Summary, summary, summaryOf } from "./summaries.ts";
 
 // Asks the gateways of a keyspace which pages have an object open.
 
@@ -89,11 +88,6 @@ const LISTING = {
   prefix: text.max(256).default("").describe("Only objects whose names begin with this."),
 };
 
-function keysOf(request: Checked<z.infer<z.ZodObject<typeof READING>>, unknown>): Keys {
-  refuseWithoutLog(request.incoming.keyspace);
-  return (key) => asking(request, request.keyOf(Buffer.from(key)));
-}
-
 async function pageOf(
   request: Checked<z.infer<z.ZodObject<typeof LISTING>>, unknown>,
 ): Promise<{ readonly objects: readonly Summary[]; readonly cursor: string | null }> {
@@ -114,7 +108,8 @@ async function pageOf(
     });
     while (names.length > 0) {
       const some = names.splice(0, OBJECTS_AT_ONCE).map((name) => summaryOf(keys, way, name));
-      objects.push(...(await Promise.all(some)).filter((object) => object !== null));
+      for (const object of await Promise.all(some))
+        if (object !== null && (object.exists || object.crashing.length > 0)) objects.push(object);
     }
     if (page.cursor !== null) return { objects, cursor: page.cursor };
   }
@@ -147,10 +142,7 @@ export const objectRoutes = [
         const found = await summaryOf(keys, way, name);
         if (found !== null) return { body: { ...found, ...(await contentsOf(keys, found)) } };
       }
-      throw httpProblem("no-such-key", {
-        message: `There is no object "${name}" in the keyspace ${request.incoming.keyspace.name}.`,
-        hint: "Its first call creates an object. List them with: kvorum object ls",
-      });
+      throw noSuchObject(request.incoming, "object", name);
     },
   }),
   route("GET /objects/{name}/activity", {
@@ -166,8 +158,7 @@ export const objectRoutes = [
       const keys = keysOf(request);
       const name = Buffer.from(request.element("name")).toString();
       const found = await summaryOf(keys, "served", name);
-      if (found === null)
-        throw httpProblem("no-such-key", { message: `There is no served object "${name}".` });
+      if (found === null) throw noSuchObject(request.incoming, "served object", name);
       return { body: await activityOf(request.incoming, keys, found) };
     },
   }),
@@ -182,4 +173,5 @@ export const objectRoutes = [
       return { body: await visitsOf(incoming, Buffer.from(element("name")).toString()) };
     },
   }),
+  rowsRoute,
 ];

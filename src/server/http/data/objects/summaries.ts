@@ -9,16 +9,20 @@ import * as streamCalls from "../../../../api/types/stream/calls.ts";
 import { KvorumError } from "../../../../core/errors.ts";
 import { HttpProblem } from "../../problems.ts";
 import type { Ask } from "../browsing/shown.ts";
+import { sizeOf } from "./size.ts";
 
 const count = (description: string) => z.int().min(0).nullable().describe(description);
 
 export const summary = z.strictObject({
   name: z.string(),
   way: z.enum(["replicated", "served"]),
+  exists: z.boolean().describe("False if it was erased, or no call has changed it. It is then not listed."),
   version: count(
     "Of the class. Null before the first snapshot of a replicated object, as are size and calls.",
   ),
-  size: count("Bytes of the state."),
+  size: count(
+    "Bytes of the state, the rows and their indexes. The mean length of an index entry is estimated.",
+  ),
   calls: count("Calls that have run. Of a replicated object: up to its snapshot."),
   entries: count("The length of a replicated object's log."),
   owner: z.string().nullable().describe("The server that owns a served object now."),
@@ -57,6 +61,7 @@ export type Way = Summary["way"];
 export type Keys = (key: string) => Ask;
 
 const UNKNOWN = {
+  exists: true,
   version: null,
   size: null,
   calls: null,
@@ -103,13 +108,14 @@ async function served(keys: Keys, name: string): Promise<Partial<Summary> | null
     .map((suspect) => ({ work: workText(suspect), crashes: suspect.crashes, pausedUntil: suspect.at }));
   // An object whose first call ends its servers has no hash.
   if (stored === null && crashing.length === 0) return null;
-  const { version, size, calls, alarm } = stored ?? UNKNOWN;
+  const { exists, version, calls, alarm } = stored ?? UNKNOWN;
   const placed = await keys(SERVERS_KEY)(directoryCalls.owners([name]));
   const migrated = stored && Math.min(stored.version, ...stored.tables.map(migratedVersion));
   const upkeep = stored?.tables.flatMap(upkeepOf) ?? [];
   return {
+    exists,
     version,
-    size,
+    size: stored && (await sizeOf(keys(servedKey(name)), stored)),
     calls,
     alarm,
     crashing,
