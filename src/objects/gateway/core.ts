@@ -164,6 +164,11 @@ export class GatewayCore {
     object.close();
   }
 
+  /** Lists a page that shows a view of this object for operators, until the result is called. */
+  listPage(exposed: Exposed, name: string, key: string, id: string): () => void {
+    return this.#presences.get(exposed)!.list(name, { id, key, since: this.wallTime() });
+  }
+
   /** Whether any gateway runs this release of the application. */
   async isRunning(release: string): Promise<boolean> {
     const now = this.clusterClock.now();

@@ -65,6 +65,7 @@ export class Subscription implements Viewer {
   /** Of a named view, once its schema has passed them. */
   #args: string | undefined;
   #member: Member | null = null;
+  #unlist: (() => void) | null = null;
   #status: "opening" | "open" | "refused" | "probing" | "closed" = "opening";
   /** Since the last view. */
   #refusals = 0;
@@ -335,6 +336,13 @@ export class Subscription implements Viewer {
       if (view === undefined) return;
       if (this.#send("view", deltas, this.#view, view)) this.#owner.calls.onView(this.viewKey);
       this.#owner.calls.endPredictions(this.viewKey, object.follower?.lastCallOf(session.origin) ?? 0);
+      if (!session.link.isLocal && !session.link.isOneWay)
+        this.#unlist ??= session.core.listPage(
+          this.#exposed,
+          this.request.name,
+          session.key,
+          session.identity.visitor.id,
+        );
       this.#view = view;
       this.#position = position;
       this.#refusals = 0;
@@ -365,7 +373,8 @@ export class Subscription implements Viewer {
   #leave(mayReturn: boolean): void {
     this.#stopWaiting();
     this.#member?.leave(mayReturn);
-    this.#member = null;
+    this.#unlist?.();
+    this.#member = this.#unlist = null;
     if (this.#status === "probing") return;
     if (this.#source instanceof OpenView) this.#source.follower.close();
     if (this.#object !== null) this.#session.core.leave(this.request, this);

@@ -179,8 +179,9 @@ test("an object's size includes its rows and indexes, also if the rows at its en
 });
 
 function openGateway() {
+  const ids = ["eve", "ada", "bob"];
   const app = gateway(db, {
-    authenticate: () => ({ id: "ada" }),
+    authenticate: () => ({ id: ids.shift()! }),
     objects: { rooms: { expose: ["who"], allow: "admits", views: { count: true, title: true } } },
   });
   onTestFinished(() => app.close());
@@ -202,4 +203,28 @@ test("a call as a visitor needs `write` and the consent of the class, and a refu
   await db.rooms.get("gone-deleted").call.put({ a: { author: "ada" } });
   await db.rooms.delete("gone-deleted");
   expect(await cli("object ls rooms --prefix gone")).toBe("No objects.\n");
+});
+
+test("a page counts as open once, while it shows any named view of the object", async () => {
+  const site = createServer().listen(0, "127.0.0.1");
+  await once(site, "listening");
+  const app = openGateway().attach(site);
+  vi.stubGlobal("WebSocket", WebSocket);
+  onTestFinished(() => {
+    vi.unstubAllGlobals();
+    site.close().closeAllConnections();
+  });
+  const visit = async () => {
+    const tab = connectPage<typeof app>(`http://127.0.0.1:${(site.address() as AddressInfo).port}/kvorum`);
+    onTestFinished(() => tab.close());
+    const views = [tab.rooms.get("open", "count"), tab.rooms.get("open", "title")];
+    const closers = views.map((view) => view.subscribe(() => undefined));
+    await Promise.allSettled(views.map((view) => view.read()));
+    return closers;
+  };
+  const [, ada, bob] = [await visit(), await visit(), await visit()];
+  const visitors = async () => (await get("open/visitors")).json();
+  await expect.poll(visitors).toMatchObject({ count: 2, visitors: [{ id: "ada" }, { id: "bob" }] });
+  for (const close of [ada[0]!, ...bob]) close();
+  await expect.poll(visitors).toMatchObject({ count: 1, visitors: [{ id: "ada" }] });
 });

@@ -191,6 +191,7 @@ function objectText(object: ShownObject, style: Style): string {
   }
   if (object.tables?.some(({ rows, last }) => rows > last.length))
     parts.push("For all rows: kvorum object rows\n");
+  if (object.exists === false) parts.push("It is not listed: it was erased, or no call has changed it.\n");
   if ((object.migrated ?? 1) > 1) parts.push(`It needs no migrate up to version ${object.migrated}.\n`);
   if (object.alarm !== null) parts.push(`Its alarm is due at ${moment(object.alarm)}.\n`);
   const rows = object.log.map(({ time, inState, call }) => [

@@ -16,7 +16,7 @@ export function table(
   style: Style,
 ): string {
   const widths = columns.map((column, index) =>
-    Math.max(width(titleOf(column)), ...rows.map((row) => width(row[index] ?? ""))),
+    rows.reduce((most, row) => Math.max(most, width(row[index] ?? "")), width(titleOf(column))),
   );
   const line = (cells: readonly string[]) =>
     columns

@@ -3,6 +3,7 @@ import type { StandardSchema } from "../../../client/schema/standard-schema.ts";
 import type { ObjectAccess } from "../../classes/access.ts";
 import type { MethodName } from "../../classes/types.ts";
 import type { Present } from "../protocol/messages.ts";
+import type { OpenPage } from "./open-pages.ts";
 
 export interface PresenceOptions<T = Record<string, () => void>, V = { readonly id: string }> {
   /**
@@ -40,6 +41,8 @@ export type OpenPresence = (
 export interface Presence {
   /** At most one for a name is open at a time. */
   room(name: string, listener: RoomListener): Room;
+  /** Lists a page for operators, until the result is called. */
+  list(name: string, page: OpenPage): () => void;
   /** Called after all rooms were closed. Never rejects. */
   close(): Promise<void>;
 }

@@ -2,6 +2,7 @@
 import { waitAtMost } from "../../../client/user-code.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { OpenPresence } from "./contract.ts";
+import { OpenPages } from "./open-pages.ts";
 import { Peers } from "./peers.ts";
 import { type RoomHost, type RoomItem, SharedRoom } from "./room.ts";
 import { Visits } from "./visits.ts";
@@ -13,6 +14,7 @@ const REPEAT_ERROR_MS = 60_000;
 export const openPresence: OpenPresence = (access, options, onError, time, allow) => {
   const { driver } = access.caller;
   const rooms = new Map<string, SharedRoom>();
+  const pages = new OpenPages();
   let isClosed = false;
   let lastError = { text: "", at: 0 };
 
@@ -34,7 +36,7 @@ export const openPresence: OpenPresence = (access, options, onError, time, allow
     onReset: (peer) => rooms.forEach((room, name) => room.onItem(peer, ["close", name])),
     onItem: (peer, item) => rooms.get(item[1])?.onItem(peer, item),
     onRound: () => visits?.sweep([...peers.addresses()]),
-    visitorsOf: (object) => rooms.get(object)?.visitors() ?? { count: 0, visitors: [] },
+    visitorsOf: (object) => pages.of(object),
     onError: report,
   });
   const hasMethods = options !== null && (options.join ?? options.leave) !== undefined;
@@ -46,8 +48,11 @@ export const openPresence: OpenPresence = (access, options, onError, time, allow
   if (options !== null) peers.start("sharing");
 
   return {
-    room(name, listener) {
+    list(name, page) {
       peers.start("answering");
+      return pages.add(name, page);
+    },
+    room(name, listener) {
       const room = rooms.get(name) ?? new SharedRoom(host, name);
       rooms.set(name, room);
       room.listener = listener;

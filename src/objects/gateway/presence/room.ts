@@ -1,5 +1,4 @@
 /** The pages that have one object open at this gateway, and what it tells other gateways of them (SPEC.md). */
-import { MAX_LISTED_VISITORS, type VisitorsAnswer } from "../../../api/objects/visitors.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
 import { dropPromises, synchronous } from "../../../client/user-code.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
@@ -34,7 +33,6 @@ export interface RoomHost {
 }
 
 interface LocalPage {
-  readonly id: string;
   readonly visit: Visit | null;
   entry: Entry;
   isShown: boolean;
@@ -133,13 +131,6 @@ export class SharedRoom implements Room {
     for (const page of this.#pages.values()) this.#remove(page);
   }
 
-  visitors(): Pick<VisitorsAnswer, "count" | "visitors"> {
-    const visitors = [...this.#pages]
-      .slice(0, MAX_LISTED_VISITORS)
-      .map(([key, { id, entry }]) => ({ id, key, since: entry.since }));
-    return { count: this.#pages.size, visitors };
-  }
-
   isSharedWith(peer: string): boolean {
     return this.#roster.at(peer) !== undefined;
   }
@@ -169,13 +160,11 @@ export class SharedRoom implements Room {
   /** Throws what `show` throws, or why its result cannot travel. */
   #enter(key: string, visitor: { readonly id: string }): LocalPage {
     const { options, visits } = this.#host;
-    const { id } = visitor;
     const shown = this.#shownOf(visitor);
     const known = this.#pages.get(key);
     const entry = { since: Date.now(), present: { key, visitor: shown, state: known?.entry.present.state } };
     const visit = known?.visit ?? visits?.begin(this.#name, visitor) ?? null;
     const page = known ?? {
-      id,
       visit,
       entry,
       isShown: options !== null && visit === null,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { entriesInJson } from "../../../api/objects/indexes.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";

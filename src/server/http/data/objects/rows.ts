@@ -35,7 +35,7 @@ const FULL_PAGE_BYTES = 1024 * 1024;
 const QUERY = {
   ...READING,
   ...PAGING,
-  table: text,
+  table: text.describe("The name of its field in the class."),
   by: text
     .optional()
     .describe("An indexed field, in whose order the rows come. Default: the order of their keys."),
