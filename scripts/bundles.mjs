@@ -3,27 +3,30 @@
  *
  * - `dist/import` has the entries and the command line, which share their chunks. Node.js takes a millisecond to
  *   load a module, and there are over a thousand. `require` gets this bundle too wherever it can load an ES module.
+ * - `dist/import/web` has the entries of pages without the wrapping of once.mjs, which would make pages larger.
  * - `dist/require` has the declarations, and the entries as CommonJS for Jest and for Node.js 22 before 22.12.
  *
  * @typedef {Record<string, string>} Entries The name of each entry's bundle, and its module in `dist`.
  * @typedef {import("rolldown").Plugin} Plugin
  */
-import { readFileSync, writeFileSync } from "node:fs";
-import { basename, dirname, isAbsolute, join, relative, sep } from "node:path";
+import { readFileSync } from "node:fs";
+import { dirname, isAbsolute, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 import { replacePlugin } from "rolldown/plugins";
+import { CLIENT_ENTRIES, KVORUM, writeClientPackage } from "./client-manifest.mjs";
 import * as globals from "./commonjs-globals.mjs";
-import { copyDeclarations } from "./commonjs-types.mjs";
+import { copyDeclarations, declarationsOf } from "./commonjs-types.mjs";
 import { withConstantBindings } from "./constant-bindings.mjs";
+import { evaluatedOnce, ONCE } from "./once-plugin.mjs";
 
 const DIST = fileURLToPath(new URL("../dist", import.meta.url));
 const BUNDLE = join(DIST, "import");
 
 /** @type {(names: string[]) => Entries} */
 const inEntries = (names) => Object.fromEntries(names.map((name) => [name, `entries/${name}`]));
-export const CLIENT_ENTRIES = inEntries(["client", "browser", "page", "react"]);
-const ENTRIES = { ...inEntries(["index", "gateway", "postgres", "testing"]), ...CLIENT_ENTRIES };
+const ENTRIES = inEntries(["index", "testing", ...CLIENT_ENTRIES]);
+const WEB_ENTRIES = ["browser", "page", "react"];
 const PROGRAMS = { cli: "cli/start", worker: "cli/tools/sim/worker" };
 
 /** @type {(module: string) => string} */
@@ -31,8 +34,23 @@ const fileOf = (module) => join(DIST, `${module}.js`);
 /** @type {(folder: string, file: string) => string} */
 const pathFrom = (folder, file) => relative(folder, file).replaceAll(sep, "/");
 
-/** @param {import("rolldown").OutputBundle} bundle */
+/** @typedef {import("rolldown").OutputBundle | import("rolldown").RolldownOutput["output"]} Bundle */
+
+/** @type {(bundle: Bundle) => import("rolldown").OutputChunk[]} */
 const chunksOf = (bundle) => Object.values(bundle).filter((file) => file.type === "chunk");
+
+/** @type {(bundle: Bundle) => (names: string[]) => import("rolldown").OutputChunk[]} */
+function reachedIn(bundle) {
+  const chunks = new Map(chunksOf(bundle).map((chunk) => [chunk.fileName, chunk]));
+  return (names) => {
+    const found = new Set(names);
+    for (const name of found) for (const other of chunks.get(name)?.imports ?? []) found.add(other);
+    return [...found].flatMap((name) => chunks.get(name) ?? []);
+  };
+}
+
+/** @type {(bundle: Bundle, entries: string[]) => import("rolldown").OutputChunk[]} */
+const chunksFor = (bundle, entries) => reachedIn(bundle)(entries.map((name) => `${name}.js`));
 
 /**
  * Modules find the console and package.json from their place in `dist`, which is not that of the bundle.
@@ -61,7 +79,7 @@ function clientChunks() {
         found.add(join(dirname(file), path));
     return [...found];
   };
-  const indexes = reached(Object.values(CLIENT_ENTRIES).map(fileOf), /^export \* from "(\..*)";/gm);
+  const indexes = reached(Object.values(inEntries(CLIENT_ENTRIES)).map(fileOf), /^export \* from "(\..*)";/gm);
   const exported = reached(indexes, /^export \{[^}]*\} from "(\..*)";/gm).slice(indexes.length);
   const users = new Map();
   for (const [index, module] of exported.entries())
@@ -101,17 +119,12 @@ const constantBindings = {
     },
   },
   generateBundle(_, bundle) {
-    const chunks = new Map(chunksOf(bundle).map((chunk) => [chunk.fileName, chunk]));
-    /** @type {(names: string[]) => Set<string>} */
-    const reachedFrom = (names) => {
-      const found = new Set(names);
-      for (const name of found) for (const other of chunks.get(name)?.imports ?? []) found.add(other);
-      return found;
-    };
-    const ofClient = reachedFrom(Object.keys(CLIENT_ENTRIES).map((name) => `${name}.js`));
-    for (const [name, chunk] of chunks) {
-      if (reachedFrom(chunk.imports).has(name)) this.error(`The chunk ${name} is in a cycle of imports.`);
-      if (!ofClient.has(name) && chunk.moduleIds.some(isOfNode))
+    const [reachedFrom, ofClient] = [reachedIn(bundle), chunksFor(bundle, CLIENT_ENTRIES)];
+    for (const chunk of chunksOf(bundle)) {
+      /** @param {{ fileName: string }} other */
+      const isThis = (other) => other.fileName === chunk.fileName;
+      if (reachedFrom(chunk.imports).some(isThis)) this.error(`${chunk.fileName} is in a cycle of imports.`);
+      if (!ofClient.some(isThis) && chunk.moduleIds.some(isOfNode))
         chunk.code = withConstantBindings(chunk.code);
     }
   },
@@ -138,12 +151,31 @@ const outputTo = (dir) => ({
   codeSplitting: { includeDependenciesRecursively: false, groups: [{ name: clientChunks() }] },
 });
 
+/** @type {Plugin} */
+const copyForWeb = {
+  name: "copy-for-web",
+  generateBundle(_, bundle) {
+    for (const { fileName, code } of chunksFor(bundle, WEB_ENTRIES))
+      this.emitFile({ type: "asset", fileName: `web/${fileName}`, source: code });
+  },
+};
+
+/** Each copy of the hooks must use the React of its own bundle: a server of Next.js has several. */
+const SHARED_ENTRIES = CLIENT_ENTRIES.filter((name) => name !== "react");
+const once = evaluatedOnce(KVORUM.version, (bundle) => chunksFor(bundle, SHARED_ENTRIES));
+
+/** @type {(folder: string, bundle: Bundle) => string[]} */
+const clientFiles = (folder, bundle) =>
+  [ONCE, ...chunksFor(bundle, CLIENT_ENTRIES).map(({ fileName }) => fileName)].map((name) => `${folder}/${name}`);
+
+/** Returns the client's files. */
 async function writeModules() {
-  await build({
+  const { output } = await build({
     ...inputOf({ ...ENTRIES, ...PROGRAMS }),
-    plugins: [relocate, dropUnusedHelpers, constantBindings],
+    plugins: [relocate, dropUnusedHelpers, constantBindings, copyForWeb, once],
     output: outputTo(BUNDLE),
   });
+  return ["import/web", ...clientFiles("import", output)];
 }
 
 const GLOBALS = fileURLToPath(new URL("commonjs-globals.mjs", import.meta.url));
@@ -153,15 +185,16 @@ const FOR_DEPENDENCIES = ["TextEncoder", "TextDecoder"]
   .map((name) => `globalThis.${name} ??= require("node:util").${name};`)
   .join("\n");
 
-/** @type {(entries: Entries, target: string) => Promise<void>} */
-export async function writeCommonJs(entries, target) {
+/** Returns the client's files. */
+async function writeCommonJs() {
+  const target = join(DIST, "require");
   const checks = Object.keys(globals.OF_ANY_REALM).map((name) => [
     `instanceof ${name}`,
     `instanceof OF_ANY_REALM.${name}`,
   ]);
-  await build({
-    ...inputOf(entries),
-    plugins: [relocate, replacePlugin(Object.fromEntries(checks))],
+  const { output } = await build({
+    ...inputOf(ENTRIES),
+    plugins: [relocate, replacePlugin(Object.fromEntries(checks)), once],
     transform: { inject: Object.fromEntries(Object.keys(globals).map((name) => [name, [GLOBALS, name]])) },
     output: {
       ...outputTo(target),
@@ -172,9 +205,9 @@ export async function writeCommonJs(entries, target) {
       intro: ({ isEntry, name }) => (isEntry && ["index", "postgres"].includes(name) ? FOR_DEPENDENCIES : ""),
     },
   });
-  copyDeclarations(DIST, Object.values(entries), target);
-  writeFileSync(join(target, "package.json"), `${JSON.stringify({ type: "commonjs" })}\n`);
+  copyDeclarations(DIST, Object.values(ENTRIES), target);
+  const types = declarationsOf(DIST, Object.values(inEntries(CLIENT_ENTRIES)));
+  return [...clientFiles("require", output), ...types.map((file) => `require/${pathFrom(DIST, file)}`)];
 }
 
-if (basename(process.argv[1] ?? "") === "bundles.mjs")
-  await Promise.all([writeModules(), writeCommonJs(ENTRIES, join(DIST, "require"))]);
+writeClientPackage((await Promise.all([writeModules(), writeCommonJs()])).flat());

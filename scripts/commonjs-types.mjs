@@ -3,24 +3,29 @@
  * entry has a `.d.mts` that re-exports it, so that `import` and `require` see the same classes. TypeScript would take
  * two copies of a class with private members for different types.
  */
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 
 const IMPORT = /(?:from |import |import\()"(\.{1,2}\/[^"]+)\.(?:js|ts)"/g;
 
 /**
- * Copies from `source` to `target`. `entries` are paths in `source`, without their extension.
+ * The files that `entries` reach. These are paths in `source`, without their extension.
  *
- * @type {(source: string, entries: string[], target: string) => void}
+ * @type {(source: string, entries: string[]) => string[]}
  */
-export function copyDeclarations(source, entries, target) {
+export function declarationsOf(source, entries) {
   const found = new Set(entries.map((entry) => join(source, `${entry}.d.ts`)));
-  for (const path of found) {
-    const text = readFileSync(path, "utf8");
-    for (const [, file] of text.matchAll(IMPORT)) found.add(join(dirname(path), `${file}.d.ts`));
+  for (const path of found)
+    for (const [, file] of readFileSync(path, "utf8").matchAll(IMPORT)) found.add(join(dirname(path), `${file}.d.ts`));
+  return [...found];
+}
+
+/** @type {(source: string, entries: string[], target: string) => void} */
+export function copyDeclarations(source, entries, target) {
+  for (const path of declarationsOf(source, entries)) {
     const copy = join(target, relative(source, path));
     mkdirSync(dirname(copy), { recursive: true });
-    writeFileSync(copy, text);
+    copyFileSync(path, copy);
   }
   for (const entry of entries)
     writeFileSync(join(target, `${entry}.d.mts`), `export * from "./${basename(entry)}.js";\n`);

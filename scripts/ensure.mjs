@@ -100,7 +100,7 @@ function sources(root) {
     ...filesIn(join(root, "src")).filter((path) => path.endsWith(".ts")),
     ...filesIn(join(root, "console")).filter((path) => !relative(root, path).includes("node_modules")),
     ...filesIn(join(root, "scripts")).filter((path) =>
-      /(api-types|bundles|constant-bindings|commonjs[\w-]*)\.mjs$/.test(path),
+      /(api-types|bundles|client-manifest|constant-bindings|(commonjs|once)[\w-]*)\.mjs$/.test(path),
     ),
   ].filter((path) => !/\.(test|testkit)\.ts$/.test(path));
 }
