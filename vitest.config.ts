@@ -79,9 +79,12 @@ function project(kind: Kind, groupOrder: number): TestProjectInlineConfiguration
 
 export default defineConfig({
   plugins: [plainExports],
-  // The package's own name, as the examples import it: its sources, as everywhere else in the tests.
+  // The packages' own names, as the examples import them: their sources, as everywhere else in the tests.
   resolve: {
     alias: {
+      "kvorum-client/gateway": `${ROOT}src/entries/gateway.ts`,
+      "kvorum-client/page": `${ROOT}src/entries/page.ts`,
+      "kvorum-client": `${ROOT}src/entries/client.ts`,
       "kvorum/client": `${ROOT}src/entries/client.ts`,
       "kvorum/gateway": `${ROOT}src/entries/gateway.ts`,
       "kvorum/page": `${ROOT}src/entries/page.ts`,

@@ -13,7 +13,7 @@ export default defineConfig(({ command }) => ({
     ssr: { build: { outDir: "dist/server", ssr: "server/main.ts" } },
   },
   // Vite would bundle a package that is linked from a folder.
-  ssr: { external: ["kvorum"] },
+  ssr: { external: ["kvorum", "kvorum-client"] },
   resolve: { dedupe: ["react"] },
   server: {
     watch: { ignored: ["**/.kvorum/**"] },

@@ -24,8 +24,12 @@ const ENTRY_POINTS = [
     .filter((path) => /^\.\/\w+$/.test(path))
     .concat(".")
     .map((path) => path.replace(".", "kvorum"))
-    .map((from) => ({ from, file: join(ROOT, options.paths[from][0]), suffix: "" })),
-  { from: "kvorum/client", file: join(ROOT, "src/entries/browser.ts"), suffix: " in a browser" },
+    .map((path) => ({
+      from: path.replace(/\/(?!testing)/, "-client/").replace("/client", ""),
+      file: join(ROOT, options.paths[path][0]),
+      suffix: "",
+    })),
+  { from: "kvorum-client", file: join(ROOT, "src/entries/browser.ts"), suffix: " in a browser" },
 ];
 
 const program = ts.createProgram(

@@ -118,7 +118,7 @@ export type ClientOptions<K extends Keyspaces> = CallDefaults &
     /** Milliseconds until the opening is given up. Default 10 000. */
     readonly openTimeout?: Millis;
     /**
-     * In a web page, pass `directories` from `kvorum/client` to enable `db.directory`. Not needed in Node.js.
+     * In a web page, pass `directories` from `kvorum-client` to enable `db.directory`. Not needed in Node.js.
      */
     readonly directories?: typeof directories;
     /** Limits and timeouts of the client's state machine. */
@@ -265,7 +265,7 @@ function handleOf(caller: Caller, names: Names, descriptor: Descriptor): object 
 function refuseDirectory(): never {
   throw new KvorumError(
     "bad-request",
-    'Import directories from "kvorum/client", and pass it as the option of that name.',
+    'Import directories from "kvorum-client", and pass it as the option of that name.',
   );
 }
 

@@ -1,4 +1,4 @@
-/** `kvorum/client` in web pages: a browser reaches the nodes by HTTP only. */
+/** `kvorum-client` in web pages: a browser reaches the nodes by HTTP only. */
 export * from "./client-exports.ts";
 export {
   connectByWeb as connect,

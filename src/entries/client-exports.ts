@@ -1,4 +1,4 @@
-/** The exports of `kvorum/client` on all platforms: everything except `connect`. */
+/** The exports of `kvorum-client` on all platforms: everything except `connect`. */
 export type {
   KeyspaceOptions,
   MergingOptions,

@@ -1,4 +1,4 @@
-/** `kvorum/gateway`: what a server needs to let web pages reach its objects. */
+/** `kvorum-client/gateway`: what a server needs to let web pages reach its objects. */
 export { PublicError } from "../objects/classes/public-error.ts";
 export { type Gateway, gateway } from "../objects/gateway/gateway.ts";
 export { type NextGateway, nextGateway, type NextOptions } from "../objects/gateway/next.ts";

@@ -1,4 +1,4 @@
-/** `kvorum/page`: the client with which a web page reaches objects through a gateway. */
+/** `kvorum-client/page`: the client with which a web page reaches objects through a gateway. */
 export type { Present } from "../objects/gateway/protocol/messages.ts";
 export type { LiveStatus } from "../client/watch/status.ts";
 export { connectPage } from "../objects/page/connect.ts";

@@ -1,4 +1,4 @@
-/** `kvorum/postgres`: combines queues and locks with PostgreSQL transactions. See docs/guides/postgres.md. */
+/** `kvorum-client/postgres`: combines queues and locks with PostgreSQL transactions. See docs/guides/postgres.md. */
 export { Fences } from "../client/postgres/fences.ts";
 export { type Effect, Inbox, type InboxOptions, type Recorded } from "../client/postgres/inbox.ts";
 export { Outbox, type OutboxStats, type RowOptions } from "../client/postgres/outbox.ts";

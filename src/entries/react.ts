@@ -1,4 +1,4 @@
-/** `kvorum/react`: hooks for the views of a gateway, and for the copies of replicated objects. */
+/** `kvorum-client/react`: hooks for the views of a gateway, and for the copies of replicated objects. */
 export { type Selector, useCopy, type UsedObject, useObject } from "../objects/react/copies.ts";
 export { useSuspenseView } from "../objects/react/suspense.ts";
 export {

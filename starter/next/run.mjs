@@ -1,8 +1,9 @@
 /** Runs `next dev` or `next start`, on the cluster of KVORUM_URL or else on a node of its own. */
-import { createNode } from "kvorum";
-
 const isDev = process.argv[2] === "dev";
 if (!process.env.KVORUM_URL) {
+  const { createNode } = await import("kvorum").catch((cause) => {
+    throw new Error("Set KVORUM_URL to a cluster, or install the development dependency kvorum.", { cause });
+  });
   const dataDir = isDev ? ".kvorum/development" : ".kvorum/production";
   const node = await createNode({ dataDir, respPort: 0, httpPort: 0 });
   process.env.KVORUM_URL = `kvorum://${node.addresses.resp}`;

@@ -1,4 +1,4 @@
-import { connectPage } from "kvorum/page";
+import { connectPage } from "kvorum-client/page";
 // Only the type: none of the server's code reaches the browser.
 import type { App } from "../server/app.ts";
 import { token } from "./login.ts";

@@ -1,4 +1,4 @@
-import { useView } from "kvorum/react";
+import { useView } from "kvorum-client/react";
 import { useState } from "react";
 import { app } from "./app.ts";
 

@@ -1,6 +1,6 @@
 /** What pages may do. Everything that is not named here is closed to them. */
-import type { Database } from "kvorum/client";
-import { gateway } from "kvorum/gateway";
+import type { Database } from "kvorum-client";
+import { gateway } from "kvorum-client/gateway";
 import { authenticate } from "./login.ts";
 import { polls } from "./poll.ts";
 

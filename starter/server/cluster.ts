@@ -1,6 +1,6 @@
 /** Connects to a cluster, with the login and the certificate authority that the command `kvorum` would use. */
 import { readFileSync } from "node:fs";
-import { connect } from "kvorum/client";
+import { connect } from "kvorum-client";
 import { keyspaces } from "./app.ts";
 
 export function connectTo(url = process.env.KVORUM_URL || "kvorum://127.0.0.1:7410") {

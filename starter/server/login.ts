@@ -8,7 +8,7 @@
  *   return { id: payload.sub! };
  */
 import { createHash } from "node:crypto";
-import type { LoginRequest } from "kvorum/gateway";
+import type { LoginRequest } from "kvorum-client/gateway";
 
 /** Methods get the result as `context().caller`. Null refuses the page. */
 export async function authenticate({ token }: LoginRequest) {

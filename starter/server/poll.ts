@@ -1,5 +1,5 @@
 /** The application's rules: a plain class. Its fields are stored, and a call that throws changes nothing. */
-import { context, PublicError, served } from "kvorum/client";
+import { context, PublicError, served } from "kvorum-client";
 import { z } from "zod";
 
 export class Poll {

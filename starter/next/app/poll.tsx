@@ -1,6 +1,6 @@
 "use client";
-import { connectPage, type ViewOf } from "kvorum/page";
-import { useView } from "kvorum/react";
+import { connectPage, type ViewOf } from "kvorum-client/page";
+import { useView } from "kvorum-client/react";
 import { useState } from "react";
 // Only the type: none of the server's code reaches the browser.
 import type { App } from "../server/app.ts";

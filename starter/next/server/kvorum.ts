@@ -1,5 +1,5 @@
 /** The classes that this server runs, and its gateway. Any number of servers can share a cluster. */
-import { nextGateway } from "kvorum/gateway";
+import { nextGateway } from "kvorum-client/gateway";
 import { createApp } from "./app.ts";
 import { connectTo } from "./cluster.ts";
 

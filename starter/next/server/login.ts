@@ -3,7 +3,7 @@
  * id is the hash of a secret that only their browser has.
  */
 import { createHash } from "node:crypto";
-import type { LoginRequest } from "kvorum/gateway";
+import type { LoginRequest } from "kvorum-client/gateway";
 
 export const guestOf = (secret: string) => ({ id: createHash("sha256").update(secret).digest("base64url") });
 

@@ -1,7 +1,7 @@
 /** The code of docs/guides/presence.md. */
 import { readFileSync } from "node:fs";
-import { context, PublicError, served } from "kvorum/client";
-import { gateway } from "kvorum/gateway";
+import { context, PublicError, served } from "kvorum-client";
+import { gateway } from "kvorum-client/gateway";
 import { simulate } from "kvorum/testing";
 import { expect, test } from "vitest";
 import { z } from "zod";

@@ -1,7 +1,7 @@
 /** The code of docs/guides/testing.md. */
 import { readFileSync } from "node:fs";
-import { context, counter, replicated, served } from "kvorum/client";
-import { gateway } from "kvorum/gateway";
+import { context, counter, replicated, served } from "kvorum-client";
+import { gateway } from "kvorum-client/gateway";
 import { simulate } from "kvorum/testing";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { extent } from "../../extent.ts";

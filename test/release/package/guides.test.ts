@@ -154,7 +154,7 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
     expect(await shell(client!)).toBe(codeOf(guide, "text")[0]);
   },
   async tables(guide) {
-    const use = `import { connect } from "kvorum/client";
+    const use = `import { connect } from "kvorum-client";
       const db = await connect(process.env.KVORUM_URL!, { keyspaces, ensure: true });
       await db.channels.serve();
       const { call } = db.channels.get("general");
@@ -184,6 +184,7 @@ describe
     project = new Project();
     const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--ignore-scripts"];
     await project.run("npm", ["install", ...flags, await project.pack(), ...PACKAGES]);
+    await project.run("npm", ["install", ...flags, await project.packClient()]);
     base = (await freePorts(24))[0]!;
     variables = {
       PATH: join(project.folder, "node_modules/.bin") + delimiter + process.env["PATH"]!,

@@ -132,6 +132,36 @@ async function simulates(tsc: string, all: readonly Settings[]): Promise<void> {
   expect(await project.typeErrors(tsc, all)).toBe("");
 }
 
+async function unpackClient(file: string): Promise<void> {
+  mkdirSync(join(folder, "node_modules/kvorum-client"), { recursive: true });
+  await run("tar", "xzf", file, "-C", "node_modules/kvorum-client", "--strip-components=1");
+}
+
+/** Both packages in one program. It leaves the client as another build. */
+async function mixes(tsc: string, all: readonly Settings[]): Promise<void> {
+  write("mixed.cjs", readFileSync(new URL("programs/mixed.cjs", import.meta.url), "utf8"));
+  for (const flags of [[], ["--no-experimental-require-module"]])
+    expect(await run("node", ...flags, "mixed.cjs")).toEqual({ stdout: "mixed\n", stderr: "" });
+  write(
+    "use.ts",
+    `import type { EmbeddedNode, Table } from "kvorum";
+    import { type Database, queue, served, table } from "kvorum-client";
+    class Notes { rows: Table<string> = table<string>(); }
+    const keyspaces = { notes: served(Notes), jobs: queue<number>() };
+    export const open = (node: EmbeddedNode): Promise<Database<typeof keyspaces>> => node.connect({ keyspaces });
+    // @ts-expect-error: it has no keyspaces
+    export const wrong: typeof open = (node) => node.connect({ keyspaces: {} });`,
+  );
+  expect(await project.typeErrors(tsc, all)).toBe("");
+  const stamped = "node_modules/kvorum-client/import/once.js";
+  write(stamped, readFileSync(join(folder, stamped), "utf8").replace(/"[^"]+\+\w{8}"/, '"9.0.0+other"'));
+  const compare = `require("kvorum/client").connect === require("kvorum-client").connect`;
+  expect(await run("node", "-p", compare)).toEqual({
+    stdout: "false\n",
+    stderr: expect.stringMatching(/different builds: .* and 9\.0\.0.*npm pack/),
+  });
+}
+
 /** Adds `pg`, without which everything before has had to work. */
 async function worksWithPostgres(tsc: string, all: readonly Settings[]): Promise<void> {
   await expect(run("node", "-e", `import("kvorum/postgres")`)).rejects.toThrow("Cannot find package 'pg'");
@@ -185,20 +215,21 @@ test("the package can be imported, required and compiled against, and has what u
   const code = files
     .match(/(?<=^package\/)dist.*\.js$/gm)!
     .map((path) => readFileSync(join(installed, "kvorum", path), "utf8"));
-  // Once as an ES module, and once as CommonJS.
-  expect(code.filter((text) => text.includes("Only the last call can be taken back."))).toHaveLength(2);
+  // As an ES module, for web pages, and as CommonJS.
+  expect(code.filter((text) => text.includes("Only the last call can be taken back."))).toHaveLength(3);
   expect(files).toMatch(/dist\/console\/index\.html$/m);
   expect(files).toMatch(/dist\/console\/playground\.html\.gz$/m);
   expect(files).toMatch(/dist\/console\/assets\/index-.*\.js\.gz$/m);
   expect(readFileSync(join(installed, "kvorum/dist/console/LICENSES.md"), "utf8")).toContain("react-dom");
+  await unpackClient(await project.packClient());
+  await mixes(join(ROOT, "node_modules/.bin/tsc"), SETTINGS);
   await worksWithPostgres(join(ROOT, "node_modules/.bin/tsc"), MODERN.slice(0, 2));
 });
 
-test("the client is also a package of its own, which needs no other", async () => {
+test("the client is also a package of its own, which needs only ws", async () => {
   const { stdout } = await run("npm", "run", "--silent", "--prefix", ROOT, "client-package", folder);
-  const client = join(folder, "node_modules/kvorum-client");
-  mkdirSync(client, { recursive: true });
-  await run("tar", "xzf", stdout.trim(), "-C", client, "--strip-components=1");
+  await unpackClient(stdout.trim());
+  symlinkSync(join(ROOT, "node_modules/ws"), join(folder, "node_modules/ws"));
   const options = { respPort: 0, httpPort: 0, peerPort: 0, dataDir: join(folder, "data") };
   const server = await startServer(defaultOptions(options), memoryLog().log, "test");
   const use = `const db = await connect(process.argv[2], { keyspaces: { hits: counter() }, ensure: true });
@@ -211,11 +242,13 @@ test("the client is also a package of its own, which needs no other", async () =
   const commonJs = await run("node", "--no-experimental-require-module", "client.cjs", address);
   expect(commonJs.stdout).toBe("3\n");
   await server.close();
-  const page = `require("kvorum-client/page").connectPage().status`;
+  const page = `require("kvorum-client/gateway"); require("kvorum-client/page").connectPage().status`;
   for (const flags of [[], ["--no-experimental-require-module"]])
     expect((await run("node", ...flags, "-p", page)).stdout).toBe("connecting\n");
   await compiles(join(ROOT, "node_modules/.bin/tsc"), SETTINGS, "kvorum-client");
-  expect(readFileSync(join(client, "browser.js"), "utf8")).not.toMatch(/from "node:/);
+  expect(await pageBytes(`export { connectPage } from "kvorum-client/page";`)).toBeLessThan(
+    1.05 * (await pageBytes(`export { connectPage } from ${JSON.stringify(join(ROOT, "dist/entries/page.js"))};`)),
+  );
 });
 
 /** From a git URL, npm installs all development packages and builds: seven minutes beside other tests. */
@@ -235,6 +268,7 @@ test.each(extent<(keyof typeof SOURCES)[]>({ gate: [], soak: ["a file", "a git U
     expect(stderr).not.toMatch(/EBADENGINE|deprecated/);
     expect(existsSync(join(folder, "node_modules/.bin/kvorum"))).toBe(true);
     await runs();
+    await run("npm", "install", "--no-audit", "--no-fund", await project.packClient());
 
     const [port] = await freePorts(32);
     const dev = spawn("npx", ["kvorum", "dev", "--base-port", String(port)], {
@@ -258,6 +292,7 @@ test.each(extent<(keyof typeof SOURCES)[]>({ gate: [], soak: ["a file", "a git U
     await compiles(tsc, [...MODERN, ["commonjs", "node", "commonjs"]]);
     write("use.ts", EMBEDDED_TYPES);
     expect(await project.typeErrors(tsc, MODERN)).toBe("");
+    await mixes(tsc, [...MODERN, ["commonjs", "node", "commonjs"]]);
     await worksWithPostgres(tsc, [...MODERN, ["commonjs", "node", "commonjs"]]);
   },
 );

@@ -40,6 +40,11 @@ export class Project {
     return join(this.folder, stdout.trim().split("\n").at(-1)!);
   }
 
+  /** The name of the client's tarball, from the `kvorum` that the project has. */
+  async packClient(): Promise<string> {
+    return (await this.run("npm", ["pack", "--silent", "./node_modules/kvorum/dist"])).stdout.trim();
+  }
+
   /** Compiles `use.ts` and all declarations that it reaches, without the types of Node.js or of browsers. */
   async typeErrors(tsc: string, all: readonly Settings[]): Promise<string> {
     let errors = "";

@@ -103,6 +103,8 @@ test.skipIf(lacks("chromium")).each(extent<string[]>({ gate: [], soak: ["a tarba
 
     await second.stop();
     await npm("run", "build");
+    await npm("ci", "--omit=dev", ...install.slice(1));
+    await expect(npm("start")).rejects.toThrow("Error: Set KVORUM_URL");
     await Promise.all([ada.waitForEvent("load"), produce()]);
     await button(ada, "Tacos 1").waitFor();
     expect(faults.flat().filter((fault) => !fault.startsWith("foreign request: blob:"))).toEqual([]);

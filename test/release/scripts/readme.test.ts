@@ -133,7 +133,9 @@ test("the tutorial's application sells each seat once, while its commands kill n
   const setup = [
     "npm pack",
     "npm init -y",
-    `npm install ../kvorum/kvorum-${version}.tgz tsx`,
+    `npm install -D ../kvorum/kvorum-${version}.tgz tsx`,
+    "npm pack ./node_modules/kvorum/dist",
+    `npm install kvorum-client-${version}.tgz`,
     "npx kvorum dev",
   ];
   let printed = "";
@@ -210,10 +212,10 @@ describe.each(PAGES)("$name", ({ name, page }) => {
 });
 
 test("the README's server and page compile together", () => {
-  const given = `import { connect, context, served } from "kvorum/client";
-    import { gateway, type Visitor } from "kvorum/gateway";
-    import { connectPage } from "kvorum/page";
-    import { useView } from "kvorum/react";
+  const given = `import { connect, context, served } from "kvorum-client";
+    import { gateway, type Visitor } from "kvorum-client/gateway";
+    import { connectPage } from "kvorum-client/page";
+    import { useView } from "kvorum-client/react";
     declare const token: string, userOf: (token: string) => Visitor, httpServer: import("node:http").Server;`;
   const blocks = blocksOf(PAGES[0]!.page).filter(({ language }) => language === "tsx");
   const code = given + blocks.map((block) => block.code).join("");
@@ -259,7 +261,7 @@ function emptyFolder(name: string): string {
 
 describe("TypeScript in a page", () => {
   const paged = (code: string): string => `# Page\n\n\`\`\`ts\n${code}\n\`\`\`\n`;
-  const SAMPLE = `import { connect, counter } from "kvorum/client";
+  const SAMPLE = `import { connect, counter } from "kvorum-client";
 const db = await connect("kvorum://localhost:7410", { keyspaces: { hits: counter() }, ensure: true });
 const times = await db.hits.increment("sample");
 if (times !== 1) throw new Error(\`sample has \${times} hits\`);

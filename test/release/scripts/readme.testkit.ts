@@ -79,6 +79,7 @@ export function compileTypeScript(blocks: readonly Block[], folder: string): rea
   for (const name of readdirSync(join(ROOT, "node_modules")))
     symlinkSync(join(ROOT, "node_modules", name), join(folder, "node_modules", name));
   symlinkSync(ROOT, join(folder, "node_modules/kvorum"));
+  symlinkSync(join(ROOT, "dist"), join(folder, "node_modules/kvorum-client"));
   writeFileSync(join(folder, "package.json"), `{ "type": "module" }`);
   writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions: COMPILER_OPTIONS }));
   const names = blocks.map(({ line }) => `line-${line}`);

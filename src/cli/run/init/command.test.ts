@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../shared/context.testkit.ts";
 
+const CLIENT = { "kvorum-client": "file:../c.tgz" };
+
 function folderWith(files: Readonly<Record<string, string>>): string {
   const folder = mkdtempSync(join(tmpdir(), "kvorum-init-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -12,7 +14,8 @@ function folderWith(files: Readonly<Record<string, string>>): string {
 }
 
 test("init keeps the name, the packages and the files of a folder in which Kvorum was installed", async () => {
-  const before = { name: "mine", dependencies: { kvorum: "file:../k.tgz", jose: "6" } };
+  const dependencies = { ...CLIENT, jose: "6" };
+  const before = { name: "mine", dependencies: { ...dependencies, kvorum: "file:../k.tgz" } };
   const folder = folderWith({
     "package.json": JSON.stringify(before),
     "README.md": "Mine",
@@ -20,14 +23,17 @@ test("init keeps the name, the packages and the files of a folder in which Kvoru
   });
   const read = (name: string): string => readFileSync(join(folder, name), "utf8");
   expect(await fakeProcess().run("init", folder)).toBe(0);
-  expect(JSON.parse(read("package.json"))).toMatchObject({ ...before, scripts: { dev: "node dev.mjs" } });
+  const manifest: unknown = JSON.parse(read("package.json"));
+  expect(manifest).toMatchObject({ name: "mine", dependencies, scripts: { dev: "node dev.mjs" } });
+  expect(manifest).toHaveProperty("devDependencies.kvorum", "file:../k.tgz");
+  expect(manifest).not.toHaveProperty("dependencies.kvorum");
   expect([read("README.md"), read(".gitignore")]).toEqual(["Mine", ".env\nnode_modules\ndist\n.kvorum\n"]);
   expect(read("server/poll.ts")).toContain("class Poll");
   expect(readdirSync(folder)).not.toContain("next");
 });
 
 test("init --next writes the same class into a project of Next.js", async () => {
-  const folder = folderWith({});
+  const folder = folderWith({ "package.json": JSON.stringify({ dependencies: CLIENT }) });
   expect(await fakeProcess().run("init", folder, "--next", "--kvorum", "k.tgz")).toBe(0);
   const files = readdirSync(folder, { recursive: true });
   expect(files).toEqual(expect.arrayContaining([join("server", "poll.ts"), join("app", "page.tsx")]));

@@ -53,6 +53,7 @@ type Manifest = Partial<Record<"scripts" | "dependencies" | "devDependencies", R
 
 /** What a folder has after `git init`, `npm init` and the installation of Kvorum. */
 const PRELIMINARY = /^(\..*|package(-lock)?\.json|node_modules|.*\.(tgz|md)|.*lock(\.yaml)?|LICENSE)$/;
+const CLIENT = "kvorum-client";
 const NEXT = "starter/next";
 /** What the project of Next.js has from the other, and where if its path differs. */
 const SHARED: readonly (readonly [string, string?])[] = [
@@ -83,7 +84,7 @@ function prepare(folder: string): Manifest {
 
 /**
  * Writes a new project from the package's folder `starter`. `source` says where npm gets Kvorum. Default:
- * where the folder has it from, or else a copy of this one.
+ * where the folder has it from, or else a copy of this one. The same default holds for the client.
  */
 async function writeProject(
   folder: string,
@@ -93,12 +94,20 @@ async function writeProject(
 ): Promise<void> {
   const starter = readManifest(ownPath(isNext ? NEXT : "starter"));
   const before = prepare(folder);
-  let kvorum = source ?? before.dependencies?.["kvorum"] ?? before.devDependencies?.["kvorum"];
-  if (kvorum === undefined) {
-    const tarball = `vendor/kvorum-${version}.tgz`;
-    await packOwnPackage(join(folder, tarball));
-    kvorum = `file:${tarball}`;
-  }
+  const known = { ...before.devDependencies, ...before.dependencies };
+  const vendor = async (name: string, pack: (target: string) => Promise<unknown>): Promise<string> => {
+    try {
+      mkdirSync(join(folder, "vendor"), { recursive: true });
+      await pack(join(folder, "vendor"));
+      return `file:vendor/${name}-${version}.tgz`;
+    } catch (error) {
+      rmSync(join(folder, "vendor"), { recursive: true, force: true });
+      const advice = `Put npm on the PATH, or install ${name} in the folder first.`;
+      throw new CliError(`cannot pack ${name} for the project: ${messageOf(error)}`, advice, EXIT.failed, error);
+    }
+  };
+  const kvorum = source ?? known["kvorum"] ?? (await vendor("kvorum", packOwnPackage));
+  const client = known[CLIENT] ?? (await vendor(CLIENT, (target) => npmPack(ownPath("dist"), target)));
   const copy = (from: string, to: string): void =>
     cpSync(ownPath(from), join(folder, to), {
       recursive: true,
@@ -116,8 +125,8 @@ async function writeProject(
     ...before,
     ...starter,
     scripts: { ...before.scripts, ...starter.scripts },
-    dependencies: { ...starter.dependencies, ...before.dependencies, kvorum },
-    devDependencies: { ...starter.devDependencies, ...before.devDependencies, kvorum: undefined },
+    dependencies: { ...starter.dependencies, ...before.dependencies, [CLIENT]: client, kvorum: undefined },
+    devDependencies: { ...starter.devDependencies, ...before.devDependencies, [CLIENT]: undefined, kvorum },
   };
   writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
   // npm leaves a file of this name out of packages.
@@ -132,12 +141,15 @@ async function writeProject(
 
 const ownPath = (path: string): string => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
 
-/** Writes the package's tarball to `target`. */
+/** Writes the tarball of the package in `cwd` into the folder `target`. A variable needs no quotes for the shell. */
+const npmPack = (cwd: string, target: string): Promise<unknown> =>
+  promisify(exec)("npm pack --loglevel=error --no-update-notifier", {
+    cwd,
+    env: { ...process.env, npm_config_pack_destination: target },
+  });
+
 async function packOwnPackage(target: string): Promise<void> {
-  const manifest = JSON.parse(readFileSync(ownPath("package.json"), "utf8")) as {
-    version: string;
-    files: string[];
-  };
+  const manifest = JSON.parse(readFileSync(ownPath("package.json"), "utf8")) as { files: string[] };
   const copy = mkdtempSync(join(tmpdir(), "kvorum-init-"));
   try {
     for (const path of manifest.files)
@@ -145,13 +157,7 @@ async function packOwnPackage(target: string): Promise<void> {
     // npm runs `prepare` even with --ignore-scripts, and an installed package lacks what that needs.
     const packed = { ...manifest, scripts: undefined, workspaces: undefined };
     writeFileSync(join(copy, "package.json"), JSON.stringify(packed, null, 2));
-    await promisify(exec)("npm pack --loglevel=error --no-update-notifier --pack-destination=.", {
-      cwd: copy,
-    });
-    cpSync(join(copy, `kvorum-${manifest.version}.tgz`), target);
-  } catch (error) {
-    const advice = "Name Kvorum's tarball or git URL with --kvorum.";
-    throw new CliError(`cannot pack Kvorum for the project: ${messageOf(error)}`, advice, EXIT.failed, error);
+    await npmPack(copy, target);
   } finally {
     rmSync(copy, { recursive: true });
   }

@@ -67,7 +67,7 @@ function firstSteps({ resp, http }: NodeInfo, scheme: "http" | "https"): string 
   ];
   return `<h2>Connect</h2>
 <pre>${escape(commands.join("\n"))}</pre>
-<p class="soft">TypeScript: <code>connect("${escape(`kvorum${s}://${resp}`)}", …)</code> from <code>kvorum/client</code>.</p>`;
+<p class="soft">TypeScript: <code>connect("${escape(`kvorum${s}://${resp}`)}", …)</code> from <code>kvorum-client</code>.</p>`;
 }
 
 const STYLE = `
