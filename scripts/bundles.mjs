@@ -79,7 +79,10 @@ function clientChunks() {
         found.add(join(dirname(file), path));
     return [...found];
   };
-  const indexes = reached(Object.values(inEntries(CLIENT_ENTRIES)).map(fileOf), /^export \* from "(\..*)";/gm);
+  const indexes = reached(
+    Object.values(inEntries(CLIENT_ENTRIES)).map(fileOf),
+    /^export \* from "(\..*)";/gm,
+  );
   const exported = reached(indexes, /^export \{[^}]*\} from "(\..*)";/gm).slice(indexes.length);
   const users = new Map();
   for (const [index, module] of exported.entries())
@@ -166,7 +169,9 @@ const once = evaluatedOnce(KVORUM.version, (bundle) => chunksFor(bundle, SHARED_
 
 /** @type {(folder: string, bundle: Bundle) => string[]} */
 const clientFiles = (folder, bundle) =>
-  [ONCE, ...chunksFor(bundle, CLIENT_ENTRIES).map(({ fileName }) => fileName)].map((name) => `${folder}/${name}`);
+  [ONCE, ...chunksFor(bundle, CLIENT_ENTRIES).map(({ fileName }) => fileName)].map(
+    (name) => `${folder}/${name}`,
+  );
 
 /** Returns the client's files. */
 async function writeModules() {

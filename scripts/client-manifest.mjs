@@ -48,7 +48,9 @@ const legacyTypes = (name) => ["../kvorum/dist", "."].map((root) => `${root}/req
 /** @type {(name: string) => unknown} */
 const conditionsOf = (name) =>
   JSON.parse(
-    JSON.stringify(KVORUM.exports[`./${name}`]).replaceAll("./dist/", "./").replaceAll("/entries/", "/types/"),
+    JSON.stringify(KVORUM.exports[`./${name}`])
+      .replaceAll("./dist/", "./")
+      .replaceAll("/entries/", "/types/"),
   );
 
 /** @param {string[]} files The bundles and declarations that its entries reach, as paths in `dist`. */

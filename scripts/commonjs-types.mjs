@@ -16,7 +16,8 @@ const IMPORT = /(?:from |import |import\()"(\.{1,2}\/[^"]+)\.(?:js|ts)"/g;
 export function declarationsOf(source, entries) {
   const found = new Set(entries.map((entry) => join(source, `${entry}.d.ts`)));
   for (const path of found)
-    for (const [, file] of readFileSync(path, "utf8").matchAll(IMPORT)) found.add(join(dirname(path), `${file}.d.ts`));
+    for (const [, file] of readFileSync(path, "utf8").matchAll(IMPORT))
+      found.add(join(dirname(path), `${file}.d.ts`));
   return [...found];
 }
 

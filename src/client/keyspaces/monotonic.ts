@@ -1,5 +1,6 @@
 /** Keyspaces with a number for each key that only rises, or only falls. */
 import type { MergingWriteOptions } from "../calls/options.ts";
+import { ofThisBuild } from "../compat/other-build.ts";
 import type { MergingOptions } from "../schema/keyspace-options.ts";
 import type { Opened } from "../schema/keyspaces.ts";
 import { valuesOf } from "../schema/values.ts";
@@ -31,8 +32,10 @@ function monotonic<N extends number | bigint>(
   return {
     kind: "opened",
     options: { replication: "gossip", ...options, conflicts } as MergingOptions,
-    open: (caller, names) =>
-      new RegisterKeyspace(caller, names, valuesOf<N, N>(codec === undefined ? {} : { codec })),
+    open: ofThisBuild(
+      (caller, names) =>
+        new RegisterKeyspace(caller, names, valuesOf<N, N>(codec === undefined ? {} : { codec })),
+    ),
   };
 }
 

@@ -4,6 +4,7 @@
  */
 import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { Caller } from "../calls/caller.ts";
+import { ofThisBuild, warnOfOtherBuild } from "../compat/other-build.ts";
 import type { Names } from "../keyspaces/names.ts";
 import type { Codec } from "./codec.ts";
 import { checkDeclared } from "./declared-options.ts";
@@ -158,10 +159,11 @@ export type Descriptor = Ordered | Merging | PerKey | Opened<object>;
 export const openedBy = <Handle>(options: KeyspaceOptions, open: Opened<Handle>["open"]): Opened<Handle> => ({
   kind: "opened",
   options,
-  open(caller, names) {
+  open: ofThisBuild((caller, names) => {
+    warnOfOtherBuild(caller);
     caller.driver.transport.addCommands?.(COMMAND_IDS);
     return open(caller, names);
-  },
+  }),
 });
 
 /** Declares a keyspace whose only options of its own are the schema and the codec. */

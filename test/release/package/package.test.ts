@@ -247,7 +247,8 @@ test("the client is also a package of its own, which needs only ws", async () =>
     expect((await run("node", ...flags, "-p", page)).stdout).toBe("connecting\n");
   await compiles(join(ROOT, "node_modules/.bin/tsc"), SETTINGS, "kvorum-client");
   expect(await pageBytes(`export { connectPage } from "kvorum-client/page";`)).toBeLessThan(
-    1.05 * (await pageBytes(`export { connectPage } from ${JSON.stringify(join(ROOT, "dist/entries/page.js"))};`)),
+    1.05 *
+      (await pageBytes(`export { connectPage } from ${JSON.stringify(join(ROOT, "dist/entries/page.js"))};`)),
   );
 });
 

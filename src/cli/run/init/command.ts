@@ -103,7 +103,12 @@ async function writeProject(
     } catch (error) {
       rmSync(join(folder, "vendor"), { recursive: true, force: true });
       const advice = `Put npm on the PATH, or install ${name} in the folder first.`;
-      throw new CliError(`cannot pack ${name} for the project: ${messageOf(error)}`, advice, EXIT.failed, error);
+      throw new CliError(
+        `cannot pack ${name} for the project: ${messageOf(error)}`,
+        advice,
+        EXIT.failed,
+        error,
+      );
     }
   };
   const kvorum = source ?? known["kvorum"] ?? (await vendor("kvorum", packOwnPackage));

@@ -26,5 +26,8 @@ simulate({ keyspaces: { seats: served(Seats) }, seeds: 1 }, async ({ spawn, visi
   });
   const { call } = visit("ada", [server], { token: "ada" }).page.seats.get("hall");
   await call.take();
-  await assert.rejects(call.take(), (error) => error instanceof PageError && error.message === "taken by ada");
+  await assert.rejects(
+    call.take(),
+    (error) => error instanceof PageError && error.message === "taken by ada",
+  );
 }).then(() => console.log("mixed"));
