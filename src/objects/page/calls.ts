@@ -5,6 +5,7 @@ import { fromWire, toWire, type Wire } from "../gateway/protocol/values.ts";
 import type { Connection } from "./connection.ts";
 import { definite, PageError } from "./errors.ts";
 import type { Frames } from "./frames.ts";
+import type { KeptViews } from "./kept/views.ts";
 import { loginChanged, type Owner } from "./logins.ts";
 import type { Timer } from "./options.ts";
 import type { Predict, Prediction } from "./predictions.ts";
@@ -39,6 +40,7 @@ export interface Keeper {
   readonly isLoading: boolean;
   /** Whether a later page would find all unanswered calls. */
   readonly hasAll: boolean;
+  readonly views: KeptViews | undefined;
   add(call: OpenCall): void;
   /** The calls that may be sent now, each with what replaces fields of its message. */
   ready(): ReadonlyMap<OpenCall, Partial<Call>>;

@@ -158,7 +158,7 @@ export class RemoteObject {
   }
 
   /** Tells the subscribers, if anything has changed. */
-  publish(): void {
+  publish(kept?: { show(object: RemoteObject, snapshot: ObjectSnapshot): ObjectSnapshot }): void {
     const { predictions } = this;
     const connection = this.#connection;
     if (this.#hasView) predictions.confirm(this.#view);
@@ -166,7 +166,7 @@ export class RemoteObject {
     const view = predictions.view();
     if (isConfirmed) this.#view = predictions.base;
     const own = this.#isCurrent ? (isConfirmed ? "live" : this.#status) : "offline";
-    this.store.set({
+    const snapshot: ObjectSnapshot = {
       view,
       status: connection.error ? connection.status : own,
       error: connection.error ?? (isConfirmed ? null : this.#error),
@@ -176,6 +176,7 @@ export class RemoteObject {
       hasMore: this.#list?.hasMore,
       hasPrevious: this.#list?.hasPrevious,
       isFull: this.#list?.isFull,
-    });
+    };
+    this.store.set(kept?.show(this, snapshot) ?? snapshot);
   }
 }

@@ -93,6 +93,7 @@ export class Session implements ConnectionListener {
   reconnect(): void {
     if (this.#closed) return;
     this.logins.onLost(true);
+    void this.keeper?.views?.clear();
     this.#connection.stop(null);
     if (this.#isNeeded()) this.#connect();
   }
@@ -151,6 +152,7 @@ export class Session implements ConnectionListener {
       for (const object of this.#objects.values()) if (object.id === message.id) object.onMessage(message);
     } else if (message.type === "welcome") {
       this.logins.onWelcome(message);
+      this.keeper?.views?.onWelcome(message.visitor);
       this.#calls.onWelcome();
       if (this.#visitor !== message.visitor) this.#objects.forEach((object) => object.reset("connecting"));
       this.#visitor = message.visitor;
@@ -162,6 +164,7 @@ export class Session implements ConnectionListener {
     const { status, error } = this.#connection;
     const isClosed = status === "closed";
     this.logins.onLost(isClosed);
+    if (isClosed && !this.#closed) void this.keeper?.views?.clear();
     if (isClosed) this.#calls.failAll(error!);
     if (status !== "offline") this.#visitor = undefined;
     this.#calls.onLost();
@@ -173,7 +176,7 @@ export class Session implements ConnectionListener {
   onChange(): void {
     for (const [key, object] of this.#objects) {
       if (object.holders + object.calls.size === 0) this.#objects.delete(key);
-      else object.publish();
+      else object.publish(this.keeper?.views);
     }
     const { status, error } = this.#connection;
     const pending = this.#calls.size;

@@ -182,7 +182,7 @@ type Keyspaces<Shapes> = {
 
 export type Page<App extends AppType> = PageConnection &
   Omit<Keyspaces<ShapesOf<App>>, keyof PageConnection | "keyspaces"> & {
-    /** For a logout: deletes all that `keepCalls` has stored for this gateway. Those not yet sent never run. */
+    /** For a logout: deletes all that `keepCalls` has stored for this gateway. Calls not yet sent never run. */
     readonly clearKeptCalls: () => Promise<void>;
     /** All keyspaces, also those whose names the page uses itself, such as `status`. */
     readonly keyspaces: Keyspaces<ShapesOf<App>>;

@@ -84,6 +84,7 @@ export class Visitor<App extends AppType = AppType> {
     const disk = browser.random.fork("storage");
     const stored = {
       sessionStorage: this.#storage.sessionStorage,
+      viewStore: this.#storage.openViews(browser.clock, () => MAX_STORAGE_MS),
       callStore: this.#storage.open(browser.clock, () => disk.between(1, MAX_STORAGE_MS)),
     };
     this.#browser = browser;

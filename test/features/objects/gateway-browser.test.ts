@@ -31,7 +31,7 @@ const HTML = `<!doctype html><link rel="icon" href="data:,"><button>A gesture</b
   const [transport, name, keeps] = location.pathname.slice(1).split("/");
   window.restored = [];
   const persist = keeps && keepCalls({ onRestored: ({ result }) => restored.push(result) });
-  window.tally = connectPage("/kvorum", { transport, persist }).tallies.get(name);
+  window.tally = connectPage("/kvorum", { transport, persist, visitor: () => name === "viewed" ? "ada" : null }).tallies.get(name);
   tally.subscribe(() => {});
 </script>`;
 
@@ -120,6 +120,24 @@ describe.skipIf(lacks("chromium"))("in Chromium", () => {
     await other.reload();
     expect(await other.evaluate("tally.call.add()")).toBe(5);
     expect(await other.evaluate("Promise.all(restored)")).toEqual([3, 4]);
+  });
+
+  test("a page that is loaded without a connection shows the last view, with the calls that wait", async () => {
+    const profile = await newProfile();
+    const tab = await openTab(profile, "websocket/viewed/keeps");
+    await tab.evaluate("tally.call.add()");
+    const dead = "window.WebSocket = class { addEventListener() {} close() {} }";
+    const goOffline = `dispatchEvent(new Event("offline"))`;
+    await tab.evaluate(`${dead}; ${goOffline}; tally.optimistic((total) => total + 1).add(); 0`);
+    const other = await profile.newPage();
+    await other.addInitScript(dead);
+    // Nothing tells when the first tab has stored its view.
+    const load = async (): Promise<unknown> => {
+      await other.goto(tab.url());
+      await other.evaluate(`${goOffline}; new Promise((done) => tally.subscribe(done) && setTimeout(done, 1000))`);
+      return other.evaluate("[tally.view, tally.status]");
+    };
+    await expect.poll(load).toEqual([2, "offline"]);
   });
 
   test.each(["websocket", "http"])(

@@ -3,7 +3,7 @@
  * from a public one, so a getter may use only what the page gets anyway: it is compiled again without the variables
  * around it, and runs on a stand-in that has only the fields which are sent. One that needs more is left out.
  */
-import { isScalar, join, split, type Wire, wireOf } from "../../gateway/protocol/values.ts";
+import { isScalar, join, split } from "../../gateway/protocol/values.ts";
 import { guarded } from "../../state/determinism/guard.ts";
 import { recordOf } from "../../state/errors.ts";
 import { gettersOf } from "../../state/values/inspect.ts";
@@ -58,13 +58,6 @@ function prototypeOf(value: object): object | null {
 
 const isOfClass = (prototype: object | null): prototype is object =>
   prototype !== null && Object.getPrototypeOf(prototype) !== null;
-
-/** As `toWire`, but instances keep their getters. */
-export function wireWithGetters(value: unknown): Wire {
-  if (isScalar(value)) return value;
-  const [kind, slots] = split(value);
-  return wireOf(kind, Array.from(slots, wireWithGetters));
-}
 
 /** The fields of an instance, what `copy` makes of the value of each getter, and the names of those left out. */
 export function withUndeclaredGetters(instance: object, copy: (value: unknown) => unknown): unknown {

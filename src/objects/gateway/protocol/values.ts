@@ -96,6 +96,13 @@ export function toWire(value: unknown): Wire {
   return wireOf(kind, Array.from(slots, toWire));
 }
 
+/** As `toWire`, but instances keep their getters. */
+export function wireWithGetters(value: unknown): Wire {
+  if (isScalar(value)) return value;
+  const [kind, slots] = split(value);
+  return wireOf(kind, Array.from(slots, wireWithGetters));
+}
+
 /** Throws for a malformed value. `old` resolves the `{"$":["old", …path]}` of a difference. */
 export function fromWire(wire: Wire, old?: (path: readonly number[]) => unknown): unknown {
   if (typeof wire !== "object" || wire === null) return wire;

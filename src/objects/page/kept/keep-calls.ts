@@ -8,24 +8,29 @@
  */
 import type { Persistence } from "../options.ts";
 import type { StartKeeper } from "../session.ts";
-import { Outbox, type KeepOptions } from "./outbox.ts";
-import { browserStore, type CallStore } from "./store.ts";
+import { DEFAULT_MAX_AGE_MS, Outbox, type KeepOptions } from "./outbox.ts";
+import { browserStore, browserViews, type CallStore, type Records, type StoredLogin } from "./store.ts";
+import { KeptViews } from "./views.ts";
 
 /** Among the options of a simulated page. */
 interface WithStore {
   readonly callStore?: CallStore;
+  readonly viewStore?: Records<StoredLogin>;
 }
 
 /**
  * For `connectPage`'s option `persist`: keeps unanswered calls in IndexedDB. They take effect once and in order, for
- * their visitor only, after a reload or from another tab.
+ * their visitor only, after a reload or from another tab. The last mebibyte of views is kept too, with its
+ * predictions, for a page that is offline and has the same token or `visitor`, and the same `release`.
  */
 export function keepCalls(options: KeepOptions = {}): Persistence {
   if (!((options.maxAge ?? 1) > 0))
     throw new RangeError("maxAge has to be a positive number of milliseconds.");
   const start: StartKeeper = (session, runtime, connection) => {
-    const found = (runtime as WithStore).callStore ?? browserStore();
-    return found && new Outbox(session, runtime, connection, found, options);
+    const { callStore = browserStore(), viewStore = browserViews() } = runtime as WithStore;
+    const { maxAge = DEFAULT_MAX_AGE_MS } = options;
+    const views = viewStore && new KeptViews(runtime, connection, viewStore, maxAge, () => session.onChange());
+    return callStore && new Outbox(session, runtime, connection, callStore, options, views);
   };
   return { "~start": start };
 }

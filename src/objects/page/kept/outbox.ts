@@ -1,5 +1,4 @@
 /** Keeps a page's calls in the browser, and takes over those of pages that have ended (../SPEC.md, "Kept calls"). */
-import { sha256 } from "../../../api/types/ledger/sha256.ts";
 import { inTime, notify } from "../../../client/user-code.ts";
 import type { Call, GatewayMessage } from "../../gateway/protocol/messages.ts";
 import { fromWire } from "../../gateway/protocol/values.ts";
@@ -8,7 +7,8 @@ import type { Connection } from "../connection.ts";
 import { definite, PageError } from "../errors.ts";
 import type { Runtime } from "../runtime.ts";
 import type { Session } from "../session.ts";
-import type { CallStore, Change, StoredCall } from "./store.ts";
+import { type CallStore, type Change, hashOf, type StoredCall } from "./store.ts";
+import type { KeptViews } from "./views.ts";
 
 /** A call that an earlier page has made. */
 export interface RestoredCall {
@@ -28,7 +28,7 @@ export interface KeepOptions {
    * call that fails goes to `onError`.
    */
   readonly onRestored?: (call: RestoredCall) => void;
-  /** The milliseconds after which the call of a page that has ended is deleted instead of sent. Default: 7 days. */
+  /** The milliseconds after which a kept view, or the call of a page that has ended, expires. Default: 7 days. */
   readonly maxAge?: number;
 }
 
@@ -52,7 +52,7 @@ interface Entry {
 
 const SCAN_EVERY_MS = 2000;
 const STALLED_AFTER_MS = 5000;
-const DEFAULT_MAX_AGE_MS = 7 * 24 * 3_600_000;
+export const DEFAULT_MAX_AGE_MS = 7 * 24 * 3_600_000;
 /** The earliest time. For every object, so old a call is too old to run, but is answered if its outcome is known. */
 const ONLY_ASK = 0;
 
@@ -60,8 +60,6 @@ const idOf = ({ session, sequence }: Pick<StoredCall, "session" | "sequence">): 
   `${session} ${sequence}`;
 const queueOf = ({ object: { address } }: OpenCall): string =>
   JSON.stringify([address.keyspace, address.name]);
-const hashOf = (token: string | null | undefined): string | undefined =>
-  token && typeof token === "string" ? sha256(new TextEncoder().encode(token)).join() : undefined;
 
 const unknown = (cause: PageError, detail: string): PageError =>
   new PageError({ code: "unknown", message: `${cause.message} ${detail}`, definite: false }, { cause });
@@ -74,6 +72,7 @@ const ifShared = (error: PageError): PageError =>
 
 export class Outbox implements Keeper {
   isLoading = false;
+  readonly views: KeptViews | undefined;
   readonly #session: Session;
   readonly #runtime: Runtime;
   readonly #connection: Connection;
@@ -109,7 +108,9 @@ export class Outbox implements Keeper {
     connection: Connection,
     store: CallStore,
     options: KeepOptions,
+    views: KeptViews | undefined,
   ) {
+    this.views = views;
     this.#session = session;
     this.#runtime = runtime;
     this.#connection = connection;
@@ -208,7 +209,8 @@ export class Outbox implements Keeper {
     const clear = async (): Promise<unknown> =>
       this.#delete((await this.#store.read()).filter((call) => call.url === url));
     const cleared = (this.#turn = this.#turn.then(() => this.#attempt(clear)));
-    if (!(await inTime(clock, STALLED_AFTER_MS, cleared, notCleared))) throw notCleared();
+    const both = Promise.all([cleared, this.views?.clear() ?? true]);
+    if (!(await inTime(clock, STALLED_AFTER_MS, both, notCleared)).every(Boolean)) throw notCleared();
   }
 
   #delete(calls: readonly StoredCall[]): Promise<(StoredCall | undefined)[]> {

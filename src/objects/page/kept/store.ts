@@ -1,4 +1,5 @@
-/** Where a browser keeps calls, and how its tabs know of each other. */
+/** Where a browser keeps calls and views, and how its tabs know of each other. */
+import { sha256 } from "../../../api/types/ledger/sha256.ts";
 import type { Wire } from "../../gateway/protocol/values.ts";
 import type { Address } from "../frames.ts";
 
@@ -28,13 +29,35 @@ export interface StoredCall {
   readonly isShared?: boolean;
 }
 
-/** The next value, which is undefined to delete it. A function is not called for a call that is not stored. */
-export type Change = StoredCall | undefined | ((stored: StoredCall) => StoredCall);
+export interface StoredView {
+  readonly address: Address;
+  /** Of the page that has stored it. */
+  readonly session: string;
+  readonly savedAt: number;
+  /** As JSON: without that page's predictions, and with them if it had any. */
+  readonly base: string;
+  readonly shown: string | undefined;
+}
 
-export interface CallStore {
-  read(): Promise<StoredCall[]>;
+/** The last login at a gateway. `token` is a hash. */
+export interface StoredLogin extends Pick<StoredCall, "url" | "token" | "release"> {
+  readonly visitor: string;
+  readonly views: readonly StoredView[];
+}
+
+export const hashOf = (token: string | null | undefined): string | undefined =>
+  token && typeof token === "string" ? sha256(new TextEncoder().encode(token)).join() : undefined;
+
+/** The next value, which is undefined to delete it. A function is not called for a key that is not stored. */
+export type Change<Value = StoredCall> = Value | undefined | ((stored: Value) => Value);
+
+export interface Records<Value> {
+  read(): Promise<Value[]>;
   /** Makes all changes durably, or none. Resolves to what each key had before. */
-  write(changes: readonly (readonly [key: string, change: Change])[]): Promise<(StoredCall | undefined)[]>;
+  write(changes: readonly (readonly [key: string, change: Change<Value>])[]): Promise<(Value | undefined)[]>;
+}
+
+export interface CallStore extends Records<StoredCall> {
   /** Marks the session as alive until the returned function is called, or the tab ends. */
   hold(session: string): () => void;
   /** The sessions that are alive. Undefined where the browser cannot tell. */
@@ -47,15 +70,15 @@ interface Request<T> {
   addEventListener(type: string, listener: () => void): void;
 }
 
-interface Table {
-  get(key: string): Request<StoredCall | undefined>;
-  getAll(): Request<StoredCall[]>;
-  put(call: StoredCall, key: string): void;
+interface Table<Value> {
+  get(key: string): Request<Value | undefined>;
+  getAll(): Request<Value[]>;
+  put(value: Value, key: string): void;
   delete(key: string): void;
 }
 
 interface Transaction extends Omit<Request<never>, "result"> {
-  objectStore(name: string): Table;
+  objectStore<Value>(name: string): Table<Value>;
   commit?(): void;
 }
 
@@ -79,17 +102,14 @@ const NAME = "kvorum-calls";
 const LOCK = `${NAME} `;
 const OPEN_TIMEOUT_MS = 5000;
 
-/** IndexedDB and Web Locks. Undefined outside a browser. */
-export function browserStore(): CallStore | undefined {
-  if (!("indexedDB" in browser)) return undefined;
-  const locks = browser.navigator?.locks;
+function recordsIn<Value extends object>(name: string): Records<Value> {
   let database: Database | undefined;
 
   const open = (): Promise<Database> =>
     new Promise((resolve, reject) => {
-      const request = browser.indexedDB!.open(NAME);
+      const request = browser.indexedDB!.open(name);
       setTimeout(() => reject(new Error("IndexedDB does not answer.")), OPEN_TIMEOUT_MS);
-      request.addEventListener("upgradeneeded", () => request.result.createObjectStore(NAME));
+      request.addEventListener("upgradeneeded", () => request.result.createObjectStore(name));
       request.addEventListener("error", () => reject(request.error));
       request.addEventListener("success", () => {
         // The site's data is being deleted.
@@ -99,9 +119,9 @@ export function browserStore(): CallStore | undefined {
     });
 
   // Without "strict", a power failure could take back the stamp of a call that has run.
-  const begin = (mode: string): Transaction => database!.transaction(NAME, mode, { durability: "strict" });
+  const begin = (mode: string): Transaction => database!.transaction(name, mode, { durability: "strict" });
 
-  async function transact<T>(mode: string, run: (table: Table, commit: () => void) => () => T): Promise<T> {
+  async function transact<T>(mode: string, run: (table: Table<Value>, commit: () => void) => () => T): Promise<T> {
     let transaction: Transaction;
     try {
       transaction = begin(mode);
@@ -110,7 +130,7 @@ export function browserStore(): CallStore | undefined {
       database = await open();
       transaction = begin(mode);
     }
-    const result = run(transaction.objectStore(NAME), () => transaction.commit?.());
+    const result = run(transaction.objectStore(name), () => transaction.commit?.());
     return new Promise((resolve, reject) => {
       transaction.addEventListener("complete", () => resolve(result()));
       transaction.addEventListener("abort", () => {
@@ -144,6 +164,19 @@ export function browserStore(): CallStore | undefined {
         if (changes.every(([, change]) => typeof change !== "function")) commit();
         return () => requests.map(({ result }) => result);
       }),
+  };
+}
+
+/** A database of its own, since pages of 0.5.0 take all that they find for calls. Undefined outside a browser. */
+export const browserViews = (): Records<StoredLogin> | undefined =>
+  "indexedDB" in browser ? recordsIn("kvorum-views") : undefined;
+
+/** IndexedDB and Web Locks. Undefined outside a browser. */
+export function browserStore(): CallStore | undefined {
+  if (!("indexedDB" in browser)) return undefined;
+  const locks = browser.navigator?.locks;
+  return {
+    ...recordsIn<StoredCall>(NAME),
     hold(session) {
       let release: () => void;
       const released = new Promise<void>((resolve) => (release = resolve));

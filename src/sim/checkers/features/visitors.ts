@@ -49,6 +49,8 @@ export type VisitorFact =
       readonly table: string;
       readonly ids: readonly number[];
       readonly predicted: readonly number[];
+      /** It comes from the browser's storage, and so may lack later calls. */
+      readonly isKept?: boolean;
     }
   /** `ids` are those of the live view at this moment, if there is one. */
   | { readonly type: "result"; readonly id: number; readonly ids: readonly number[] | null };
@@ -142,9 +144,10 @@ class Past {
     return lostAt < action.time ? `${what} took effect, though ${user} had lost the right to it` : undefined;
   }
 
-  #problemOfView({ browser, table, ids, predicted }: Of<"view">): string | undefined {
+  #problemOfView({ browser, table, ids, predicted, isKept }: Of<"view">): string | undefined {
     const twice = predicted.find((id) => ids.includes(id));
     if (twice !== undefined) return `${browser} shows the effect of its predicted call ${twice} twice`;
+    if (isKept === true) return undefined;
     const shown = new Set([...ids, ...predicted]);
     const gone = this.#predicted.find(
       (call) => call.browser === browser && call.table === table && !shown.has(call.id),

@@ -41,6 +41,8 @@ export class Player {
   readonly #key: string;
   #closers: (() => void)[] = [];
   #stream: ReplyStream<readonly string[]> | null = null;
+  /** Whether the view that it shows has ever been live. */
+  #wasLive = false;
   #inspected: readonly unknown[] = [];
 
   constructor(site: Site, tab: Tab, keyspace: string) {
@@ -74,6 +76,7 @@ export class Player {
     if (this.#closers.length === 0)
       this.#closers = [
         table.subscribe((snapshot) => {
+          this.#wasLive = snapshot.status === "live" || (this.#wasLive && snapshot.view !== undefined);
           if (snapshot.view !== undefined && snapshot.view !== last)
             this.#onView(snapshot, (last = snapshot.view));
         }),
@@ -93,6 +96,7 @@ export class Player {
 
   close(): void {
     for (const close of this.#closers.splice(0)) close();
+    this.#wasLive = false;
     this.stopWatching();
   }
 
@@ -207,7 +211,8 @@ export class Player {
   #onView({ status }: ObjectSnapshot, { ids, checksum, predicted }: TableView): void {
     const { name } = this.#tab;
     if (!Array.isArray(ids)) return this.refuse("shows a view that the application has never made");
-    this.#site.note({ type: "view", browser: name, table: membersOf(this.keyspace), ids, predicted });
+    const isKept = this.#site.has("reloads") && !this.#wasLive;
+    this.#site.note({ type: "view", browser: name, table: membersOf(this.keyspace), ids, predicted, isKept });
     if (status === "live")
       this.#site.setting.recorder.see({ session: name, f: "peek", key: this.#key }, [ids.length, checksum]);
   }

@@ -1,0 +1,122 @@
+/** Pages that keep their views, at a real gateway in virtual time. */
+import { expect, test } from "vitest";
+import { z } from "zod";
+import { served } from "../../../entries/client.ts";
+import { gateway, type Visitor } from "../../../entries/gateway.ts";
+import { keepCalls, type PageOptions } from "../../../entries/page.ts";
+import { simulate, type Simulation } from "../../../entries/testing.ts";
+
+class Room {
+  said: string[] = [];
+  isLocked = false;
+
+  allow(): boolean {
+    return !this.isLocked;
+  }
+  lock(): void {
+    this.isLocked = true;
+  }
+  say(text: string): void {
+    this.said.push(text);
+  }
+  lines({ id }: Visitor): string[] {
+    return [id, ...this.said];
+  }
+}
+
+const keyspaces = { rooms: served(Room, { shards: 1, schemas: { say: z.tuple([z.string()]) } }) };
+/** Until a page knows that it is offline. */
+const NOTICE_MS = 11_000;
+
+/** Ada's browser, which has shown the room. */
+async function browserOf(sim: Simulation<typeof keyspaces>, namesVisitor: boolean) {
+  const server = sim.spawn("server", async (db) => {
+    await db.rooms.serve();
+    return gateway(db, {
+      authenticate: ({ token }) => (token ? { id: token.split(".")[0]! } : null),
+      objects: { rooms: { expose: ["say"], allow: "allow", views: { lines: true } } },
+    });
+  });
+  const login = { user: "ada", tokens: 0 };
+  const options: { -readonly [Name in keyof PageOptions]: PageOptions[Name] } = {
+    token: () => login.user && `${login.user}.${namesVisitor && ++login.tokens}`,
+    ...(namesVisitor && { visitor: () => login.user }),
+    persist: keepCalls({ maxAge: 8 * NOTICE_MS }),
+  };
+  const visitor = sim.visit("browser", server, options);
+  const room = () => visitor.page.rooms.get("a", "lines");
+  const browser = {
+    sim,
+    visitor,
+    login,
+    options,
+    room,
+    close: (): void => undefined,
+    say: (text: string) => void room().optimistic((lines) => [...lines, `${text}?`]).say(text),
+    async open() {
+      browser.close = room().subscribe(() => undefined);
+      await sim.sleep(NOTICE_MS);
+      return room().view;
+    },
+    async reload(isOnline = false) {
+      await sim.sleep(1_000);
+      if (!isOnline) visitor.disconnect();
+      visitor.reload();
+      return browser.open();
+    },
+  };
+  expect(await browser.open()).toEqual(["ada"]);
+  return browser;
+}
+
+type Story = (browser: Awaited<ReturnType<typeof browserOf>>) => unknown;
+
+const play = (namesVisitor: boolean, story: Story) =>
+  simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async (sim) => void (await story(await browserOf(sim, namesVisitor))));
+
+test.each([false, true])("waiting calls show once through reloads, until their effects do (option visitor: %s)", (names) =>
+  play(names, async (browser) => {
+    const { sim, visitor, room, say } = browser;
+    visitor.disconnect();
+    say("one");
+    expect([await browser.reload(), room().status]).toEqual([["ada", "one?"], "offline"]);
+    say("two");
+    browser.close();
+    await sim.sleep(2_000);
+    expect(await browser.open()).toEqual(["ada", "one?", "two?"]);
+    expect(await browser.reload()).toEqual(["ada", "one?", "two?"]);
+    const shown = new Set<unknown>();
+    room().subscribe(({ view }) => shown.add(view?.join()));
+    visitor.restore();
+    await room().read();
+    expect([...shown]).toEqual(["ada,one?,two?", "ada,one,two"]);
+    expect(await browser.reload()).toEqual(["ada", "one", "two"]);
+  }),
+);
+
+/** A page that is loaded with another login, after which Ada's is back. */
+const between =
+  (user: string): Story =>
+  async (browser) => {
+    browser.login.user = user;
+    await browser.reload(true);
+    browser.login.user = "ada";
+  };
+
+test.each<[string, boolean, Story]>([
+  ["for another token", false, ({ login }) => (login.user = "bob")],
+  ["for another visitor", true, ({ login }) => (login.user = "bob")],
+  ["for nobody", true, ({ login }) => (login.user = "")],
+  ["to another release", true, ({ options }) => (options.release = "next")],
+  ["after another login", true, between("bob")],
+  ["after a refused login", true, between("")],
+  ["after reconnect", true, ({ visitor }) => (visitor.disconnect(), visitor.page.reconnect())],
+  ["after clearKeptCalls", true, ({ visitor, room }) => visitor.page.clearKeptCalls().then(() => room().call.say("x"))],
+  ["after a refusal", true, ({ sim }) => sim.db.rooms.get("a").call.lock()],
+  ["after maxAge", true, ({ sim }) => sim.sleep(8 * NOTICE_MS)],
+])("no kept view is shown %s", (_, names, story) =>
+  play(names, async (browser) => {
+    await story(browser);
+    expect(await browser.reload()).toBeUndefined();
+  }),
+);
