@@ -49,7 +49,7 @@ test("a visitor with a JWT from jose bids once, and a wrong or revoked token is 
       if (this.bids.has(id)) throw new PublicError("You have already bid.", "twice");
       this.bids.set(id, amount);
     }
-    view(visitor: { id: string }) {
+    bidding(visitor: { id: string }) {
       return { mine: this.bids.get(visitor.id), bidders: this.bids.size };
     }
   }
@@ -77,7 +77,11 @@ test("a visitor with a JWT from jose bids once, and a wrong or revoked token is 
       return { id: payload.sub! };
     },
     objects: {
-      auctions: { expose: ["bid"], allow: (_visitor, name) => name.startsWith("lot-"), view: "view" },
+      auctions: {
+        expose: ["bid"],
+        allow: (_visitor, name) => name.startsWith("lot-"),
+        views: { bidding: true },
+      },
     },
   });
   type App = typeof app;
@@ -90,7 +94,7 @@ test("a visitor with a JWT from jose bids once, and a wrong or revoked token is 
   const fetchToken = (): string => token;
 
   const page = connectPage<App>(address, { token: fetchToken });
-  const lot = page.auctions.get("lot-7");
+  const lot = page.auctions.get("lot-7", "bidding");
   await lot.call.bid(120);
   console.log(await lot.read()); // { mine: 120, bidders: 1 }
 

@@ -25,6 +25,9 @@ class Board {
   exit(visit: string) {
     this.visits.delete(visit);
   }
+  people() {
+    return new Set(this.visits.values());
+  }
 }
 
 const authenticate = ({ token }: { token: string }) => ({ id: token, name: token.toUpperCase() });
@@ -40,7 +43,9 @@ test("the board shows names and cursors, and has room for two", () =>
           objects: {
             boards: {
               allow: () => true,
+              views: { people: true },
               presence: {
+                views: ["people"],
                 show: ({ name }) => ({ name }),
                 state: z.object({ x: z.number(), y: z.number() }),
                 events: z.string().max(8),
@@ -52,7 +57,7 @@ test("the board shows names and cursors, and has room for two", () =>
         });
         return app;
       });
-      const boardOf = (token: string) => visit(token, server, { token }).page.boards.get("plan");
+      const boardOf = (token: string) => visit(token, server, { token }).page.boards.get("plan", "people");
       const [ada, bob] = [boardOf("ada"), boardOf("bob")];
       for (const board of [ada, bob]) board.subscribe(() => undefined);
       ada.announce({ x: 1, y: 2 });

@@ -83,7 +83,7 @@ class Table {
     const { id } = context().caller!;
     this.hands.set(id, [...(this.hands.get(id) ?? []), card]);
   }
-  view({ id }: { id: string }) {
+  hand({ id }: { id: string }) {
     return { mine: this.hands.get(id) ?? [], players: this.hands.size };
   }
 }
@@ -95,7 +95,7 @@ test("a hand stays hidden", { timeout: 60_000 }, async () => {
         await db.tables.serve({ onError: () => {} });
         return gateway(db, {
           authenticate: ({ token }) => ({ id: token }),
-          objects: { tables: { expose: ["take"], view: "view", allow: () => true } },
+          objects: { tables: { expose: ["take"], views: { hand: true }, allow: () => true } },
         });
       }),
     );
@@ -103,7 +103,7 @@ test("a hand stays hidden", { timeout: 60_000 }, async () => {
     const bob = visit("bob", servers, { token: "bob" });
     always("bob gets no card of ada's", () => !bob.frames.some((frame) => frame.includes("queen")));
 
-    const [hers, his] = [ada.page.tables.get("friday"), bob.page.tables.get("friday")];
+    const [hers, his] = [ada.page.tables.get("friday", "hand"), bob.page.tables.get("friday", "hand")];
     his.subscribe(() => {});
     ada.disconnect();
     const taken = hers.call.take("queen");
