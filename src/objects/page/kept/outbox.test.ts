@@ -57,7 +57,7 @@ async function browserOf(sim: Simulation<typeof keyspaces>) {
       result
         .catch(({ code, definite }: PageError) => `${code} ${definite}`)
         .then((each) => outcomes.push(each));
-    const stored = { callStore: { ...store, hold, ...change(store) } };
+    const stored = { callStore: { ...store, hold, ...change(store) }, viewStore: storage.openViews(clock, () => 5) };
     const page = connectPage<typeof app>("http://app.test/kvorum", {
       ...network.optionsFor("websocket"),
       ...stored,
@@ -337,3 +337,17 @@ test.each(["full", "forbidden"])(
       ]);
     })(),
 );
+
+test("a kept view expires after maxAge, however often it is shown", () =>
+  simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async (sim) => {
+    const { openTab } = await browserOf(sim);
+    const shown: unknown[] = [];
+    for (const isOffline of [false, true, true]) {
+      const tab = openTab({ persist: keepCalls({ maxAge: 25_000 }) });
+      if (isOffline) tab.cutOff();
+      tab.room.subscribe(() => undefined);
+      await tab.crash(11_000);
+      shown.push(tab.room.view);
+    }
+    expect(shown).toEqual([[], [], undefined]);
+  }));

@@ -41,7 +41,7 @@ async function browserOf(sim: Simulation<typeof keyspaces>, namesVisitor: boolea
   const options: { -readonly [Name in keyof PageOptions]: PageOptions[Name] } = {
     token: () => login.user && `${login.user}.${namesVisitor && ++login.tokens}`,
     ...(namesVisitor && { visitor: () => login.user }),
-    persist: keepCalls({ maxAge: 8 * NOTICE_MS }),
+    persist: keepCalls(),
   };
   const visitor = sim.visit("browser", server, options);
   const room = () => visitor.page.rooms.get("a", "lines");
@@ -113,7 +113,6 @@ test.each<[string, boolean, Story]>([
   ["after reconnect", true, ({ visitor }) => (visitor.disconnect(), visitor.page.reconnect())],
   ["after clearKeptCalls", true, ({ visitor, room }) => visitor.page.clearKeptCalls().then(() => room().call.say("x"))],
   ["after a refusal", true, ({ sim }) => sim.db.rooms.get("a").call.lock()],
-  ["after maxAge", true, ({ sim }) => sim.sleep(8 * NOTICE_MS)],
 ])("no kept view is shown %s", (_, names, story) =>
   play(names, async (browser) => {
     await story(browser);
