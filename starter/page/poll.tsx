@@ -3,7 +3,7 @@ import { useState } from "react";
 import { app } from "./app.ts";
 
 export function Poll({ name }: { name: string }) {
-  const { view, call, optimistic, status, error, present, pending } = useView(app.polls, name);
+  const { view, call, optimistic, status, error, present, pending } = useView(app.polls, name, "results");
   const [problem, setProblem] = useState("");
   if (view === undefined || status === "closed")
     return <p role="status">{error?.message ?? "Connecting…"}</p>;

@@ -14,8 +14,8 @@ export const createApp = (db: Database<typeof keyspaces>) =>
       polls: {
         expose: ["vote", "suggest"],
         allow: (_visitor, name) => /^[\w-]{1,40}$/.test(name),
-        view: "view",
-        presence: true,
+        views: { results: true },
+        presence: { views: ["results"] },
       },
     },
   });

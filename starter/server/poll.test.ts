@@ -17,7 +17,7 @@ test(
       );
       const ada = visit("ada", servers, { token: "ada's secret" });
       const bob = visit("bob", servers, { token: "bob's secret" });
-      const [hers, his] = [ada.page.polls.get("lunch"), bob.page.polls.get("lunch")];
+      const [hers, his] = [ada.page.polls.get("lunch", "results"), bob.page.polls.get("lunch", "results")];
       his.subscribe(() => {});
       await his.call.vote("Pizza");
       // Ada does not open the poll, so she is not among those present either.

@@ -4,7 +4,7 @@ import { z } from "zod";
 
 export class Poll {
   options = ["Pizza", "Ramen", "Tacos"];
-  /** By visitor. No page learns how another has voted, because `view` leaves that out. */
+  /** By visitor. No page learns how another has voted, because `results` leaves that out. */
   votes = new Map<string, string>();
 
   vote(option: string): void {
@@ -19,7 +19,7 @@ export class Poll {
   }
 
   /** All that this visitor's pages get. */
-  view(visitor: { id: string }) {
+  results(visitor: { id: string }) {
     const votes = [...this.votes.values()];
     return {
       options: this.options.map((name) => ({ name, votes: votes.filter((vote) => vote === name).length })),

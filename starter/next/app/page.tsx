@@ -7,6 +7,6 @@ import { Poll } from "./poll.tsx";
 export default async function Page({ searchParams }: { searchParams: Promise<{ poll?: string }> }) {
   const { poll: name = "lunch" } = await searchParams;
   const guest = guestOf((await cookies()).get("guest")!.value);
-  const initial = await (await kvorum.app()).as(guest).polls.get(name).read();
+  const initial = await (await kvorum.app()).as(guest).polls.get(name, "results").read();
   return <Poll name={name} initial={initial} />;
 }

@@ -12,8 +12,8 @@ const app = connectPage<App>("/kvorum", {
   onOutdated: () => location.reload(),
 });
 
-export function Poll({ name, initial }: { name: string; initial: ViewOf<typeof app.polls> }) {
-  const { view, call, optimistic, status, error, present, pending } = useView(app.polls, name, { initial });
+export function Poll({ name, initial }: { name: string; initial: ViewOf<typeof app.polls, "results"> }) {
+  const { view, call, optimistic, status, error, present, pending } = useView(app.polls, name, "results", { initial });
   const [problem, setProblem] = useState("");
   if (view === undefined || status === "closed")
     return <p role="status">{error?.message ?? "Connecting…"}</p>;

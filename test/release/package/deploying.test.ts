@@ -117,7 +117,7 @@ soakTest("the starter runs on them as a user who is no admin, and outlasts a nod
 
   const page = connectPage<App>(`${site}/kvorum`, { token: () => "ada", transport: "http" });
   onTestFinished(() => page.close());
-  const poll = page.polls.get("lunch");
+  const poll = page.polls.get("lunch", "results");
   poll.subscribe(() => undefined);
   await poll.call.vote("Ramen");
   await expect.poll(() => poll.present).toHaveLength(1);
