@@ -89,7 +89,7 @@ test("a view is skipped without a name, and keeps its subscription while its arg
   await act(async () => loadMore());
   await render(createElement(Search, { name: "hall", word: "b" }));
   expect(used.view).toBeUndefined();
-  expect(sent("extend")).toEqual([{ type: "extend", id: 1 }]);
+  expect(sent("extend")).toEqual([{ type: "extend", id: 1, previous: false }]);
   expect(sent("watch")).toMatchObject([
     { name: "hall", input: { word: "a" } },
     { name: "hall", input: { word: "b" } },

@@ -13,7 +13,9 @@ const app = connectPage<App>("/kvorum", {
 });
 
 export function Poll({ name, initial }: { name: string; initial: ViewOf<typeof app.polls, "results"> }) {
-  const { view, call, optimistic, status, error, present, pending } = useView(app.polls, name, "results", { initial });
+  const { view, call, optimistic, status, error, present, pending } = useView(app.polls, name, "results", {
+    initial,
+  });
   const [problem, setProblem] = useState("");
   if (view === undefined || status === "closed")
     return <p role="status">{error?.message ?? "Connecting…"}</p>;

@@ -134,7 +134,9 @@ describe.skipIf(lacks("chromium"))("in Chromium", () => {
     // Nothing tells when the first tab has stored its view.
     const load = async (): Promise<unknown> => {
       await other.goto(tab.url());
-      await other.evaluate(`${goOffline}; new Promise((done) => tally.subscribe(done) && setTimeout(done, 1000))`);
+      await other.evaluate(
+        `${goOffline}; new Promise((done) => tally.subscribe(done) && setTimeout(done, 1000))`,
+      );
       return other.evaluate("[tally.view, tally.status]");
     };
     await expect.poll(load).toEqual([2, "offline"]);

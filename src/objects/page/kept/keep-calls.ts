@@ -29,7 +29,8 @@ export function keepCalls(options: KeepOptions = {}): Persistence {
   const start: StartKeeper = (session, runtime, connection) => {
     const { callStore = browserStore(), viewStore = browserViews() } = runtime as WithStore;
     const { maxAge = DEFAULT_MAX_AGE_MS } = options;
-    const views = viewStore && new KeptViews(runtime, connection, viewStore, maxAge, () => session.onChange());
+    const views =
+      viewStore && new KeptViews(runtime, connection, viewStore, maxAge, () => session.onChange());
     return callStore && new Outbox(session, runtime, connection, callStore, options, views);
   };
   return { "~start": start };

@@ -57,7 +57,10 @@ async function browserOf(sim: Simulation<typeof keyspaces>) {
       result
         .catch(({ code, definite }: PageError) => `${code} ${definite}`)
         .then((each) => outcomes.push(each));
-    const stored = { callStore: { ...store, hold, ...change(store) }, viewStore: storage.openViews(clock, () => 5) };
+    const stored = {
+      callStore: { ...store, hold, ...change(store) },
+      viewStore: storage.openViews(clock, () => 5),
+    };
     const page = connectPage<typeof app>("http://app.test/kvorum", {
       ...network.optionsFor("websocket"),
       ...stored,

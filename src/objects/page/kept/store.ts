@@ -121,7 +121,10 @@ function recordsIn<Value extends object>(name: string): Records<Value> {
   // Without "strict", a power failure could take back the stamp of a call that has run.
   const begin = (mode: string): Transaction => database!.transaction(name, mode, { durability: "strict" });
 
-  async function transact<T>(mode: string, run: (table: Table<Value>, commit: () => void) => () => T): Promise<T> {
+  async function transact<T>(
+    mode: string,
+    run: (table: Table<Value>, commit: () => void) => () => T,
+  ): Promise<T> {
     let transaction: Transaction;
     try {
       transaction = begin(mode);

@@ -52,7 +52,10 @@ async function browserOf(sim: Simulation<typeof keyspaces>, namesVisitor: boolea
     options,
     room,
     close: (): void => undefined,
-    say: (text: string) => void room().optimistic((lines) => [...lines, `${text}?`]).say(text),
+    say: (text: string) =>
+      void room()
+        .optimistic((lines) => [...lines, `${text}?`])
+        .say(text),
     async open() {
       browser.close = room().subscribe(() => undefined);
       await sim.sleep(NOTICE_MS);
@@ -72,26 +75,31 @@ async function browserOf(sim: Simulation<typeof keyspaces>, namesVisitor: boolea
 type Story = (browser: Awaited<ReturnType<typeof browserOf>>) => unknown;
 
 const play = (namesVisitor: boolean, story: Story) =>
-  simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async (sim) => void (await story(await browserOf(sim, namesVisitor))));
+  simulate(
+    { keyspaces, seed: 1, faults: [], nodes: 1 },
+    async (sim) => void (await story(await browserOf(sim, namesVisitor))),
+  );
 
-test.each([false, true])("waiting calls show once through reloads, until their effects do (option visitor: %s)", (names) =>
-  play(names, async (browser) => {
-    const { sim, visitor, room, say } = browser;
-    visitor.disconnect();
-    say("one");
-    expect([await browser.reload(), room().status]).toEqual([["ada", "one?"], "offline"]);
-    say("two");
-    browser.close();
-    await sim.sleep(2_000);
-    expect(await browser.open()).toEqual(["ada", "one?", "two?"]);
-    expect(await browser.reload()).toEqual(["ada", "one?", "two?"]);
-    const shown = new Set<unknown>();
-    room().subscribe(({ view }) => shown.add(view?.join()));
-    visitor.restore();
-    await room().read();
-    expect([...shown]).toEqual(["ada,one?,two?", "ada,one,two"]);
-    expect(await browser.reload()).toEqual(["ada", "one", "two"]);
-  }),
+test.each([false, true])(
+  "waiting calls show once through reloads, until their effects do (option visitor: %s)",
+  (names) =>
+    play(names, async (browser) => {
+      const { sim, visitor, room, say } = browser;
+      visitor.disconnect();
+      say("one");
+      expect([await browser.reload(), room().status]).toEqual([["ada", "one?"], "offline"]);
+      say("two");
+      browser.close();
+      await sim.sleep(2_000);
+      expect(await browser.open()).toEqual(["ada", "one?", "two?"]);
+      expect(await browser.reload()).toEqual(["ada", "one?", "two?"]);
+      const shown = new Set<unknown>();
+      room().subscribe(({ view }) => shown.add(view?.join()));
+      visitor.restore();
+      await room().read();
+      expect([...shown]).toEqual(["ada,one?,two?", "ada,one,two"]);
+      expect(await browser.reload()).toEqual(["ada", "one", "two"]);
+    }),
 );
 
 /** A page that is loaded with another login, after which Ada's is back. */
@@ -111,7 +119,11 @@ test.each<[string, boolean, Story]>([
   ["after another login", true, between("bob")],
   ["after a refused login", true, between("")],
   ["after reconnect", true, ({ visitor }) => (visitor.disconnect(), visitor.page.reconnect())],
-  ["after clearKeptCalls", true, ({ visitor, room }) => visitor.page.clearKeptCalls().then(() => room().call.say("x"))],
+  [
+    "after clearKeptCalls",
+    true,
+    ({ visitor, room }) => visitor.page.clearKeptCalls().then(() => room().call.say("x")),
+  ],
   ["after a refusal", true, ({ sim }) => sim.db.rooms.get("a").call.lock()],
 ])("no kept view is shown %s", (_, names, story) =>
   play(names, async (browser) => {

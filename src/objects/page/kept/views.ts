@@ -54,7 +54,13 @@ export class KeptViews {
   #saving: { readonly timer: Timer; readonly delay: number } | undefined;
   #hasFailed = false;
 
-  constructor(runtime: Runtime, connection: Connection, store: Records<StoredLogin>, maxAge: number, onChange: () => void) {
+  constructor(
+    runtime: Runtime,
+    connection: Connection,
+    store: Records<StoredLogin>,
+    maxAge: number,
+    onChange: () => void,
+  ) {
     this.#runtime = runtime;
     this.#connection = connection;
     this.#store = store;
@@ -103,28 +109,38 @@ export class KeptViews {
     if (snapshot.view !== undefined || status === "live" || status === "closed") open.kept = undefined;
     else if (status === "offline" && !open.kept) this.#load(object, open).catch(this.#runtime.onError);
     const kept = open.kept?.view;
-    const view = kept === undefined ? snapshot.view : frozen(keepIdentity(predictions.applyTo(kept), last?.view));
+    const view =
+      kept === undefined ? snapshot.view : frozen(keepIdentity(predictions.applyTo(kept), last?.view));
     const isFirst = last?.view === undefined;
-    const hasChanged = view !== last?.view || pending !== last?.pending || (status === "live" && last.status !== status);
+    const hasChanged =
+      view !== last?.view || pending !== last?.pending || (status === "live" && last.status !== status);
     if (status === "closed" && last?.status !== status) this.#onRefused(objectOf(address));
     // Showing a kept view does not store it again, which would keep it from expiring.
     else if (hasChanged && (status === "live" || (view !== undefined && !(isFirst && view === kept))))
-      this.#unsaved.set(keyOf(address), { address, shown: view, base: kept === undefined ? predictions.base : kept });
+      this.#unsaved.set(keyOf(address), {
+        address,
+        shown: view,
+        base: kept === undefined ? predictions.base : kept,
+      });
     if (this.#unsaved.has(keyOf(address)))
-      this.#saveAfter(status === "live" ? SAVE_AFTER_MS[isFirst || last.pending !== pending ? "soon" : "later"] : 0);
+      this.#saveAfter(
+        status === "live" ? SAVE_AFTER_MS[isFirst || last.pending !== pending ? "soon" : "later"] : 0,
+      );
     return (open.last = kept === undefined ? snapshot : { ...snapshot, view, status: "offline" });
   }
 
   #onRefused(object: string): void {
     this.#refused.add(object);
-    for (const [key, { address }] of this.#unsaved) if (objectOf(address) === object) this.#unsaved.delete(key);
+    for (const [key, { address }] of this.#unsaved)
+      if (objectOf(address) === object) this.#unsaved.delete(key);
     this.#saveAfter(0);
   }
 
   async #load(object: RemoteObject, open: Open): Promise<void> {
     const kept: NonNullable<Open["kept"]> = (open.kept = {});
     const login = await (this.#reading ??= this.#read().finally(() => (this.#reading = undefined)));
-    if (!login || this.#open.get(object) !== open || !this.#isOf(this.#visitor ?? login.visitor, login)) return;
+    if (!login || this.#open.get(object) !== open || !this.#isOf(this.#visitor ?? login.visitor, login))
+      return;
     const key = keyOf(object.address);
     const found = login.views.find((each) => keyOf(each.address) === key && this.#isFresh(each));
     if (!found) return;
@@ -143,7 +159,12 @@ export class KeptViews {
     const id = login && visitor?.();
     if (id || !login?.token) return id === login?.visitor ? login : undefined;
     // The connection reports a token that cannot be had.
-    const given = typeof token === "function" ? await Promise.resolve().then(token).catch(() => null) : token;
+    const given =
+      typeof token === "function"
+        ? await Promise.resolve()
+            .then(token)
+            .catch(() => null)
+        : token;
     return hashOf(given) === login.token ? login : undefined;
   }
 
@@ -165,13 +186,16 @@ export class KeptViews {
       this.#refused.clear();
       if (visitor === undefined) return;
       const [session, savedAt] = [this.#connection.secret, this.#runtime.clock.now()];
-      const views = Array.from(unsaved.values(), ({ address, shown, base }): StoredView => ({
-        address,
-        session,
-        savedAt,
-        base: textOf(base)!,
-        shown: shown === base ? undefined : textOf(shown),
-      }));
+      const views = Array.from(
+        unsaved.values(),
+        ({ address, shown, base }): StoredView => ({
+          address,
+          session,
+          savedAt,
+          base: textOf(base)!,
+          shown: shown === base ? undefined : textOf(shown),
+        }),
+      );
       const stays = (view: StoredView): boolean =>
         this.#isFresh(view) && !unsaved.has(keyOf(view.address)) && !refused.has(objectOf(view.address));
       const add = (old: StoredLogin): StoredLogin =>
@@ -192,7 +216,9 @@ export class KeptViews {
   #inTurn<T>(operation: () => Promise<T>): Promise<T | undefined> {
     return (this.#turn = this.#turn.then(operation).catch((cause: unknown) => {
       if (!this.#hasFailed)
-        this.#runtime.onError(definite("storage-failed", `The browser does not keep views: ${String(cause)}`, cause));
+        this.#runtime.onError(
+          definite("storage-failed", `The browser does not keep views: ${String(cause)}`, cause),
+        );
       this.#hasFailed = true;
       return undefined;
     }));
