@@ -209,4 +209,6 @@ export const SINCE = {
   splitsInPlace: 8,
   /** Scripts list and count the keys of a shard whose slots have moved. */
   reshardedScans: 8,
+  /** Served objects of format 3, whose tables have triggers. */
+  triggers: 8,
 } as const;

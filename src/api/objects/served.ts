@@ -3,7 +3,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type Call, call } from "../types/call.ts";
 import { arrayOf, bytesOrNull } from "../types/replies.ts";
-import type { StoredTable, StoredTables } from "./tables.ts";
+import type { Backlog, StoredTable, StoredTables } from "./tables.ts";
 
 /** All keys here lack the prefix of their keyspace. An object is one hash, whose key begins with this. */
 export const SERVED_PREFIX = "served/{";
@@ -66,8 +66,10 @@ export const isRelayed = (name: string): boolean => name.endsWith(RELAYED_SUFFIX
 /** A server's name ends with the version of its class and a random part. */
 export const versionOf = (server: string): number => Number(/\.v(\d+)\.\w+$/.exec(server)?.[1] ?? 0);
 
-/** The latest. An object has format 1 until it uses something that needs this one. */
+/** An object has format 1 until it uses something that needs this one. */
 export const SERVED_FORMAT = 2;
+/** Of an object that has had a trigger, which a server of 0.5.0 would skip. */
+export const TRIGGER_FORMAT = 3;
 export const CLAIM_FIELD = "o";
 export const PROGRESS_FIELD = "m";
 /** Present while the hash has messages or channels, which have to outlast an erasure. */
@@ -125,6 +127,7 @@ export interface ServedSummary {
   /** The server that loaded it last. Only the directory knows whether that server still owns it. */
   readonly lastOwner: string;
   readonly tables: readonly StoredTable[];
+  readonly backlog: readonly Backlog[];
   readonly token: number;
 }
 
@@ -163,10 +166,10 @@ const parse = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decod
 /** Throws `contradiction` for a format of a later release. */
 export function claimOf(bytes: Uint8Array): Claim {
   const claim = parse(bytes) as Claim;
-  if (claim.format === 1 || claim.format === SERVED_FORMAT) return claim;
+  if ([1, SERVED_FORMAT, TRIGGER_FORMAT].includes(claim.format)) return claim;
   throw new KvorumError(
     "contradiction",
-    `The object is stored in format ${claim.format}, and this release of Kvorum reads ${SERVED_FORMAT}.`,
+    `The object is stored in format ${claim.format}, and this release of Kvorum reads ${TRIGGER_FORMAT}.`,
     "Upgrade Kvorum in this program.",
   );
 }
@@ -189,5 +192,6 @@ export const servedSummary = (): Call<ServedSummary | null, "hmget"> =>
       lastOwner: server,
       token,
       tables: tables?.tables ?? [],
+      backlog: tables?.backlog ?? [],
     };
   });

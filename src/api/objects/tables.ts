@@ -31,6 +31,31 @@ export interface StoredTable {
   /** Rows before this version have yet to pass the table's `migrate`. */
   migratesTo?: number | undefined;
   failed?: FailedRows | undefined;
+  /** The method that gets its changes. */
+  trigger?: string | undefined;
+}
+
+/** Rows that a trigger has yet to get (src/objects/served/triggers/SPEC.md). */
+export interface Backlog {
+  readonly kind: "added" | "changed" | "removed";
+  table: string;
+  method: string;
+  /** The id of the table that has the rows. */
+  readonly rows: number;
+  /** That table is no longer the object's. */
+  isDropped?: true;
+  /** The key at which the work goes on. */
+  from: string;
+  /** The keys of `add` from this number on are not among the rows. */
+  readonly next?: number | undefined;
+  /** For changed rows: the id under which they are kept as the trigger has last got them. */
+  readonly marks?: number | undefined;
+  /** For removed rows: those that it never got. */
+  readonly unseen?: Pick<Backlog, "from" | "next"> | undefined;
+  /** The id under which the fields of the erased object are kept. */
+  state?: number;
+  /** Why the next row has failed. */
+  problem?: string | undefined;
 }
 
 /** It has done so many `rows` before this `cursor`. One that repeats failed rows stops before the key `end`. */
@@ -86,6 +111,10 @@ export interface TableUpkeep {
   readonly done: number | null;
   readonly migratesTo: number | null;
   readonly failed: { readonly count: number; readonly first: string; readonly problem: string } | null;
+  /** Present if the work is that of the trigger. */
+  readonly trigger?:
+    | { readonly method: string; readonly from: string; readonly problem: string | null }
+    | undefined;
 }
 
 export const upkeepOf = ({ name, rows, cursor, pass, migratesTo, failed }: StoredTable): TableUpkeep | [] =>
@@ -100,7 +129,24 @@ export const upkeepOf = ({ name, rows, cursor, pass, migratesTo, failed }: Store
           failed === undefined ? null : { count: failed.count, first: failed.first, problem: failed.problem },
       };
 
-export function upkeepText({ table, rows, done, migratesTo, failed }: TableUpkeep): string {
+export const upkeepOfBacklog = (
+  { table, method, from, problem }: Backlog,
+  tables: readonly StoredTable[],
+): TableUpkeep => ({
+  table,
+  rows: tables.find(({ name }) => name === table)?.rows ?? 0,
+  done: null,
+  migratesTo: null,
+  failed: null,
+  trigger: { method, from, problem: problem ?? null },
+});
+
+export function upkeepText({ table, rows, done, migratesTo, failed, trigger }: TableUpkeep): string {
+  if (trigger !== undefined)
+    return (
+      trigger.problem ??
+      `Rows of ${table} wait for ${trigger.method}()${trigger.from && `, from the key ${JSON.stringify(trigger.from)} on`}.`
+    );
   const work = migratesTo === null ? "indexed" : `migrated to version ${migratesTo}`;
   const pass = done === null ? "" : `The table ${table} is being ${work}: ${passText(done, rows)}.`;
   if (failed === null) return pass;
@@ -117,6 +163,8 @@ export interface StoredTables {
   tables: StoredTable[];
   /** The ids of dropped tables and indexes whose fields have yet to be removed. */
   garbage: number[];
+  /** The oldest first. Never empty. */
+  backlog?: Backlog[] | undefined;
 }
 
 /** The fields from `from` up to, but without, `to`. */

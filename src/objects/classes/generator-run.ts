@@ -102,6 +102,11 @@ export class GeneratorRun {
     this.#graph.begin(this.#scope);
   }
 
+  /** Runs other code of the class as part of its open call. */
+  include(body: (instance: object) => void): void {
+    withinAsync(this.#scope, () => body(this.#graph.root.proxy));
+  }
+
   /** Throws if the changes since `begin` cannot be stored, and has then taken them back. */
   commit(): Committed {
     try {

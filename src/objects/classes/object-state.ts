@@ -214,12 +214,14 @@ export class ObjectState<T extends object = object> {
   /**
    * Runs a method or a hook that may await, one at a time. An array of arguments is passed as it is, for
    * hooks. Check the methods of callers with `definition.checkMethod`. Tells the outcome as the call ends.
+   * `settle` runs as the last part of the call, and again after each promise that it returns. Without `args`, only it runs.
    */
   run(
     method: string,
-    args: string | readonly unknown[],
+    args: string | readonly unknown[] | null,
     context: CallContext,
     done: (outcome: Applied) => void,
+    settle?: (instance: object) => Promise<void> | null,
   ): void {
     const scope = this.#begin(method, context);
     if (scope instanceof Error) return done(failure(scope));
@@ -234,20 +236,23 @@ export class ObjectState<T extends object = object> {
       if (scope.ended) return fail(undefined);
       let outcome: Applied;
       try {
+        const settling = settle && withinAsync(scope, () => settle(this.#graph.root.proxy), inSameContext);
+        if (settling) return wait(settling.then(() => result));
         outcome = this.#commit(scope, result);
       } catch (thrown) {
         return fail(thrown);
       }
       done(outcome);
     };
+    const wait = (result: PromiseLike<unknown>): void => {
+      scope.abort = (reason) => this.abort(reason);
+      void Promise.resolve(result).then(succeed, fail).catch(scope.context.onBroken?.bind(context));
+    };
     this.#abort = fail;
     let result: unknown;
     try {
-      result = this.#start(scope, this.#graph.root.proxy, method, args);
-      if (isThenable(result)) {
-        scope.abort = (reason) => this.abort(reason);
-        return void Promise.resolve(result).then(succeed, fail).catch(scope.context.onBroken?.bind(context));
-      }
+      if (args !== null) result = this.#start(scope, this.#graph.root.proxy, method, args);
+      if (isThenable(result)) return wait(result);
     } catch (thrown) {
       return fail(thrown);
     }

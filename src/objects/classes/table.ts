@@ -72,11 +72,17 @@ export interface TableOptions<Row> {
   /** Turns a row that version `from` of the class stored into one of this version. It returns it, or changes `old`. */
   // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
   readonly migrate?: (old: any, from: number) => Row | void;
+  /**
+   * The trigger: a method `(key, row, old)` that runs for each changed row, in the same commit. It cannot await.
+   * `row` is undefined for a deleted row, and `old` for a new one. The `_` in its name keeps callers from it.
+   */
+  readonly onChange?: `_${string}`;
 }
 
 export interface TableDeclaration {
   readonly by: readonly string[];
   readonly migrate: ((old: unknown, from: number) => unknown) | undefined;
+  readonly onChange: string | undefined;
 }
 
 /** What the context of a served call has. */
@@ -92,6 +98,18 @@ class TableField implements Table<unknown> {
 
   constructor(declaration: TableDeclaration) {
     this[TABLE] = declaration;
+  }
+
+  checkOwner(instance: object): void {
+    const { onChange } = this[TABLE];
+    if (onChange === undefined) return;
+    const method: unknown = Reflect.get(instance, onChange);
+    if (typeof method !== "function")
+      throw badRequest(`onChange names ${onChange}(), which the class lacks.`);
+    if (Symbol.toStringTag in method)
+      throw badRequest(
+        `${onChange}() is a trigger, which cannot await or yield. For that, have it send a message.`,
+      );
   }
 
   add(row: unknown): string {
@@ -144,13 +162,21 @@ function opened(field: TableField): Table<unknown> {
 
 /** Declares a table as a field of a served class: `messages = table<Message>({ by: ["author"] })`. */
 export function table<Row>(options: TableOptions<Row> = {}): Table<Row> {
-  checkOptions(options, { by: "index indexes indices", migrate: "migration upgrade" });
-  const { by = [], migrate } = options;
+  checkOptions(options, {
+    by: "index indexes indices",
+    migrate: "migration upgrade",
+    onChange: "trigger triggers onWrite",
+  });
+  const { by = [], migrate, onChange } = options;
   if (!Array.isArray(by) || !by.every((field) => typeof field === "string"))
     throw badRequest(`by lists the fields to index, as in table({ by: ["author"] }).`);
   if (migrate !== undefined && typeof migrate !== "function")
     throw badRequest("The migrate of a table is a function of the old row and its version.");
-  return new TableField({ by: [...new Set(by)], migrate }) as unknown as Table<Row>;
+  if (onChange !== undefined && (typeof onChange !== "string" || !onChange.startsWith("_")))
+    throw badRequest(
+      `onChange names a method that begins with _, so that no caller can call it: "_onMessage".`,
+    );
+  return new TableField({ by: [...new Set(by)], migrate, onChange }) as unknown as Table<Row>;
 }
 
 /** The tables of a state, by the names of their fields. */

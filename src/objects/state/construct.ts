@@ -81,6 +81,7 @@ export function construct(recipe: Recipe, context: CallContext): Initial {
   const transient: Fields = new Map(recipe.transient.map((name) => [name, undefined]));
   for (const [name, value] of fields)
     if (transient.has(name) || isDependency(recipe, value) || (isTable(value) && !recipe.isReplicated)) {
+      if (isTable(value)) value.checkOwner?.(instance);
       transient.set(name, value);
       fields.delete(name);
     }

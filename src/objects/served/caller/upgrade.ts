@@ -1,4 +1,4 @@
-/** Has a server upgrade one object, and watches its hash until its rows and indexes are done too. */
+/** Has a server upgrade one object, and watches its hash until its rows, indexes and triggers are done too. */
 import { textOf } from "../../../api/objects/messages.ts";
 import {
   fieldRange,
@@ -38,10 +38,14 @@ interface Upgrading {
 const outdated = (problem: string): KvorumError =>
   new KvorumError("outdated", problem, "Update the servers.");
 
+const lacksTrigger = ({ trigger }: StoredTable, declaration: TableDeclaration | undefined): boolean =>
+  trigger === undefined && declaration?.onChange !== undefined;
+
 const isBehind = (table: StoredTable, declaration: TableDeclaration | undefined): boolean =>
   declaration !== undefined &&
   ((table.cursor ?? table.migratesTo) !== undefined ||
     mayMigrate(table, declaration) ||
+    lacksTrigger(table, declaration) ||
     missingIndexes(table, declaration).length > 0);
 
 /** Resolves to what the object counts as. The hash that a deleted one leaves for a while has a version too. */
@@ -55,9 +59,9 @@ export async function upgradeObject(object: Upgrading): Promise<"upgraded" | "cu
   // Null: only a server can tell.
   const declared =
     canConstruct && before.tables.length > 0 ? tablesIn(ObjectState.create(definition, name).graph) : null;
-  const hasWork = before.tables.some(
-    (table) => declared === null || isBehind(table, declared.get(table.name)),
-  );
+  const hasWork =
+    before.backlog.length > 0 ||
+    before.tables.some((table) => declared === null || isBehind(table, declared.get(table.name)));
   if (before.version === version && !hasWork) return outcome;
 
   const problems: string[] = [];
@@ -66,6 +70,7 @@ export async function upgradeObject(object: Upgrading): Promise<"upgraded" | "cu
     const declaration = table.version === version ? declared?.get(table.name) : undefined;
     const [field] = declaration === undefined ? [] : missingIndexes(table, declaration);
     if (field !== undefined) throw outdated(`Its server has no index of ${table.name} by ${field}.`);
+    if (lacksTrigger(table, declaration)) throw outdated(`Its server has no onChange for ${table.name}.`);
     if (table.migratesTo === undefined && !(declaration && mayMigrate(table, declaration))) continue;
     const keys = await unmigratedKeys(object, table);
     if (keys.length === 0) continue;
@@ -76,7 +81,27 @@ export async function upgradeObject(object: Upgrading): Promise<"upgraded" | "cu
     problems.push(`${plural(keys.length, "row")} of ${table.name} cannot be migrated (${listed}): ${reason}`);
   }
   if (rows.length > 0) throw new FailedRowsError(problems.join(" "), rows);
+  await passedTriggers(object);
   return outcome;
+}
+
+/** Resolves when the triggers that this class has have got all rows. */
+async function passedTriggers({ name, definition, inventory, request, sleep }: Upgrading): Promise<void> {
+  for (let [last, stalls] = ["", 0]; ; await sleep(POLL_MS)) {
+    const backlog =
+      (await inventory.find(name))?.backlog.filter(({ method }) => definition.has(method)) ?? [];
+    if (backlog.length === 0) return;
+    const position = JSON.stringify(backlog);
+    [last, stalls] = [position, position === last ? stalls + 1 : 1];
+    if (stalls % POLLS_PER_REQUEST !== 0) continue;
+    const problem = backlog.find((each) => each.problem !== undefined)?.problem;
+    if (problem !== undefined) throw new KvorumError("aborted", problem, "Correct the trigger, or the row.");
+    if (stalls * POLL_MS >= MAX_STALL_MS) {
+      const hint = "Its server may lack the trigger, or its messages may wait.";
+      throw new KvorumError("timeout", `${backlog[0]!.method}() got no row within ${MAX_STALL_MS} ms.`, hint);
+    }
+    await request();
+  }
 }
 
 /** Resolves to the tables that the owner keeps up, once it has passed over them. */

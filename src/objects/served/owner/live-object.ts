@@ -31,6 +31,7 @@ import type { LoadedState } from "../storage/loaded-state.ts";
 import { ObjectStore, OutdatedError } from "../storage/store.ts";
 import type { Generators } from "../streams/generators.ts";
 import { ObjectTables } from "../tables/tables.ts";
+import { TriggerRunner } from "../triggers/runner.ts";
 import type { Feeds } from "../views/feeds.ts";
 import type { HostServices, OwnedObject } from "./owned-object.ts";
 import { serveReads } from "./reads.ts";
@@ -61,6 +62,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   generators: Generators | null = null;
   /** Null unless the loaded state has any. */
   tables: ObjectTables | null = null;
+  #triggers: TriggerRunner | null = null;
   upkeepRefusedAt: Millis = -Infinity;
   readonly #token: number;
   #isLoading = false;
@@ -213,7 +215,7 @@ export class LiveObject implements OwnedObject, CommitListener {
         else runner.start(last, this.loaded!);
         continue;
       }
-      if (queue.waiting.length === 0 || !commitQueue.admitsCall) return;
+      if (queue.waiting.length === 0 || !commitQueue.admitsCall || this.#triggers?.hasTurn === true) return;
       if (this.#token !== UNOWNED && !host.use(name)) return;
       const needsReload = this.loaded?.state.graph.needsReload === true;
       if (needsReload && !commitQueue.isEmpty) return;
@@ -297,7 +299,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   #unload(why: string): void {
     if (this.loaded !== null) this.host.streams.onUnloaded(this.loaded, why);
     const held = [...(this.tables?.waits.release() ?? []), ...this.crashes.release()];
-    this.loaded = this.tables = null;
+    this.loaded = this.tables = this.#triggers = null;
     this.queue.waiting = [...held, ...this.queue.waiting];
     this.runner.requeue();
     this.scheduler.onUnloaded();
@@ -339,13 +341,14 @@ export class LiveObject implements OwnedObject, CommitListener {
     if (this.#suspect?.version === version) this.#failRefused(this.#suspect.task, this.#suspect.error);
     this.#suspect = null;
     this.loaded = loaded;
-    this.tables = ObjectTables.of(this, loaded);
+    this.tables = ObjectTables.of(this, loaded, () => (this.#triggers = new TriggerRunner(this, loaded)));
     if (this.#token === UNOWNED) return this.queue.admitAgain();
     this.tables?.upkeep.resume();
     this.queue.waiting = [...this.connections.onLoaded(loaded), ...this.queue.waiting];
     this.queue.admitAgain();
     this.scheduler.onLoaded(loaded);
     this.runner.reconcileWork(loaded);
+    this.#triggers?.resume();
   }
 
   /** The loaded state is empty. The indexes must not load another at once, since the constructor may end the process. */

@@ -34,6 +34,7 @@ export async function serveReads(
   );
   if (tasks.length === 0) return;
   const isCurrent = await object.confirm(loaded);
+  for (let held; (held = object.tables?.triggers.pending());) await held;
   if (!isCurrent || object.loaded !== loaded) return object.retry(tasks);
   for (const task of tasks) {
     const { kind } = task.request;

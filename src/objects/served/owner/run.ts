@@ -164,6 +164,14 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext {
     this.messageDraft?.reset();
   }
 
+  /** Drops all that it has done to its own object. Its messages and `writes` stay. */
+  keepOnlyOutput(): void {
+    this.timerDraft = this.workDraft = null;
+    this.erases = false;
+    this.tableDraft?.release(true);
+    this.tableDraft?.reset();
+  }
+
   /** A generator erases its object only when it ends. The timers that it has set since wait for that. */
   get isErasurePending(): boolean {
     return this.erases && !this.hasEnded && this.beforeEffect !== null;
@@ -321,7 +329,8 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext {
 
   check(what: string): void {
     if (this.isReadOnly) throw badRequest(`A read-only method cannot use ${what}. Take it out of readOnly.`);
-    if (this.hasEnded)
+    // The last commit of a generator follows its end.
+    if (this.hasEnded && this.tableDraft?.isInTrigger !== true)
       throw survivable(
         badRequest(`${what} was used after its call had ended. Await what the method starts.`),
       );

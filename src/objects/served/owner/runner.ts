@@ -79,8 +79,12 @@ export class TaskRunner {
       if (hasAwaited) queueMicrotask(() => this.#object.resume());
     };
     host.telemetry.run(task, run.name, plan.method, () =>
-      loaded.state.run(plan.method, plan.args, run, (outcome) =>
-        this.#object.guard(() => onEnded(outcome), task),
+      loaded.state.run(
+        plan.method,
+        plan.args,
+        run,
+        (outcome) => this.#object.guard(() => onEnded(outcome), task),
+        tables?.hasTriggers === true ? (instance) => run.tableDraft!.triggers.settle(instance) : undefined,
       ),
     );
     if (this.running !== running) return;
@@ -207,6 +211,7 @@ export class TaskRunner {
     if (kind === "upgrade") {
       const { tables } = this.#object;
       tables?.upkeep.retry();
+      tables?.triggers.resume(true);
       return unchanged(JSON.stringify([...(tables?.declared.keys() ?? [])]));
     }
     this.#object.host.definition.checkMethod(method);
@@ -245,15 +250,18 @@ export class TaskRunner {
   #save(run: Run, loaded: LoadedState, applied: Extract<Applied, { ok: true }>, fields: Fields): Applied {
     const { host, name, followers, generators, tables } = this.#object;
     const erases = run.erases && !run.isErasurePending;
+    const { state } = loaded;
     try {
-      if (erases) loaded.erase(ObjectState.create(host.definition, name), fields);
-      else tables?.save(run.tableDraft!, fields);
+      const blank = erases ? ObjectState.create(host.definition, name) : null;
+      // An erasure has to remove the rows that triggers have got.
+      if (!erases || run.tableDraft?.triggers.hasRun === true) tables?.save(run.tableDraft!, fields);
+      if (blank !== null) loaded.erase(blank, fields);
     } catch (thrown) {
       applied.undo();
       return failure(thrown);
     }
     if (erases) {
-      tables?.erase(fields);
+      tables?.erase(state, fields);
       followers?.onErased();
       generators?.interruptAll("its object was erased");
     } else if (applied.patch !== null) {

@@ -108,7 +108,8 @@ export class Scheduler implements SendingObject {
   /** Adds the schedule's changes to those of a task that ends. */
   save(loaded: LoadedState, fields: Fields): void {
     // The hash of a blank object expires, with all its garbage.
-    const hasUpkeep = this.#object.tables?.upkeep.isDue === true && !loaded.isBlank;
+    const hasUpkeep =
+      (this.#object.tables?.upkeep.isDue === true && !loaded.isBlank) || loaded.tables?.backlog !== undefined;
     const schedule = hasUpkeep ? this.#scheduleOf(loaded) : loaded.schedule;
     if (schedule === null) return;
     schedule.hasUpkeep = hasUpkeep;

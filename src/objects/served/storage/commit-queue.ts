@@ -62,7 +62,8 @@ export class CommitQueue {
   /** How many of them write other keys. */
   #writing = 0;
   #isCommitting = false;
-  #isHeld = false;
+  #holds = 0;
+  #isHeldForTurn = false;
   /** The last entry when the next call began to wait. Generators may add incomplete ones without end. */
   #awaited: Entry | undefined;
   /** How many of the next calls commit alone, to find the one for which a shared commit was refused. */
@@ -79,7 +80,7 @@ export class CommitQueue {
 
   /** A call waits for the writes of those before, which it may read, and which the cluster may refuse. */
   get admitsCall(): boolean {
-    if (this.#isHeld || this.#writing > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
+    if (this.#holds > 0 || this.#writing > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
     this.#awaited ??= this.#entries.at(-1);
     if (this.#awaited?.isComplete === false) return false;
     this.#awaited = undefined;
@@ -88,15 +89,28 @@ export class CommitQueue {
 
   /** Admits no call until the event loop's turn has ended. What is added until then commits as one. */
   hold(loop: { defer(task: () => void): void }): void {
-    if (this.#isHeld) return;
-    this.#isHeld = true;
+    if (this.#isHeldForTurn) return;
+    this.#isHeldForTurn = true;
+    const release = this.holdOpen();
     loop.defer(() => {
-      this.#isHeld = false;
+      this.#isHeldForTurn = false;
+      release(null);
+    });
+  }
+
+  /** As `hold`, until the returned function is called. With a failure, none of it commits. */
+  holdOpen(): (failure: Error | null) => void {
+    this.#holds++;
+    return (failure) => {
       const last = this.#entries.at(-1);
-      if (last !== undefined) last.joinsNext = false;
+      this.#holds--;
+      if (last?.joinsNext === true) {
+        last.failure ??= failure;
+        last.joinsNext = this.#holds > 0;
+      }
       this.#listener.guard(() => this.#commit());
       this.#listener.resume();
-    });
+    };
   }
 
   /** Commits nothing more. The commit under way may still succeed. */
@@ -112,7 +126,7 @@ export class CommitQueue {
       bytes: 0,
       isComplete: false,
       failure: null,
-      joinsNext: this.#isHeld,
+      joinsNext: this.#holds > 0,
       listeners: null,
     };
     this.#entries.push(entry);
@@ -150,7 +164,7 @@ export class CommitQueue {
 
   /** Where the entries end that have to commit with the one at `from`. That is `from` if they are not ready. */
   #groupEnd(from: number): number {
-    for (let at = from; this.#entries[at]?.isComplete === true; at++)
+    for (let at = from; this.#entries[at]?.isComplete === true && this.#entries[at]!.failure === null; at++)
       if (!this.#entries[at]!.joinsNext) return at + 1;
     return from;
   }
@@ -164,7 +178,7 @@ export class CommitQueue {
     const first = this.#entries[0];
     if (this.#isCommitting || first === undefined) return;
     const failure = this.#nextFailure;
-    if (failure !== null) return this.#onAnswer(failure, 1, 0);
+    if (failure !== null) return this.#onAnswer(failure, Number(first.failure !== null), 0);
     let end = this.#groupEnd(0);
     if (end === 0) return;
     this.#isCommitting = true;

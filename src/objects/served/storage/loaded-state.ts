@@ -8,6 +8,7 @@ import {
   PROGRESS_FIELD,
   progressOf,
   SERVED_FORMAT,
+  TRIGGER_FORMAT,
 } from "../../../api/objects/served.ts";
 import type { StoredTables } from "../../../api/objects/tables.ts";
 import { MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
@@ -16,8 +17,8 @@ import { KvorumError } from "../../../core/errors.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { Schedule } from "../schedule/schedule.ts";
 import { SOCKET_FIELD, StoredSockets } from "../sockets/stored-sockets.ts";
-import { dropTables } from "../tables/catalog.ts";
 import { migrated } from "../tables/migration.ts";
+import { eraseTables } from "../triggers/erased-state.ts";
 import type { Backend } from "./backend.ts";
 import { type Fields, pooledBytes, type StoredFields } from "./fields.ts";
 import type { KeptReplies } from "./kept-replies.ts";
@@ -110,7 +111,7 @@ export class LoadedState {
     const loaded = new LoadedState(backend, stored, ObjectState.empty(backend.definition, name));
     loaded.#pieces = numbered(stored, SNAPSHOT_PREFIX).length;
     loaded.#patches = numbered(stored, PATCH_PREFIX).length;
-    if (loaded.tables !== undefined) dropTables(loaded.tables, loaded.tables.tables);
+    if (loaded.tables !== undefined) eraseTables(backend, loaded.tables, null);
     return loaded;
   }
 
@@ -135,7 +136,8 @@ export class LoadedState {
   get progress(): Progress {
     const { calls, schedule } = this;
     const hasVisitors = Boolean(this.sockets?.size) || this.replies.openVisits > 0;
-    const isKept = (this.isBlank && (schedule?.isKept || hasVisitors)) || undefined;
+    const isKept =
+      (this.isBlank && (schedule?.isKept || hasVisitors || this.tables?.backlog !== undefined)) || undefined;
     return {
       calls,
       size: this.#size,
@@ -153,15 +155,21 @@ export class LoadedState {
     const fields: Fields = new Map();
     if (this.wasMigrated || this.#pieces === 0) this.#writeSnapshot(fields);
     this.#token = token;
+    if (this.#hasTriggers) this.raiseFormat(fields);
     return this.#writeClaim(fields);
   }
 
-  /** From the commit of `fields` on, the object has the latest format. It keeps that when it is erased. */
+  /** From the commit of `fields` on, the object has format 2, or with triggers 3. It keeps that when it is erased. */
   raiseFormat(fields: Fields): void {
-    if (this.format === SERVED_FORMAT) return;
-    this.format = SERVED_FORMAT;
+    const format = this.#hasTriggers ? TRIGGER_FORMAT : SERVED_FORMAT;
+    if (this.format >= format) return;
+    this.format = format;
     this.state.graph.writesAppends = true;
     this.#writeClaim(fields);
+  }
+
+  get #hasTriggers(): boolean {
+    return this.tables?.tables.some(({ trigger }) => trigger !== undefined) === true;
   }
 
   #writeClaim(fields: Fields): Fields {

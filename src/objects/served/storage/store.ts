@@ -144,7 +144,9 @@ export class ObjectStore {
       if (deletion === undefined) throw error;
     }
     // A migration may come out differently each time, so it is stored before it is read.
-    const hasUpkeep = loaded.tables?.tables.some(({ cursor }) => cursor !== undefined) === true;
+    const hasUpkeep =
+      loaded.tables?.tables.some(({ cursor }) => cursor !== undefined) === true ||
+      loaded.tables?.backlog !== undefined;
     if (token === UNOWNED && (loaded.wasMigrated || hasUpkeep)) throw new NotMineError(this.#name);
     const fields = loaded.claim(token);
     const undeleted = deletion === undefined ? null : loaded.progress;
@@ -177,7 +179,7 @@ export class ObjectStore {
   async #import(loaded: LoadedState, stored: StoredFields, old: Claim, fields: Fields): Promise<void> {
     const before = (this.#progress = progressOf(stored.get(PROGRESS_FIELD)!));
     const tables = whileImporting(before.tables, loaded.tables!);
-    const claim = pooledBytes(JSON.stringify({ ...old, format: SERVED_FORMAT }));
+    const claim = pooledBytes(JSON.stringify({ ...old, format: Math.max(old.format, SERVED_FORMAT) }));
     for (const part of loaded.imported)
       await this.#write(part.set(CLAIM_FIELD, claim), { ...before, tables });
     // Like any claim, these count as no growth. In a full keyspace, the object could otherwise not even be deleted.
@@ -280,7 +282,7 @@ export class ObjectStore {
     const frees = freed >= 0;
     const isLarge =
       bytesOfTables(progress.tables) > LARGE_TABLES_BYTES ||
-      Boolean(progress.tables?.garbage.length) ||
+      Boolean(progress.tables?.garbage.length || progress.tables?.backlog) ||
       extras.drops !== undefined;
     const change = { fields: withProgress(all, progress), expiry, freed, isLarge, extras };
     this.#claim = null;

@@ -114,7 +114,9 @@ export class WritingSource implements Source, Writer {
   }
 
   async committed(): Promise<Error | null> {
-    return (await this.#committed) ? null : interrupted(this.#call.method, this.#why);
+    if (await this.#committed) return null;
+    const failure = this.started?.run.tableDraft?.tables.triggers.failure;
+    return interrupted(this.#call.method, failure ? `a commit failed (${failure.message})` : this.#why);
   }
 
   cancel(reason: unknown): void {
@@ -249,7 +251,7 @@ export class WritingSource implements Source, Writer {
 
   commitUntrapped(): void {
     const { run, generator } = this.started!;
-    if (this.object.runner.running !== null) return;
+    if (this.object.runner.running !== null || this.started!.loaded.state.graph.isOpen) return;
     if (!generator.hasUntrappedWrites && run.tableDraft?.objects.hasChanges !== true) return;
     generator.begin();
     this.commit();
@@ -257,6 +259,8 @@ export class WritingSource implements Source, Writer {
 
   commit(): void {
     const { loaded, run, generator } = this.started!;
+    // A trigger that calls another object waits for commits, and must not end its own.
+    if (run.tableDraft?.isInTrigger === true) return;
     this.#generators.writer = null;
     // So that its own erasure does not interrupt it.
     if (run.hasEnded) this.#generators.all.delete(this);
@@ -265,6 +269,11 @@ export class WritingSource implements Source, Writer {
         this.hasEffects = true;
         // Another generator may have changed the row, and then its other changes belong into the same commit.
         this.object.commitQueue.hold(this.object.host.caller.driver);
+      }
+      if (this.object.tables?.hasTriggers === true && this.hasEffects) {
+        this.#generators.writer = this;
+        generator.include((instance) => run.tableDraft!.triggers.run(instance));
+        this.#generators.writer = null;
       }
       const { patch, undo } = generator.commit();
       if (patch === null && !this.hasEffects && run.effects.length === 0) return;
@@ -276,6 +285,7 @@ export class WritingSource implements Source, Writer {
       });
       if (!outcome.ok) throw outcome.thrown;
     } catch (error) {
+      if (this.#generators.writer === this) this.#generators.writer = null;
       return this.#fail(error);
     }
     this.hasEffects = false;

@@ -39,11 +39,13 @@ export const copyOf = ({
   nextId = 1,
   tables = [],
   garbage = [],
+  backlog,
 }: Partial<StoredTables> = {}): StoredTables => ({
   revision,
   nextId,
   tables: tables.map((table) => ({ ...table, indexes: table.indexes.map((index) => ({ ...index })) })),
   garbage: [...garbage],
+  backlog: backlog?.map((each) => ({ ...each })),
 });
 
 export const tooLarge = (problem: string): KvorumError =>
@@ -80,13 +82,32 @@ export function createTable(
   return table;
 }
 
-/** Those of the tables and their indexes. */
-export const idsOf = (tables: readonly StoredTable[]): number[] =>
-  tables.flatMap((table) => [table, ...table.indexes].map(({ id }) => id));
+/** Those of the tables and their indexes, and of what triggers have yet to get. */
+export const idsInUse = ({ tables, backlog = [] }: StoredTables): number[] => [
+  ...tables.flatMap((table) => [table, ...table.indexes].map(({ id }) => id)),
+  ...backlog.flatMap(({ rows, marks = rows, state = rows }) => [rows, marks, state]),
+];
 
+/** The rows of a table with a trigger become garbage only when that has got their removal. */
 export function dropTables(stored: StoredTables, dropped: readonly StoredTable[]): StoredTables {
   stored.tables = stored.tables.filter((table) => !dropped.includes(table));
-  stored.garbage.push(...idsOf(dropped));
+  for (const { name, id, indexes, trigger: method, next } of dropped) {
+    stored.garbage.push(...(method === undefined ? [id] : []), ...indexes.map((index) => index.id));
+    if (method === undefined) continue;
+    const added = stored.backlog?.find(({ rows, kind }) => rows === id && kind === "added");
+    const unseen = added && { from: added.from, next: added.next };
+    stored.backlog = stored.backlog?.filter((each) => each !== added) ?? [];
+    // Otherwise, calls that each clear a table could lengthen the backlog without end.
+    if (
+      unseen?.from === "" &&
+      (unseen.next ?? next) >= next &&
+      !stored.backlog.some(({ rows }) => rows === id)
+    )
+      stored.garbage.push(id);
+    else stored.backlog.push({ kind: "removed", table: name, method, rows: id, from: "", next, unseen });
+    for (const each of stored.backlog) if (each.rows === id) each.isDropped = true;
+    if (stored.backlog.length === 0) stored.backlog = undefined;
+  }
   return stored;
 }
 
@@ -106,7 +127,11 @@ export function encodeRow(
 }
 
 /** Migrates a row of an earlier version. */
-export function decodeRow({ definition }: Backend, { migrate }: TableDeclaration, text: string): unknown {
+export function decodeRow(
+  { definition }: Backend,
+  { migrate }: Pick<TableDeclaration, "migrate">,
+  text: string,
+): unknown {
   const row = decodeValue(valueInRow(text), rowClasses(definition.classes));
   if (migrate === undefined || versionOfRow(text) >= definition.version) return row;
   const returned = synchronous(migrate(row, versionOfRow(text)), () =>

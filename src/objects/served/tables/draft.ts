@@ -2,13 +2,12 @@
 import type { StoredTable, StoredTables } from "../../../api/objects/tables.ts";
 import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
 import type { Backend } from "../storage/backend.ts";
+import { TriggerDraft, type Triggers, type Writer } from "../triggers/draft.ts";
 import {
   allEntriesOf,
   bytesOfRow,
   checkCluster,
   copyOf,
-  createTable,
-  dropTables,
   encodeRow,
   named,
   nextAfter,
@@ -38,6 +37,7 @@ export interface Tables {
   /** Counts the revisions that calls have made, as opposed to upkeep. */
   readonly changes: number;
   readonly released: ReleasedRows | null;
+  readonly triggers: Triggers;
   readonly upkeep: {
     readonly isDue: boolean;
     migrate(at: Revision, table: StoredTable, rows: readonly TableEntry<string>[]): Map<string, string>;
@@ -46,10 +46,11 @@ export interface Tables {
 }
 
 /** The run, as its draft sees it. */
-export interface Drafting {
+export interface Drafting extends Writer {
   readonly isReadOnly: boolean;
   readonly hasEnded: boolean;
   readonly erases: boolean;
+  readonly isErasurePending: boolean;
   /** Throws unless it may write now. */
   check(what: string): void;
 }
@@ -78,6 +79,7 @@ export class TableDraft {
   readsUnderWay = 0;
   isReadOnlyStream = false;
   #objects: RowObjects | null = null;
+  #triggers: TriggerDraft | null = null;
   #written = new Map<string, Written>();
   #writtenSoFar = { rows: 0, bytes: 0 };
   #readSoFar = { rows: 0, bytes: 0 };
@@ -132,6 +134,14 @@ export class TableDraft {
     return (this.#objects ??= new RowObjects(this.tables));
   }
 
+  get triggers(): TriggerDraft {
+    return (this.#triggers ??= new TriggerDraft(this));
+  }
+
+  get isInTrigger(): boolean {
+    return this.#triggers?.isRunning === true;
+  }
+
   get revision(): Revision {
     if (!this.run.isReadOnly) return this.tables.revisions.latest;
     if (this.pinned !== null) return this.pinned.revision;
@@ -156,13 +166,13 @@ export class TableDraft {
     const text = how === "delete" ? null : encodeRow(this.tables.backend, name, row);
     const { objects, shared } = this;
     objects.checkNotOvertaken(name, key);
-    if (shared !== null) shared.#write(name, key, text);
+    if (shared !== null) shared.#write(name, key, text, this.run);
     this.#write(name, key, text);
     objects.store(name, key, row, text, how === "add");
     shared?.objects.follow(objects, name, key);
   }
 
-  #write(name: string, key: string, text: Text): void {
+  #write(name: string, key: string, text: Text, writer = this.run): void {
     const written = this.writtenTo(name);
     const { rows } = written;
     const indexes = this.tables.declared.get(name)!.by.map((field) => ({ field, id: 0, isBuilt: true }));
@@ -179,14 +189,16 @@ export class TableDraft {
         "One call can write 10,000 rows, and 8 MiB with their index entries. Go on in another call.",
       );
     checkCluster(this.tables.backend);
+    this.triggers.onWrite(name, key, text, writer);
     this.#writtenSoFar = { rows: count, bytes };
     written.put(key, text);
     if (text !== null) written.next = nextAfter(this.nextOf(name), key);
   }
 
-  clear(name: string): void {
+  clear(name: string, writer = this.run): void {
     checkCluster(this.tables.backend);
-    this.shared?.clear(name);
+    this.triggers.onClear(name, writer);
+    this.shared?.clear(name, writer);
     this.#objects?.clear(name);
     this.#written.set(name, new Written(this.nextOf(name), true));
   }
@@ -225,12 +237,17 @@ export class TableDraft {
   reset(): void {
     // Not `clear`: a generator's read that is under way still needs its writes.
     this.#written = new Map();
+    this.#triggers = null;
     this.#writtenSoFar = { rows: 0, bytes: 0 };
   }
 
   /** Hands over what the run has written, and begins anew. Null if that is nothing. */
-  take(): { readonly stored: StoredTables; readonly writes: readonly RowWrite[] } | null {
-    const { revisions, declared, backend } = this.tables;
+  take(): {
+    readonly stored: StoredTables;
+    readonly writes: readonly RowWrite[];
+    readonly hasWritten: boolean;
+  } | null {
+    const [{ revisions, backend }, { triggers }] = [this.tables, this];
     // A generator has just done so, to find out whether it has anything to commit.
     if (this.stepping === null) this.catchUp();
     for (const [name, written] of this.#written) this.objects.onCommit(name, written);
@@ -246,13 +263,10 @@ export class TableDraft {
         : isCleared || rows.size > 0,
     );
     this.reset();
-    if (changed.length === 0) return null;
-    const stored = copyOf(revisions.latest.stored);
+    const stored = copyOf(triggers.stored ?? revisions.latest.stored);
     const writes = changed.flatMap(([name, { rows, seen, next, isCleared }]) => {
       const old = named(stored, name);
-      if (isCleared && old !== undefined) dropTables(stored, [old]);
-      const table =
-        named(stored, name) ?? createTable(stored, name, declared.get(name)!, backend.definition.version);
+      const table = isCleared || old === undefined ? triggers.replace(stored, name) : old;
       const firstUnused = table.next;
       table.next = Math.max(table.next, next);
       return [...rows].map(([key, after]): RowWrite => {
@@ -263,6 +277,8 @@ export class TableDraft {
         return { table, key, after, before: isNew ? null : seenAt === stored.revision ? text : undefined };
       });
     });
-    return { stored, writes };
+    triggers.complete(stored, writes);
+    const hasWritten = changed.length > 0;
+    return hasWritten || triggers.stored !== null ? { stored, writes, hasWritten } : null;
   }
 }

@@ -7,6 +7,7 @@ import type { ObjectState } from "../../classes/object-state.ts";
 import { table as newTable, tablesIn } from "../../classes/table.ts";
 import type { Backend } from "../storage/backend.ts";
 import type { Fields } from "../storage/fields.ts";
+import { redeclareTriggers } from "../triggers/backlog.ts";
 import {
   addedKey,
   allEntriesOf,
@@ -53,6 +54,7 @@ export async function migrated(
     );
 
   const kept = new Set<StoredTable>();
+  const backlogs = tables.backlog?.map((backlog) => [backlog, named(tables, backlog.table)] as const) ?? [];
   for (const [name, value] of fields) {
     const table = standIns.get(value);
     if (table === undefined) continue;
@@ -60,6 +62,7 @@ export async function migrated(
       throw badRequest(`migrate returns the table ${table.name} twice. To rename it, delete its old field.`);
     kept.add(Object.assign(table, { name }));
   }
+  for (const [backlog, table] of backlogs) backlog.table = table?.name ?? backlog.table;
   // Rows are not lost because migrate has left out a table that the class still has, or that a field has hidden.
   const isLeftOut = (table: StoredTable): boolean =>
     !kept.has(table) &&
@@ -88,6 +91,7 @@ export async function migrated(
       await pause();
     }
   }
+  redeclareTriggers(tables, declared, backend, old.version < version);
   return { state, tables: stored === undefined && imported.length === 0 ? undefined : tables, imported };
 }
 

@@ -143,6 +143,31 @@ class Shelf {
   }
 }
 
+/** Its trigger keeps a copy of the rows in a field, and one in a second table, whose own trigger counts them. */
+class WatchedShelf extends Shelf {
+  override rows = table<Row>({ by: ["group"], onChange: "_onRow" });
+  texts = table<string>({ onChange: "_onText" });
+  copies = new Map<string, string>();
+  size = 0;
+
+  _onRow(key: string, row?: Row, old?: Row): void {
+    expect(shown(old)).toBe(this.copies.get(key) ?? "none");
+    expect(shown(row)).not.toBe(shown(old));
+    for (const each of [this.copies, this.texts])
+      if (row === undefined) each.delete(key);
+      else each.set(key, shown(row));
+  }
+  _onText(_key: string, text?: string, old?: string): void {
+    this.size += Number(text !== undefined) - Number(old !== undefined);
+  }
+  override async read(block: Block): Promise<unknown[]> {
+    const rows = (await this.rows.first(9)).map(({ key, value }) => ({ key, value: shown(value) }));
+    const copies = [...this.copies.keys()].sort().map((key) => ({ key, value: this.copies.get(key) }));
+    expect([copies, await this.texts.first(9), this.size]).toEqual([rows, rows, rows.length]);
+    return super.read(block);
+  }
+}
+
 const blockOf = (statements: object) =>
   fc.array(fc.tuple(fc.constantFrom(...Object.keys(statements)), fc.constantFrom(...KEYS), fc.nat(5)), {
     minLength: 1,
@@ -161,8 +186,8 @@ const historyOf = (actors: readonly Actor[], statements: object) =>
     { minLength: 12, maxLength: 12 },
   );
 
-const keyspacesOf = (classes: { Attachment?: typeof Attachment }) => ({
-  shelves: served(Shelf, { shards: 1, readOnly: ["read", "readStream"], classes }),
+const keyspacesOf = (classes: { Attachment?: typeof Attachment }, Class = Shelf) => ({
+  shelves: served(Class, { shards: 1, readOnly: ["read", "readStream"], classes }),
 });
 
 const LIST: Block = [
@@ -180,65 +205,73 @@ function copyOf(map: Map<string, Row>): Map<string, Row> {
 
 const REPLACING = { replace: WRITES["replace"], remove: WRITES["remove"] };
 
-test.each<[string, Actor[], object]>([
+test.each<[string, Actor[], object, typeof Shelf?]>([
   ["methods", ["method", "method", "failure", "reader"], STATEMENTS],
   ["a read-only stream", ["method", "export"], REPLACING],
   ["a stream, and methods that fail", ["stream", "stream", "method", "failure"], STATEMENTS],
   ["streams and background work", ["stream", "work", "both", "method", "reader", "export"], STATEMENTS],
   ["streams that run at once", ["both"], REPLACING],
-])("a table behaves as a map does in %s", (_, actors, statements) =>
-  simulate({ keyspaces: keyspacesOf({ Attachment }), nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
-    const errors: unknown[] = [];
-    await db.shelves.serve({ onError: (error) => errors.push(error) });
-    for (const [run, history] of fc
-      .sample(historyOf(actors, statements), { seed: 1, numRuns: RUNS })
-      .entries()) {
-      const { call } = db.shelves.get(`shelf ${run}`);
-      const [self, map] = [{ total: 0 }, new Map<string, Row>()];
-      const fresh = (): Frame => ({ self, rows: asTable(map) });
-      const frames = new Map<number, Frame>();
-      const story: string[] = [];
-      const compare = async (seen: unknown[], frame: Frame, block: Block): Promise<void> => {
-        const expected: unknown[] = [];
-        await perform(frame, block, expected);
-        expect({ story, seen, errors }).toEqual({ story, seen: expected, errors: [] });
-      };
-      const drain = async (items: AsyncIterable<void>): Promise<void> => {
-        for await (const item of items) expect(item).toBeUndefined();
-      };
-      const streams: Promise<unknown>[] = [];
-      scripts = Array.from({ length: 4 }, () => new Script());
-      for (const [actor, block] of history) {
-        story.push(`${actor}: ${block.join(" ")}`);
-        if (actor === "method") await compare(await call.write(block, false), fresh(), block);
-        else if (actor === "reader") await compare(await call.read(block), fresh(), block);
-        else if (actor === "failure")
-          await call
-            .write(block, true)
-            .catch((error: Error) => error.message === "on purpose" || errors.push(error));
-        else {
-          const ids = { stream: [0], both: [0, 1], work: [2], export: [3] }[actor];
-          // From its first read to its next pause, nothing may come between the statements of a generator.
-          const whole: Block = actor === "both" ? [["replace", "c", 0], ...block] : block;
-          for (const id of ids.filter((each) => !frames.has(each))) {
-            frames.set(id, actor === "export" ? { self: { ...self }, rows: asTable(copyOf(map)) } : fresh());
-            const begun =
-              actor === "work"
-                ? call.start(id)
-                : drain(call[actor === "export" ? "readStream" : "stream"](id));
-            streams.push(begun.catch((error: unknown) => errors.push(error)));
+  ["methods, with triggers", ["method", "method", "failure"], STATEMENTS, WatchedShelf],
+  ["generators, with triggers", ["stream", "work", "both", "method"], WRITES, WatchedShelf],
+])("a table behaves as a map does in %s", (_, actors, statements, Class = Shelf) =>
+  simulate(
+    { keyspaces: keyspacesOf({ Attachment }, Class), nodes: 1, seed: 1, faults: [] },
+    async ({ db }) => {
+      const errors: unknown[] = [];
+      await db.shelves.serve({ onError: (error) => errors.push(error) });
+      for (const [run, history] of fc
+        .sample(historyOf(actors, statements), { seed: 1, numRuns: RUNS })
+        .entries()) {
+        const { call } = db.shelves.get(`shelf ${run}`);
+        const [self, map] = [{ total: 0 }, new Map<string, Row>()];
+        const fresh = (): Frame => ({ self, rows: asTable(map) });
+        const frames = new Map<number, Frame>();
+        const story: string[] = [];
+        const compare = async (seen: unknown[], frame: Frame, block: Block): Promise<void> => {
+          const expected: unknown[] = [];
+          await perform(frame, block, expected);
+          expect({ story, seen, errors }).toEqual({ story, seen: expected, errors: [] });
+        };
+        const drain = async (items: AsyncIterable<void>): Promise<void> => {
+          for await (const item of items) expect(item).toBeUndefined();
+        };
+        const streams: Promise<unknown>[] = [];
+        scripts = Array.from({ length: 4 }, () => new Script());
+        for (const [actor, block] of history) {
+          story.push(`${actor}: ${block.join(" ")}`);
+          if (actor === "method") await compare(await call.write(block, false), fresh(), block);
+          else if (actor === "reader") await compare(await call.read(block), fresh(), block);
+          else if (actor === "failure")
+            await call
+              .write(block, true)
+              .catch((error: Error) => error.message === "on purpose" || errors.push(error));
+          else {
+            const ids = { stream: [0], both: [0, 1], work: [2], export: [3] }[actor];
+            // From its first read to its next pause, nothing may come between the statements of a generator.
+            const whole: Block = actor === "both" ? [["replace", "c", 0], ...block] : block;
+            for (const id of ids.filter((each) => !frames.has(each))) {
+              frames.set(
+                id,
+                actor === "export" ? { self: { ...self }, rows: asTable(copyOf(map)) } : fresh(),
+              );
+              const begun =
+                actor === "work"
+                  ? call.start(id)
+                  : drain(call[actor === "export" ? "readStream" : "stream"](id));
+              streams.push(begun.catch((error: unknown) => errors.push(error)));
+            }
+            order = [];
+            for (const id of ids) scripts[id]!.blocks.push(whole);
+            while (order.length < ids.length && errors.length === 0) await sleep(10);
+            for (const id of order) await compare(scripts[id]!.seen.splice(0), frames.get(id)!, whole);
           }
-          order = [];
-          for (const id of ids) scripts[id]!.blocks.push(whole);
-          while (order.length < ids.length && errors.length === 0) await sleep(10);
-          for (const id of order) await compare(scripts[id]!.seen.splice(0), frames.get(id)!, whole);
+          await compare(await call.read(LIST), fresh(), LIST);
         }
-        await compare(await call.read(LIST), fresh(), LIST);
+        for (const { blocks } of scripts) blocks.push(null);
+        await Promise.all(streams);
       }
-      for (const { blocks } of scripts) blocks.push(null);
-      await Promise.all(streams);
-    }
-  }),
+    },
+  ),
 );
 
 test("instances in rows keep their class through whatever a release without it does", () =>

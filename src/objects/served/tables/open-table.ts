@@ -245,6 +245,7 @@ export class OpenTable implements Table<unknown> {
     finish: (found: Found, source: Source) => R,
   ): Promise<R> {
     const draft = this.#draft;
+    if (draft.isInTrigger) throw badRequest(`A trigger cannot read ${this.#name}, since it cannot await.`);
     if (draft.run.hasEnded)
       throw badRequest(`${this.#name} was read after its call had ended. Await what the method starts.`);
     draft.pinned?.reads?.tables.add(this.#name);

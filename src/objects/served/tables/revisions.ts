@@ -2,7 +2,9 @@
 import { bytesOfText, textOf } from "../../../api/objects/messages.ts";
 import {
   fieldRange,
+  keyIn,
   type Span,
+  spanOf,
   type StoredTable,
   type StoredTables,
   tableField,
@@ -11,7 +13,7 @@ import type { Call } from "../../../api/types/call.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { allEntriesOf, bytesOfRow, copyOf, idsOf, type Text, tooLarge } from "./catalog.ts";
+import { allEntriesOf, bytesOfRow, copyOf, idsInUse, type Text, tooLarge } from "./catalog.ts";
 import { Counts } from "./counts.ts";
 import { compare, contains, successor } from "./order.ts";
 import { readConfirmed, SupersededError, type TableOwner } from "./stored-fields.ts";
@@ -34,6 +36,10 @@ export interface RowWrite {
   before: Text | undefined;
   /** Readers find the same value before and after. */
   readonly isUpkeep?: true;
+  /** The id under which the old row is kept for the trigger, unless an older one is there. */
+  marks?: number | undefined;
+  /** The same id, if the trigger gets this change, and so needs the old row no longer. */
+  unmarks?: number | undefined;
 }
 
 interface Step {
@@ -105,6 +111,8 @@ export class Revisions {
     const revision: Revision = { stored, ready: null, next: null, reading: new Map() };
     const step: Step = { writes, touched, changes: new Map(), revision };
     for (const [field, text] of garbage ?? []) step.changes.set(field, [text, null]);
+    for (const { unmarks, key } of writes)
+      if (unmarks !== undefined) step.changes.set(tableField(unmarks, key), [null, null]);
     const complete = (): void => {
       for (const table of stored.tables) {
         const { rows = 0, bytes = 0 } = previous.stored.tables.find(({ id }) => id === table.id) ?? {};
@@ -121,19 +129,22 @@ export class Revisions {
       revision.ready = null;
     };
     const unread = writes.filter(({ before }) => before === undefined);
-    if (unread.length === 0 && previous.ready === null) complete();
+    const marked = writes.filter(({ marks }) => marks !== undefined);
+    if (unread.length === 0 && marked.length === 0 && previous.ready === null) complete();
     else {
       // Not confirmed, which would wait for this very commit. If another owner has written, the commit fails.
       const fieldsToRead = unread.map(({ table, key }) => tableField(table.id, key));
-      revision.ready = this.texts(previous, fieldsToRead, false).then((texts) => {
+      const marks = marked.map((write) => tableField(write.marks!, write.key));
+      revision.ready = this.texts(previous, [...fieldsToRead, ...marks], false).then((texts) => {
         unread.forEach((write, at) => (write.before = texts[at]!));
+        for (const [at, field] of marks.entries())
+          if (texts[unread.length + at] === null) step.changes.set(field, [null, marked[at]!.before ?? ""]);
         return complete();
       });
       this.#loaded.saveAfter(revision.ready);
     }
     stored.revision = previous.stored.revision + 1;
-    if (stored.garbage.some((id) => idsOf(previous.stored.tables).includes(id)))
-      this.#lastDrop = stored.revision;
+    if (stored.garbage.some((id) => idsInUse(previous.stored).includes(id))) this.#lastDrop = stored.revision;
     previous.next = step;
     this.#uncommitted.push(step);
     this.latest = revision;
@@ -212,13 +223,24 @@ export class Revisions {
     return at.reading.get(id)!;
   }
 
-  async #page(at: Revision, span: Span, limit: number, isReverse: boolean): Promise<Page> {
+  /** All that is stored under an id, in the order of its keys. */
+  async all(at: Revision, id: number, confirms = true): Promise<Map<string, string>> {
+    const all = new Map<string, string>();
+    for (let span: Span | null = spanOf(id); span !== null;) {
+      const { texts, rest }: Page = await this.#page(at, span, MAX_FIELDS_PER_READ, false, confirms);
+      for (const field of [...texts.keys()].sort(compare)) all.set(keyIn(field), texts.get(field)!);
+      span = rest;
+    }
+    return all;
+  }
+
+  async #page(at: Revision, span: Span, limit: number, isReverse: boolean, confirms = true): Promise<Page> {
     await at.ready;
     if (compare(span.from, span.to) >= 0) return { texts: new Map(), covered: span, rest: null };
     const [{ fields, hasMore }, pending, later] = await this.#read(
       at,
       fieldRange(span, limit, isReverse),
-      true,
+      confirms,
     );
     const edge = !hasMore ? null : isReverse ? fields.at(-1)![0] : successor(fields.at(-1)![0]);
     const halves =

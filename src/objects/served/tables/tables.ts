@@ -1,9 +1,12 @@
 /** The tables of one loaded object. */
+import type { ObjectState } from "../../classes/object-state.ts";
 import { tablesIn, type TableDeclaration } from "../../classes/table.ts";
 import type { Backend } from "../storage/backend.ts";
 import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { copyOf, dropTables } from "./catalog.ts";
+import type { Triggers } from "../triggers/draft.ts";
+import { eraseTables } from "../triggers/erased-state.ts";
+import { copyOf } from "./catalog.ts";
 import type { TableDraft } from "./draft.ts";
 import { ReleasedRows } from "./late-changes.ts";
 import { IndexWaits, type WaitingObject } from "./index-waits.ts";
@@ -17,6 +20,9 @@ export class ObjectTables {
   readonly declared: ReadonlyMap<string, TableDeclaration>;
   readonly revisions: Revisions;
   readonly upkeep: Upkeep;
+  readonly triggers: Triggers;
+  /** Whether this class declares any. */
+  readonly hasTriggers: boolean;
   readonly waits: IndexWaits;
   readonly generators = new Set<RowObjects>();
   changes = 0;
@@ -24,43 +30,55 @@ export class ObjectTables {
   readonly #loaded: LoadedState;
 
   /** Null for an object that neither declares nor stores any. */
-  static of(object: UpkeptObject & WaitingObject, loaded: LoadedState): ObjectTables | null {
+  static of(
+    object: UpkeptObject & WaitingObject,
+    loaded: LoadedState,
+    triggers: () => Triggers,
+  ): ObjectTables | null {
     const declared = tablesIn(loaded.state.graph);
     return declared.size === 0 && loaded.tables === undefined
       ? null
-      : new ObjectTables(object, loaded, declared);
+      : new ObjectTables(object, loaded, declared, triggers());
   }
 
   private constructor(
     object: UpkeptObject & WaitingObject,
     loaded: LoadedState,
     declared: ReadonlyMap<string, TableDeclaration>,
+    triggers: Triggers,
   ) {
+    this.triggers = triggers;
+    this.hasTriggers = [...declared.values()].some(({ onChange }) => onChange !== undefined);
     this.backend = object.backend;
     this.declared = withOwedMigrations(declared, loaded.tables);
     this.waits = new IndexWaits(object);
     this.released = loaded.state.graph.audit && new ReleasedRows();
     this.revisions = new Revisions(object, loaded);
-    this.upkeep = new Upkeep(object, loaded, this.revisions, declared);
+    this.upkeep = new Upkeep(object, loaded, this.revisions, declared, triggers);
     this.#loaded = loaded;
   }
 
   /** Notes in `fields` what a run has written. If that is refused, it throws, and has changed nothing. */
   save(draft: TableDraft, fields: Fields): void {
+    const { triggers } = draft;
     const taken = draft.take();
-    if (taken === null) return;
-    this.changes++;
-    this.revisions.append(taken.stored, taken.writes, fields);
-    this.#loaded.raiseFormat(fields);
-    this.#loaded.isBlank = false;
-    this.upkeep.resume();
+    if (taken !== null) {
+      if (taken.hasWritten) this.changes++;
+      this.revisions.append(taken.stored, taken.writes, fields, triggers.marks);
+      this.#loaded.raiseFormat(fields);
+      this.#loaded.isBlank &&= !taken.hasWritten;
+      this.upkeep.resume();
+      this.triggers.resume();
+    }
+    this.triggers.hold(triggers.held);
   }
 
-  erase(fields: Fields): void {
+  erase(state: ObjectState, fields: Fields): void {
     const stored = copyOf(this.revisions.latest.stored);
-    if (stored.tables.length === 0) return;
+    if (stored.tables.length === 0 && stored.backlog === undefined) return;
     this.changes++;
-    this.revisions.append(dropTables(stored, stored.tables), [], fields);
+    this.revisions.append(eraseTables(this.backend, stored, { state, fields }), [], fields);
+    this.triggers.resume();
     this.upkeep.resume();
   }
 }

@@ -8,6 +8,7 @@ import {
   type StoredTable,
   type StoredTables,
   tableField,
+  valueInRow,
 } from "../../../api/objects/tables.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -18,8 +19,10 @@ import type { ObjectHost, StepTask, Task } from "../owner/tasks.ts";
 import type { CommitQueue } from "../storage/commit-queue.ts";
 import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
+import { marksFor } from "../triggers/backlog.ts";
+import type { Triggers } from "../triggers/draft.ts";
 import { uniqueId } from "../unique-id.ts";
-import { allEntriesOf, copyOf, idsOf } from "./catalog.ts";
+import { allEntriesOf, copyOf, idsInUse } from "./catalog.ts";
 import { compare } from "./order.ts";
 import { endPass, retryFailed, withOwedMigrations } from "./passes.ts";
 import { type Page, type Revision, type Revisions, type RowWrite, stepsSince } from "./revisions.ts";
@@ -31,11 +34,11 @@ const FIELDS_PER_STEP = 500;
 const ROWS_PER_DRY_STEP = 5_000;
 /** A step ends with the row that brings it to so many rows and index entries, or to so much time in `migrate`. */
 const MAX_STEP_WORK = 2_000;
-const MAX_STEP_MS = 20;
+export const MAX_STEP_MS = 20;
 /** Of one pass. `upgrade()` names all. */
 const MAX_REPORTED_ROWS = 10;
 /** It is part of each commit of its object. */
-const MAX_PROBLEM_LENGTH = 200;
+export const MAX_PROBLEM_LENGTH = 200;
 /** A keyspace that has refused a step, as a full one may, is not asked again at once. */
 const PAUSE_AFTER_REFUSAL_MS = 10_000;
 
@@ -50,6 +53,8 @@ export interface UpkeptObject extends TableOwner {
 
 export class Upkeep {
   isRunning = false;
+  /** The tasks of its commits, and of those that work off the backlog of triggers. */
+  readonly steps = new WeakSet<Task>();
   readonly #object: UpkeptObject;
   readonly #loaded: LoadedState;
   readonly #revisions: Revisions;
@@ -60,14 +65,16 @@ export class Upkeep {
   #slowGarbage = "";
   /** Follows what the steps manage, so that costly rows are not fetched many times. */
   #rowsPerRead = FIELDS_PER_STEP;
-  readonly #steps = new WeakSet<Task>();
+  readonly #triggers: Triggers;
 
   constructor(
     object: UpkeptObject,
     loaded: LoadedState,
     revisions: Revisions,
     declared: ReadonlyMap<string, TableDeclaration>,
+    triggers: Triggers,
   ) {
+    this.#triggers = triggers;
     this.#object = object;
     this.#loaded = loaded;
     this.#revisions = revisions;
@@ -121,10 +128,10 @@ export class Upkeep {
 
   /** The cluster has refused a commit, and with it these tasks. */
   onRefused(error: Error, tasks: readonly Task[]): void {
-    if (!tasks.some((task) => this.#steps.has(task))) return;
+    if (!tasks.some((task) => this.steps.has(task))) return;
     const { host, name } = this.#object;
     this.#object.upkeepRefusedAt = host.caller.driver.clock.now();
-    if (this.#steps.has(tasks[0]!) && error instanceof KvorumError && error.code !== "conflict")
+    if (this.steps.has(tasks[0]!) && error instanceof KvorumError && error.code !== "conflict")
       host.report(
         new KvorumError(error.code, `The upkeep of the tables of "${name}" waits. ${error.message}`),
       );
@@ -136,18 +143,22 @@ export class Upkeep {
     );
   }
 
+  get resumesAt(): Millis {
+    return this.#object.upkeepRefusedAt + PAUSE_AFTER_REFUSAL_MS;
+  }
+
   get isDue(): boolean {
     const hasWork = this.#unfinished !== undefined || this.#revisions.latest.stored.garbage.length > 0;
     return hasWork && this.#object.loaded === this.#loaded;
   }
 
   async #run(): Promise<void> {
-    const { host, name, upkeepRefusedAt } = this.#object;
+    const { host, name } = this.#object;
     const { driver } = host.caller;
     const unpin = host.pin(name);
     this.isRunning = true;
     try {
-      await driver.sleep(Math.max(0, upkeepRefusedAt + PAUSE_AFTER_REFUSAL_MS - driver.clock.now()));
+      await driver.sleep(Math.max(0, this.resumesAt - driver.clock.now()));
       while (this.isDue) {
         const table = this.#unfinished;
         if (table === undefined) await this.#removeGarbage();
@@ -168,7 +179,7 @@ export class Upkeep {
     const at = revisions.latest;
     const starts = at.stored.garbage.map((id) => spanOf(id).from).sort();
     const from = this.#from ?? starts[0]!;
-    const used = idsOf(at.stored.tables).map((id) => spanOf(id).from);
+    const used = idsInUse(at.stored).map((id) => spanOf(id).from);
     const ends = at.stored.garbage.map((id) => spanOf(id).to).sort();
     const to = [...used.filter((start) => start > from), ends.at(-1)!].sort()[0]!;
     const { texts, covered, rest } = await revisions.page(at, { from, to }, FIELDS_PER_STEP);
@@ -307,7 +318,11 @@ export class Upkeep {
     if (object.loaded !== loaded) return;
     const { driver } = object.host.caller;
     const fields: Fields = new Map();
+    for (const write of writes)
+      if (valueInRow(write.before!) !== valueInRow(write.after!))
+        write.marks = marksFor(stored, write.table, write.key);
     this.#revisions.append(stored, writes, fields, garbage);
+    this.#triggers.resume();
     object.scheduler.save(loaded, fields);
     const task: StepTask = {
       kind: "step",
@@ -318,7 +333,7 @@ export class Upkeep {
       start: nothing,
       onRefused: nothing,
     };
-    this.#steps.add(task);
+    this.steps.add(task);
     const { saving, progress } = loaded;
     object.commitQueue.add({
       task,

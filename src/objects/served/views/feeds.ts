@@ -219,6 +219,7 @@ export class Feeds {
 
   /** Brings all watches to one state, and once that is committed, tells the gateways. Resolves to whether it could. */
   async #round(): Promise<boolean> {
+    for (let held; (held = this.#object.tables?.triggers.pending());) await held;
     const committed = this.#object.committed();
     const position = this.#loaded.calls;
     const watches = [...this.#feeds.values()].flatMap((feed) => [...feed.watches.values()]);

@@ -1,6 +1,7 @@
 /**
  * Objects that keep a table and a map alike, while their owners die and deploys add indexes and migrate rows. Calls and
  * read-only methods compare the two, since the map is part of the state, which other workloads check.
+ * A trigger keeps a third copy. Half of the servers of some deploys lack it, as in a rollback.
  */
 import type { Database } from "../../../client/connect.ts";
 import { type Table, table } from "../../../objects/classes/table.ts";
@@ -78,19 +79,44 @@ export async function compareRows(
 interface Shelf extends Journal {
   edit(id: number): Promise<number>;
   audit(): Promise<string | null>;
+  auditTrigger(): string | null;
   auditInSteps(): AsyncGenerator<string | null>;
   editInSteps(): AsyncGenerator<null>;
 }
 
 type Keyspaces = { readonly sim: ServedOf<Shelf> };
 
-function classOf(version: number): new () => Shelf {
+function classOf(version: number, hasTrigger: boolean): new () => Shelf {
   const hasIndex = version % 3 !== 0;
   return class extends Journal {
-    rows = table<Row>({ by: hasIndex ? ["group"] : [], migrate: (old: Row) => ({ ...old, version }) });
+    rows = table<Row>({
+      by: hasIndex ? ["group"] : [],
+      migrate: (old: Row) => ({ ...old, version }),
+      ...(hasTrigger && { onChange: "_onRow" }),
+    });
     numbers = new Map<string, number>();
     /** Counts only if its call commits. */
     problem: string | null = null;
+
+    triggered = new Map<string, number>();
+
+    _onRow(key: string, row?: Row, old?: Row): void {
+      if (old?.number !== this.triggered.get(key))
+        this.problem ??= `the trigger got ${old?.number} as the old row ${key}, not ${this.triggered.get(key)}`;
+      if (row === undefined) this.triggered.delete(key);
+      else this.triggered.set(key, row.number);
+    }
+
+    /** Holds once the trigger has no backlog. */
+    auditTrigger(): string | null {
+      const { numbers, triggered } = this;
+      const missed = [...numbers.keys(), ...triggered.keys()].find(
+        (key) => numbers.get(key) !== triggered.get(key),
+      );
+      return (
+        this.problem ?? (missed === undefined ? null : `the trigger has missed a change of the row ${missed}`)
+      );
+    }
 
     override append(id: number): number {
       writeRows(this, version, this.ids.length === 0 && below(4) === 0 ? MANY_ROWS : undefined);
@@ -118,6 +144,7 @@ function classOf(version: number): new () => Shelf {
         if (row === undefined) this.rows.set(key, (row = { number: 0, group: 0, version }));
         row.group = ++row.number % GROUPS;
         this.numbers.set(key, row.number);
+        if (below(2) === 0) writeRows(this, version);
         await sleep(below(30));
         yield null;
       }
@@ -145,8 +172,15 @@ export function objectTables(options: SimulationOptions): ObjectWorkload<Keyspac
     client: { keyspaces: { sim: served<Shelf>(choice) } },
     promises: { keepsOrder: true },
     async test({ db, run, spawn, connect }, recorder, isHealed) {
-      const declared = (): Keyspaces => ({
-        sim: served(classOf(version), { ...choice, version, readOnly: ["audit", "auditInSteps"] }),
+      const declared = (hasTrigger: boolean): Keyspaces => ({
+        sim: served(classOf(version, hasTrigger), {
+          ...choice,
+          version,
+          // A new version without the trigger removes it, and it then gets all rows anew.
+          migrate: (old: { triggered: Map<string, number> }) =>
+            hasTrigger ? undefined : old.triggered.clear(),
+          readOnly: ["audit", "auditInSteps"],
+        }),
       });
       const serving = { suspectAfter: 250, onError: throwUnlessOfKvorum };
       const deploy = (): void => {
@@ -159,7 +193,8 @@ export function objectTables(options: SimulationOptions): ObjectWorkload<Keyspac
             await (below(3) > 0 ? server.drain() : server.close()).catch(throwUnlessOfKvorum);
           }
         };
-        for (let i = 1; i <= SERVERS; i++) spawn(`server ${own}.${i}`, serve, { keyspaces: declared() });
+        for (let i = 1; i <= SERVERS; i++)
+          spawn(`server ${own}.${i}`, serve, { keyspaces: declared(version % 2 === 0 || i === 1) });
       };
       const callers = Array.from({ length: options.clients }, (_, i) =>
         run(`caller ${i + 1}`, async (own, incarnation) => {
@@ -173,10 +208,14 @@ export function objectTables(options: SimulationOptions): ObjectWorkload<Keyspac
         deploy();
         await sleep(1_000 + below(3_000));
       }
-      await (await connect({ keyspaces: declared() })).sim.serve(serving);
+      const { sim: last } = await connect({ keyspaces: declared(true) });
+      await last.serve(serving);
       await Promise.all(callers);
+      for (const { name, error } of (await last.upgrade()).failed)
+        recorder.refuse(name, `its upgrade failed: ${String(error)}`);
       for (const key of NAMES) {
         const { call } = db.sim.get(key);
+        report(recorder, key, await call.auditTrigger());
         await recorder.demandAppend(key, (id) => call.append(id));
         for (let round = 0; round < 4; round++) report(recorder, key, await call.audit());
         recorder.see({ session: "test", f: "final", key }, await call.list());

@@ -3,7 +3,7 @@ import { z } from "zod";
 import { crashesKey, suspects, workText } from "../../../../api/objects/crashes.ts";
 import { logKey, replicatedSummary, snapshotKey } from "../../../../api/objects/replicated.ts";
 import { SERVERS_KEY, servedKey, servedSummary } from "../../../../api/objects/served.ts";
-import { migratedVersion, upkeepOf } from "../../../../api/objects/tables.ts";
+import { migratedVersion, upkeepOf, upkeepOfBacklog } from "../../../../api/objects/tables.ts";
 import * as directoryCalls from "../../../../api/types/directory/calls.ts";
 import * as streamCalls from "../../../../api/types/stream/calls.ts";
 import { KvorumError } from "../../../../core/errors.ts";
@@ -48,6 +48,10 @@ export const summary = z.strictObject({
           .strictObject({ count: z.int(), first: z.string(), problem: z.string() })
           .nullable()
           .describe("The rows that could not be migrated, with the key and the error of the first."),
+        trigger: z
+          .strictObject({ method: z.string(), from: z.string(), problem: z.string().nullable() })
+          .optional()
+          .describe("The trigger that has yet to get rows, its next key, and its error."),
       }),
     )
     .describe("The tables of a served object whose rows or indexes are not up to date."),
@@ -111,7 +115,10 @@ async function served(keys: Keys, name: string): Promise<Partial<Summary> | null
   const { exists, version, calls, alarm } = stored ?? UNKNOWN;
   const placed = await keys(SERVERS_KEY)(directoryCalls.owners([name]));
   const migrated = stored && Math.min(stored.version, ...stored.tables.map(migratedVersion));
-  const upkeep = stored?.tables.flatMap(upkeepOf) ?? [];
+  const upkeep =
+    stored?.tables
+      .flatMap(upkeepOf)
+      .concat(stored.backlog.map((each) => upkeepOfBacklog(each, stored.tables))) ?? [];
   return {
     exists,
     version,

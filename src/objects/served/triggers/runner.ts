@@ -1,0 +1,297 @@
+/** Runs the triggers of a loaded object outside its calls: for commits that are held open, and for the backlog. */
+import { type Backlog, keyIn, spanOf, type StoredTables, tableField } from "../../../api/objects/tables.ts";
+import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import type { ObjectState } from "../../classes/object-state.ts";
+import type { Applied } from "../../state/calls/applied.ts";
+import { recordOf } from "../../state/errors.ts";
+import type { OwnedObject } from "../owner/owned-object.ts";
+import { stepTask } from "../owner/tasks.ts";
+import type { LoadedState } from "../storage/loaded-state.ts";
+import { copyOf, named } from "../tables/catalog.ts";
+import { compare } from "../tables/order.ts";
+import { stepsSince } from "../tables/revisions.ts";
+import { SupersededError } from "../tables/stored-fields.ts";
+import type { ObjectTables } from "../tables/tables.ts";
+import { MAX_PROBLEM_LENGTH, MAX_STEP_MS } from "../tables/upkeep.ts";
+import { canPass, endBacklog, isUnseen, nextBacklog } from "./backlog.ts";
+import type { HeldChanges, RowChange, TriggerDraft, Triggers } from "./draft.ts";
+import { erasedState } from "./erased-state.ts";
+
+const MAX_ROWS_PER_STEP = 128;
+const RETRIES: Backoff = { base: 1_000, cap: 60_000 };
+const POLL_MS = 50;
+/** The backlog waits while so many messages do, which leaves the rest of their limits to calls. */
+const MAX_WAITING_MESSAGES = 2_000;
+const MAX_WAITING_LENGTH = 2 * 1024 * 1024;
+
+/** Of the work on one table's backlog. */
+interface Pace {
+  rows: number;
+  failures: number;
+  retryAt: number;
+}
+
+const superseded = (): Error => new SupersededError("its object has to be loaded again");
+
+export class TriggerRunner implements Triggers {
+  /** No task starts meanwhile. */
+  hasTurn = false;
+  failure: Error | null = null;
+  readonly #object: OwnedObject;
+  readonly #loaded: LoadedState;
+  /** With the state and the id of the table that they were made on. */
+  #held: (HeldChanges & { readonly state: ObjectState; readonly id: number | undefined })[] = [];
+  #holding: Promise<void> | null = null;
+  readonly #paces = new Map<string, Pace>();
+  #erased: { readonly id: number; readonly state: ObjectState } | null = null;
+
+  constructor(object: OwnedObject, loaded: LoadedState) {
+    this.#object = object;
+    this.#loaded = loaded;
+  }
+
+  get #tables(): ObjectTables {
+    if (this.#object.loaded !== this.#loaded || this.#object.host.caller.driver.closed) throw superseded();
+    return this.#object.tables!;
+  }
+
+  get #stored(): StoredTables {
+    return this.#tables.revisions.latest.stored;
+  }
+
+  /** Runs triggers as a call of their own. On an erased state, only their messages and `writes` count. */
+  #call(state: ObjectState, body: (draft: TriggerDraft, instance: object) => void): void {
+    const [{ host, scheduler, runner }, loaded] = [this.#object, this.#loaded];
+    const task = stepTask(host);
+    const run = scheduler.beginGenerator(task.id, loaded);
+    const draft = run.tableDraft!.triggers;
+    let outcome!: Applied;
+    const settle = (instance: object): null => {
+      body(draft, instance);
+      if (state === loaded.state) draft.run(instance);
+      return null;
+    };
+    state.run("onChange", null, run, (applied) => (outcome = applied), settle);
+    run.hasEnded = true;
+    if (!outcome.ok) throw outcome.thrown;
+    if (state !== loaded.state) {
+      outcome.undo();
+      outcome = { ...outcome, patch: null, undo: () => undefined };
+      run.keepOnlyOutput();
+      Object.assign(run.tableDraft!.triggers, { stored: draft.stored, marks: draft.marks });
+    }
+    if (draft.stored !== null) this.#tables.upkeep.steps.add(task);
+    outcome = runner.finish(task, run, loaded, outcome);
+    if (!outcome.ok) throw outcome.thrown;
+  }
+
+  // Commits that are held open (R2)
+
+  get isHolding(): boolean {
+    return this.#held.length > 0;
+  }
+
+  hold(changes: readonly HeldChanges[]): void {
+    const { state, tables } = this.#loaded;
+    for (const each of changes) this.#held.push({ ...each, state, id: named(tables, each.name)?.id });
+    if (this.isHolding) this.#holding ??= this.#passHeld(this.#object.commitQueue.holdOpen());
+  }
+
+  pending(): Promise<void> | null {
+    this.#object.generators?.commitOpen();
+    return this.#holding;
+  }
+
+  async #passHeld(release: (failure: Error | null) => void): Promise<void> {
+    try {
+      // The call that has made the changes has yet to end.
+      await Promise.resolve();
+      while (this.isHolding) {
+        const changes: RowChange[][] = [];
+        // Generators may add to them meanwhile.
+        for (const { read } of this.#held) {
+          await this.#tables.revisions.latest.ready;
+          changes.push(await read());
+          this.#object.generators?.commitOpen();
+        }
+        const [held, { declared }, stored] = [this.#held.splice(0), this.#tables, this.#stored];
+        const { state } = held[0]!;
+        const dropped = new Set(stored.backlog?.flatMap(({ rows, isDropped }) => (isDropped ? rows : [])));
+        const lastDropped = new Map(
+          held.flatMap(({ name, id }, at) => (dropped.has(id!) ? [[name, at]] : [])),
+        );
+        this.#call(state, (draft, instance) => {
+          for (const [at, { name, depth }] of held.entries()) {
+            const isGone = state !== this.#loaded.state || at <= (lastDropped.get(name) ?? -1);
+            draft.depth = Math.max(draft.depth, depth);
+            for (const change of changes[at]!)
+              if (isGone) draft.pass(instance, name, declared.get(name)!.onChange!, change);
+              else draft.adopt(name, change);
+          }
+        });
+      }
+    } catch (cause) {
+      const problem = `A trigger of ${JSON.stringify(this.#object.name)} failed: ${recordOf(cause).message}`;
+      this.failure = Object.assign(new KvorumError("aborted", problem), { cause });
+      if (!(cause instanceof SupersededError)) this.#object.host.report(this.failure);
+    }
+    this.#holding = null;
+    release(this.failure);
+  }
+
+  // The backlog (R3)
+
+  resume(retriesNow = false): void {
+    if (retriesNow) for (const pace of this.#paces.values()) pace.retryAt = 0;
+    for (const { table } of this.#loaded.tables?.backlog ?? [])
+      if (!this.#paces.has(table)) void this.#workOff(table);
+  }
+
+  #next(name: string): Backlog | undefined {
+    const backlog = nextBacklog(this.#stored, name);
+    return backlog && canPass(backlog, this.#tables.declared, this.#object.host) ? backlog : undefined;
+  }
+
+  /** Added rows wait for a migration, which would pass them a second time. */
+  #mustWait(name: string): boolean {
+    const { count = 0, length = 0 } = this.#loaded.schedule?.sent ?? {};
+    const { cursor, migratesTo } = named(this.#stored, name) ?? {};
+    if (this.#next(name)!.kind === "added" && cursor !== undefined && migratesTo !== undefined) return true;
+    return count > MAX_WAITING_MESSAGES || length > MAX_WAITING_LENGTH;
+  }
+
+  async #workOff(name: string): Promise<void> {
+    const { host, commitQueue } = this.#object;
+    const { driver } = host.caller;
+    const unpin = host.pin(this.#object.name);
+    try {
+      const retryAt = this.#tables.upkeep.resumesAt;
+      // The cluster may have refused a step for its size, or for one of its rows.
+      const pace = { rows: retryAt > driver.clock.now() ? 1 : MAX_ROWS_PER_STEP, failures: 0, retryAt };
+      this.#paces.set(name, pace);
+      while (this.#next(name) !== undefined)
+        if (driver.clock.now() < pace.retryAt || this.#mustWait(name)) await driver.sleep(POLL_MS);
+        else {
+          await this.#inTurn(() => this.#step(name, pace));
+          await commitQueue.committed();
+        }
+    } catch (error) {
+      if (!(error instanceof SupersededError) && !driver.closed) host.report(error);
+    } finally {
+      this.#paces.delete(name);
+      this.#erased = null;
+      unpin();
+    }
+  }
+
+  /** Goes ahead of the waiting calls, so that the first of them finds a short backlog done. */
+  async #inTurn(body: () => Promise<void>): Promise<void> {
+    const object = this.#object;
+    await new Promise<void>((resolve, reject) => {
+      const start = (): void => {
+        this.hasTurn = true;
+        resolve();
+        object.queue.settle(task, null);
+      };
+      const task = stepTask(object.host, start, () => reject(superseded()));
+      object.queue.waiting.unshift(task);
+      queueMicrotask(() => object.resume());
+    });
+    try {
+      await body();
+    } catch (error) {
+      // The next step reads a later revision, or finds the object unloaded.
+      if (!(error instanceof SupersededError)) throw error;
+    } finally {
+      this.hasTurn = false;
+      object.resume();
+    }
+  }
+
+  /** Passes the next rows of a table's backlog, and commits how far it has come with what the trigger has done. */
+  async #step(name: string, pace: Pace): Promise<void> {
+    const { host, runner } = this.#object;
+    const { clock } = host.caller.driver;
+    const { revisions } = this.#tables;
+    const [at, backlog] = [revisions.latest, this.#next(name)];
+    if (backlog === undefined) return;
+    const { kind, rows, marks, from, method } = backlog;
+    const id = marks ?? rows;
+    const state = await this.#stateOf(backlog);
+    const { texts, rest } = await revisions.page(
+      at,
+      { ...spanOf(id), from: tableField(id, from) },
+      pace.rows,
+    );
+    // A page also has all rows that have yet to commit.
+    const all = [...texts.keys()].sort(compare);
+    const [fields, next] = [all.slice(0, pace.rows), all[pace.rows] ?? rest?.from];
+    const current =
+      kind !== "changed"
+        ? []
+        : await revisions.texts(
+            at,
+            fields.map((field) => tableField(rows, keyIn(field))),
+          );
+    for (let held; (held = this.pending()) !== null;) await held;
+    // Generators and migrations go on during a turn.
+    const isOfStep = (key: string): boolean =>
+      compare(key, from) >= 0 &&
+      (next === undefined || compare(key, keyIn(next)) < 0) &&
+      (kind === "changed" || isUnseen(backlog, key));
+    const written = [...stepsSince(at)].flatMap(({ writes }) =>
+      writes.filter(({ table }) => table.id === rows),
+    );
+    if (written.some(({ key, before, after, isUpkeep }) => isOfStep(key) && !(isUpkeep && before === after)))
+      return;
+    if (runner.running !== null || JSON.stringify(this.#next(name)) !== JSON.stringify(backlog)) return;
+    const changes = fields.flatMap((field, position): RowChange | [] => {
+      const [key, text] = [keyIn(field), texts.get(field)!];
+      if (kind === "changed") return { key, before: text || null, after: current[position]! };
+      if (kind === "added") return isUnseen(backlog, key) ? { key, before: null, after: text } : [];
+      return isUnseen(backlog.unseen, key) ? [] : { key, before: text, after: null };
+    });
+    const stored = copyOf(this.#stored);
+    const moved = Object.assign(nextBacklog(stored, name)!, { from: keyIn(next ?? ""), problem: undefined });
+    // A migration leaves new marks behind the cursor too.
+    if (next === undefined && (kind !== "changed" || from === "")) endBacklog(stored, moved);
+    const startedAt = clock.now();
+    try {
+      this.#call(state, (draft, instance) => {
+        draft.stored = stored;
+        if (kind === "changed") draft.marks = new Map(fields.map((field) => [field, texts.get(field)!]));
+        for (const change of changes)
+          if (backlog.isDropped) draft.pass(instance, name, method, change);
+          else draft.adopt(name, change);
+      });
+      const factor = clock.now() - startedAt > MAX_STEP_MS ? 0.5 : 2;
+      Object.assign(pace, { rows: Math.min(MAX_ROWS_PER_STEP, Math.ceil(factor * pace.rows)), failures: 0 });
+    } catch (cause) {
+      pace.rows = Math.max(1, changes.length >> 1);
+      if (changes.length <= 1) this.#onFailed(backlog, changes[0]?.key, pace, cause);
+    }
+  }
+
+  /** The row is tried again, and those after it wait. */
+  #onFailed({ table, method }: Backlog, key: string | undefined, pace: Pace, cause: unknown): void {
+    const { host, name } = this.#object;
+    const problem = `${method}() fails for the row ${key} of ${table}: ${recordOf(cause).message}`;
+    const stored = copyOf(this.#stored);
+    nextBacklog(stored, table)!.problem = problem.slice(0, MAX_PROBLEM_LENGTH);
+    pace.retryAt = host.caller.driver.clock.now() + delayAfter(++pace.failures, RETRIES);
+    host.report(new Error(`In ${JSON.stringify(name)}, ${problem}`, { cause }));
+    this.#call(this.#loaded.state, (draft) => (draft.stored = stored));
+  }
+
+  async #stateOf({ state: id }: Backlog): Promise<ObjectState> {
+    if (id === undefined) return this.#loaded.state;
+    if (this.#erased?.id === id) return this.#erased.state;
+    const { host, name, commitQueue } = this.#object;
+    // Its pieces are in no revision.
+    await commitQueue.committed();
+    const { revisions } = this.#tables;
+    const state = erasedState(host, name, (await revisions.all(revisions.latest, id)).values());
+    return (this.#erased = { id, state }).state;
+  }
+}
