@@ -73,7 +73,8 @@ export const LEVEL_DEFAULTS: LevelOptions = {
 
 /** Entries taken from an iterator at once. */
 const PAGE = 1024;
-const CLEAR_PAGE = 512;
+/** Each step of clearing costs a sync and a pause. Its deletions are fed in pieces, as those of any write. */
+const CLEAR_PAGE = 8192;
 /** How many records, and bytes with their values, one step of reclaiming spans. */
 const RECLAIM = { records: 10_000, bytes: 2 * 1024 * 1024 };
 /** Sorts after every key. */

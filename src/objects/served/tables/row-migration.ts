@@ -1,37 +1,41 @@
 /** What a table's `migrate` makes of rows, and which indexes it leaves as they are (SPEC.md, T9). */
-import { type StoredTable, versionOfRow } from "../../../api/objects/tables.ts";
+import { type StoredIndex, type StoredTable, valueInRow, versionOfRow } from "../../../api/objects/tables.ts";
+import { decodeValue } from "../../classes/encoding.ts";
 import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
 import type { Backend } from "../storage/backend.ts";
-import { allEntriesOf, decodeRow, encodeRow } from "./catalog.ts";
+import { decodeRow } from "./catalog.ts";
 import { badRequest, entriesOf } from "./order.ts";
 
 export const needsMigration = (table: StoredTable, { migrate }: TableDeclaration, text: string): boolean =>
   migrate !== undefined && versionOfRow(text) < (table.migratesTo ?? table.version);
 
-/** The new text, or why there is none. */
-export function migratedRow(
+/** What `use` makes of the migrated row, or what either of them has thrown. */
+export function withMigrated<R>(
   backend: Backend,
-  { name }: StoredTable,
   declaration: TableDeclaration,
   text: string,
-): string | { readonly cause: unknown } {
+  use: (row: unknown) => R,
+): R | { readonly cause: unknown } {
   try {
-    return contained("the migrate of a table", logFailure, () =>
-      encodeRow(backend, name, decodeRow(backend, declaration, text)),
-    );
+    return contained("the migrate of a table", logFailure, () => use(decodeRow(backend, declaration, text)));
   } catch (cause) {
     return { cause };
   }
 }
 
+/** Those of the indexes in which a migrated row has the place of its old text. */
+function unmovedIn(indexes: readonly StoredIndex[], text: string, row: unknown): StoredIndex[] {
+  const old = indexes.length === 0 ? undefined : decodeValue(valueInRow(text));
+  return indexes.filter((index) => entriesOf(index, "", old).join() === entriesOf(index, "", row).join());
+}
+
 /** Takes the indexes that this row's migration changes from those that may answer during the pass. */
-export function noteMigration(table: StoredTable, before: string, after: string): void {
+export function noteMigration(table: StoredTable, before: string, row: unknown): void {
   const { pass, indexes } = table;
   if (pass?.unchanged === undefined) return;
   const candidates = indexes.filter(({ id }) => pass.unchanged!.includes(id));
-  const [old, next] = [allEntriesOf(candidates, "", before), allEntriesOf(candidates, "", after)];
-  const left = candidates.filter((_, at) => old[at]!.join() === next[at]!.join());
+  const left = unmovedIn(candidates, before, row);
   if (left.length < candidates.length) table.pass = { ...pass, unchanged: left.map(({ id }) => id) };
 }
 
@@ -46,7 +50,7 @@ export function checkListed(
   row: unknown,
 ): void {
   const index = table.indexes.find((each) => each.field === field)!;
-  if (allEntriesOf([index], key, value).join() === entriesOf(index, key, row).join()) return;
+  if (unmovedIn([index], value, row).length > 0) return;
   throw badRequest(
     `The row ${JSON.stringify(key)} of ${table.name} is not migrated, and so still listed by its old ${field}. Run upgrade().`,
   );

@@ -22,11 +22,11 @@ import type { LoadedState } from "../storage/loaded-state.ts";
 import { marksFor } from "../triggers/backlog.ts";
 import type { Triggers } from "../triggers/draft.ts";
 import { uniqueId } from "../unique-id.ts";
-import { allEntriesOf, copyOf, idsInUse } from "./catalog.ts";
+import { allEntriesOf, copyOf, encodeRow, idsInUse } from "./catalog.ts";
 import { compare } from "./order.ts";
 import { endPass, retryFailed, withOwedMigrations } from "./passes.ts";
 import { type Page, type Revision, type Revisions, type RowWrite, stepsSince } from "./revisions.ts";
-import { migratedRow, needsMigration, noteMigration } from "./row-migration.ts";
+import { needsMigration, noteMigration, withMigrated } from "./row-migration.ts";
 import { SupersededError, type TableOwner } from "./stored-fields.ts";
 
 /** Each step holds up its shard for a few milliseconds. */
@@ -117,7 +117,7 @@ export class Upkeep {
     const declaration = withOwedMigrations(this.#declared, stored).get(table.name)!;
     const writes: RowWrite[] = [];
     for (const [key, before] of unwritten) {
-      const after = migratedRow(host, table, declaration, before);
+      const after = withMigrated(host, declaration, before, (row) => encodeRow(host, table.name, row));
       if (typeof after !== "string") continue;
       texts.set(key, after);
       writes.push(rewriteOf(table, key, before, after));
@@ -229,8 +229,8 @@ export class Upkeep {
     for (const before of texts.values()) {
       if (trial.pass.unchanged.length === 0 || !revisions.isLoaded) break;
       if (!needsMigration(from, declaration, before)) continue;
-      const after = migratedRow(host, from, declaration, before);
-      if (typeof after === "string") noteMigration(trial, before, after);
+      // The pass reports the rows that fail.
+      withMigrated(host, declaration, before, (row) => noteMigration(trial, before, row));
       if (driver.clock.now() < deadline) continue;
       await driver.sleep(1);
       deadline = driver.clock.now() + MAX_STEP_MS;
@@ -284,12 +284,12 @@ export class Upkeep {
     const { host, name } = this.#object;
     if (!needsMigration(table, declaration, text)) return text;
     table.migratesTo ??= table.version;
-    const after = migratedRow(host, table, declaration, text);
-    if (typeof after === "string") {
+    const after = withMigrated(host, declaration, text, (row) => {
       // The dry run may have had other results, as with another server's code.
-      noteMigration(table, text, after);
-      return after;
-    }
+      noteMigration(table, text, row);
+      return encodeRow(host, table.name, row);
+    });
+    if (typeof after === "string") return after;
     const { cause } = after;
     const { message } = recordOf(cause);
     const problem = message.slice(0, MAX_PROBLEM_LENGTH);
