@@ -242,7 +242,7 @@ export function describeStore(name: string, makePlace: () => Promise<StorePlace>
       await write(
         put("j", "stays"),
         put("l", "stays"),
-        ...Array.from({ length: 3000 }, (_, i) => put(name(i), "goes")),
+        ...Array.from({ length: 25_000 }, (_, i) => put(name(i), "goes")),
       );
       expect(await clear("k", "l")).toBeGreaterThan(3);
       expect(await range("", "z")).toEqual({ entries: ["j=stays", "l=stays"], more: false });

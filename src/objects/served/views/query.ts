@@ -108,7 +108,6 @@ export class Query {
     extent: Extent = { rows: 0 },
     unseen: Unseen = "nothing",
   ): Promise<void> {
-    this.#copier.expire(snapshot.takenAt, unseen !== "nothing");
     // A run may read a further field, in which the visitor for whom it ran may differ from this one.
     for (let fields; fields !== this.#fields;) {
       const key = identity.keyOf((fields = this.#fields));

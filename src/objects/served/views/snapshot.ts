@@ -94,7 +94,6 @@ class ViewRun extends Run {
 export class Snapshot {
   /** A view has met a table that can no longer be read as it was, and has to run on a later snapshot. */
   isIncomplete = false;
-  readonly takenAt: number;
   readonly #object: OwnedObject;
   readonly #graph: Graph;
   readonly #pin: Pin;
@@ -104,7 +103,6 @@ export class Snapshot {
   /** Of the calls that have ended. Must be closed. */
   constructor(object: OwnedObject, loaded: LoadedState) {
     this.#object = object;
-    this.takenAt = object.host.caller.driver.clock.now();
     this.#graph = loaded.state.graph;
     this.#pin = this.#graph.pin();
     this.#revision = object.tables?.revisions.latest;

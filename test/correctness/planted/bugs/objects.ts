@@ -86,8 +86,8 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     name: "served-key-is-not-stored",
     breaks: "Only the open calls of an object know an idempotency key.",
     file: "storage/commit-queue.ts",
-    find: `{ writes, kept, traceparent }`,
-    replace: `{ writes, kept: kept.slice(0, 0), traceparent }`,
+    find: `{ writes, kept, traceparent, drops }`,
+    replace: `{ writes, kept: kept.slice(0, 0), traceparent, drops }`,
     scenarios: ["served-objects"],
   },
   {
