@@ -12,6 +12,8 @@ import type { ClientDriver } from "./driver.ts";
 
 /** How often the topology is asked for while something is waited for. */
 const POLL_MS = 50;
+/** Part of the message, since a program that fails to start prints no hint. */
+const ASK_ADMIN = " Connect once as an admin, and grant this user a role in it.";
 
 export interface OpeningOptions {
   readonly declared: Declarations;
@@ -123,10 +125,7 @@ function create(
         const code: ErrorCode = Object.hasOwn(ERRORS, result.code) ? (result.code as ErrorCode) : "internal";
         const error = new KvorumError(
           code,
-          `The keyspace "${definition.name}" was not created: ${result.message}`,
-          code === "forbidden"
-            ? "Connect once as an administrator, with ensure. After that, the role write is enough."
-            : undefined,
+          `The keyspace "${definition.name}" was not created: ${result.message}${code === "forbidden" ? ASK_ADMIN : ""}`,
         );
         if (isWorthRetrying(error)) {
           if (!error.definite) last = error;
