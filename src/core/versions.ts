@@ -201,6 +201,8 @@ export const SINCE = {
   stableTombstones: 8,
   /** `KEEP` and `LOST` of `DIRECTORY.RELEASE`. */
   keptStates: 8,
+  /** Nodes hold snapshots of hashes for each other, from which objects are exported. */
+  hashSnapshots: 8,
   /** The catalog records failed backups. */
   backupFailures: 8,
   /** The catalog marks nodes that do not answer. */

@@ -220,6 +220,7 @@ export async function startServer(
           );
     if (http !== null) opened.push(() => http.close());
     const shared = new Shared(node, log, respOptions(options, budget), memoryShare(options, 16));
+    undo.push(async () => shared.hashSnapshots.close());
     shared.notifications.flags = canonicalFlags(options.notifyKeyspaceEvents) ?? "";
     resp = ports.resp === null ? null : await openResp({ ...behind, shared }, options, ports.resp);
     if (resp !== null) opened.push(() => new Promise((done) => resp.close(done)));

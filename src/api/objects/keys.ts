@@ -21,8 +21,21 @@ const isAddress = (name: string): boolean => served.isRelayed(name) || /(^\w{20}
 /** Whether objects, or their servers, callers or gateways, keep a key of such a name. */
 export function isObjectKey(key: string): boolean {
   if (key.startsWith(served.SERVED_PREFIX) || key.startsWith(REPLICATED_PREFIX)) return true;
+  return SHARED_KEYS.has(key) || isSideKey(key);
+}
+
+/** Where an import writes the object whose first key this is. */
+export const stagingKey = (key: string, id: string): string => `${key}/import/${id}`;
+
+const BESIDE_OBJECT = /^served\/\{.+\}\/[^{}]+$|^replicated\/\{.+\}\/(snapshot|log\/)[^{}]*$/s;
+
+/** Whether it belongs to one object or caller, and is neither an object's hash nor its log. */
+export function isSideKey(key: string): boolean {
   const tag = key.slice(key.indexOf("{") + 1, -1);
   return (
-    SHARED_KEYS.has(key) || key === crashesKey(tag) || (key === served.mailboxKey(tag) && isAddress(tag))
+    BESIDE_OBJECT.test(key) || key === crashesKey(tag) || (key === served.mailboxKey(tag) && isAddress(tag))
   );
 }
+
+/** Whether servers and gateways make a key of such a name anew. Revoked logins have to last. */
+export const isKeyOfServers = (key: string): boolean => SHARED_KEYS.has(key) && key !== REVOCATIONS_KEY;

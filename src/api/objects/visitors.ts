@@ -3,6 +3,8 @@ import { keyspaceChannel } from "../keyspace-channels.ts";
 
 /** A sorted set of the visits that are owed a leave, scored by their gateways. */
 export const VISITS_KEY = "visits";
+/** A member of `VISITS_KEY`, as JSON. `stamp` is that of the join. */
+export type VisitRecord = readonly [id: string, object: string, caller: string, stamp: number];
 /** A stream of the revoked logins. */
 export const REVOCATIONS_KEY = "gateway/revoked";
 

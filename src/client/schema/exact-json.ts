@@ -12,14 +12,16 @@ const STRINGS_AND_NUMBERS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/gs;
 /** Throws `SyntaxError` for invalid JSON, `InvalidValueError` for a number that would be rounded. */
 export function parseJson(text: string): unknown {
   const value: unknown = JSON.parse(text);
-  if (!SUSPICIOUS.test(text)) return value;
-  for (const [token] of text.matchAll(STRINGS_AND_NUMBERS)) {
-    if (token.startsWith('"') || isHeld(token)) continue;
-    const message = `The number ${token.slice(0, 40)} would become ${Number(token)} in JavaScript: read it as text(), or with a codec of your own (integers: bigint()).`;
-    throw invalidValue(message);
-  }
-  return value;
+  const token = roundedNumberIn(text);
+  if (token === undefined) return value;
+  const message = `The number ${token.slice(0, 40)} would become ${Number(token)} in JavaScript: read it as text(), or with a codec of your own (integers: bigint()).`;
+  throw invalidValue(message);
 }
+
+export const roundedNumberIn = (json: string): string | undefined =>
+  SUSPICIOUS.test(json)
+    ? json.match(STRINGS_AND_NUMBERS)?.find((token) => token[0] !== '"' && !isHeld(token))
+    : undefined;
 
 /**
  * Below 2^53 a literal stands for the nearest double, as usual. Beyond that it must equal the double exactly,

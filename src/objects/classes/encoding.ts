@@ -72,7 +72,7 @@ export function decodeValue(text: string, classes = NO_CLASSES, isStrict = false
   }
 }
 
-function revived(json: unknown, classes: ValueClasses, isStrict: boolean): unknown {
+export function revived(json: unknown, classes: ValueClasses, isStrict: boolean): unknown {
   return restored(json, (tag, contents) => {
     if (tag === "$bytes" && typeof contents === "string")
       return viewOf(markedType(contents), bytesOfBase64(contents));

@@ -10,6 +10,7 @@ import { UsageFigures } from "./monitoring/usage.ts";
 import { Monitors } from "./monitoring/monitors.ts";
 import { CursorTable } from "./cursors.ts";
 import { Failovers } from "./failovers.ts";
+import { HashSnapshots } from "./hash-snapshots.ts";
 import { ClientPause } from "./pause.ts";
 import { StrandedClients } from "./stranded.ts";
 import type { Load } from "./window.ts";
@@ -19,6 +20,7 @@ export class Shared {
   readonly load: Load;
   readonly pause = new ClientPause();
   readonly cursors: CursorTable;
+  readonly hashSnapshots: HashSnapshots;
   readonly failovers: Failovers;
   readonly stranded: StrandedClients;
   readonly monitoring = new Monitoring();
@@ -41,6 +43,7 @@ export class Shared {
     this.expiryCounts = new ExpiryCounts(node);
     this.options = { ...DEFAULT_OPTIONS, ...options };
     this.cursors = new CursorTable(node, this.options.maxCursors);
+    this.hashSnapshots = new HashSnapshots(node);
     this.failovers = new Failovers(node, this.options.sentinelName);
     this.stranded = new StrandedClients(node);
     this.load = { underWay: 0, limit: this.options.maxCommandsUnderWay };

@@ -48,6 +48,7 @@ export const RUNS = {
       command: "objects.mjs --smoke --seconds 0.05 --history 2000 --objects 20 --port PORT",
       prints: /replicated calls +\d[^]*answered again: median \d+ ms.*\neach of [\d,]+ served calls/,
     },
+    { command: "table-transfer.mjs --smoke --rows 3000 --port PORT", prints: /export +\d[^]*import +\d/ },
     {
       command: "tables.mjs --smoke --rows 300 --calls 5 --rounds 1 --port PORT",
       prints: /add a row +\d[^]*wake, [^]*CPU of the nodes[^]*Resharding takes[^]*Erasing takes/,

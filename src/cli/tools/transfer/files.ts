@@ -40,7 +40,10 @@ export async function openFile(
     const start = await startOf(path);
     if (start === "") report.say(`note: ${name} is empty`);
     const isRdb = /^(REDIS|VALKEY)/.test(start);
-    return (db) => (isRdb ? rdbFile(path, name, db, (text) => report.say(text)) : jsonFile(path, name, db));
+    return (db) =>
+      isRdb
+        ? rdbFile(path, name, db, (text) => report.say(text))
+        : jsonFile(path, name, db, (read) => report.advance("reading", read));
   } catch (error) {
     const why = codeOf(error) === "ENOENT" ? "there is no such file" : messageOf(error);
     // It may be an address with a password that lacks its redis://.

@@ -45,6 +45,15 @@ export interface Source {
   expectedKeys?(): Promise<number>;
   /** Of a file: about how far `items` has read it. */
   bytesRead?(): Amount;
+  /** Of a file that has objects, once its items have been read. */
+  objects?(): LineFile | undefined;
+}
+
+export interface LineFile {
+  /** In batches, without empty ones. Restarts at every call. */
+  lines(): AsyncIterable<readonly (readonly [number: number, text: string])[]>;
+  readonly bytesRead: () => Amount;
+  readonly refusal: (line: number, problem: string, advice?: string) => Error;
 }
 
 export const PIECE_ELEMENTS = 5_000;

@@ -1,18 +1,21 @@
 /** Reads JSON Lines (docs/operating/import-export.md). */
 import { statSync } from "node:fs";
 import { Readable } from "node:stream";
+import type { Amount } from "../../../core/amount.ts";
 import { binaryString, CodecError } from "../../../core/bytes.ts";
 import { check } from "../../../data/commands/rdb/input.ts";
 import { MAX_FIELD_DEADLINE, type Value } from "../../../data/types/value.ts";
 import { CliError } from "../../shared/failure.ts";
 import { textPieces } from "../../shared/input/text-stream.ts";
-import { countOf, type Piece, quoted, type Source } from "./items.ts";
-import { bytes, list, pairs, parseExactly, record, valueOf } from "./json-values.ts";
+import { countOf, type LineFile, type Piece, quoted, type Source } from "./items.ts";
+import { bytes, list, pairs, parseExactly, record, timeOf, valueOf } from "./json-values.ts";
 import { NameSet } from "./name-set.ts";
+import { isOfObject } from "./objects/lines.ts";
 import { SIBLINGS } from "./siblings.ts";
 
 /** The largest value fits, with every byte escaped. */
 const MAX_LINE_LENGTH = 300_000_000;
+const LINE_ADVICE = `Each line is one JSON object, as {"key": "a", "value": "b"}. jq -c '.[]' makes lines of an array.`;
 const FIELDS = [
   "key",
   "type",
@@ -24,7 +27,6 @@ const FIELDS = [
   "db",
   "siblings",
 ] as const;
-const DATE = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
 
 /** Yields the file's lines in batches. */
 export async function* linesOf(path: string): AsyncGenerator<string[]> {
@@ -53,18 +55,6 @@ function expiryOf(at: unknown, ttl: unknown, now: number): number | null {
     return time;
   }
   return at === null ? null : timeOf(at, "expiresAt");
-}
-
-function timeOf(at: unknown, what: string): number {
-  const text = typeof at === "string" ? at.trim() : "";
-  // Fewer digits would be seconds.
-  if (/^[1-9]\d{11,15}$/.test(text)) return Math.min(Number(text), Number.MAX_SAFE_INTEGER);
-  const day = DATE.exec(text)?.[1];
-  check(
-    day !== undefined && Date.parse(text) > 0 && new Date(day).toISOString().startsWith(day),
-    `${what} must be a time with its zone, as "2031-01-31T12:00:00Z", or milliseconds (not seconds) since 1970`,
-  );
-  return Date.parse(text);
 }
 
 function withDeadlines(value: Value, json: unknown): Value {
@@ -140,45 +130,76 @@ class LineReader {
   }
 }
 
-export function jsonFile(path: string, name: string, db: number): Source {
-  const databases = new Set<number>();
-  const libraries = new Set<string>();
-  const now = Date.now();
+function lineFile(path: string, name: string): LineFile {
   const total = statSync(path).size;
   let characters = 0;
+  const refusal: LineFile["refusal"] = (
+    number,
+    problem,
+    advice = "Correct that line, and run the command again.",
+  ) => new CliError(`${name}, line ${number}: ${problem}`, advice);
   return {
-    databases,
+    refusal,
     bytesRead: () => ({ done: Math.min(characters, total), total, unit: "byte" }),
-    libraries: () => Promise.resolve([...libraries]),
-    async *items() {
-      const reader = new LineReader();
+    async *lines() {
       let number = 0;
       characters = 0;
       try {
-        for await (const lines of linesOf(path))
-          for (const line of lines) {
-            number++;
-            characters += line.length + 1;
-            if (line.trim() === "") continue;
-            const read = reader.read(line.trim(), now);
-            if (typeof read === "string") libraries.add(read);
-            else {
-              databases.add(reader.db);
-              if (reader.db === db) yield read;
-            }
-          }
+        for await (const lines of linesOf(path)) {
+          for (const line of lines) characters += line.length + 1;
+          yield lines.map((line) => [++number, line.trim()] as const).filter(([, line]) => line !== "");
+        }
       } catch (error) {
         if (error instanceof CliError)
           throw new CliError(
             error.message.replace(path, () => name),
             error.advice,
           );
-        if (!(error instanceof CodecError || error instanceof SyntaxError)) throw error;
-        throw new CliError(
-          `${name}, line ${number}: ${error.message}`,
-          `Each line is one JSON object, as {"key": "a", "value": "b"}. jq -c '.[]' makes lines of an array.`,
-        );
+        throw error instanceof CodecError ? refusal(number, error.message, LINE_ADVICE) : error;
       }
+    },
+  };
+}
+
+/** `onObjects` is told the progress while lines of objects are passed over. */
+export function jsonFile(path: string, name: string, db: number, onObjects?: (read: Amount) => void): Source {
+  const file = lineFile(path, name);
+  const databases = new Set<number>();
+  const libraries = new Set<string>();
+  const now = Date.now();
+  let hasObjects = false;
+  /** Known after the first pass. */
+  let lastKeyLine = Infinity;
+  return {
+    databases,
+    bytesRead: file.bytesRead,
+    libraries: () => Promise.resolve([...libraries]),
+    objects: () => (hasObjects && db === 0 ? file : undefined),
+    async *items() {
+      const reader = new LineReader();
+      let last = 0;
+      for await (const lines of file.lines()) {
+        for (const [number, line] of lines)
+          try {
+            if (number > lastKeyLine) return;
+            if (isOfObject(line)) {
+              hasObjects = true;
+              continue;
+            }
+            last = number;
+            const read = reader.read(line, now);
+            if (typeof read === "string") libraries.add(read);
+            else {
+              databases.add(reader.db);
+              if (reader.db === db) yield read;
+            }
+          } catch (error) {
+            if (!(error instanceof CodecError || error instanceof SyntaxError)) throw error;
+            throw file.refusal(number, error.message, LINE_ADVICE);
+          }
+        if (last < (lines[0]?.[0] ?? 0)) onObjects?.(file.bytesRead());
+      }
+      if (hasObjects) lastKeyLine = last;
     },
   };
 }

@@ -22,7 +22,7 @@ export function parseExactly(line: string): unknown {
   }
 }
 
-const isObject = (json: unknown): json is Record<string, unknown> =>
+export const isObject = (json: unknown): json is Record<string, unknown> =>
   typeof json === "object" && json !== null && !Array.isArray(json);
 
 /** An unknown field is an error: it might be a misspelt expiry. */
@@ -162,4 +162,18 @@ export function valueOf(type: string, json: unknown, before: Value | undefined):
         `there is no type "${type.slice(0, 40)}"; known are string, list, set, hash, zset, stream, library`,
       );
   }
+}
+
+const DATE = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
+
+export function timeOf(at: unknown, what: string): number {
+  const text = typeof at === "string" ? at.trim() : "";
+  // Fewer digits would be seconds.
+  if (/^[1-9]\d{11,15}$/.test(text)) return Math.min(Number(text), Number.MAX_SAFE_INTEGER);
+  const day = DATE.exec(text)?.[1];
+  check(
+    day !== undefined && Date.parse(text) > 0 && new Date(day).toISOString().startsWith(day),
+    `${what} must be a time with its zone, as "2031-01-31T12:00:00Z", or milliseconds (not seconds) since 1970`,
+  );
+  return Date.parse(text);
 }

@@ -3,7 +3,8 @@
  *
  * - The comparison of streams covers entries, counters, groups, consumers, and the owners and counts of pending
  *   entries. It does not cover their times.
- * - Memory use is a few MiB for batches plus up to 50 bytes per key. The sizes of collections are estimated from
+ * - Memory use is a few MiB for batches plus up to 50 bytes per key or row, and 1 KiB per imported object.
+ *   The sizes of collections are estimated from
  *   samples. Pipes and gzip files are first unpacked into `TMPDIR`.
  * - The comparison leaves out hash fields that expire within 2 s.
  */
@@ -27,8 +28,10 @@ import { librariesOf } from "./libraries.ts";
 import { listOf, textOf } from "./link.ts";
 import { Mirror } from "./mirror.ts";
 import { NameSet } from "./name-set.ts";
+import { ObjectExport, objectsText } from "./objects/export.ts";
+import { ObjectImport } from "./objects/import.ts";
 import { readKeys, scan } from "./reading.ts";
-import { Findings, type TransferReport } from "./report.ts";
+import { type Counter, Findings, type TransferReport } from "./report.ts";
 import { databaseIn, keyspaceOf, openRedis, type RedisFlags, type Server } from "./server.ts";
 import { withSiblings } from "./siblings.ts";
 import { State } from "./state.ts";
@@ -71,7 +74,7 @@ const choicesOf = (flags: Flags): Choices => ({
   functions: flags.functions && flags.match === undefined && flags.keyspace === undefined,
 });
 
-function serverSource(server: Server, flags: Flags): Source {
+function serverSource(server: Server, flags: Flags): Source & { keys(): AsyncIterable<string[]> } {
   const { keyspace } = flags;
   const match =
     flags.match === undefined && keyspace !== undefined && keyspace !== "default"
@@ -79,7 +82,12 @@ function serverSource(server: Server, flags: Flags): Source {
       : matchOf(flags);
   const wanted = (key: string): boolean =>
     keyspace === undefined || keyspaceOf(server, key)?.name === keyspace;
+  async function* keys(): AsyncGenerator<string[]> {
+    const seen = new NameSet();
+    for await (const page of scan(server, match)) yield page.filter((key) => wanted(key) && seen.add(key));
+  }
   return {
+    keys,
     libraries: () => librariesOf(server),
     async expectedKeys() {
       if (flags.match !== undefined) return 0;
@@ -88,11 +96,7 @@ function serverSource(server: Server, flags: Flags): Source {
       return typeof keys === "number" ? keys : 0;
     },
     async *items() {
-      const seen = new NameSet();
-      for await (const keys of scan(server, match)) {
-        const fresh = keys.filter((key) => wanted(key) && seen.add(key));
-        yield* withSiblings(server, readKeys(server, fresh));
-      }
+      for await (const page of keys()) yield* withSiblings(server, readKeys(server, page));
     },
   };
 }
@@ -131,7 +135,11 @@ async function copyOnce(
     else await transfer.check();
     if (isFirst) routes.push(...(await further()));
   }
-  if (flags.compareOnly === true) return byDatabase(summaries);
+  const file = first.source.objects?.();
+  const objects = file && new ObjectImport(file, first.target, choicesOf(flags), report);
+  if (flags.compareOnly === true)
+    return byDatabase(summaries) + (objects ? `; ${await objects.compare()}` : "");
+  await objects?.check();
   for (const [at, transfer] of transfers.entries()) {
     const { db } = routes[at]!.target;
     const isDry = flags.dryRun === true;
@@ -139,7 +147,10 @@ async function copyOnce(
     summaries.push([db, isDry ? checked() : await copyChecked(transfer, flags, report)]);
     if (routes.length > 1 && !isDry) report.say(`database ${db} is copied`);
   }
-  return byDatabase(summaries);
+  if (objects === undefined) return byDatabase(summaries);
+  if (flags.dryRun !== true) await objects.copy();
+  const ofKeys = first.source.databases?.size === 0 ? "" : `; ${byDatabase(summaries)}`;
+  return objects.summary(flags.dryRun === true ? "checked" : "written") + ofKeys;
 }
 
 const NO_FURTHER = (): Promise<readonly Route[]> => Promise.resolve([]);
@@ -350,24 +361,39 @@ async function exportVisible(
 
   const { prefix, functions, skipUnsupported } = choicesOf(flags);
   const unfit = new Findings(report, "cannot copy");
+  const renamed = (key: string): string =>
+    prefix + key.slice(flags.stripKeyspace === true ? `${flags.keyspace}:`.length : 0);
+  const objects = new ObjectExport(cluster, renamed, report);
   let written = 0;
   async function* text(): AsyncGenerator<string> {
     if (functions) yield* (await source.libraries()).map(libraryLine);
-    for (const database of [first, ...further]) yield* linesOf(database);
+    for (const server of [cluster, ...others]) {
+      const [all, db] = [serverSource(server, flags), server === cluster ? first.db : server.db];
+      const count = report.counter("exporting", (await all.expectedKeys?.()) ?? 0);
+      const hasObjects = server.db === 0 && db === 0;
+      for await (const keys of all.keys())
+        yield* linesOf(server, hasObjects ? yield* objects.take(keys, count) : keys, db, count);
+      if (hasObjects) yield* linesOf(server, await objects.rest(), db, count);
+    }
   }
-  async function* linesOf({ db, source }: typeof first): AsyncGenerator<string> {
-    const count = report.counter("exporting", (await source.expectedKeys?.()) ?? 0);
-    for await (const batch of inBatches(source.items())) {
+  async function* linesOf(
+    server: Server,
+    keys: readonly string[],
+    db: number,
+    count: Counter,
+  ): AsyncGenerator<string> {
+    for await (const batch of inBatches(withSiblings(server, readKeys(server, keys)))) {
       for (const item of batch) if (item.kind === "unfit") unfit.add(item.key, item.why);
       const pieces = batch.filter((item) => item.kind === "piece");
-      const keys = pieces.filter(({ offset }) => offset === 0).length;
-      written += keys;
-      count(keys);
-      yield pieces.map((piece) => pieceLine({ ...piece, key: prefix + piece.key }, db)).join("");
+      const begun = pieces.filter(({ offset }) => offset === 0).length;
+      written += begun;
+      count(begun);
+      yield pieces.map((piece) => pieceLine({ ...piece, key: renamed(piece.key) }, db)).join("");
     }
   }
   await saveText(to, text(), context.stdout, flags.existing === "replace");
-  const summary = `${plural(written, "key")} written${unfit.keys.size > 0 ? `, ${unfit.summary} left out` : ""}`;
+  const ofObjects = objects.objects > 0 ? `${objectsText(objects.objects, objects.rows)} and ` : "";
+  const summary = `${ofObjects}${plural(written, "key")} written${unfit.keys.size > 0 ? `, ${unfit.summary} left out` : ""}`;
   if (unfit.keys.size > 0 && !skipUnsupported)
     throw new CliError(summary, "Accept that with --skip-unsupported, or use kvorum backup.");
   return summary;

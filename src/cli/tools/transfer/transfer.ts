@@ -27,7 +27,7 @@ export interface Choices {
   readonly functions: boolean;
 }
 
-const EXISTING_ADVICE = "Choose --existing keep or --existing replace";
+export const EXISTING_ADVICE = "Choose --existing keep or --existing replace";
 
 const keysBegunIn = (batch: readonly Item[]): string[] =>
   batch.filter((item) => item.kind === "piece" && item.offset === 0).map(({ key }) => key);

@@ -19,6 +19,9 @@ export interface OldExtras {
   readonly legacyTime: number | null;
 }
 
+export const oldKeysOf = (name: string) =>
+  [`${snapshotKey(name)}/replies`, `${snapshotKey(name)}/receipts`] as const;
+
 export class StoreCompat {
   /** A hash with the replies of the last snapshot that had any, and a stream with those since then. */
   readonly keys: readonly [replies: Uint8Array, receipts: Uint8Array];
@@ -26,7 +29,8 @@ export class StoreCompat {
 
   constructor(driver: ClientDriver, names: Names, name: string) {
     this.#driver = driver;
-    this.keys = [names.inside(`${snapshotKey(name)}/replies`), names.inside(`${snapshotKey(name)}/receipts`)];
+    const [replies, receipts] = oldKeysOf(name);
+    this.keys = [names.inside(replies), names.inside(receipts)];
   }
 
   get takesPairs(): boolean {

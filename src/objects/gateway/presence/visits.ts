@@ -2,7 +2,7 @@
  * Calls a class's methods to join and leave. A visit is recorded before its join and until its leave, so that
  * another gateway can finish it (SPEC.md, "Visits").
  */
-import { VISITS_KEY } from "../../../api/objects/visitors.ts";
+import { type VisitRecord, VISITS_KEY } from "../../../api/objects/visitors.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { type CallOutcome, ForgottenCall, type ObjectAccess } from "../../classes/access.ts";
@@ -22,9 +22,6 @@ export interface Visit {
   readonly joined: Promise<void>;
   end(): void;
 }
-
-/** A member of `VISITS_KEY`, as JSON. `stamp` is that of the join. */
-type VisitRecord = readonly [id: string, object: string, caller: string, stamp: number];
 
 /** A page that has the object open. It begins a new visit whenever this gateway is taken for dead. */
 interface VisitingPage {

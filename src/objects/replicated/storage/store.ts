@@ -44,7 +44,7 @@ const MAX_PIECE_BYTES = 1024 * 1024;
 const ENTRY_OVERHEAD_BYTES = 64;
 const SNAPSHOT_TIMEOUT_MS = 30_000;
 /** Before the numbers of the fields with the pieces of the extras. */
-const EXTRAS = "x";
+export const EXTRAS = "x";
 
 export interface Extras extends OldExtras {
   readonly replies: StoredReplies;
@@ -214,16 +214,7 @@ export class ObjectStore {
 
   async snapshot(kept?: Kept): Promise<Snapshot | null> {
     const fields = await this.fields(kept === undefined ? this.#snapshot : this.#kept[kept]);
-    if (fields.size === 0) return null;
-    const { entry, version, calls, digest } = summaryOf(fields.get(SUMMARY_FIELD) ?? new Uint8Array());
-    try {
-      const text = joined(fields, "");
-      const end = text.indexOf("\n");
-      const writers = [...new Map(JSON.parse(text.slice(0, end)) as Snapshot["writers"])];
-      return { entry, version, calls, digest, writers, state: text.slice(end + 1), extras: extrasOf(fields) };
-    } catch {
-      throw damaged(this.name, "its snapshot is malformed");
-    }
+    return snapshotIn(this.name, fields);
   }
 
   async fields(key: Uint8Array): Promise<Fields> {
@@ -313,6 +304,19 @@ export class ObjectStore {
   }
 }
 
+export function snapshotIn(name: string, fields: Fields): Snapshot | null {
+  if (fields.size === 0) return null;
+  const { entry, version, calls, digest } = summaryOf(fields.get(SUMMARY_FIELD) ?? new Uint8Array());
+  try {
+    const text = joined(fields, "");
+    const end = text.indexOf("\n");
+    const writers = [...new Map(JSON.parse(text.slice(0, end)) as Snapshot["writers"])];
+    return { entry, version, calls, digest, writers, state: text.slice(end + 1), extras: extrasOf(fields) };
+  } catch {
+    throw damaged(name, "its snapshot is malformed");
+  }
+}
+
 export const extrasOf = (fields: Fields): Extras | null =>
   JSON.parse(joined(fields, EXTRAS) || "null") as Extras | null;
 
@@ -324,7 +328,11 @@ export const commandOf = (key: Uint8Array, { name, rest }: Call<unknown>): Clien
 type Fields = ReadonlyMap<string, Uint8Array>;
 
 /** Splits text over the numbered fields of a hash, since it may exceed the limit of a value. */
-const piecesOf = (bytes: Uint8Array, prefix: string, length: number): (readonly [string, Uint8Array])[] =>
+export const piecesOf = (
+  bytes: Uint8Array,
+  prefix: string,
+  length: number,
+): (readonly [string, Uint8Array])[] =>
   Array.from({ length: Math.ceil(bytes.length / length) }, (_, at) => [
     prefix + at,
     bytes.subarray(at * length, (at + 1) * length),

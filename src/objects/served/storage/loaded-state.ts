@@ -24,7 +24,7 @@ import { type Fields, pooledBytes, type StoredFields } from "./fields.ts";
 import type { KeptReplies } from "./kept-replies.ts";
 import { REPLY_PREFIX, ReplyTable } from "./replies.ts";
 
-const SNAPSHOT_PREFIX = "s";
+export const SNAPSHOT_PREFIX = "s";
 const PATCH_PREFIX = "p";
 /** A state up to this size is cheaper to write whole than a patch is to add and remove. */
 const SMALL_STATE_BYTES = 512;
@@ -88,10 +88,7 @@ export class LoadedState {
     const { definition, caller } = backend;
     if (stored.size === 0) return new LoadedState(backend, stored, ObjectState.create(definition, name));
     const pause = (): Promise<void> => caller.driver.sleep(1);
-    const [pieces, patches] = [numbered(stored, SNAPSHOT_PREFIX), numbered(stored, PATCH_PREFIX)];
-    const snapshot = new ByteWriter();
-    for (const piece of pieces) snapshot.raw(piece);
-    const text = textOf(snapshot.finish());
+    const { snapshot: text, pieces, patches } = storedState(stored);
     const state = await ObjectState.restoreInSlices(definition, name, text, patches.map(textOf), pause);
     const { isCurrent } = state;
     const current = await migrated(backend, state, progressOf(stored.get(PROGRESS_FIELD)!).tables);
@@ -239,6 +236,13 @@ export class LoadedState {
 
 export const withProgress = (fields: Fields, progress: Progress): Fields =>
   fields.set(PROGRESS_FIELD, pooledBytes(JSON.stringify(progress)));
+
+export function storedState(stored: StoredFields) {
+  const [pieces, patches] = [numbered(stored, SNAPSHOT_PREFIX), numbered(stored, PATCH_PREFIX)];
+  const snapshot = new ByteWriter();
+  for (const piece of pieces) snapshot.raw(piece);
+  return { snapshot: textOf(snapshot.finish()), pieces, patches };
+}
 
 /** The values of the fields with this prefix, which are numbered from 0. */
 function numbered(stored: StoredFields, prefix: string): Uint8Array[] {

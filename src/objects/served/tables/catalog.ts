@@ -18,7 +18,7 @@ import type { Backend } from "../storage/backend.ts";
 import { badRequest, entriesOf } from "./order.ts";
 import { rowClasses } from "./row-classes.ts";
 
-const MAX_ROW_BYTES = 256 * 1024;
+export const MAX_ROW_BYTES = 256 * 1024;
 const KEY_DIGITS = 12;
 const ADDED_KEY = /^0\d{11}$/;
 

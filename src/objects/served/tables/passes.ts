@@ -43,7 +43,7 @@ export function redeclare(
   else if (table.pass !== undefined) table.pass = { ...table.pass, end: undefined };
 }
 
-function beginPass(table: StoredTable, cursor: string, rows: number, end?: string): void {
+export function beginPass(table: StoredTable, cursor: string, rows: number, end?: string): void {
   table.cursor = cursor;
   table.pass = { cursor, rows, end };
   table.failed = undefined;

@@ -8,7 +8,6 @@ import { Interruption } from "../errors.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 
-const TOPIC = "backup";
 const SLICE_BYTES = 1024 * 1024;
 const MAX_POLL_MS = 50;
 const TIMEOUT_MS = 20_000;
@@ -34,12 +33,14 @@ interface Job {
 export class PeerCalls<Call extends object> {
   readonly #node: KvorumNode;
   readonly #perform: (call: Call) => Promise<Uint8Array>;
+  readonly #topic: string;
   readonly #jobs = new Map<string, Job>();
 
-  constructor(node: KvorumNode, perform: (call: Call) => Promise<Uint8Array>) {
+  constructor(node: KvorumNode, perform: (call: Call) => Promise<Uint8Array>, topic = "backup") {
+    this.#topic = topic;
     this.#node = node;
     this.#perform = perform;
-    node.inquiries.serve<Question<Call>>(TOPIC, (question) => this.#answer(question));
+    node.inquiries.serve<Question<Call>>(topic, (question) => this.#answer(question));
   }
 
   async call(to: NodeId, call: Call): Promise<Uint8Array> {
@@ -66,7 +67,7 @@ export class PeerCalls<Call extends object> {
   }
 
   #ask(to: NodeId, question: Question<Call>): Promise<Answer | null> {
-    return new Promise((done) => this.#node.inquiries.ask(to, TOPIC, question, done));
+    return new Promise((done) => this.#node.inquiries.ask(to, this.#topic, question, done));
   }
 
   #answer(question: Question<Call>): Answer {

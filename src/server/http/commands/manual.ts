@@ -30,7 +30,7 @@ const READS =
   names(`ping echo select time role wait waitaof sentinel info lastsave command cluster pubsub module|list acl
   client|id client|getname client|info client|list client|getredir client|trackinginfo config|get slowlog|get slowlog|len
   latency|latest latency|histogram latency|history latency|doctor kvorum|status kvorum|siblings kvorum|channels
-  kvorum|explain script|exists function|list function|dump function|stats`);
+  kvorum|explain kvorum|hsnapshot script|exists function|list function|dump function|stats`);
 
 const WARNINGS: ReadonlyMap<string, string> = new Map([
   ["flushall", "It deletes every key of every keyspace."],

@@ -144,6 +144,20 @@ export const KVORUM = container(
         return count === undefined ? done(SYNTAX_ERROR) : askRoom(session, textOf(name!), count, done);
       },
     },
+    hsnapshot: {
+      arity: -3,
+      help: [
+        "HSNAPSHOT <key> [<token> [<field>]]",
+        "Answers a token for a hash as it is now. With a field, answers a page from there. The token alone releases it.",
+      ],
+      start({ server: { node, shared }, access, database }, args, reply) {
+        const keyspace = node.keyspaceOfKey(args[0]!, 0);
+        if (keyspace === null) reply(NO_SHARDS);
+        else if (access?.in(keyspace, "read") !== true) reply(NO_KEY);
+        else if (database !== 0) reply(new Failure("ERR only database 0 has snapshots"));
+        else void shared.hashSnapshots.answer(args).then(reply);
+      },
+    },
     hidden: {
       arity: 3,
       help: [

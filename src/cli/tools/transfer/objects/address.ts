@@ -1,0 +1,51 @@
+/** Where an object is stored. Keys are binary strings. */
+import { isUtf8 } from "node:buffer";
+import {
+  keptKey,
+  latestKey,
+  logKey,
+  replicatedName,
+  snapshotKey,
+} from "../../../../api/objects/replicated.ts";
+import { servedKey, servedName } from "../../../../api/objects/served.ts";
+import { KEYSPACE_NAME } from "../../../../node/catalog/keyspace.ts";
+import { oldKeysOf } from "../../../../objects/compat/replicated/store.ts";
+import { binaryOf, quoted } from "../items.ts";
+
+export interface Address {
+  /** The keyspace's name and a colon; empty for `default`. */
+  readonly prefix: string;
+  readonly name: string;
+  readonly type: "served" | "replicated";
+}
+
+export const titleOf = ({ prefix, name }: Omit<Address, "type">): string => quoted(prefix + binaryOf(name));
+
+/** The object exists as long as the first does. The second is the snapshot of a replicated one. */
+export function keysOf({ prefix, name, type }: Address): [string, ...string[]] {
+  const whole = (key: string): string => prefix + binaryOf(key);
+  if (type === "served") return [whole(servedKey(name))];
+  const others = [
+    snapshotKey(name),
+    latestKey(name),
+    keptKey(name, "older"),
+    keptKey(name, "newer"),
+    ...oldKeysOf(name),
+  ];
+  return [whole(logKey(name)), ...others.map(whole)];
+}
+
+/** Also that of a keyspace which has yet to be created, and to take its keys over. */
+export function prefixIn(key: string): string {
+  const name = key.slice(0, Math.max(0, key.indexOf(":")));
+  return KEYSPACE_NAME.test(name) && name !== "default" ? `${name}:` : "";
+}
+
+/** Null unless this is the first key of an object. */
+export function addressOf(key: string): Address | null {
+  const prefix = prefixIn(key);
+  const [served, replicated] = [servedName, replicatedName].map((nameIn) => nameIn(key.slice(prefix.length)));
+  const name = Buffer.from(served ?? replicated ?? "", "latin1");
+  if (name.length === 0 || !isUtf8(name)) return null;
+  return { prefix, name: name.toString(), type: served === null ? "replicated" : "served" };
+}
