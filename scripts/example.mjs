@@ -14,7 +14,10 @@ const SITES = [0, 1, 2];
 const examples = readdirSync(join(ROOT, "examples")).filter((name) =>
   existsSync(join(ROOT, "examples", name, "main.ts")),
 );
-const [name, ...rest] = process.argv.slice(2);
+const [asked, ...rest] = process.argv.slice(2);
+// The manuals of 0.5.0 and earlier name this command.
+const name = asked === "microblog" ? "chat" : asked;
+if (name !== asked) console.log("the chat has replaced the microblog");
 if (name === undefined || !examples.includes(name))
   fail(
     `there is no example ${name ?? "without a name"}`,

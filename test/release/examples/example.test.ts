@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Client } from "pg";
+import type { Locator } from "playwright-core";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { MAX_BYTES } from "../../../examples/editor/protocol.ts";
 import type { ServerState } from "../../../examples/editor/site.ts";
@@ -37,16 +38,19 @@ function example(args: readonly string[], url = "") {
   return run;
 }
 
-test.skipIf(lacks("chromium"))("the microblog shows posts live, and what users type as text", async () => {
+const enter = (input: Locator, text: string) => input.fill(text).then(() => input.press("Enter"));
+
+test.skipIf(lacks("chromium"))("the chat shows messages live, and what users type as text", async () => {
+  // The name that earlier releases had for it.
   const run = example(["microblog"]);
   onTestFinished(async () => {
     run.child.kill("SIGTERM");
-    await until(async () => run.code !== undefined, "the microblog to end");
+    await until(async () => run.code !== undefined, "the chat to end");
     expect(run.code).toBe(0);
     expect(run.output).toContain("stopped; the data stays");
   });
-  const address = () => /the microblog: (http:\S+)/.exec(run.output)?.[1];
-  await until(async () => address() !== undefined || run.code !== undefined, "the microblog's address");
+  const address = () => /the chat: (http:\S+)/.exec(run.output)?.[1];
+  await until(async () => address() !== undefined || run.code !== undefined, "the chat's address");
   expect(run.output).toContain("3 nodes ready");
   const browser = await launchChromium();
   onTestFinished(() => browser.close());
@@ -55,21 +59,26 @@ test.skipIf(lacks("chromium"))("the microblog shows posts live, and what users t
   for (const [name, tab] of Object.entries({ ada, bob })) {
     tab.setDefaultTimeout(WAIT_LIMIT_MS);
     await tab.goto(address()!);
-    await tab.getByLabel("Name").fill(name);
-    await tab.getByRole("button", { name: "Enter" }).click();
-    await tab.getByText("Nothing here yet").waitFor();
+    await enter(tab.getByPlaceholder("Your name"), name);
+    for (const channel of ["news", name]) {
+      await enter(tab.getByPlaceholder("Join a channel"), channel);
+      await tab.getByRole("heading", { name: `#${channel}` }).waitFor();
+    }
   }
-  await bob.getByRole("link", { name: "People" }).click();
-  await bob.getByRole("button", { name: "Follow" }).click();
-  await bob.getByRole("button", { name: "Unfollow" }).waitFor();
-  await bob.getByRole("link", { name: "Timeline" }).click();
-
   const markup = `<img src=x onerror="alert(1)"><script>alert(2)</script>`;
-  await ada.getByLabel("New post").fill(markup);
-  await ada.getByRole("button", { name: "Post" }).click();
-  expect(await bob.locator(".posts .text").textContent()).toBe(markup);
-  await bob.getByRole("link", { name: "@ada" }).click();
-  await bob.locator("section", { hasText: "Followers · 1" }).getByText("@bob").waitFor();
+  await ada.getByRole("link", { name: "#news" }).click();
+  await ada.getByRole("heading", { name: "#news" }).waitFor();
+  await enter(ada.getByLabel("Message"), markup);
+  await bob.getByRole("link", { name: "#news (1)" }).click();
+  expect(await bob.getByRole("article").textContent()).toBe(`ada ${markup}`);
+  await bob.getByLabel("Message").fill("What is that?");
+  await bob.getByRole("button", { name: "Ask" }).click();
+  await ada.getByText("your question has 3.").waitFor();
+
+  ada.once("dialog", (dialog) => void dialog.accept());
+  await ada.getByRole("button", { name: "Delete me" }).click();
+  await ada.getByText("This account is deleted.").waitFor();
+  await bob.getByText(markup).waitFor({ state: "detached" });
   expect(faults.flat()).toEqual([]);
 });
 
@@ -222,5 +231,5 @@ test("an unknown example is refused with the list of available ones", async () =
   const run = example(["blog"]);
   await until(async () => run.code !== undefined, "the answer");
   expect(run.code).toBe(1);
-  expect(run.output).toContain("npm run example cards | editor | likes | microblog | shop");
+  expect(run.output).toContain("npm run example cards | chat | editor | likes | shop");
 });

@@ -1,20 +1,20 @@
 /** A server: it runs some of the objects, and has a gateway to all of them. Any number may run. */
 import { gateway, paged } from "kvorum/gateway";
-import type { Db } from "./blog.ts";
-import { NAME } from "./rules.ts";
+import { type Db, NAME } from "./chat.ts";
 
 export async function serve(db: Db, onError: (error: unknown) => void = console.error) {
-  await Promise.all([db.users.serve({ onError }), db.directory.serve({ onError })]);
+  await Promise.all([db.channels.serve({ onError }), db.users.serve({ onError })]);
   return gateway(db, {
     // A name is the whole login. A real site would verify a token here.
     authenticate: ({ token }) => ({ id: NAME.test(token) ? token : "(guest)" }),
     objects: {
-      users: {
+      channels: {
         allow: "allow",
-        expose: ["enter", "post", "follow", "unfollow"],
-        views: { profile: true, timeline: paged(), written: paged(), followedBy: paged() },
+        expose: ["join", "leave", "post", "ask", "markRead"],
+        callsPerMinute: { ask: 5 },
+        views: { history: paged(), unread: true },
       },
-      directory: { allow: (_visitor, name) => name === "all", views: { people: paged() } },
+      users: { allow: ({ id }, name) => id === name, expose: ["deleteAccount"], views: { myChannels: true } },
     },
   });
 }

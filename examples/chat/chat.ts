@@ -1,0 +1,91 @@
+/** The chat: one object for each channel, and one for each user. Nothing else is stored. */
+import { context, type Database, served, servedContext, table, type TablePage } from "kvorum/client";
+import type { Visitor } from "kvorum/gateway";
+import { z } from "zod";
+import { askModel } from "./model.ts";
+
+class Channel {
+  /** For each member, the key of the last message that they have read. */
+  members = table<string>({ onChange: "_onMember" });
+  messages = table<{ author: string; text: string; answer?: string }>({ by: ["author"] });
+  /** For `allow`, which reads only fields. */
+  admitted = new Set<string>();
+
+  allow({ id }: Visitor, method?: string) {
+    return method === "join" ? NAME.test(context().name) : this.admitted.has(id);
+  }
+  join() {
+    if (!this.admitted.has(me())) this.members.set(me(), "");
+  }
+  leave() {
+    this.members.delete(me());
+  }
+  post(text: string) {
+    return this.messages.add({ author: me(), text });
+  }
+  ask(text: string) {
+    servedContext().start("_answer", this.post(text));
+  }
+  async markRead(key: string) {
+    if (key > (await this.members.get(me()))!) this.members.set(me(), key);
+  }
+  history(_visitor: Visitor, page: TablePage) {
+    return this.messages.last(30, page);
+  }
+  async unread({ id }: Visitor) {
+    return this.messages.count({ after: await this.members.get(id) }, 100);
+  }
+  /** A message from a deleted user's object. It sends itself again until all their messages are gone. */
+  async forget(user: string): Promise<void> {
+    const { db, name, send } = servedContext<Db>();
+    const written = await this.messages.by("author", user).last(100);
+    this.members.delete(user);
+    for (const { key } of written) this.messages.delete(key);
+    if (written.length > 0) send(db.channels, name).forget(user);
+  }
+  /** The trigger: however a member comes or goes, their rights and their list of channels follow. */
+  _onMember(user: string, read?: string, old?: string): void {
+    if (read !== undefined && old !== undefined) return;
+    const { db, name, send } = servedContext<Db>();
+    this.admitted[read === undefined ? "delete" : "add"](user);
+    send(db.users, user).listChannel(name, read !== undefined);
+  }
+  /** Background work: all members see the answer grow. If its server dies, it begins again at another. */
+  async *_answer(key: string) {
+    const message = await this.messages.get(key);
+    if (message === undefined) return;
+    message.answer = "";
+    for await (const token of askModel(message.text)) yield (message.answer += token);
+  }
+}
+
+class User {
+  /** False for those that the user has left, which still have their messages. */
+  channels = new Map<string, boolean>();
+  /** Stays, since a channel may yet report that the user has joined it. */
+  isDeleted = false;
+
+  myChannels() {
+    return this.isDeleted ? null : [...this.channels].flatMap(([name, isMember]) => (isMember ? name : []));
+  }
+  listChannel(channel: string, isMember: boolean): void {
+    const { db, name, send } = servedContext<Db>();
+    if (!this.isDeleted) this.channels.set(channel, isMember);
+    else if (isMember) send(db.channels, channel).forget(name);
+  }
+  deleteAccount() {
+    this.isDeleted = true;
+    for (const channel of this.channels.keys()) this.listChannel(channel, true);
+    this.channels.clear();
+  }
+}
+
+export const NAME = /^\w{1,20}$/;
+const me = () => context().caller!.id;
+const [none, text] = [z.tuple([]), z.tuple([z.string().trim().min(1).max(2000)])];
+const schemas = { join: none, leave: none, post: text, ask: text, markRead: z.tuple([z.string().max(12)]) };
+export const keyspaces = {
+  channels: served(Channel, { replication: "active", shards: 2, getters: "declared", schemas }),
+  users: served(User, { replication: "active", getters: "declared", schemas: { deleteAccount: none } }),
+};
+export type Db = Database<typeof keyspaces>;
