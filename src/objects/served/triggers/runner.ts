@@ -170,10 +170,10 @@ export class TriggerRunner implements Triggers {
       // The cluster may have refused a step for its size, or for one of its rows.
       const pace = { rows: retryAt > driver.clock.now() ? 1 : MAX_ROWS_PER_STEP, failures: 0, retryAt };
       this.#paces.set(name, pace);
-      while (this.#next(name) !== undefined)
+      for (let isFirst = true; this.#next(name) !== undefined; isFirst = false)
         if (driver.clock.now() < pace.retryAt || this.#mustWait(name)) await driver.sleep(POLL_MS);
         else {
-          await this.#inTurn(() => this.#step(name, pace));
+          await this.#inTurn(isFirst, () => this.#step(name, pace));
           await commitQueue.committed();
         }
     } catch (error) {
@@ -185,8 +185,8 @@ export class TriggerRunner implements Triggers {
     }
   }
 
-  /** Goes ahead of the waiting calls, so that the first of them finds a short backlog done. */
-  async #inTurn(body: () => Promise<void>): Promise<void> {
+  /** The first turn goes ahead of the waiting calls, so that they find a short backlog done. */
+  async #inTurn(isFirst: boolean, body: () => Promise<void>): Promise<void> {
     const object = this.#object;
     await new Promise<void>((resolve, reject) => {
       const start = (): void => {
@@ -195,7 +195,8 @@ export class TriggerRunner implements Triggers {
         object.queue.settle(task, null);
       };
       const task = stepTask(object.host, start, () => reject(superseded()));
-      object.queue.waiting.unshift(task);
+      if (isFirst) object.queue.waiting.unshift(task);
+      else object.queue.waiting.push(task);
       queueMicrotask(() => object.resume());
     });
     try {

@@ -89,12 +89,13 @@ async function sceneOf({ db, connect }: Simulated) {
   const raw = await connect({ keyspaces: { ledgers: map({ codec: bytes(), shards: 1 }) } });
   let { ledgers } = db;
   let server = await ledgers.serve({ onError });
-  await db.copies.serve({ onError });
+  const receiver = await db.copies.serve({ onError });
   hook = () => undefined;
   return {
     db,
     call,
     errors,
+    receiver,
     run: (script: Script) => call.run(scripts.push(script) - 1),
     async stream(script: Script): Promise<void> {
       for await (const item of call.stream(scripts.push(script) - 1)) expect(item).toBeUndefined();
@@ -340,4 +341,56 @@ test.each(["run", "stream"] as const)("a trigger can erase its object in a %s", 
     await scene.expectChanges(5);
     expect(await scene.db.ledgers.exists("one")).toBe(false);
   })(),
+);
+
+test("a trigger follows rows from an array into a table, through a rename, and out with the table", () =>
+  simulate({ keyspaces: {}, nodes: 1, seed: 1, faults: [] }, async ({ connect }) => {
+    const releases: [
+      fields: () => object,
+      migrate: (old: { log: string[]; rows: unknown }) => object,
+      log: string[],
+    ][] = [
+      [() => ({ rows: [1, 2] }), (old) => old, []],
+      [() => ({ rows: table(TRIGGER) }), (old) => old, ["+1", "+2"]],
+      [() => ({ renamed: table(TRIGGER) }), ({ log, rows }) => ({ log, renamed: rows }), []],
+      [() => ({}), ({ log }) => ({ log }), ["-1", "-2"]],
+    ];
+    for (const [at, [fields, migrate, log]] of releases.entries()) {
+      class Release {
+        log: string[] = [];
+        takes = 0;
+        constructor() {
+          Object.assign(this, fields());
+        }
+        take(): string[] {
+          this.takes++;
+          return this.log.splice(0);
+        }
+        _onRow(_key: string, row?: number, old?: number): void {
+          this.log.push(row === undefined ? `-${old}` : `+${row}`);
+        }
+      }
+      const { logs } = await connect({
+        keyspaces: { logs: served(Release, { shards: 1, version: at + 1, migrate }) },
+        ensure: true,
+      });
+      const server = await logs.serve();
+      expect((await logs.upgrade()).failed).toEqual([]);
+      expect(await logs.get("one").call.take()).toEqual(log);
+      await server.drain();
+    }
+  }));
+
+test(
+  "a backlog waits for its messages, and leaves room for those of calls",
+  play(async ({ run, deploy, db, receiver, expectChanges }) => {
+    await run(fill(2_200));
+    await receiver.drain();
+    await deploy(TRIGGER);
+    await run(() => "loads the object");
+    await sleep(2_000);
+    expect(await run(() => servedContext().undelivered)).toBe(2_048);
+    await db.copies.serve();
+    await expectChanges(2_200, 15_000);
+  }, {}),
 );
