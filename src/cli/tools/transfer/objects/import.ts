@@ -18,7 +18,7 @@ import { ObjectReader } from "./reader.ts";
 import { publish, stage, thatExist } from "./staging.ts";
 
 /** Calls of the same shard wait while one is applied. */
-const BATCH = { fields: 2_000, bytes: 512 * 1024, objects: 200 };
+const BATCH = { fields: 1_000, bytes: 256 * 1024, objects: 100 };
 
 interface Batch {
   readonly parts: Map<IncomingObject, Uint8Array[]>;
