@@ -15,7 +15,7 @@ export const NOT_OPENED: Opened<never> = { copy: undefined, error: null };
 const LINGER_MS = 1000;
 const RETRY_MS = 1000;
 
-/** By its fields: in `kvorum-client`, the hooks and the client are bundles that share no classes. */
+/** By its fields: a page may take the hooks and the client from different packages. */
 export const isTransient = ({
   definite,
   code,
