@@ -1,6 +1,6 @@
 // @ts-nocheck
 /**
- * The latency of writes while one of three replicas is slow: active replication beside Raft, in one cluster. docs/experiments/tails.md has it in virtual time.
+ * The latency of writes while one of three replicas is slow: active replication beside Raft, in one cluster. experiments/tails.ts has it in virtual time.
  *
  *   npm run build && node bench/tails.mjs [--seconds 1.5] [--rate 500] [--port 8760]
  *

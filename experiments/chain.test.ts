@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { extent } from "../test/extent.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";
-import { measureChain } from "./chain.ts";
+import { measure, render } from "./chain.ts";
 import { type ChainReads, runChainTrial } from "./chain-trial.ts";
 
 const reads = (options: ChainReads): number => runChainTrial(options, 100, new SimulatedRandom("test")).reads;
@@ -32,7 +32,7 @@ test("a seed decides everything", () => {
 });
 
 test("the page has a row for each way and length", () => {
-  const { page, plot } = measureChain(() => undefined, extent({ gate: 0.001, soak: 0.01 }));
+  const { page, plot } = render(measure(() => undefined, extent({ gate: 0.001, soak: 0.01 })));
   expect(page.match(/^\| \d members, /gm)).toHaveLength(9);
   expect(plot).toContain("all read other keys");
 });

@@ -1,9 +1,8 @@
-/**
- * Generates docs/experiments/chain.md and its plot: a chain's read throughput against the share of writes.
- */
+/** Measures a chain's read throughput against the share of writes. */
 import { linePlots, type Line } from "../src/cli/tools/bench/plot/line-plot.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";
 import { type ChainReads, type ChainThroughput, runChainTrial } from "./chain-trial.ts";
+import type { Rendered, Say } from "./experiment.ts";
 import { percent, table } from "./table.ts";
 
 const DURATION_MS = 2000;
@@ -18,36 +17,34 @@ const WAYS: readonly (Way & { readonly name: string })[] = [
   { name: "all read other keys", readers: "all", object: "other" },
 ];
 
-/** `scale` shortens the runs, for tests. `say` receives progress messages. */
-export function measureChain(
-  say: (line: string) => void,
-  scale = 1,
-): { readonly page: string; readonly plot: string } {
-  const measured = WAYS.map((way) => ({
-    way,
-    lengths: LENGTHS.map((members) => {
+/** `scale` shortens the runs, for tests. */
+export function measure(say: Say, scale = 1) {
+  const chains = WAYS.flatMap((way) =>
+    LENGTHS.map((members) => {
       say(`a chain of ${members}: ${way.name}`);
-      return { members, runs: SHARES.map((writes) => measure(way, members, writes, scale)) };
+      return { ...way, members, reads: SHARES.map((writes) => run(way, members, writes, scale).reads) };
     }),
-  }));
-  const rows = measured.flatMap(({ way, lengths }) =>
-    lengths.map(({ members, runs }) => [
-      `${members} members, ${way.name}`,
-      ...runs.map(({ reads }) => thousands(reads)),
-    ]),
   );
-  const lines = measured.flatMap(({ way, lengths }) =>
-    lengths
-      .filter(({ members }) => members !== 5 && (members === 3 || way.readers === "all"))
-      .map(({ members, runs }): Line => {
-        const points = runs.map(({ reads }, at) => [100 * SHARES[at]!, reads / 1000] as const);
-        return { name: `${members}: ${way.name}`, points };
+  return { chains };
+}
+
+export function render({ chains }: ReturnType<typeof measure>): Rendered {
+  const rows = chains.map(({ name, members, reads }) => [
+    `${members} members, ${name}`,
+    ...reads.map(thousands),
+  ]);
+  const lines = chains
+    .filter(({ members, readers }) => members !== 5 && (members === 3 || readers === "all"))
+    .map(
+      ({ name, members, reads }): Line => ({
+        name: `${members}: ${name}`,
+        points: reads.map((count, at) => [100 * SHARES[at]!, count / 1000]),
       }),
-  );
+    );
   return { page: page(rows), plot: plot(lines) };
 }
 
-function measure(way: Way, members: number, writes: number, scale: number): ChainThroughput {
+function run(way: Way, members: number, writes: number, scale: number): ChainThroughput {
   const { readers, object } = way;
   const random = new SimulatedRandom(`chain/${members}/${readers}/${object}/${writes}`);
   return runChainTrial({ members, writes, readers, object }, DURATION_MS * scale, random);
@@ -68,8 +65,6 @@ function plot(lines: readonly Line[]): string {
 
 function page(rows: readonly (readonly string[])[]): string {
   return `# What reads a chain answers
-
-<!-- Written by \`npm run experiments chain\`. The text is in experiments/chain.ts. -->
 
 This experiment measures how the read throughput of a \`chain\` shard depends on the chain's length and on the
 share of writes. \`npm run experiments chain\` regenerates this page.

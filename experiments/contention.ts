@@ -1,9 +1,7 @@
-/**
- * Generates docs/experiments/contention.md and its plot: the cost of competing proposers in CASPaxos, and how
- * little a node failure costs.
- */
+/** Measures the cost of competing proposers in CASPaxos, and of a node's failure. */
 import { linePlots } from "../src/cli/tools/bench/plot/line-plot.ts";
 import { type Contention, runContentionTrial } from "./contention-trial.ts";
+import type { Rendered, Say } from "./experiment.ts";
 import { quantile, sample } from "./statistics.ts";
 import { percent, table } from "./table.ts";
 
@@ -19,19 +17,29 @@ const WAYS = [
   { name: "raft, 3 nodes, 1 key", replication: "raft", proposers: 3, keys: 1 },
 ] as const;
 
-/** `say` receives progress messages. */
-export function measureContention(say: (line: string) => void): {
-  readonly page: string;
-  readonly plot: string;
-} {
-  const measured = WAYS.map(({ name, ...way }) => {
+export function measure(say: Say) {
+  const runs = WAYS.flatMap(({ name, ...way }) => {
     say(name);
-    const runs = CLIENTS.map((clients) => ({
-      clients,
-      ...runContentionTrial({ ...way, clients }, DURATION_MS, 1),
-    }));
-    return { name, runs };
+    return CLIENTS.map((clients) => {
+      const { perSecond, latency, conflictsEach, leastShare, failed } = runContentionTrial(
+        { ...way, clients },
+        DURATION_MS,
+        1,
+      );
+      const [median, p99] = [quantile(latency, 0.5), quantile(latency, 0.99)];
+      return { name, clients, perSecond, median, p99, conflictsEach, leastShare, failed };
+    });
   });
+  say("failures");
+  const failures = (["paxos", "raft"] as const).map((replication) => ({
+    replication,
+    kill: gapOf(replication, "kill"),
+    pause: gapOf(replication, "pause"),
+  }));
+  return { runs, failures };
+}
+
+export function render({ runs, failures }: ReturnType<typeof measure>): Rendered {
   const costs = table(
     [
       "",
@@ -43,26 +51,22 @@ export function measureContention(say: (line: string) => void): {
       "least share",
       "failed",
     ],
-    measured.flatMap(({ name, runs }) =>
-      runs.map(({ clients, perSecond, latency, conflictsEach, leastShare, failed }) => [
-        name,
-        clients,
-        perSecond.toLocaleString("en-US"),
-        ...[0.5, 0.99].map((share) => quantile(latency, share).toFixed(1)),
-        conflictsEach.toFixed(2),
-        percent(leastShare, 0),
-        failed,
-      ]),
-    ),
+    runs.map(({ name, clients, perSecond, median, p99, conflictsEach, leastShare, failed }) => [
+      name,
+      clients,
+      perSecond.toLocaleString("en-US"),
+      median.toFixed(1),
+      p99.toFixed(1),
+      conflictsEach.toFixed(2),
+      percent(leastShare, 0),
+      failed,
+    ]),
   );
-  say("failures");
   const gaps = table(
     ["", "killed: its connections close", "frozen: it falls silent"],
-    (["paxos", "raft"] as const).map((replication) => [
+    failures.map(({ replication, kill, pause }) => [
       replication,
-      ...(["kill", "pause"] as const).map((fault) =>
-        gapOf({ replication, fault, proposers: 3, clients: 1, keys: 1 }),
-      ),
+      ...[kill, pause].map(({ median, worst }) => `${median.toFixed(0)} (${worst.toFixed(0)})`),
     ]),
   );
   const plot = linePlots("Increments against clients", [
@@ -70,27 +74,28 @@ export function measureContention(say: (line: string) => void): {
       title: "Increments of all clients together",
       x: { label: "clients at each node", from: 0, to: 16, ticks: [0, 4, 8, 12, 16] },
       y: { label: "thousand a second", from: 0, to: 25, ticks: [0, 5, 10, 15, 20, 25] },
-      lines: measured.map(({ name, runs }) => ({
+      lines: WAYS.map(({ name }) => ({
         name,
-        points: runs.map(({ clients, perSecond }) => [clients, perSecond / 1000] as const),
+        points: runs
+          .filter((run) => run.name === name)
+          .map(({ clients, perSecond }) => [clients, perSecond / 1000] as const),
       })),
     },
   ]);
   return { page: page(costs, gaps), plot };
 }
 
-function gapOf(setting: Contention): string {
+function gapOf(replication: Contention["replication"], fault: "kill" | "pause") {
+  const setting = { replication, fault, proposers: 3, clients: 1, keys: 1 };
   const gaps = sample(
     Array.from({ length: KILLS }, (_, i) => runContentionTrial(setting, DURATION_MS, i + 1).gap),
   );
-  return `${quantile(gaps, 0.5).toFixed(0)} (${quantile(gaps, 1).toFixed(0)})`;
+  return { median: quantile(gaps, 0.5), worst: quantile(gaps, 1) };
 }
 
 const page = (costs: string, gaps: string): string => `# What contention costs without a leader
 
-<!-- Written by \`npm run experiments contention\`. The text is in experiments/contention.ts. -->
-
-In a [\`paxos\` keyspace](../concepts/paxos-registers.md) every replica can propose a change, and proposers of
+In a [\`paxos\` keyspace](../docs/concepts/paxos-registers.md) every replica can propose a change, and proposers of
 the same key invalidate each other's ballots. This experiment measures what that contention costs, and
 compares it with Raft. \`npm run experiments contention\` regenerates this page.
 
@@ -121,7 +126,7 @@ is the leader. A new increment arrives at each node every 10 ms, whether or not 
 answered.
 
 The table gives the longest time without an acknowledged increment, in milliseconds. Each cell has the median
-of ${KILLS} runs, and the worst run in parentheses. [Performance](../reference/performance.md) has
+of ${KILLS} runs, and the worst run in parentheses. [Performance](../docs/reference/performance.md) has
 measurements of real processes.
 
 ${gaps}

@@ -23,8 +23,6 @@ export interface Panel {
 const WIDTH = 820;
 const PANEL_HEIGHT = 300;
 const PLOT = { left: 62, right: 610, top: 34, bottom: 244 };
-/** Enough points for a smooth curve, few enough for a small file. */
-const POINTS = 200;
 
 export function cumulativePlots(label: string, panels: readonly Panel[]): string {
   const height = PANEL_HEIGHT * panels.length;
@@ -104,7 +102,7 @@ function steps(times: Sample, to: number, x: (time: number) => number, y: (share
   const end = shareUpTo(times, to);
   const start = times.sorted[0]!;
   if (end === 0) return `M${round(x(start))} ${round(y(0))}`;
-  const points = Math.min(POINTS, times.sorted.length);
+  const points = times.sorted.length;
   let path = `M${round(x(start))} ${round(y(0))}`;
   for (let at = 1; at <= points; at++) {
     const share = (end * at) / points;

@@ -1,7 +1,7 @@
 /** Renders the election experiment's page as Markdown: tables of measurements and the text around them. */
-import { statisticOf, type ElectionRuns } from "./election-runs.ts";
+import type { ElectionRuns } from "./election-runs.ts";
 import type { ElectionSetting, Published } from "./election-settings.ts";
-import { quantile, shareUpTo } from "./statistics.ts";
+import { sample, shareUpTo } from "./statistics.ts";
 import { labelledTable } from "./table.ts";
 
 export interface MeasuredSetting {
@@ -12,15 +12,11 @@ export interface MeasuredSetting {
 /** The time limit for variants on the local network, some of which never elect a leader. */
 export const VARIANT_LIMIT_MS = 3000;
 
-/** Null: the variant says nothing about that setting. */
+/** Milliseconds, by the columns of the table. Null: the variant says nothing about that setting. */
 export interface MeasuredVariant {
   readonly name: string;
-  readonly narrowest: ElectionRuns | null;
-  readonly narrow: ElectionRuns | null;
-  readonly broad: ElectionRuns | null;
-  readonly short: ElectionRuns | null;
-  readonly oneFailed: ElectionRuns | null;
-  readonly twoFailed: ElectionRuns | null;
+  readonly lan: readonly (number | null)[];
+  readonly wideArea: readonly (number | null)[];
 }
 
 export function electionPage(
@@ -28,11 +24,9 @@ export function electionPage(
   settings: readonly MeasuredSetting[],
   variants: readonly MeasuredVariant[],
 ): string {
-  const narrow = settings.find(({ setting }) => setting.name === "150-155 ms")!.runs.downtime;
-  const percent = (limit: number) => `${Math.round(100 * shareUpTo(narrow, limit))}%`;
+  const narrow = settings.find(({ setting }) => setting.name === "150-155 ms")!.runs;
+  const percent = (limit: number) => `${Math.round(100 * shareUpTo(sample(narrow.quantiles), limit))}%`;
   return `# How long a group is without a leader
-
-<!-- Written by \`npm run experiments\`. The text is in experiments/election-page.ts. -->
 
 This experiment repeats the election experiment of the Raft paper (Ongaro and Ousterhout 2014, section 9.3,
 figure 16) and the wide-area simulation of Ongaro's thesis (section 9.4), with \`src/protocols/raft\` on a virtual
@@ -80,7 +74,7 @@ reproduces the published median for 150-155 ms, and agrees with the thesis' plot
 ${labelledTable(
   ["150-155 ms", "thesis' figure", "measured"],
   [
-    ["fastest trial", "85 ms", milliseconds(quantile(narrow, 0))],
+    ["fastest trial", "85 ms", milliseconds(narrow.best)],
     ["over after the first timeouts (by 200 ms)", "29%", percent(200)],
     ["over after the second (by 350 ms)", "64%", percent(350)],
   ],
@@ -88,13 +82,13 @@ ${labelledTable(
 
 ## How the assumptions affect the results
 
-Each row changes one assumption, and each cell comes from ${"1,000"} trials. Trials on the local network end
+Each row changes one assumption, and each cell comes from 1,000 trials. Trials on the local network end
 after at most ${VARIANT_LIMIT_MS} ms.
 
 ${variation(variants)}
 
 - **Pre-vote** adds a round trip. On the local network it saves more, because a server whose log is too short
-  starts no term. Without it, **unequal logs** slow an election by a quarter in the wide area.
+  starts no term. Without it, **unequal logs** slow an election by a quarter to a third in the wide area.
 - **Variation in message delay** decides the result for 150-151 ms. Delays of 2 to 4 ms reproduce the thesis'
   plot there, but also elect leaders at 150-150 ms, which the paper did not observe.
 - **A literal 15 ms** contradicts the paper's other numbers, however it is divided.
@@ -114,7 +108,7 @@ The published "99.9% within 3 s" is an upper bound, rounded to a second.
 function comparison(settings: readonly MeasuredSetting[]): string {
   const rows = settings.flatMap(({ setting, runs }) =>
     setting.published.map((published) => {
-      const measured = statisticOf(runs, published.statistic);
+      const measured = runs[published.statistic];
       const bound = published.atLeast === true;
       return [
         nameOf(setting),
@@ -135,38 +129,25 @@ export function isMet({ value, tolerance, atLeast }: Published, measured: number
 
 function everything(settings: readonly MeasuredSetting[]): string {
   const rows = settings.map(({ setting, runs }) => {
-    const { downtime, worst } = runs;
+    const [least, most] = runs.worstRange;
     const shown = (value: number) => (value >= setting.options.limit ? "> " : "") + milliseconds(value);
     return [
       nameOf(setting),
-      String(downtime.sorted.length),
-      shown(downtime.mean),
-      shown(quantile(downtime, 0.5)),
-      shown(quantile(downtime, 0.99)),
-      worst.sorted.length === 1
-        ? shown(worst.mean)
-        : `${shown(quantile(worst, 0.5))} (${shown(quantile(worst, 0))} to ${shown(quantile(worst, 1))})`,
+      runs.trials,
+      shown(runs.mean),
+      shown(runs.median),
+      shown(runs["99%"]),
+      shown(runs.worst) + (least === most ? "" : ` (${shown(least)} to ${shown(most)})`),
     ];
   });
   return labelledTable(["setting", "trials", "mean", "median", "99%", "worst of 1,000 (range)"], rows);
 }
 
 function variation(variants: readonly MeasuredVariant[]): string {
-  const cell = (runs: ElectionRuns | null, statistic: Published["statistic"]) =>
-    runs === null ? "" : milliseconds(statisticOf(runs, statistic));
-  const local = (runs: ElectionRuns | null, statistic: Published["statistic"]) =>
-    runs !== null && statisticOf(runs, statistic) >= VARIANT_LIMIT_MS
-      ? `> ${VARIANT_LIMIT_MS} ms`
-      : cell(runs, statistic);
-  const rows = variants.map(({ name, narrowest, narrow, broad, short, oneFailed, twoFailed }) => [
-    name,
-    local(narrowest, "median"),
-    local(narrow, "median"),
-    local(broad, "99%"),
-    local(short, "mean"),
-    cell(oneFailed, "mean"),
-    cell(twoFailed, "mean"),
-  ]);
+  const cell = (time: number | null) => (time === null ? "" : milliseconds(time));
+  const local = (time: number | null) =>
+    time !== null && time >= VARIANT_LIMIT_MS ? `> ${VARIANT_LIMIT_MS} ms` : cell(time);
+  const rows = variants.map(({ name, lan, wideArea }) => [name, ...lan.map(local), ...wideArea.map(cell)]);
   return labelledTable(
     [
       "what is changed",

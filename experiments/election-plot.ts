@@ -4,7 +4,7 @@
 import { cumulativePlots, type Curve } from "./cumulative-plot.ts";
 import type { MeasuredSetting } from "./election-page.ts";
 import type { ElectionSetting, Published } from "./election-settings.ts";
-import { shareUpTo } from "./statistics.ts";
+import { sample, shareUpTo } from "./statistics.ts";
 
 export function electionPlot(settings: readonly MeasuredSetting[]): string {
   const curves = (figure: ElectionSetting["figure"]): readonly Curve[] =>
@@ -12,7 +12,7 @@ export function electionPlot(settings: readonly MeasuredSetting[]): string {
       .filter(({ setting }) => setting.figure === figure)
       .map((measured) => ({
         name: measured.setting.name,
-        sample: measured.runs.downtime,
+        sample: sample(measured.runs.quantiles),
         published: measured.setting.published
           .filter(({ atLeast }) => atLeast !== true)
           .map((published) => ({ time: published.value, share: shareOf(published, measured) })),
@@ -47,5 +47,5 @@ export function electionPlot(settings: readonly MeasuredSetting[]): string {
 function shareOf({ statistic, value }: Published, { runs }: MeasuredSetting): number {
   if (statistic === "median") return 0.5;
   if (statistic === "99.9%") return 0.999;
-  return statistic === "mean" ? shareUpTo(runs.downtime, value) : 1;
+  return statistic === "mean" ? shareUpTo(sample(runs.quantiles), value) : 1;
 }

@@ -1,18 +1,22 @@
 /** Runs many election trials of one setting. Each has its own random stream, so it can be repeated alone. */
-import { unreachable } from "../src/core/assert.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";
 import type { ElectionSetting, Statistic } from "./election-settings.ts";
 import { runElectionTrial, type ElectionOptions } from "./election-trial.ts";
-import { quantile, sample, type Sample } from "./statistics.ts";
+import { quantile, sample } from "./statistics.ts";
 
 /** The thesis reports the worst of this many trials. */
 const BATCH = 1000;
 
-export interface ElectionRuns {
-  /** Milliseconds without a leader. */
-  readonly downtime: Sample;
-  /** The longest of each thousand trials, in order of length. */
-  readonly worst: Sample;
+/** Enough points for a smooth curve, few enough for a small record. */
+const POINTS = 200;
+
+/** Milliseconds without a leader. */
+export interface ElectionRuns extends Readonly<Record<Statistic, number>> {
+  readonly trials: number;
+  /** The least and the greatest among the batches' longest times. */
+  readonly worstRange: readonly [number, number];
+  /** Evenly spaced quantiles, which stand in for the whole sample. */
+  readonly quantiles: readonly number[];
 }
 
 export function runElections(
@@ -32,24 +36,18 @@ export function runElections(
     if (trial % BATCH === 0) worst.push(downtime);
     else worst.push(Math.max(worst.pop()!, downtime));
   }
-  return { downtime: sample(downtimes), worst: sample(worst) };
-}
-
-export function statisticOf({ downtime, worst }: ElectionRuns, statistic: Statistic): number {
-  switch (statistic) {
-    case "mean":
-      return downtime.mean;
-    case "median":
-      return quantile(downtime, 0.5);
-    case "99%":
-      return quantile(downtime, 0.99);
-    case "99.9%":
-      return quantile(downtime, 0.999);
-    case "best":
-      return quantile(downtime, 0);
-    case "worst":
-      return quantile(worst, 0.5);
-    default:
-      return unreachable(statistic);
-  }
+  const [all, longest] = [sample(downtimes), sample(worst)];
+  return {
+    trials,
+    best: quantile(all, 0),
+    mean: all.mean,
+    median: quantile(all, 0.5),
+    "99%": quantile(all, 0.99),
+    "99.9%": quantile(all, 0.999),
+    worst: quantile(longest, 0.5),
+    worstRange: [quantile(longest, 0), quantile(longest, 1)],
+    quantiles: Array.from({ length: POINTS }, (_, at) =>
+      Number(quantile(all, (at + 1) / POINTS).toPrecision(3)),
+    ),
+  };
 }

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 import { extent } from "../test/extent.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";
 import { isMet } from "./election-page.ts";
-import { runElections, statisticOf } from "./election-runs.ts";
+import { runElections } from "./election-runs.ts";
 import { ELECTION_SETTINGS } from "./election-settings.ts";
 import { runElectionTrial } from "./election-trial.ts";
-import { measureElections } from "./elections.ts";
+import { measure, render } from "./elections.ts";
 import { quantile, sample, shareUpTo } from "./statistics.ts";
 
 const setting = (name: string) => ELECTION_SETTINGS.find((one) => one.name === name)!;
@@ -22,7 +22,7 @@ test.each(CENTRAL.slice(0, extent({ gate: 2, soak: CENTRAL.length })))(
     expect(central).toHaveLength(1);
     // 2,000 trials in place of 5,000 or 30,000: twice the tolerance of the page.
     const wider = { ...central[0]!, tolerance: 0.1 };
-    expect(isMet(wider, statisticOf(runs, wider.statistic))).toBe(true);
+    expect(isMet(wider, runs[wider.statistic])).toBe(true);
   },
 );
 
@@ -30,7 +30,7 @@ test("a slower network is noticed", () => {
   const { options, published, figure } = setting("12-24 ms");
   const slower = { ...options, latency: { min: 7.5, max: 7.5 } };
   const runs = runElections("test/slower", slower, 200, figure);
-  expect(published.filter((one) => isMet(one, statisticOf(runs, one.statistic)))).toEqual([]);
+  expect(published.filter((one) => isMet(one, runs[one.statistic]))).toEqual([]);
 });
 
 test("without randomness nobody is elected", () => {
@@ -41,9 +41,9 @@ test("without randomness nobody is elected", () => {
 });
 
 test("the page says the same each time, with a row for each setting", () => {
-  const measure = () => measureElections(() => undefined, 0.002);
-  const { page, plot } = measure();
-  expect(measure()).toEqual({ page, plot });
+  const run = () => render(measure(() => undefined, 0.002));
+  const { page, plot } = run();
+  expect(run()).toEqual({ page, plot });
   for (const { name } of ELECTION_SETTINGS) expect(page).toContain(name);
   expect(plot.match(/<path class="curve c\d" d="M[\d. ]+[HV]/g)).not.toBeNull();
   expect(plot).not.toMatch(/NaN|undefined/);

@@ -17,8 +17,6 @@ export function epidemicPage(seed: string, measured: readonly MeasuredEpidemic[]
   const counter = measured.find(({ setting }) => setting.table === "push, feedback, counter")!.runs;
   return `# How far a rumor gets
 
-<!-- Written by \`npm run experiments\`. The text is in experiments/epidemic-page.ts. -->
-
 This experiment repeats the tables of Demers et al., *Epidemic Algorithms for Replicated Database Maintenance*
 (PODC 1987, section 1.4) with \`src/protocols/gossip/rumor.ts\`. There are
 1,000 sites, and a site makes one contact per cycle.
@@ -78,9 +76,9 @@ The measured values match the theory. The number of infective sites roughly doub
 at k=1. Nearly all contacts in the first cycles are useful, so k should hardly affect the average. The paper's
 value nevertheless grows with k from 11.0 to 12.8, and the paper does not say what it averaged.
 
-**Three residues are off by more than 10%.** For push with a counter the likely cause is chance, since 300 rumors
-are only 12 independent samples. For the coin at k=5, the published 0.008 has one digit, and the published traffic
-implies 0.0074.
+**Three residues are not near enough.** For push with a counter, one is too low and one too high, each by under three
+standard errors, so the likely cause is chance. For the coin at k=5, the published 0.008 has one digit, and the
+published traffic implies 0.0074.
 `;
 }
 

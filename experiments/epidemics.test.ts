@@ -5,7 +5,7 @@ import { isResidueMet, isTrafficMet } from "./epidemic-page.ts";
 import { runEpidemics } from "./epidemic-runs.ts";
 import { EPIDEMIC_SETTINGS, nameOf, type EpidemicSetting } from "./epidemic-settings.ts";
 import { EpidemicSites } from "./epidemic-trial.ts";
-import { measureEpidemics } from "./epidemics.ts";
+import { measure, render } from "./epidemics.ts";
 
 const setting = (name: string) => EPIDEMIC_SETTINGS.find((one) => nameOf(one) === name)!;
 
@@ -42,9 +42,9 @@ test("rumors that go round together fare as one alone does", () => {
 
 test("the page says the same each time, with a row for each setting", () => {
   const few = (one: EpidemicSetting) => ({ ...one, rumors: 2, options: { ...one.options, sites: 30 } });
-  const measure = () => measureEpidemics(() => undefined, few);
-  const { page, plot } = measure();
-  expect(measure()).toEqual({ page, plot });
+  const run = () => render(measure(() => undefined, few));
+  const { page, plot } = run();
+  expect(run()).toEqual({ page, plot });
   expect(page.match(/^\| +\d \|/gm)).toHaveLength(EPIDEMIC_SETTINGS.length);
   expect(page + plot).not.toMatch(/NaN|undefined|Infinity/);
 });

@@ -1,27 +1,26 @@
-/**
- * Generates docs/experiments/epidemics.md and its plot. All figures are measured anew and determined by the
- * seed.
- */
-import { epidemicPage, type MeasuredEpidemic } from "./epidemic-page.ts";
+/** Measures how far a rumor gets, and with how much traffic. */
+import { epidemicPage } from "./epidemic-page.ts";
 import { epidemicPlot } from "./epidemic-plot.ts";
 import { runEpidemics } from "./epidemic-runs.ts";
 import { EPIDEMIC_SETTINGS, nameOf, type EpidemicSetting } from "./epidemic-settings.ts";
+import type { Rendered, Say } from "./experiment.ts";
 
 const SEED = "epidemics";
 
-export interface EpidemicFiles {
-  readonly page: string;
-  readonly plot: string;
+/** `thin` reduces a setting, for tests. */
+export function measure(say: Say, thin = (setting: EpidemicSetting) => setting) {
+  const settings = EPIDEMIC_SETTINGS.map(thin).map((setting) => {
+    const name = nameOf(setting);
+    say(name);
+    return { name, ...runEpidemics(`${SEED}/${name}`, setting, setting.rumors) };
+  });
+  return { settings };
 }
 
-/** `thin` reduces a setting, for tests. `say` receives progress messages. */
-export function measureEpidemics(
-  say: (line: string) => void,
-  thin: (setting: EpidemicSetting) => EpidemicSetting = (setting) => setting,
-): EpidemicFiles {
-  const measured = EPIDEMIC_SETTINGS.map(thin).map((setting): MeasuredEpidemic => {
-    say(nameOf(setting));
-    return { setting, runs: runEpidemics(`${SEED}/${nameOf(setting)}`, setting, setting.rumors) };
-  });
+export function render({ settings }: ReturnType<typeof measure>): Rendered {
+  const measured = EPIDEMIC_SETTINGS.map((setting) => ({
+    setting,
+    runs: settings.find(({ name }) => name === nameOf(setting))!,
+  }));
   return { page: epidemicPage(SEED, measured), plot: epidemicPlot(measured) };
 }

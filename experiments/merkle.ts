@@ -1,7 +1,4 @@
-/**
- * Generates docs/experiments/merkle.md and its plot: the cost of comparing two replicas, against their size
- * and their difference.
- */
+/** Measures the cost of comparing two replicas, against their size and their difference. */
 import {
   readAscending,
   readFamilies,
@@ -15,7 +12,8 @@ import {
 import { familiesOf, MerkleWalk, ROOT } from "../src/core/algorithms/merkle/comparison.ts";
 import { depthFor, MerkleTree } from "../src/core/algorithms/merkle/tree.ts";
 import { ByteReader, ByteWriter } from "../src/core/bytes.ts";
-import { merklePlot, type MeasuredComparison } from "./merkle-plot.ts";
+import type { Rendered, Say } from "./experiment.ts";
+import { merklePlot } from "./merkle-plot.ts";
 import { table } from "./table.ts";
 
 /** A key and a version, as short as they come. */
@@ -94,34 +92,28 @@ class Replicas {
   }
 }
 
-/** `scale` makes the sets smaller, for tests. `say` receives progress messages. */
-export function measureMerkle(
-  say: (line: string) => void,
-  scale = 1,
-): { readonly page: string; readonly plot: string } {
-  const measured: MeasuredComparison[] = [];
-  const bySize: (string | number)[][] = [];
-  for (const full of [1000, 10_000, 100_000, 1_000_000]) {
+/** `scale` makes the sets smaller, for tests. */
+export function measure(say: Say, scale = 1) {
+  const compare = (full: number, fanout: number, counts: readonly number[]) => {
     const keys = Math.max(100, Math.round(full * scale));
-    say(`a comparison of ${keys} keys`);
-    const replicas = new Replicas(keys, 16, KEYS_PER_LEAF);
-    for (const count of [0, 1, 10, 100, 1000]) {
-      if (count > keys / 10) continue;
-      const { messages, bytes, found } = replicas.differingIn(count);
-      measured.push({ keys, count, messages, bytes });
-      const each = count === 0 ? "" : Math.round(bytes / count);
-      const { depth } = replicas.left.shape;
-      bySize.push([keys, depth, count, messages, bytes, each, found, 8 * keys]);
-    }
-  }
-  const keys = Math.max(100, Math.round(100_000 * scale));
-  const byFanout = [2, 4, 8, 16, 32, 64].map((fanout) => {
-    say(`a fanout of ${fanout}`);
+    say(`${keys} keys, a fanout of ${fanout}`);
     const replicas = new Replicas(keys, fanout, KEYS_PER_LEAF);
-    const { messages, bytes, found } = replicas.differingIn(Math.round(keys / 1000));
-    return [fanout, replicas.left.shape.depth, replicas.left.nodes * 8, messages, bytes, found];
-  });
-  return { page: merklePage(bySize, byFanout, keys), plot: merklePlot(measured) };
+    const { shape, nodes } = replicas.left;
+    return counts
+      .filter((count) => count <= keys / 10)
+      .map((count) => {
+        const { messages, bytes, found } = replicas.differingIn(count);
+        return { keys, fanout, depth: shape.depth, nodes, count, messages, bytes, found };
+      });
+  };
+  return {
+    sizes: [1000, 10_000, 100_000, 1_000_000].flatMap((keys) => compare(keys, 16, [0, 1, 10, 100, 1000])),
+    fanouts: [2, 4, 8, 16, 32, 64].flatMap((fanout) => compare(100_000, fanout, [Math.round(100 * scale)])),
+  };
+}
+
+export function render(results: ReturnType<typeof measure>): Rendered {
+  return { page: page(results), plot: merklePlot(results.sizes) };
 }
 
 function keyOf(key: number): Uint8Array {
@@ -130,14 +122,21 @@ function keyOf(key: number): Uint8Array {
   return writer.finish();
 }
 
-function merklePage(
-  bySize: readonly (readonly (string | number)[])[],
-  byFanout: readonly (readonly (string | number)[])[],
-  keys: number,
-): string {
+function page({ sizes, fanouts }: ReturnType<typeof measure>): string {
+  const bySize = sizes.map(({ keys, depth, count, messages, bytes, found }) => {
+    const each = count === 0 ? "" : Math.round(bytes / count);
+    return [keys, depth, count, messages, bytes, each, found, 8 * keys];
+  });
+  const byFanout = fanouts.map((row) => [
+    row.fanout,
+    row.depth,
+    8 * row.nodes,
+    row.messages,
+    row.bytes,
+    row.found,
+  ]);
+  const { keys, count } = fanouts[0]!;
   return `# What it costs to find where two replicas differ
-
-<!-- Written by \`npm run experiments\`. The text is in experiments/merkle.ts. -->
 
 This experiment measures how many messages and bytes two replicas exchange to find the buckets of keys in
 which they differ. The replicas compare their Merkle trees (\`src/core/algorithms/merkle/tree.ts\`, \`comparison.ts\`),
@@ -173,12 +172,12 @@ ${table(
   bySize,
 )}
 
-The cost depends mainly on the number of differences, and each costs less when there are many. A set that is a
-hundred times as large takes four more messages.
+The cost depends mainly on the number of differences, and each costs less when there are many. With few
+differences, each further level of the tree takes two more messages.
 
 ## By fanout
 
-The replicas hold ${keys} keys, of which ${Math.round(keys / 1000)} differ. The table shows how the tree's
+The replicas hold ${keys} keys, of which ${count} differ. The table shows how the tree's
 fanout changes the cost.
 
 ${table(["fanout", "depth", "bytes of memory", "messages", "bytes", "keys in found buckets"], byFanout)}

@@ -1,13 +1,11 @@
-/**
- * Generates docs/experiments/mesh.md and its plot: connections, hops and failure detection time by cluster
- * size.
- */
+/** Measures connections, hops and failure detection time by cluster size. */
 import { linePlots } from "../src/cli/tools/bench/plot/line-plot.ts";
 import { type NodeId, nodeId } from "../src/core/ids.ts";
 import { subsetOrder } from "../src/core/placement/subsets.ts";
 import { type Mesh, MESHES } from "../src/core/replication/mesh.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";
 import { ClientTrial, keysOf } from "./client-trial.ts";
+import type { Rendered, Say } from "./experiment.ts";
 import { MeshTrial } from "./mesh-trial.ts";
 import { quantile, type Sample, sample } from "./statistics.ts";
 import { percent, table } from "./table.ts";
@@ -21,18 +19,13 @@ const CLIENTS = 10;
 const CLIENTS_PER_SERVER = 10;
 const SUBSET_SIZE = 3;
 
-type Row = readonly (string | number)[];
+const meanAndMost = (of: Sample) => ({ mean: of.mean, most: quantile(of, 1) });
 
-const meanAndMost = (of: Sample): string => `${of.mean.toFixed(1)} (${quantile(of, 1)})`;
-
-export function measureMesh(
-  say: (line: string) => void,
-  sizes = SIZES,
-): { readonly page: string; readonly plot: string } {
+export function measure(say: Say, sizes = SIZES) {
   const between = sizes.flatMap((nodes) =>
     BETWEEN_NODES.map((mesh) => {
       say(`between ${nodes} nodes: ${mesh}`);
-      return { nodes, mesh, ...betweenNodes(nodes, mesh) };
+      return betweenNodes(nodes, mesh);
     }),
   );
   const clients = sizes
@@ -43,6 +36,10 @@ export function measureMesh(
         return withClients(nodes, mesh);
       }),
     );
+  return { between, clients, subsets: sizes.map(subsets) };
+}
+
+export function render(results: ReturnType<typeof measure>): Rendered {
   const title = "Connections of a node";
   const plot = linePlots(title, [
     {
@@ -57,23 +54,16 @@ export function measureMesh(
       },
       lines: BETWEEN_NODES.map((name) => ({
         name,
-        points: between
+        points: results.between
           .filter(({ mesh }) => mesh === name)
-          .map(({ nodes, links }) => [nodes, links] as const),
+          .map(({ nodes, links }) => [nodes, links.mean] as const),
       })),
     },
   ]);
-  return {
-    page: page(
-      between.map(({ row }) => row),
-      clients,
-      sizes.map(subsets),
-    ),
-    plot,
-  };
+  return { page: page(results), plot };
 }
 
-function betweenNodes(nodes: number, mesh: Mesh): { readonly links: number; readonly row: Row } {
+function betweenNodes(nodes: number, mesh: Mesh) {
   const victims = [nodeId(nodes), nodeId(nodes - 1)] as const;
   const swim = mesh === "subset" || nodes <= MAX_WHOLE_NODES;
   const trial = new MeshTrial({ nodes, mesh, seed: 1, swim, ...(swim ? {} : { sample: victims }) });
@@ -94,12 +84,18 @@ function betweenNodes(nodes: number, mesh: Mesh): { readonly links: number; read
   // No connection is silent any more, and checking them all for silence is most of the work.
   trial.network.setFaults({ silenceCloses: false });
   if (swim) trial.until(() => survivors.every(({ members }) => members!.stateOf(victims[1]) === "dead"), 100);
-  const dead = swim ? `${((scheduler.now() - start) / 1000).toFixed(1)} s` : "not run";
-  const times = [`${noticed[0]!.toFixed(1)} ms`, `${(noticed[1]! / 1000).toFixed(1)} s`, dead];
-  return { links: links.mean, row: [nodes, mesh, meanAndMost(links), meanAndMost(sample(hops)), ...times] };
+  return {
+    nodes,
+    mesh,
+    links: meanAndMost(links),
+    hops: meanAndMost(sample(hops)),
+    killMs: noticed[0]!,
+    powerMs: noticed[1]!,
+    deadMs: swim ? scheduler.now() - start : null,
+  };
 }
 
-function withClients(nodes: number, mesh: Mesh): Row {
+function withClients(nodes: number, mesh: Mesh) {
   const proxies = mesh === "proxy" ? Math.max(SUBSET_SIZE, nodes / 10) : 0;
   const trial = new ClientTrial(
     {
@@ -117,26 +113,27 @@ function withClients(nodes: number, mesh: Mesh): Row {
   round();
   const before = forwarded();
   const times = round();
-  return [
+  return {
     nodes,
-    proxies > 0 ? `${mesh} (${proxies} of them)` : mesh,
-    meanAndMost(sample(clients.map(({ transport }) => transport.connected.length))),
-    quantile(sample(trial.metric("mesh_links")), 0.5),
-    percent((forwarded() - before) / times.sorted.length, 0),
-    `${times.mean.toFixed(1)} ms`,
-  ];
+    mesh,
+    proxies,
+    clientLinks: meanAndMost(sample(clients.map(({ transport }) => transport.connected.length))),
+    nodeLinks: quantile(sample(trial.metric("mesh_links")), 0.5),
+    forwarded: (forwarded() - before) / times.sorted.length,
+    writeMs: times.mean,
+  };
 }
 
-function subsets(count: number): Row {
+function subsets(count: number) {
   const servers = Array.from({ length: count }, (_, at) => nodeId(at + 1));
   const indexes = Array.from({ length: CLIENTS_PER_SERVER * count }, (_, at) => at);
   const random = new SimulatedRandom(1);
   const subsetOf = (client: number, among = servers): readonly NodeId[] =>
     subsetOrder(among, client).slice(0, SUBSET_SIZE);
-  const unevenness = (clients: readonly number[]): string => {
+  const unevenness = (clients: readonly number[]): number => {
     const loads = servers.map(() => 0);
     for (const client of clients) for (const node of subsetOf(client)) loads[node - 1]!++;
-    return percent(Math.max(...loads.map((load) => Math.abs(load / (CLIENTS_PER_SERVER * SUBSET_SIZE) - 1))));
+    return Math.max(...loads.map((load) => Math.abs(load / (CLIENTS_PER_SERVER * SUBSET_SIZE) - 1)));
   };
   const changes = sample(
     indexes.slice(0, 1000).map((client) => {
@@ -145,20 +142,45 @@ function subsets(count: number): Row {
       return after.filter((node) => !before.includes(node)).length;
     }),
   );
-  return [
-    count,
-    unevenness(indexes),
-    unevenness(indexes.map(() => random.integer(0, 2 ** 31))),
-    meanAndMost(changes),
-  ];
+  return {
+    servers: count,
+    consecutive: unevenness(indexes),
+    random: unevenness(indexes.map(() => random.integer(0, 2 ** 31))),
+    changes: meanAndMost(changes),
+  };
 }
 
-function page(between: readonly Row[], clients: readonly Row[], evenness: readonly Row[]): string {
+function page(results: ReturnType<typeof measure>): string {
+  const both = ({ mean, most }: ReturnType<typeof meanAndMost>) => `${mean.toFixed(1)} (${most})`;
+  const seconds = (ms: number | null) => (ms === null ? "not run" : `${(ms / 1000).toFixed(1)} s`);
+  const between = results.between.map(({ nodes, mesh, links, hops, killMs, powerMs, deadMs }) => [
+    nodes,
+    mesh,
+    both(links),
+    both(hops),
+    `${killMs.toFixed(1)} ms`,
+    seconds(powerMs),
+    seconds(deadMs),
+  ]);
+  const clients = results.clients.map(
+    ({ nodes, mesh, proxies, clientLinks, nodeLinks, forwarded, writeMs }) => [
+      nodes,
+      proxies > 0 ? `${mesh} (${proxies} of them)` : mesh,
+      both(clientLinks),
+      nodeLinks,
+      percent(forwarded, 0),
+      `${writeMs.toFixed(1)} ms`,
+    ],
+  );
+  const evenness = results.subsets.map(({ servers, consecutive, random, changes }) => [
+    servers,
+    percent(consecutive),
+    percent(random),
+    both(changes),
+  ]);
   return `# Meshes of 10, 100 and 1,000 nodes
 
-<!-- Written by \`npm run experiments mesh\`. The text is in experiments/mesh.ts. -->
-
-This experiment measures how the options in [Meshes and zones](../operating/meshes.md) affect connections,
+This experiment measures how the options in [Meshes and zones](../docs/operating/meshes.md) affect connections,
 hops and failure detection. \`npm run experiments mesh\` regenerates this page.
 
 The cluster runs in virtual time, and a message takes 0.2 to 0.5 ms per hop. There are as many shards as

@@ -1,8 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { measureMerkle } from "./merkle.ts";
-import { measureRings, RING_BALANCE, ringBalance } from "./rings.ts";
+import * as merkle from "./merkle.ts";
+import * as rings from "./rings.ts";
 import { fewerThan, sweepTimes } from "./staleness-sweep.ts";
-import { estimateRow, isNear, measureStaleness, STALENESS_ROWS, sweptTime } from "./staleness.ts";
+import * as staleness from "./staleness.ts";
+
+const { RING_BALANCE, ringBalance } = rings;
+const { estimateRow, isNear, STALENESS_ROWS, sweptTime } = staleness;
 
 describe("rings", () => {
   test.each(RING_BALANCE.slice(0, 2))(
@@ -50,11 +53,11 @@ describe("staleness", () => {
 });
 
 test.each([
-  ["merkle", measureMerkle],
-  ["rings", measureRings],
-  ["staleness", measureStaleness],
-])("the page %s says the same each time", (_, measure) => {
-  const { page, plot } = measure(() => undefined, 0.001);
-  expect(measure(() => undefined, 0.001)).toEqual({ page, plot });
+  ["merkle", () => merkle.render(merkle.measure(() => undefined, 0.001))],
+  ["rings", () => rings.render(rings.measure(() => undefined, 0.001))],
+  ["staleness", () => staleness.render(staleness.measure(() => undefined, 0.001))],
+])("the page %s says the same each time", (_, run) => {
+  const { page, plot } = run();
+  expect(run()).toEqual({ page, plot });
   expect(page + plot).not.toMatch(/NaN|undefined|Infinity/);
 });

@@ -1,8 +1,7 @@
-/**
- * Generates docs/experiments/quarantine.md and its plot: how many of 30 nodes a query of death takes down.
- */
+/** Measures how many of 30 nodes a query of death takes down. */
 import { type Line, linePlots } from "../src/cli/tools/bench/plot/line-plot.ts";
 import { MESHES } from "../src/core/replication/mesh.ts";
+import type { Rendered, Say } from "./experiment.ts";
 import {
   OUTBREAK_SECONDS,
   PROXY_EVERY,
@@ -28,15 +27,15 @@ const SETUPS = [false, true].flatMap((quarantine) =>
   MESHES.map((mesh) => ({ mesh, quarantine, title: quarantine ? `${mesh}, quarantine` : mesh })),
 );
 
-/** `say` receives progress messages. */
-export function measureQuarantine(say: (line: string) => void): {
-  readonly page: string;
-  readonly plot: string;
-} {
+export function measure(say: Say) {
   const tolls = STRAINS.map((strain) => {
     say(strain.name);
     return SETUPS.map((setup) => runOutbreak({ nodes: NODES, ...strain, ...setup }));
   });
+  return { tolls };
+}
+
+export function render({ tolls }: ReturnType<typeof measure>): Rendered {
   const rows = tolls.map((row, at) => [
     STRAINS[at]!.name,
     ...row.map(({ victims, deaths }) => `${victims.length} (${deaths})`),
@@ -76,10 +75,8 @@ function plot(tolls: readonly Toll[]): string {
 function page(rows: readonly (readonly string[])[], refused: number): string {
   return `# How far a query of death gets
 
-<!-- Written by \`npm run experiments quarantine\`. The text is in experiments/quarantine.ts. -->
-
 This experiment counts the nodes that one harmful request, a *query of death*, brings down with and without
-[quarantine](../operating/quarantine.md). \`npm run experiments quarantine\` regenerates this page.
+[quarantine](../docs/operating/quarantine.md). \`npm run experiments quarantine\` regenerates this page.
 
 ## What is measured
 

@@ -1,12 +1,10 @@
-/**
- * Generates docs/experiments/regions.md and its plot: the gain from setting a client's zone, with two
- * regions.
- */
+/** Measures the gain from setting a client's zone, with two regions. */
 import { linePlots } from "../src/cli/tools/bench/plot/line-plot.ts";
 import type { ReachOptions } from "../src/client/machine/reach.ts";
 import type { Millis } from "../src/core/replication/machine.ts";
 import type { Replication } from "../src/core/replication/replications.ts";
 import { type Access, ClientTrial, keysOf, type TrialClient } from "./client-trial.ts";
+import type { Rendered, Say } from "./experiment.ts";
 import { sample } from "./statistics.ts";
 import { table } from "./table.ts";
 
@@ -88,21 +86,22 @@ export class Regions extends ClientTrial {
   }
 }
 
-export function measureRegions(say: (line: string) => void): {
-  readonly page: string;
-  readonly plot: string;
-} {
+export function measure(say: Say) {
   const regions = new Regions();
   const ways = WAYS.map(([, way]) => Array.from({ length: CLIENTS }, () => regions.client(way)));
-  const rows = CALLS.map(([keyspace, access]) => {
+  const calls = CALLS.map(([keyspace, access]) => {
     const name = `${keyspace}: ${access === "write" ? access : `${access} read`}`;
     say(name);
     const means = ways.map(
       (clients) => sample(clients.map((client) => regions.mean(client, keyspace, access))).mean,
     );
-    return [name, ...means.map((mean) => mean.toFixed(1))];
+    return { name, means };
   });
-  const reads = regions.outage();
+  return { calls, reads: regions.outage() };
+}
+
+export function render({ calls, reads }: ReturnType<typeof measure>): Rendered {
+  const rows = calls.map(({ name, means }) => [name, ...means.map((mean) => mean.toFixed(1))]);
   const slow = reads
     .filter(([, time]) => time > 4 * ONE_WAY_MS)
     .map(([, time]) => `${(time / 1000).toFixed(1)} s`);
@@ -124,10 +123,8 @@ export function measureRegions(say: (line: string) => void): {
   ]);
   const page = `# Two regions, ${2 * ONE_WAY_MS} ms apart
 
-<!-- Written by \`npm run experiments regions\`. The text is in experiments/regions.ts. -->
-
 This experiment measures how much latency a client saves by naming
-[its zone](../operating/meshes.md#the-closest-node). \`npm run experiments regions\` regenerates this page.
+[its zone](../docs/operating/meshes.md#the-closest-node). \`npm run experiments regions\` regenerates this page.
 
 Complete nodes and typed clients run in virtual time. The east has three nodes. The west has two nodes, a
 proxy and the clients. A round trip takes ${2 * ONE_WAY_MS} ms between the regions and ${2 * NEAR_MS} ms

@@ -1,13 +1,11 @@
-/**
- * Generates docs/experiments/rings.md and its plot: how balanced the placements are, and how much moves when
- * a node joins.
- */
+/** Measures how balanced the placements are, and how much moves when a node joins. */
 import { linePlots } from "../src/cli/tools/bench/plot/line-plot.ts";
 import { ByteWriter } from "../src/core/bytes.ts";
 import { nodeId, type NodeId } from "../src/core/ids.ts";
 import { fingersOf, resolve } from "../src/core/placement/fingers.ts";
 import { rendezvousOwners } from "../src/core/placement/rendezvous.ts";
 import { buildRing, keyPosition, ringOwners, ringShares, type Weighted } from "../src/core/placement/ring.ts";
+import type { Rendered, Say } from "./experiment.ts";
 import { percent, table } from "./table.ts";
 
 /** Lamping and Veach 2014: the ring of Karger et al. beside their jump hash. */
@@ -22,7 +20,6 @@ const BALANCE_NODES = 500;
 const MOVEMENT_NODES = 20;
 const MOVEMENT_KEYS = 5000;
 
-type Row = readonly (string | number)[];
 type Place = (members: readonly Weighted[], seed: number) => (key: Uint8Array) => NodeId;
 
 /**
@@ -43,39 +40,35 @@ export function ringBalance(points: number, rings: number, nodes = BALANCE_NODES
   return { error: Math.sqrt(squares / (rings * nodes)), least, most };
 }
 
-/** `scale` reduces the number of runs, for tests. `say` receives progress messages. */
-export function measureRings(
-  say: (line: string) => void,
-  scale = 1,
-): { readonly page: string; readonly plot: string } {
-  const errors: (readonly [number, number])[] = [];
-
+/** `scale` reduces the number of runs, for tests. */
+export function measure(say: Say, scale = 1) {
   const runs = (full: number) => Math.max(1, Math.round(full * scale));
-  const balance = RING_BALANCE.map(({ points, published, rings }): Row => {
+  const balance = RING_BALANCE.map(({ points, published, rings }) => {
     say(`balance with ${points} points a node`);
-    const { error, least, most } = ringBalance(
-      points,
-      runs(rings),
-      Math.max(10, Math.round(BALANCE_NODES * scale)),
-    );
-    errors.push([points, error]);
-    const ratio = (error / published).toFixed(2);
-    return [points, published, error.toPrecision(3), ratio, percent(least, 0), percent(most, 0)];
+    const nodes = Math.max(10, Math.round(BALANCE_NODES * scale));
+    return { points, published, ...ringBalance(points, runs(rings), nodes) };
   });
   const schemes: readonly (readonly [string, Place])[] = [
     ...RING_BALANCE.map(({ points }) => [`ring, ${points} a node`, onRing(points)] as const),
     ["rendezvous", (members, seed) => (key) => rendezvousOwners(members, key, 1, seed)[0]!],
     ["hash modulo nodes", (members, seed) => (key) => members[keyPosition(key, seed) % members.length]!.node],
   ];
-  const movement = schemes.map(([name, place]): Row => {
+  const movement = schemes.map(([name, place]) => {
     say(`movement: ${name}`);
-    return [name, ...movementOf(place, runs(20), Math.max(100, Math.round(MOVEMENT_KEYS * scale)))];
+    return { name, ...movementOf(place, runs(20), Math.max(100, Math.round(MOVEMENT_KEYS * scale))) };
   });
-  const hops = [10, 100, 1000].map((nodes): Row => {
+  const hops = [10, 100, 1000].map((nodes) => {
     say(`hops among ${nodes} nodes`);
     return hopsAmong(nodes, runs(2000));
   });
-  return { page: ringsPage(balance, movement, hops), plot: balancePlot(errors) };
+  return { balance, movement, hops };
+}
+
+export function render(results: ReturnType<typeof measure>): Rendered {
+  return {
+    page: page(results),
+    plot: balancePlot(results.balance.map(({ points, error }) => [points, error])),
+  };
 }
 
 function balancePlot(errors: readonly (readonly [number, number])[]): string {
@@ -119,7 +112,7 @@ function onRing(points: number): Place {
   };
 }
 
-function movementOf(place: Place, runs: number, keys: number): Row {
+function movementOf(place: Place, runs: number, keys: number) {
   let [toNew, between, givers] = [0, 0, 0];
   let [least, most] = [1, 0];
   for (let seed = 1; seed <= runs; seed++) {
@@ -141,15 +134,10 @@ function movementOf(place: Place, runs: number, keys: number): Row {
     most = Math.max(most, taken / keys);
   }
   const all = runs * keys;
-  return [
-    percent(toNew / all),
-    `${percent(least)} to ${percent(most)}`,
-    percent(between / all),
-    (givers / runs).toFixed(1),
-  ];
+  return { toNew: toNew / all, least, most, between: between / all, givers: givers / runs };
 }
 
-function hopsAmong(nodes: number, lookups: number): Row {
+function hopsAmong(nodes: number, lookups: number) {
   const ring = buildRing(equal(nodes), 1, 1);
   const fingers = equal(nodes).map(({ node }) => fingersOf(ring, node)!);
   let [sum, most] = [0, 0];
@@ -162,8 +150,7 @@ function hopsAmong(nodes: number, lookups: number): Row {
     most = Math.max(most, hops);
   }
   const known = fingers.reduce((total, one) => total + one.known.length, 0) / nodes;
-  const expected = Math.log2(nodes) / 2;
-  return [nodes, expected.toFixed(2), (sum / lookups).toFixed(2), most, known.toFixed(1)];
+  return { nodes, mean: sum / lookups, most, known };
 }
 
 function equal(count: number): readonly Weighted[] {
@@ -176,10 +163,30 @@ function keyOf(number: number): Uint8Array {
   return writer.finish();
 }
 
-function ringsPage(balance: readonly Row[], movement: readonly Row[], hops: readonly Row[]): string {
+function page(results: ReturnType<typeof measure>): string {
+  const balance = results.balance.map(({ points, published, error, least, most }) => [
+    points,
+    published,
+    error.toPrecision(3),
+    (error / published).toFixed(2),
+    percent(least, 0),
+    percent(most, 0),
+  ]);
+  const movement = results.movement.map(({ name, toNew, least, most, between, givers }) => [
+    name,
+    percent(toNew),
+    `${percent(least)} to ${percent(most)}`,
+    percent(between),
+    givers.toFixed(1),
+  ]);
+  const hops = results.hops.map(({ nodes, mean, most, known }) => [
+    nodes,
+    (Math.log2(nodes) / 2).toFixed(2),
+    mean.toFixed(2),
+    most,
+    known.toFixed(1),
+  ]);
   return `# How even a ring is, and what moves
-
-<!-- Written by \`npm run experiments rings\`. The text is in experiments/rings.ts. -->
 
 This experiment measures how evenly the hashed placements of \`src/core/placement\` spread keys, how many keys
 move when a node joins, and how many hops a lookup takes. \`npm run experiments rings\` regenerates this page.

@@ -1,10 +1,9 @@
-/**
- * Generates docs/experiments/staleness.md and its plot: the table of Bailis et al. 2012, from our estimator.
- */
+/** Measures the staleness of quorum reads with our estimator, beside the table of Bailis et al. 2012. */
 import { linePlots, type Line } from "../src/cli/tools/bench/plot/line-plot.ts";
 import type { Millis } from "../src/core/replication/machine.ts";
 import { estimateStaleness, type Legs, type StalenessEstimate } from "../src/protocols/quorum/staleness.ts";
 import { SimulatedRandom } from "../src/sim/simulated-random.ts";
+import type { Rendered, Say } from "./experiment.ts";
 import { sweepTimes } from "./staleness-sweep.ts";
 import { percent, table } from "./table.ts";
 
@@ -100,54 +99,66 @@ export function isNear(published: number, measured: number, tolerance: number): 
   return Math.abs(measured - published) <= tolerance * published;
 }
 
-/** `scale` reduces the number of trials, for tests. `say` receives progress messages. */
-export function measureStaleness(
-  say: (line: string) => void,
-  scale = 1,
-): { readonly page: string; readonly plot: string } {
-  const lines: Line[] = [];
+/** `scale` reduces the number of trials, for tests. */
+export function measure(say: Say, scale = 1) {
   const rows = STALENESS_ROWS.map((row) => {
-    const name = `R=${row.r} W=${row.w}`;
-    say(`staleness of ${row.fit}, ${name}`);
+    say(`staleness of ${row.fit}, ${nameOf(row)}`);
     const estimate = estimateRow(row, Math.max(1000, Math.round(TRIALS * scale)));
-    if (row.fit === "LNKD-DISK") lines.push(lineOf(name, row, estimate));
-    return tableRow(name, row, estimate);
+    return {
+      row,
+      read: estimate.readLatency(SHARE),
+      write: estimate.writeLatency(SHARE),
+      swept: sweptTime(row, estimate),
+      consistent: estimate.consistentFrom(SHARE),
+      atOnce: estimate.consistent(0),
+      after10Ms: estimate.consistent(10),
+      curve: row.fit === "LNKD-DISK" ? PLOT_TIMES.map((time) => estimate.consistent(time)) : [],
+    };
   });
-  return { page: page(rows), plot: plot(lines) };
+  return { rows };
 }
 
-function tableRow(name: string, row: StalenessRow, estimate: StalenessEstimate): readonly string[] {
-  const [read, write] = [estimate.readLatency(SHARE), estimate.writeLatency(SHARE)];
-  const swept = sweptTime(row, estimate);
+type Measured = ReturnType<typeof measure>["rows"][number];
+
+export function render({ rows }: ReturnType<typeof measure>): Rendered {
+  return {
+    page: page(rows),
+    plot: plot(rows.filter(({ curve }) => curve.length > 0).map(lineOf)),
+  };
+}
+
+const nameOf = ({ r, w }: StalenessRow): string => `R=${r} W=${w}`;
+
+function tableRow({ row, read, write, swept, consistent, atOnce, after10Ms }: Measured): readonly string[] {
   const digits = row.fit === "LNKD-SSD" ? 2 : row.fit === "YMMR" ? 0 : 1;
   const latencies = isNear(row.read, read, 0.1) && isNear(row.write, write, 0.1);
   const yes = (near: boolean) => (near ? "yes" : "no");
   return [
-    `${row.fit} ${name}`,
+    `${row.fit} ${nameOf(row)}`,
     `${row.read} / ${read.toFixed(2)}`,
     `${row.write} / ${write.toFixed(2)}`,
     `${row.consistent} / ${swept.median.toFixed(digits)}`,
     `${swept.least.toFixed(digits)} to ${swept.most.toFixed(digits)}`,
     yes(latencies && isNear(row.consistent, swept.median, 0.15)),
-    estimate.consistentFrom(SHARE).toFixed(digits),
-    yes(isNear(row.consistent, estimate.consistentFrom(SHARE), 0.15)),
-    percent(estimate.consistent(0)),
-    percent(estimate.consistent(10)),
+    consistent.toFixed(digits),
+    yes(isNear(row.consistent, consistent, 0.15)),
+    percent(atOnce),
+    percent(after10Ms),
   ];
 }
 
 const PLOT_FROM = 0.1;
 const PLOT_TO = 200;
+const PLOT_TIMES = Array.from({ length: 100 }, (_, at) => PLOT_FROM * (PLOT_TO / PLOT_FROM) ** (at / 99));
 
 /** Of the reads, how many in a hundred see the write; at 99.9%: one in a thousand does not. */
-function lineOf(name: string, row: StalenessRow, estimate: StalenessEstimate): Line {
-  const stale = (after: Millis) => Math.max(STALE_LEAST, 1 - estimate.consistent(after));
-  const times = Array.from({ length: 100 }, (_, at) => PLOT_FROM * (PLOT_TO / PLOT_FROM) ** (at / 99));
+function lineOf({ row, curve }: Measured): Line {
+  const points = PLOT_TIMES.map((time, at) => [time, Math.max(STALE_LEAST, 1 - curve[at]!)] as const);
   const published: (readonly [number, number])[] = [];
   if (row.consistent > 0) published.push([row.consistent, 1 - SHARE]);
   // The text of the section beside the table; 43.9% at once has no place on a logarithmic axis.
   if (row.r === 1 && row.w === 1) published.push([10, 1 - 0.925]);
-  return { name, points: times.map((time) => [time, stale(time)] as const), published, bare: true };
+  return { name: nameOf(row), points, published, bare: true };
 }
 
 const STALE_LEAST = 1e-4;
@@ -182,10 +193,8 @@ function plot(lines: readonly Line[]): string {
   ]);
 }
 
-function page(rows: readonly (readonly string[])[]): string {
+function page(rows: readonly Measured[]): string {
   return `# How stale a quorum's reads are
-
-<!-- Written by \`npm run experiments staleness\`. The text is in experiments/staleness.ts. -->
 
 This experiment checks Kvorum's estimate (\`src/protocols/quorum/staleness.ts\`) of how long a \`quorum\` read
 can miss a write. It compares the estimate with the figures of Bailis, Venkataraman, Franklin, Hellerstein and
@@ -228,7 +237,7 @@ ${table(
     "consistent at once",
     "after 10 ms",
   ],
-  rows,
+  rows.map(tableRow),
 )}
 
 "Near enough" means that the latencies are within 10% of the published ones, and the sweep's median t is
@@ -236,8 +245,9 @@ within 15%.
 
 ## Why the published times are shorter
 
-The paper's own distributions imply a longer t than it publishes: about 52 ms instead of 45.5 for LNKD-DISK with
-R=W=1. Its simulator (\`nrw_solver/src/Simulator.java\`) finds t by a **sweep**, which raises t in small steps, draws
+The paper's own distributions imply a longer t than it publishes: ${rows[0]!.consistent.toFixed(1)} ms instead of
+45.5 for LNKD-DISK with R=W=1.
+Its simulator (\`nrw_solver/src/Simulator.java\`) finds t by a **sweep**, which raises t in small steps, draws
 50,000 trials at each, and stops at the first with fewer than 50 stale reads. Every step is another chance to stop
 by luck, so the sweep tends to stop early.
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { measureSwim } from "./swim.ts";
+import { measure, render } from "./swim.ts";
 import { detectionTimes, expectedInGroup, falsePositives, measureLoad } from "./swim-runs.ts";
 
 test("the first detection takes as long as published", () => {
@@ -23,7 +23,7 @@ test("the load of a member does not depend on the size of the group", () => {
 
 test("the seed decides every digit, and the page has them all", () => {
   expect(detectionTimes("test", 10, 1, false, 20)).toEqual(detectionTimes("test", 10, 1, false, 20));
-  const { page, plot } = measureSwim(() => undefined, 0.001);
+  const { page, plot } = render(measure(() => undefined, 0.001));
   expect(page + plot).not.toMatch(/NaN|undefined|Infinity/);
   expect(page.match(/^\| 10 \|/gm)).toHaveLength(2);
 });

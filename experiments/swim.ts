@@ -1,8 +1,7 @@
-/**
- * Generates docs/experiments/swim.md and its plot. All figures are measured anew and determined by the seed.
- */
+/** Measures how soon SWIM detects a crash, how often wrongly, and with how many messages. */
 import { PLAIN_SWIM } from "../src/protocols/swim/options.ts";
-import { quantile } from "./statistics.ts";
+import type { Rendered, Say } from "./experiment.ts";
+import { quantile, sample } from "./statistics.ts";
 import {
   declarationTimes,
   detectionTimes,
@@ -11,8 +10,8 @@ import {
   falsePositives,
   measureLoad,
 } from "./swim-runs.ts";
-import type { FalsePositives, Load } from "./swim-runs.ts";
-import { swimPlot, type MeasuredDetection } from "./swim-plot.ts";
+import type { FalsePositives } from "./swim-runs.ts";
+import { swimPlot } from "./swim-plot.ts";
 import { labelledTable } from "./table.ts";
 
 const SEED = "swim";
@@ -35,32 +34,14 @@ const LOADS = [
   [1000, 30],
 ] as const;
 
-/**
- * `scale` reduces the number of trials, for tests; below 1 the longest measurements are skipped. `say`
- * receives progress messages.
- */
-export function measureSwim(
-  say: (line: string) => void,
-  scale = 1,
-): { readonly page: string; readonly plot: string } {
-  const detected: MeasuredDetection[] = [];
-  const sent: Load[] = [];
+/** `scale` reduces the number of trials, for tests; below 1 the longest measurements are skipped. */
+export function measure(say: Say, scale = 1) {
   const trials = (full: number) => Math.max(1, Math.round(full * scale));
   say("time to first detection");
   const detection = DETECTION.filter(([members]) => scale >= 1 || members <= 10).map(([members, healthy]) => {
     const seed = `${SEED}/detection/${members}/${healthy}`;
     const times = detectionTimes(seed, members, healthy, true, trials(500));
-    const inGroup = expectedInGroup(members, healthy);
-    detected.push({ members, healthy, periods: times.mean });
-    return [
-      String(members),
-      String(healthy),
-      expectedDetection(healthy).toFixed(2),
-      inGroup.toFixed(2),
-      times.mean.toFixed(2),
-      (times.mean / inGroup).toFixed(2),
-      String(quantile(times, 0.99)),
-    ];
+    return { members, healthy, periods: times.mean, p99: quantile(times, 0.99) };
   });
   say("false positives");
   const runs = trials(5);
@@ -69,43 +50,51 @@ export function measureSwim(
       const found = Array.from({ length: runs }, (_, run) =>
         falsePositives(`${SEED}/slow/${slow}/${run}`, SLOW_MEMBERS, slow, plain),
       );
-      const mean = (of: (one: FalsePositives) => number) =>
-        (found.reduce((total, one) => total + of(one), 0) / runs).toFixed(1);
+      const mean = (of: (one: FalsePositives) => number) => sample(found.map(of)).mean;
       return [mean((one) => one.aboutHealthy), mean((one) => one.victims), mean((one) => one.total)];
     };
-    return [String(slow), ...sum(true), ...sum(false)];
+    return { slow, plain: sum(true), lifeguard: sum(false) };
   });
   const declared = [true, false].map((plain) => {
     const times = declarationTimes(`${SEED}/declared`, SLOW_MEMBERS, plain, trials(100));
-    return [
-      plain ? "SWIM" : "with Lifeguard",
-      ...[0.5, 0.99].map((share) => `${quantile(times, share).toFixed(1)} s`),
-    ];
+    return { plain, median: quantile(times, 0.5), p99: quantile(times, 0.99) };
   });
   say("load");
-  const loads = LOADS.filter(([members]) => scale >= 1 || members <= 10).map(([members, periods]) => {
-    const load = measureLoad(`${SEED}/load`, members, periods);
-    sent.push(load);
-    return [
-      String(members),
-      load.messages.toFixed(2),
-      load.bytes.toFixed(0),
-      load.messagesAfterCrash.toFixed(2),
-      load.bytesAfterCrash.toFixed(0),
-    ];
-  });
-  return { page: page(detection, slow, declared, loads), plot: swimPlot(detected, sent) };
+  const loads = LOADS.filter(([members]) => scale >= 1 || members <= 10).map(([members, periods]) =>
+    measureLoad(`${SEED}/load`, members, periods),
+  );
+  return { detection, slow, declared, loads };
 }
 
-type Rows = readonly (readonly string[])[];
+export function render(results: ReturnType<typeof measure>): Rendered {
+  return { page: page(results), plot: swimPlot(results.detection, results.loads) };
+}
 
-function page(detection: Rows, slow: Rows, declared: Rows, loads: Rows): string {
+function page(results: ReturnType<typeof measure>): string {
+  const detection = results.detection.map(({ members, healthy, periods, p99 }) => {
+    const inGroup = expectedInGroup(members, healthy);
+    const means = [expectedDetection(healthy), inGroup, periods, periods / inGroup];
+    return [members, healthy, ...means.map((mean) => mean.toFixed(2)), p99];
+  });
+  const slow = results.slow.map(({ slow, plain, lifeguard }) => [
+    slow,
+    ...[...plain, ...lifeguard].map((mean) => mean.toFixed(1)),
+  ]);
+  const declared = results.declared.map(({ plain, median, p99 }) => [
+    plain ? "SWIM" : "with Lifeguard",
+    ...[median, p99].map((time) => `${time.toFixed(1)} s`),
+  ]);
+  const loads = results.loads.map((load) => [
+    load.members,
+    load.messages.toFixed(2),
+    load.bytes.toFixed(0),
+    load.messagesAfterCrash.toFixed(2),
+    load.bytesAfterCrash.toFixed(0),
+  ]);
   const off = Object.keys(PLAIN_SWIM)
     .map((name) => `\`${name}\``)
     .join(", ");
   return `# How soon a crash is noticed, how often wrongly, and at what cost
-
-<!-- Written by \`npm run experiments swim\`. The text is in experiments/swim.ts. -->
 
 This experiment measures the failure detector behind \`kvorum members\`: how soon it detects a crash, how
 often it declares a live member dead, and how many messages it sends. \`npm run experiments swim\` regenerates
@@ -144,7 +133,7 @@ sees all other members fall silent.
 
 This follows the interval experiment of the Lifeguard paper, but with one set of parameters.
 
-The table counts the times that a live member is declared dead, as the mean of ${"5"} runs.
+The table counts the times that a live member is declared dead, as the mean of 5 runs.
 
 ${labelledTable(
   [

@@ -1,9 +1,7 @@
-/**
- * Generates docs/experiments/tails.md and its plot: write latency with one slow replica, under active
- * replication and under Raft.
- */
+/** Measures write latency with one slow replica, under active replication and under Raft. */
 import { linePlots } from "../src/cli/tools/bench/plot/line-plot.ts";
-import { quantile, type Sample } from "./statistics.ts";
+import type { Rendered, Say } from "./experiment.ts";
+import { quantile } from "./statistics.ts";
 import { table } from "./table.ts";
 import { type Protocol, runTailTrial, SETTINGS, type Trouble } from "./tails-trial.ts";
 
@@ -25,21 +23,29 @@ const TROUBLES: Readonly<Record<string, Trouble>> = {
   "the leader has a slow disk": { kind: "slow disk", at: "leader", client: "leader" },
 };
 
-interface Measured {
-  readonly title: string;
-  readonly runs: readonly { readonly name: string; readonly latencies: Sample }[];
+/** Where the curves have points: 2 stands for the 99th percentile, and 3 for the 99.9th. */
+const NINES = Array.from({ length: 55 }, (_, at) => 0.3 + at / 20);
+
+export function measure(say: Say) {
+  const runs = Object.entries(TROUBLES).flatMap(([title, trouble]) => {
+    say(title);
+    return Object.entries(PROTOCOLS).map(([name, protocol]) => {
+      const latencies = runTailTrial(protocol, trouble, WRITES);
+      const percentiles = [0.5, 0.99, 0.999].map((share) => quantile(latencies, share));
+      const curve = trouble.kind === "stalls" ? NINES.map((x) => quantile(latencies, 1 - 10 ** -x)) : [];
+      return { title, name, percentiles, curve };
+    });
+  });
+  return { runs };
 }
 
-/** `say` receives progress messages. */
-export function measureTails(say: (line: string) => void): { readonly page: string; readonly plot: string } {
-  const measured = Object.entries(TROUBLES).map(([title, trouble]): Measured => {
-    say(title);
-    const runs = Object.entries(PROTOCOLS).map(([name, protocol]) => ({
-      name,
-      latencies: runTailTrial(protocol, trouble, WRITES),
-    }));
-    return { title, runs };
-  });
+type Measured = ReturnType<typeof measure> & { readonly title: string };
+
+export function render({ runs }: ReturnType<typeof measure>): Rendered {
+  const measured = Object.keys(TROUBLES).map((title) => ({
+    title,
+    runs: runs.filter((run) => run.title === title),
+  }));
   return {
     page: page(measured),
     plot: plot(measured.filter(({ title }) => TROUBLES[title]!.kind === "stalls")),
@@ -47,7 +53,6 @@ export function measureTails(say: (line: string) => void): { readonly page: stri
 }
 
 function plot(measured: readonly Measured[]): string {
-  const nines = Array.from({ length: 55 }, (_, at) => 0.3 + at / 20);
   const ticks = [
     [0.3, "50"],
     [1, "90"],
@@ -66,23 +71,23 @@ function plot(measured: readonly Measured[]): string {
         ticks: [0.3, 1, 3, 10, 30, 100],
         logarithmic: true,
       },
-      lines: runs.map(({ name, latencies }) => ({
+      lines: runs.map(({ name, curve }) => ({
         name,
         bare: true,
-        points: nines.map((x) => [x, quantile(latencies, 1 - 10 ** -x)] as const),
+        points: NINES.map((x, at) => [x, curve[at]!] as const),
       })),
     })),
   );
 }
 
 function page(measured: readonly Measured[]): string {
-  const cell = (latencies: Sample): string =>
-    [0.5, 0.99, 0.999].map((share) => quantile(latencies, share).toFixed(1)).join(" / ");
-  const rows = measured.map(({ title, runs }) => [title, ...runs.map(({ latencies }) => cell(latencies))]);
+  const cell = (latencies: readonly number[]): string => latencies.map((ms) => ms.toFixed(1)).join(" / ");
+  const rows = measured.map(({ title, runs }) => [
+    title,
+    ...runs.map(({ percentiles }) => cell(percentiles)),
+  ]);
   const { writeEvery, stall, meanBetweenStalls, slowSync, sync, oneWay } = SETTINGS;
   return `# Tail latency with one slow replica
-
-<!-- Written by \`npm run experiments tails\`. The text is in experiments/tails.ts. -->
 
 This experiment compares the latency of writes under \`raft\` and \`active\` while one replica is slow.
 \`npm run experiments tails\` regenerates this page. \`node bench/tails.mjs\` makes the same comparison with
@@ -103,14 +108,14 @@ because it sends more messages.
 ## Results
 
 Each cell gives the latency of a write in milliseconds, as p50 / p99 / p99.9. The columns are \`raft\` and
-each combination of \`--answer\` and \`--order\` in [active replication](../concepts/active-replication.md).
+each combination of \`--answer\` and \`--order\` in [active replication](../docs/concepts/active-replication.md).
 
 ${table(["", ...Object.keys(PROTOCOLS)], rows)}
 
 ![Latency of writes while one replica stalls](tails.svg)
 
 - **Another replica stalls.** Active replication has already sent the write to all replicas, and uses the
-  answers that arrive first. Raft [defers one follower](../concepts/replication.md#the-path-of-a-write), and must
+  answers that arrive first. Raft [defers one follower](../docs/concepts/replication.md#the-path-of-a-write), and must
   turn to that follower when the other one stalls.
 - **The leader stalls.** A stalled sequencer delays every write, just as Raft's leader does. Agreed priorities
   need only a majority, and any majority will do.

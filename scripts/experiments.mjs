@@ -1,45 +1,46 @@
-/** `npm run experiments [NAME…]`: repeats published experiments in the simulator and writes docs/experiments/. */
-import { mkdirSync, writeFileSync } from "node:fs";
+/** `npm run experiments [NAME…]`: runs experiments in the simulator, records their results and writes their pages. */
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ensureInstalled, ROOT } from "./ensure.mjs";
+import { EXPERIMENTS, renderExperiment, resultsFile } from "./experiment-pages.mjs";
 import { loadSource } from "./load-source.mjs";
-import { wrapMarkdown } from "./wrap-markdown.mjs";
 
-const EXPERIMENTS = {
-  chain: "measureChain",
-  contention: "measureContention",
-  elections: "measureElections",
-  epidemics: "measureEpidemics",
-  merkle: "measureMerkle",
-  mesh: "measureMesh",
-  regions: "measureRegions",
-  quarantine: "measureQuarantine",
-  rings: "measureRings",
-  staleness: "measureStaleness",
-  swim: "measureSwim",
-  tails: "measureTails",
-};
+/** @type {(key: string, value: unknown) => unknown} */
+function rounded(key, value) {
+  if (typeof value !== "number" || Number.isInteger(value)) return value;
+  // JSON would turn it into null, which computes as 0.
+  if (!Number.isFinite(value)) throw new RangeError(`the result "${key}" is ${value}`);
+  return Number(value.toPrecision(6));
+}
+
+/**
+ * JSON with a line for each row, so that a diff shows which measurements have changed.
+ *
+ * @param {Record<string, unknown[]>} tables
+ */
+function serialize(tables) {
+  const parts = Object.entries(tables).map(
+    ([name, rows]) => `"${name}": [\n${rows.map((row) => JSON.stringify(row, rounded)).join(",\n")}\n]`,
+  );
+  return `{\n${parts.join(",\n")}\n}\n`;
+}
 
 const wanted = process.argv.slice(2);
-const unknown = wanted.filter((name) => !Object.hasOwn(EXPERIMENTS, name));
+const unknown = wanted.filter((name) => !EXPERIMENTS.includes(name));
 if (unknown.length > 0) {
-  console.error(
-    `no such experiment: ${unknown.join(", ")}. There are ${Object.keys(EXPERIMENTS).join(", ")}.`,
-  );
+  console.error(`no such experiment: ${unknown.join(", ")}. There are ${EXPERIMENTS.join(", ")}.`);
   process.exit(2);
 }
 
 ensureInstalled();
 
-const folder = join(ROOT, "docs/experiments");
-mkdirSync(folder, { recursive: true });
-for (const [name, measure] of Object.entries(EXPERIMENTS)) {
-  if (wanted.length > 0 && !wanted.includes(name)) continue;
-  const module = await loadSource(`experiments/${name}.ts`);
+for (const name of wanted.length > 0 ? wanted : EXPERIMENTS) {
+  const { measure } = await loadSource(`experiments/${name}.ts`);
   const start = performance.now();
-  const { page, plot } = module[measure](console.log);
-  writeFileSync(join(folder, `${name}.md`), wrapMarkdown(page));
-  writeFileSync(join(folder, `${name}.svg`), plot);
-  const seconds = Math.round((performance.now() - start) / 1000);
-  console.log(`written in ${seconds} s: ${join(folder, `${name}.md`)} and ${name}.svg`);
+  writeFileSync(resultsFile(name), serialize(measure(console.log)));
+  console.log(`recorded in ${Math.round((performance.now() - start) / 1000)} s: ${resultsFile(name)}`);
+  for (const [path, content] of await renderExperiment(name)) {
+    writeFileSync(join(ROOT, path), content);
+    console.log(`written: ${join(ROOT, path)}`);
+  }
 }

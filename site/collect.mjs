@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join, posix, sep } from "node:path";
 import { slug } from "github-slugger";
 import { ROOT } from "../scripts/ensure.mjs";
+import { EXPERIMENTS, renderExperiment } from "../scripts/experiment-pages.mjs";
 import { loadSource } from "../scripts/load-source.mjs";
 import { apiDetails } from "./api/pages.mjs";
 import { mapLinks } from "./markdown.mjs";
@@ -16,6 +17,7 @@ const isFile = (path) => statSync(join(ROOT, path), { throwIfNoEntry: false })?.
 function placeOf(path) {
   if (path === "docs/README.md") return "contents.md";
   if (path === "CHANGELOG.md") return "changelog.md";
+  if (/^experiments\/\w+\.(md|svg)$/.test(path)) return path;
   const place = path.startsWith("docs/") ? path.slice("docs/".length) : `source/${path}`;
   return IMAGE.test(path) || path.endsWith(".md") ? place : `${place.replaceAll(".", "-")}.md`;
 }
@@ -31,7 +33,7 @@ function contentOf(path) {
 const linkedChapter = (page) =>
   page
     .replace(/`(src\/[\w./-]+)`/g, "[$&](../../$1)")
-    .replace(/`npm run experiments (\w+)`/g, "[$&](../experiments/$1.md)")
+    .replace(/`npm run experiments (\w+)`/g, "[$&](../../experiments/$1.md)")
     .replace(/^\*\*Lesson:\*\* \[(.+)\]\(.+#lesson=(.+)\)$/gm, "```lesson\n$2 $1\n```")
     .replace(/^/, "---\naside: false\npageClass: chapter\n---\n");
 
@@ -51,6 +53,8 @@ export async function collect() {
     .map((path) => `docs/${path.replaceAll(sep, "/")}`);
   const files = new Map(manual.map((path) => [path, read(path)]));
   for (const path of manual) if (path.startsWith("docs/course/")) files.set(path, linkedChapter(read(path)));
+  for (const name of EXPERIMENTS)
+    for (const [path, content] of await renderExperiment(name)) files.set(path, content);
   addDetails(files, "api", apiDetails(files.get("docs/reference/api.md")));
   addDetails(files, "routes", (await loadSource("scripts/pages/routes.ts")).routeDetails());
   addDetails(files, "cli", await (await loadSource("scripts/pages/cli.ts")).cliDetails());
@@ -65,6 +69,9 @@ export async function collect() {
       const to = (other) => `./${posix.relative(posix.dirname(placeOf(path)), placeOf(other))}`;
       const details = `${target.replace(/\.md$/, "")}/${anchor}.md`;
       if (files.has(details)) return to(details);
+      // The repository has only the source of an experiment to link to. The site has its page.
+      const experiment = EXPERIMENTS.find((name) => target === `experiments/${name}.ts`);
+      if (experiment !== undefined) return to(`experiments/${experiment}.md`);
       if (!files.has(target) && isFile(target)) files.set(target, contentOf(target));
       if (!files.has(target)) dead.push(`${path}: ${link}`);
       return anchor === undefined ? to(target) : `${to(target)}#${anchor}`;

@@ -3,7 +3,7 @@
  * hashes, in proportion to its weight (Dynamo, DeCandia et al. 2007, section 6.2); a key belongs to the node
  * of the first point at or after its own, its replicas to the nodes that follow. A node that joins takes keys
  * from the others and moves none between them. The share of a node with p points is off by about 1/sqrt(p):
- * docs/experiments/rings.md.
+ * experiments/rings.ts.
  */
 import { search } from "../algorithms/search.ts";
 import { ByteWriter } from "../bytes.ts";

@@ -1,8 +1,8 @@
 /** Subsets, proxies and zones on whole nodes: stories, and seeded histories under faults. */
 import { expect, test } from "vitest";
 import { ClientTrial, keysOf } from "../../../experiments/client-trial.ts";
-import { measureMesh } from "../../../experiments/mesh.ts";
-import { measureRegions, Regions } from "../../../experiments/regions.ts";
+import { measure as measureMesh, render as renderMesh } from "../../../experiments/mesh.ts";
+import { measure as measureRegions, Regions, render as renderRegions } from "../../../experiments/regions.ts";
 import { extent, seeds } from "../../../test/extent.ts";
 import { MESHES } from "../../core/replication/mesh.ts";
 import { PEER_VERSION } from "../../core/world.ts";
@@ -104,7 +104,7 @@ test("a proxy gets no replicas, a node that becomes one loses none, and one that
 });
 
 test("the experiments' pages have a figure in every cell", () => {
-  const { page } = measureMesh(() => undefined, [10]);
+  const { page } = renderMesh(measureMesh(() => undefined, [10]));
   expect(page).toContain("| 10 | full | 9.0 (9) | 1.0 (1) |");
-  expect(page + measureRegions(() => undefined).page).not.toMatch(/NaN|Infinity|undefined/);
+  expect(page + renderRegions(measureRegions(() => undefined)).page).not.toMatch(/NaN|Infinity|undefined/);
 });

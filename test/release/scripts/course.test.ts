@@ -17,7 +17,7 @@ const pageOf = (chapter: string): string => readFileSync(join(ROOT, `docs/course
 
 test.each(CHAPTERS)("$id names only sources and experiments that exist", ({ id }) => {
   const named = [...pageOf(id).matchAll(/`(src\/\S+)`|`npm run experiments (\w+)`/g)];
-  const paths = named.map(([, source, experiment]) => source ?? `docs/experiments/${experiment}.md`);
+  const paths = named.map(([, source, experiment]) => source ?? `experiments/results/${experiment}.json`);
   expect(paths).not.toEqual([]);
   expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });

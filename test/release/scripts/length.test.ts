@@ -22,7 +22,7 @@ const handWrittenWords = (pages: readonly string[]): number =>
     .flatMap((text) => text.match(/\S+/g) ?? []).length;
 
 test("the manual has at most 80,000 hand-written words", () => {
-  expect(handWrittenWords(pagesIn("docs"))).toBeLessThanOrEqual(80_000);
+  expect(handWrittenWords([...pagesIn("docs"), "experiments/README.md"])).toBeLessThanOrEqual(80_000);
 });
 
 test("the other Markdown has no more words than in release 0.5.0", () => {

@@ -1,12 +1,14 @@
 /** Links in the manual lead somewhere, in the repository and in the npm package. */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { describe, expect, test } from "vitest";
+import type { Rendered } from "../../../experiments/experiment.ts";
 import { ROOT } from "../../runner/imports.ts";
 
 const PAGES = [
   "README.md",
   "CHANGELOG.md",
+  "experiments/README.md",
   ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(".md"))
     .map((path) => join("docs", path)),
@@ -37,9 +39,7 @@ test("docs/README.md, from which the site takes its navigation, links to every p
   const links = [...textOf("docs/README.md").matchAll(/\]\(([^)#]+)\)/g)].map(([, link]) =>
     join("docs", link!),
   );
-  expect(PAGES.filter((page) => !/README|experiments|course/.test(page) && !links.includes(page))).toEqual(
-    [],
-  );
+  expect(PAGES.filter((page) => !/README|course/.test(page) && !links.includes(page))).toEqual([]);
 });
 
 test("docs/reference/api.md has a topic for all that the entries export, without which the site fails to build", () => {
@@ -55,22 +55,37 @@ test("docs/reference/api.md has a topic for all that the entries export, without
   expect(sources.filter((source) => !existsSync(join(ROOT, source)))).toEqual([]);
 });
 
+const linksIn = (text: string): string[] =>
+  [...text.matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].map(([, link]) => link!);
+
+function isDead(page: string, link: string): boolean {
+  const [path, anchor] = link.split("#");
+  const target = path === "" ? page : relative(ROOT, join(ROOT, dirname(page), path!));
+  if (!existsSync(join(ROOT, target))) return true;
+  return anchor !== undefined && !anchorsOf(textOf(target)).has(anchor);
+}
+
+test.each(readdirSync(join(ROOT, "experiments/results")).map((file) => basename(file, ".json")))(
+  "the recorded results of the experiment %s give a page without a missing figure or a dead link",
+  async (name) => {
+    const source = `experiments/${name}.ts`;
+    const { render } = (await import(join(ROOT, source))) as { render: (results: unknown) => Rendered };
+    const { page, plot } = render(JSON.parse(textOf(`experiments/results/${name}.json`)));
+    expect(page + plot).not.toMatch(/NaN|undefined|Infinity/);
+    expect(linksIn(page).filter((link) => link !== `${name}.svg` && isDead(source, link))).toEqual([]);
+  },
+);
+
 describe.each(PAGES)("%s", (page) => {
-  const links = [...textOf(page).matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].map(([, link]) => link!);
+  const links = linksIn(textOf(page));
 
   test("has no dead link", () => {
-    const dead = links.filter((link) => {
-      const [path, anchor] = link.split("#");
-      const target = path === "" ? page : relative(ROOT, join(ROOT, dirname(page), path!));
-      if (!existsSync(join(ROOT, target))) return true;
-      return anchor !== undefined && !anchorsOf(textOf(target)).has(anchor);
-    });
-    expect(dead).toEqual([]);
+    expect(links.filter((link) => isDead(page, link))).toEqual([]);
   });
 
   if (FOR_DEVELOPERS.test(page)) return;
   test("links to nothing that the package lacks", () => {
-    const packed = /^(deploy\/.+|docs\/(?!experiments).+|README\.md|CHANGELOG\.md|LICENSE)$/;
+    const packed = /^(deploy\/.+|docs\/.+|README\.md|CHANGELOG\.md|LICENSE)$/;
     const outside = links.filter((link) => {
       const [path] = link.split("#");
       return path !== "" && !packed.test(relative(ROOT, join(ROOT, dirname(page), path!)));

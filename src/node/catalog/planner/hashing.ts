@@ -5,7 +5,7 @@ import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { rendezvousOrder } from "../../../core/placement/rendezvous.ts";
 import { buildRing, keyPosition, type Ring, ringOrder, type Weighted } from "../../../core/placement/ring.ts";
 
-/** Points of each node on the ring: their shares differ by about a tenth (docs/experiments/rings.md). */
+/** Points of each node on the ring: their shares differ by about a tenth (experiments/rings.ts). */
 const POINTS = 128;
 /** Beyond this mean weight, a unit of weight gets half the points, so that the ring stays quick to build. */
 const MAX_MEAN_WEIGHT = 4;
