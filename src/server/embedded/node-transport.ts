@@ -60,6 +60,7 @@ export class NodeTransport implements ClientTransport {
     const keyspaces = this.#node.keyspaces().filter(({ name }) => !isDatabase(name));
     this.#listener!.onTopology({
       nodes: [id],
+      toldBy: id,
       keyspaces,
       clusterVersion,
       catalog: catalogStateOf(this.#node, catalogVersion, isCurrent),

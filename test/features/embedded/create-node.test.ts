@@ -113,6 +113,15 @@ test("three nodes in one process are a cluster; when one closes, the others go o
   remote.close();
 });
 
+test("a node's own client creates and uses a keyspace with shards that the node does not hold", async () => {
+  const first = await start({ peerPort: 0 });
+  await first.ready();
+  await (await start({ name: "n2", peerPort: 0, join: [first.addresses.peer] })).ready();
+  const db = await first.connect({ keyspaces: { hits: counter({ shards: 4, replicas: 1 }) }, ensure: true });
+  const counts = await Promise.all(Array.from({ length: 20 }, (_, i) => db.hits.increment(`page${i}`)));
+  expect(new Set(counts)).toEqual(new Set([1]));
+});
+
 test("a client reads its own writes at any node, also with sequential reads", async () => {
   const ports = await freePorts(3);
   const initial = ports.map((port, i) => `n${i + 1}=127.0.0.1:${port}`);
