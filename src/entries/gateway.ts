@@ -10,6 +10,8 @@ export type {
   GatewayLimits,
   GatewayOptions,
   LoginRequest,
+  Paged,
+  Shapes,
   Visitor,
 } from "../objects/gateway/options.ts";
 export type { PresenceOptions } from "../objects/gateway/presence/contract.ts";

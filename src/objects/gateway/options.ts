@@ -22,6 +22,7 @@ export interface LoginRequest {
   readonly address: string | undefined;
 }
 
+/** What `paged()` returns. */
 export interface Paged<Schema = StandardSchema | true> {
   readonly "~paged": Schema;
 }
@@ -304,6 +305,7 @@ interface Shape<T, Given> {
   readonly event: Accepted<Given, "events">;
 }
 
+/** The views and methods that pages get, by keyspace. */
 export type Shapes<Db, Objects> = {
   readonly [Name in keyof Objects & keyof Db]: Shape<ClassOf<Db[Name]>, Objects[Name]>;
 };
