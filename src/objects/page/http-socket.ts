@@ -19,6 +19,8 @@ const MIN_TIMEOUT_MS = 500;
 const FORWARDING_MS = 2000;
 /** An upload is sized to take a second, and may take four. */
 const UPLOAD_MS = 1000;
+/** A request that outlives its page may have 64 KiB, and its last part goes up to 24 KiB beyond this. */
+const CLOSE_BYTES = 32_768;
 const MAX_FAILURES = 8;
 const RETRY_MS = 20;
 const POLL_MS = 300;
@@ -42,10 +44,15 @@ export function httpSocket(url: string, listener: SocketEvents, runtime: Runtime
 
   /** Never rejects. */
   async function exchange(mode: RequestHead["mode"], request = new AbortController()): Promise<void> {
-    // A request is kept short, since the gateway hears nothing of it until it is whole.
+    // A request is kept short, since the gateway hears nothing of it until it is whole. None follows the one that
+    // closes, so that takes all it can.
     const isDownload = mode === "listen" || mode === "poll";
-    let room = home && isDownload ? 0 : uploadLength;
-    const frames = unconfirmed.filter(({ length }) => (room -= length) + length > 0);
+    const keepalive = mode === "close";
+    let room = keepalive ? CLOSE_BYTES : home && isDownload ? 0 : uploadLength;
+    const frames = unconfirmed.filter((frame) => {
+      const { length } = keepalive ? new TextEncoder().encode(frame) : frame;
+      return (room -= length) + length > 0;
+    });
     const body = [JSON.stringify({ key, home, mode, sent, received } satisfies RequestHead), ...frames].join(
       "\n",
     );
@@ -59,7 +66,7 @@ export function httpSocket(url: string, listener: SocketEvents, runtime: Runtime
     try {
       const response = await post(runtime, url, NDJSON, {
         body,
-        keepalive: mode === "close",
+        keepalive,
         signal: request.signal,
       });
       if (!home && !isClosed && REFUSALS.includes(response.status))

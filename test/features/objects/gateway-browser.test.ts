@@ -152,6 +152,11 @@ describe.skipIf(lacks("chromium"))("in Chromium", () => {
         let hasAsked = false;
         tab.on("dialog", (dialog) => ((hasAsked = true), dialog.accept()));
         await tab.click("button");
+        // As on a slow line, only a request that outlives the page gets through.
+        await tab.evaluate(`{
+          const send = fetch;
+          window.fetch = (url, init) => (init.keepalive ? send(url, init) : new Promise(() => {}));
+        } 0`);
         const leave = `for (let n = 0; n < ${calls}; n++) tally.call.add().catch(() => {}); location = "/websocket/next"; 0`;
         await Promise.all([tab.waitForURL("**/next"), tab.evaluate(leave)]);
         expect(hasAsked).toBe(calls > 1);
