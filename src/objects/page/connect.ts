@@ -73,6 +73,7 @@ function reference(session: Session, address: Address): PageObject {
       const wire = toWire(state);
       // A child's effect runs before its parent has subscribed.
       if (!find()?.holders) subscribe(() => undefined)();
+      for (const view of session.viewsOf(address)) view.announced = undefined;
       find()!.announce(wire);
     },
     loadMore: () => find()?.extend(false),

@@ -26,6 +26,8 @@ export class RemoteObject {
   holders = 0;
   /** Under which it is open on this connection; 0 if it is not. */
   id = 0;
+  /** A page has one state at an object, so only one of its views holds it. */
+  announced: readonly [state: Wire, owner: Owner] | undefined;
   readonly #runtime: Runtime;
   readonly #connection: Connection;
   #view: unknown;
@@ -35,7 +37,6 @@ export class RemoteObject {
   /** Whether a view has arrived under `id`. */
   #hasView = false;
   #isCurrent = true;
-  #announced: readonly [state: Wire, owner: Owner] | undefined;
   #isAnnounceDue = false;
   #announcedAt = 0;
   #failures = 0;
@@ -54,7 +55,7 @@ export class RemoteObject {
   }
 
   announce(state: Wire): void {
-    this.#announced = [state, this.#runtime.logins.owner(this.#connection.status)];
+    this.announced = [state, this.#runtime.logins.owner(this.#connection.status)];
     this.#isAnnounceDue = true;
     this.#connection.flushSoon();
   }
@@ -93,7 +94,7 @@ export class RemoteObject {
         this.publish();
       } else for (const previous of this.#wanted) frames.add({ type: "extend", id, previous });
     }
-    if (!this.#hasView || !this.#isAnnounceDue || !this.#announced) return;
+    if (!this.#hasView || !this.#isAnnounceDue || !this.announced) return;
     // An announcement gives way to passing messages, and to those of other objects that have waited longer.
     const { clock, logins, onError } = this.#runtime;
     const now = clock.now();
@@ -101,9 +102,9 @@ export class RemoteObject {
       return;
     this.#announcedAt = now;
     this.#isAnnounceDue = false;
-    const [state, owner] = this.#announced;
+    const [state, owner] = this.announced;
     if (!logins.claim(owner)) {
-      this.#announced = undefined;
+      this.announced = undefined;
       onError(loginChanged());
     } else if (!frames.add({ type: "announce", id: this.id, state }, "presence"))
       onError(definite("too-large", "The announced state is too large."));

@@ -47,6 +47,11 @@ export class Session implements ConnectionListener {
     return this.#objects.get(keyOf(address));
   }
 
+  /** All that the page has of this object. */
+  viewsOf({ keyspace, name }: Address): RemoteObject[] {
+    return [...this.#objects.values()].filter(({ address }) => address.name === name && address.keyspace === keyspace);
+  }
+
   call(
     address: Address,
     made: MadeCall,
@@ -72,6 +77,9 @@ export class Session implements ConnectionListener {
     const release = (): void => {
       if (--object.holders > 0) return;
       if (object.id) this.#connection.send({ type: "close", id: object.id });
+      // The page may stay present through another view.
+      const other = this.viewsOf(address).find(({ holders, store }) => holders && store.value.present.length);
+      if (other) other.announced ??= object.announced;
       object.reset("connecting");
       this.onChange();
     };
@@ -110,15 +118,13 @@ export class Session implements ConnectionListener {
   }
 
   #obtain(address: Address): RemoteObject {
-    const isSibling = ({ address: { keyspace, name } }: RemoteObject): boolean =>
-      name === address.name && keyspace === address.keyspace;
     const object =
       this.find(address) ??
       new RemoteObject(
         address,
         this.#runtime,
         this.#connection,
-        [...this.#objects.values()].find(isSibling)?.calls,
+        this.viewsOf(address)[0]?.calls,
       );
     this.#objects.set(keyOf(address), object);
     return object;
