@@ -6,7 +6,7 @@ import { createRoot } from "react-dom/client";
 import type { App } from "../server.ts";
 
 const me = new URLSearchParams(location.search).get("name") ?? "";
-const app = connectPage<App>("/kvorum", { token: me, persist: keepCalls() });
+const app = connectPage<App>("/kvorum", { token: me, persist: keepCalls({ views: true }) });
 const tell = (error: Error) => alert(error.message);
 /** Returns no promise, so the form is empty at once. The page sends the call, also after a reload. */
 const submit = (call: (text: string) => Promise<unknown>) => (form: FormData) =>

@@ -11,7 +11,7 @@ export interface PageOptions {
    * it, a call that has waited since before the first connection fails after `reconnect` or with another token.
    */
   readonly visitor?: () => string | null | undefined;
-  /** `keepCalls()` lets unanswered calls and views outlive the tab. Default: they are in its memory. */
+  /** `keepCalls()` lets unanswered calls outlive the tab. Default: they are in its memory. */
   readonly persist?: Persistence;
   /** Names the page's build, as the gateway's option `release` does. A gateway of another release refuses the page. */
   readonly release?: string | undefined;

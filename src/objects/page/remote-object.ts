@@ -1,7 +1,7 @@
 /** What a page knows of one object, or of one of its named views, for as long as it has subscribers or unanswered calls. */
 import type { LiveStatus } from "../../client/watch/status.ts";
 import { applyDelta } from "../gateway/protocol/delta.ts";
-import type { GatewayMessage, ListState, Present } from "../gateway/protocol/messages.ts";
+import type { GatewayMessage, ListState, Open, Present } from "../gateway/protocol/messages.ts";
 import { fromWire, type Wire } from "../gateway/protocol/values.ts";
 import type { Connection } from "./connection.ts";
 import { definite, PageError } from "./errors.ts";
@@ -26,6 +26,7 @@ export class RemoteObject {
   holders = 0;
   /** Under which it is open on this connection; 0 if it is not. */
   id = 0;
+  list: ListState | undefined;
   /** A page has one state at an object, so only one of its views holds it. */
   announced: readonly [state: Wire, owner: Owner] | undefined;
   readonly #runtime: Runtime;
@@ -40,7 +41,6 @@ export class RemoteObject {
   #isAnnounceDue = false;
   #announcedAt = 0;
   #failures = 0;
-  #list: ListState | undefined;
   /** The ends of the list at which it waits for rows. True: the previous one. */
   readonly #wanted = new Set<boolean>();
   #retry: Timer | undefined;
@@ -71,12 +71,13 @@ export class RemoteObject {
   }
 
   extend(previous: boolean): void {
-    if (!this.#list?.[previous ? "hasPrevious" : "hasMore"] || this.#wanted.has(previous)) return;
+    if (!this.list?.[previous ? "hasPrevious" : "hasMore"] || this.#wanted.has(previous)) return;
     this.#wanted.add(previous);
     this.#connection.send({ type: "extend", id: this.id, previous });
   }
 
-  write(frames: Frames, nextId: () => number): void {
+  /** `kept`: the length of a list that the page shows from its storage. */
+  write(frames: Frames, nextId: () => number, kept?: Pick<Open, "rows" | "previousRows">): void {
     if (
       this.holders > 0 &&
       !this.id &&
@@ -87,8 +88,8 @@ export class RemoteObject {
       this.id = nextId();
       const { id, address } = this;
       // A list that is opened again keeps its length.
-      const rows = this.#list && (this.predictions.base as unknown[] | undefined)?.length;
-      const open = { id, ...address, waits: true, rows, previousRows: this.#list?.previousRows };
+      const rows = this.list && (this.predictions.base as unknown[] | undefined)?.length;
+      const open = { id, ...address, waits: true, rows, previousRows: this.list?.previousRows, ...kept };
       if (!frames.add({ type: address.view ? "watch" : "open", ...open }, "requests")) {
         this.reset("closed", definite("too-large", "The object's name is too long."));
         this.publish();
@@ -154,7 +155,7 @@ export class RemoteObject {
   }
 
   #setList(list: ListState | undefined): void {
-    this.#list = list;
+    this.list = list;
     this.#wanted.clear();
   }
 
@@ -174,9 +175,9 @@ export class RemoteObject {
       present: this.#present,
       self: connection.welcome?.key,
       pending: this.calls.size,
-      hasMore: this.#list?.hasMore,
-      hasPrevious: this.#list?.hasPrevious,
-      isFull: this.#list?.isFull,
+      hasMore: this.list?.hasMore,
+      hasPrevious: this.list?.hasPrevious,
+      isFull: this.list?.isFull,
     };
     this.store.set(kept?.show(this, snapshot) ?? snapshot);
   }

@@ -49,7 +49,9 @@ export class Session implements ConnectionListener {
 
   /** All that the page has of this object. */
   viewsOf({ keyspace, name }: Address): RemoteObject[] {
-    return [...this.#objects.values()].filter(({ address }) => address.name === name && address.keyspace === keyspace);
+    return [...this.#objects.values()].filter(
+      ({ address }) => address.name === name && address.keyspace === keyspace,
+    );
   }
 
   call(
@@ -120,12 +122,7 @@ export class Session implements ConnectionListener {
   #obtain(address: Address): RemoteObject {
     const object =
       this.find(address) ??
-      new RemoteObject(
-        address,
-        this.#runtime,
-        this.#connection,
-        this.viewsOf(address)[0]?.calls,
-      );
+      new RemoteObject(address, this.#runtime, this.#connection, this.viewsOf(address)[0]?.calls);
     this.#objects.set(keyOf(address), object);
     return object;
   }
@@ -148,7 +145,9 @@ export class Session implements ConnectionListener {
   onWritable(frames: Frames): void {
     if (this.keeper?.isLoading) return;
     // Objects first, so that a call waits for the join of its page, and its result for the view.
-    this.#objects.forEach((object) => object.write(frames, () => ++this.#lastId));
+    this.#objects.forEach((object) =>
+      object.write(frames, () => ++this.#lastId, this.keeper?.views?.lengthOf(object)),
+    );
     this.#calls.write(frames);
   }
 

@@ -30,7 +30,7 @@ const HTML = `<!doctype html><link rel="icon" href="data:,"><button>A gesture</b
   import { connectPage, keepCalls } from "/page.js";
   const [transport, name, keeps] = location.pathname.slice(1).split("/");
   window.restored = [];
-  const persist = keeps && keepCalls({ onRestored: ({ result }) => restored.push(result) });
+  const persist = keeps && keepCalls({ views: true, onRestored: ({ result }) => restored.push(result) });
   window.tally = connectPage("/kvorum", { transport, persist, visitor: () => name === "viewed" ? "ada" : null }).tallies.get(name);
   tally.subscribe(() => {});
 </script>`;

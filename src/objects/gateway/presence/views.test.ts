@@ -83,24 +83,27 @@ describe.each(["method", "function"])("with a %s as allow", (kind) => {
       );
     }));
 
-  test.each([false, true])("the last state of any view goes to the next gateway (that view closes: %s)", (closes) =>
-    site(async ({ sim, visit, opened, apps }) => {
-      const bob = await opened(visit("bob", apps.slice(1)).page.rooms.get("a", "seat"));
-      const { page, network } = visit("ada");
-      const first = page.rooms.get("a", "echo", "first");
-      const close = first.subscribe(() => undefined);
-      (await opened(page.rooms.get("a", "echo", "second"))).announce("typing");
-      await sim.sleep(500);
-      first.announce("idle");
-      if (closes) close();
-      await sim.sleep(2_000);
-      for (const app of apps) network.silent.add(app);
-      await sim.until("she has left", () => bob.present.length === 1);
-      network.silent.clear();
-      await sim.until("she is back", () => bob.present.length === 2);
-      await sim.sleep(2_000);
-      expect(bob.present.map(({ state }) => state)).toEqual([undefined, "idle"]);
-    }));
+  test.each([false, true])(
+    "the last state of any view goes to the next gateway (that view closes: %s)",
+    (closes) =>
+      site(async ({ sim, visit, opened, apps }) => {
+        const bob = await opened(visit("bob", apps.slice(1)).page.rooms.get("a", "seat"));
+        const { page, network } = visit("ada");
+        const first = page.rooms.get("a", "echo", "first");
+        const close = first.subscribe(() => undefined);
+        (await opened(page.rooms.get("a", "echo", "second"))).announce("typing");
+        await sim.sleep(500);
+        first.announce("idle");
+        if (closes) close();
+        await sim.sleep(2_000);
+        for (const app of apps) network.silent.add(app);
+        await sim.until("she has left", () => bob.present.length === 1);
+        network.silent.clear();
+        await sim.until("she is back", () => bob.present.length === 2);
+        await sim.sleep(2_000);
+        expect(bob.present.map(({ state }) => state)).toEqual([undefined, "idle"]);
+      }),
+  );
 
   test.each(kind === "method" ? ["allow", "view"] : ["view"])(
     "a visitor whom %s refuses is absent, and hears nothing",

@@ -20,8 +20,7 @@ interface WithStore {
 
 /**
  * For `connectPage`'s option `persist`: keeps unanswered calls in IndexedDB. They take effect once and in order, for
- * their visitor only, after a reload or from another tab. The last mebibyte of views is kept too, with its
- * predictions, for a page that is offline and has the same token or `visitor`, and the same `release`.
+ * their visitor only, after a reload or from another tab.
  */
 export function keepCalls(options: KeepOptions = {}): Persistence {
   if (!((options.maxAge ?? 1) > 0))
@@ -30,7 +29,7 @@ export function keepCalls(options: KeepOptions = {}): Persistence {
     const { callStore = browserStore(), viewStore = browserViews() } = runtime as WithStore;
     const { maxAge = DEFAULT_MAX_AGE_MS } = options;
     const views =
-      viewStore && new KeptViews(runtime, connection, viewStore, maxAge, () => session.onChange());
+      options.views && viewStore ? new KeptViews(runtime, connection, viewStore, maxAge, session) : undefined;
     return callStore && new Outbox(session, runtime, connection, callStore, options, views);
   };
   return { "~start": start };

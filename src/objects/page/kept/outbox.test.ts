@@ -346,7 +346,7 @@ test("a kept view expires after maxAge, however often it is shown", () =>
     const { openTab } = await browserOf(sim);
     const shown: unknown[] = [];
     for (const isOffline of [false, true, true]) {
-      const tab = openTab({ persist: keepCalls({ maxAge: 25_000 }) });
+      const tab = openTab({ persist: keepCalls({ maxAge: 25_000, views: true }) });
       if (isOffline) tab.cutOff();
       tab.room.subscribe(() => undefined);
       await tab.crash(11_000);

@@ -30,6 +30,11 @@ export interface KeepOptions {
   readonly onRestored?: (call: RestoredCall) => void;
   /** The milliseconds after which a kept view, or the call of a page that has ended, expires. Default: 7 days. */
   readonly maxAge?: number;
+  /**
+   * Also keeps the last mebibyte of views, with their predictions, for an offline page of the same `release` and login.
+   * They take the place of `initial`. Await `clearKeptCalls()` before a logout that leaves the page. Default: false.
+   */
+  readonly views?: boolean;
 }
 
 interface Entry {
@@ -179,6 +184,8 @@ export class Outbox implements Keeper {
     const entry = this.#entries.get(call)!;
     // A result follows its view at once. A failure waits, since it is definite only once the call is deleted.
     if (!error) finish(null);
+    else if (!stays && (call.prediction || entry.restored?.isPredicted))
+      this.views?.onWrongPrediction(call.object.address);
     entry.end = { error, stays, finish };
     this.#dequeue(entry);
     this.#save(entry);

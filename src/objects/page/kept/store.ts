@@ -1,5 +1,6 @@
 /** Where a browser keeps calls and views, and how its tabs know of each other. */
 import { sha256 } from "../../../api/types/ledger/sha256.ts";
+import type { ListState } from "../../gateway/protocol/messages.ts";
 import type { Wire } from "../../gateway/protocol/values.ts";
 import type { Address } from "../frames.ts";
 
@@ -37,6 +38,7 @@ export interface StoredView {
   /** As JSON: without that page's predictions, and with them if it had any. */
   readonly base: string;
   readonly shown: string | undefined;
+  readonly list: ListState | undefined;
 }
 
 /** The last login at a gateway. `token` is a hash. */

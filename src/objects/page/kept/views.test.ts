@@ -1,14 +1,15 @@
 /** Pages that keep their views, at a real gateway in virtual time. */
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { served } from "../../../entries/client.ts";
-import { gateway, type Visitor } from "../../../entries/gateway.ts";
+import { PublicError, served, table, type TablePage } from "../../../entries/client.ts";
+import { gateway, paged, type Visitor } from "../../../entries/gateway.ts";
 import { keepCalls, type PageOptions } from "../../../entries/page.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
 
 class Room {
   said: string[] = [];
   isLocked = false;
+  rows = table<string>();
 
   allow(): boolean {
     return !this.isLocked;
@@ -17,7 +18,15 @@ class Room {
     this.isLocked = true;
   }
   say(text: string): void {
+    if (text === "spam") throw new PublicError("No spam.");
     this.said.push(text);
+    this.rows.set(text, text);
+  }
+  async history(_visitor: Visitor, page: TablePage): Promise<string[]> {
+    return (await this.rows.last(1, { ...page, around: "d" })).map(({ key }) => key);
+  }
+  notes(): string {
+    throw new PublicError("Staff only.");
   }
   lines({ id }: Visitor): string[] {
     return [id, ...this.said];
@@ -34,14 +43,16 @@ async function browserOf(sim: Simulation<typeof keyspaces>, namesVisitor: boolea
     await db.rooms.serve();
     return gateway(db, {
       authenticate: ({ token }) => (token ? { id: token.split(".")[0]! } : null),
-      objects: { rooms: { expose: ["say"], allow: "allow", views: { lines: true } } },
+      objects: {
+        rooms: { expose: ["say"], allow: "allow", views: { lines: true, notes: true, history: paged() } },
+      },
     });
   });
   const login = { user: "ada", tokens: 0 };
   const options: { -readonly [Name in keyof PageOptions]: PageOptions[Name] } = {
     token: () => login.user && `${login.user}.${namesVisitor && ++login.tokens}`,
     ...(namesVisitor && { visitor: () => login.user }),
-    persist: keepCalls(),
+    persist: keepCalls({ views: true }),
   };
   const visitor = sim.visit("browser", server, options);
   const room = () => visitor.page.rooms.get("a", "lines");
@@ -102,6 +113,57 @@ test.each([false, true])(
     }),
 );
 
+test("a live view stays kept when another view of its object is refused, or a predicted call", () =>
+  play(false, async (browser) => {
+    await expect(browser.visitor.page.rooms.get("a", "notes").read()).rejects.toThrow("Staff only.");
+    expect(await browser.reload()).toEqual(["ada"]);
+    browser.visitor.restore();
+    await browser.room().read();
+    await expect(
+      browser
+        .room()
+        .optimistic(() => ["spam"])
+        .say("spam"),
+    ).rejects.toThrow("No spam.");
+    expect(await browser.reload()).toEqual(["ada"]);
+  }));
+
+test("a kept list knows its ends, and keeps its rows when the page connects", () =>
+  play(false, async ({ sim, visitor, room, reload }) => {
+    for (const text of "abcdefg") await room().call.say(text);
+    const list = () => visitor.page.rooms.get("a", "history");
+    list().subscribe(() => undefined);
+    await list().read();
+    list().loadMore();
+    list().loadPrevious();
+    await sim.sleep(NOTICE_MS);
+    await reload();
+    list().subscribe(() => undefined);
+    await sim.sleep(1_000);
+    expect(list().snapshot()).toMatchObject({ view: [..."cdef"], hasMore: true, hasPrevious: true });
+    visitor.restore();
+    expect(await list().read()).toEqual([..."cdef"]);
+  }));
+
+const withoutOption: Story = async ({ visitor, options, reload }) => {
+  await visitor.page.clearKeptCalls();
+  visitor.reload({ persist: keepCalls() });
+  await reload(true);
+  visitor.disconnect();
+  visitor.reload(options);
+};
+
+const refusedOnceClosed: Story = async ({ sim, visitor, room, close }) => {
+  visitor.disconnect();
+  const call = room()
+    .optimistic(() => ["spam"])
+    .say("spam");
+  close();
+  await sim.sleep(2_000);
+  visitor.restore();
+  await expect(call).rejects.toThrow("No spam.");
+};
+
 /** A page that is loaded with another login, after which Ada's is back. */
 const between =
   (user: string): Story =>
@@ -114,6 +176,8 @@ const between =
 test.each<[string, boolean, Story]>([
   ["for another token", false, ({ login }) => (login.user = "bob")],
   ["for another visitor", true, ({ login }) => (login.user = "bob")],
+  ["from a page without the option views", false, withoutOption],
+  ["with the prediction of a failed call", false, refusedOnceClosed],
   ["for nobody", true, ({ login }) => (login.user = "")],
   ["to another release", true, ({ options }) => (options.release = "next")],
   ["after another login", true, between("bob")],

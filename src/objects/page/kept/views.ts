@@ -2,6 +2,7 @@
  * Keeps the views of one login in the browser, for pages that are offline (../SPEC.md, K7 and K8). A prediction is a
  * function, which ends with its page, so a view is stored as it was shown.
  */
+import type { ListState } from "../../gateway/protocol/messages.ts";
 import { fromWire, type Wire, wireWithGetters } from "../../gateway/protocol/values.ts";
 import type { Connection } from "../connection.ts";
 import { definite } from "../errors.ts";
@@ -22,11 +23,16 @@ const SAVE_AFTER_MS = { soon: 500, later: 5000 };
 /** An object or named view that the page has open. */
 interface Open {
   /** Set once the store is asked. `view` stays undefined if that has none. */
-  kept?: { view?: unknown } | undefined;
+  kept?: { view?: unknown; list?: ListState | undefined } | undefined;
   last?: ObjectSnapshot;
 }
 
-const objectOf = ({ keyspace, name }: Address): string => keyOf({ keyspace, name });
+interface OpenObjects {
+  find(address: Address): RemoteObject | undefined;
+  onChange(): void;
+}
+
+const objectOf = ({ keyspace, name }: Address): string => JSON.stringify([keyspace, name]);
 
 /** Undefined for a prediction that holds what cannot be stored, such as a `File`. */
 function textOf(view: unknown): string | undefined {
@@ -42,9 +48,12 @@ export class KeptViews {
   readonly #connection: Connection;
   readonly #store: Records<StoredLogin>;
   readonly #maxAge: number;
-  readonly #onChange: () => void;
-  readonly #unsaved = new Map<string, { address: Address; shown: unknown; base: unknown }>();
-  /** The objects whose views have to be deleted. */
+  readonly #objects: OpenObjects;
+  readonly #unsaved = new Map<
+    string,
+    Pick<StoredView, "address" | "list"> & { shown: unknown; base: unknown }
+  >();
+  /** The keys of the views, or of whole objects, that have to be deleted. */
   readonly #refused = new Set<string>();
   #open = new WeakMap<RemoteObject, Open>();
   /** Whose views the page has. */
@@ -59,13 +68,13 @@ export class KeptViews {
     connection: Connection,
     store: Records<StoredLogin>,
     maxAge: number,
-    onChange: () => void,
+    objects: OpenObjects,
   ) {
     this.#runtime = runtime;
     this.#connection = connection;
     this.#store = store;
     this.#maxAge = maxAge;
-    this.#onChange = onChange;
+    this.#objects = objects;
   }
 
   /** Only a login creates the record, so no tab brings it back after a logout. */
@@ -111,14 +120,16 @@ export class KeptViews {
     const kept = open.kept?.view;
     const view =
       kept === undefined ? snapshot.view : frozen(keepIdentity(predictions.applyTo(kept), last?.view));
+    const list = open.kept?.list ?? object.list;
     const isFirst = last?.view === undefined;
     const hasChanged =
       view !== last?.view || pending !== last?.pending || (status === "live" && last.status !== status);
-    if (status === "closed" && last?.status !== status) this.#onRefused(objectOf(address));
+    if (status === "closed" && last?.status !== status) this.#onRefused(keyOf(address), objectOf(address));
     // Showing a kept view does not store it again, which would keep it from expiring.
     else if (hasChanged && (status === "live" || (view !== undefined && !(isFirst && view === kept))))
       this.#unsaved.set(keyOf(address), {
         address,
+        list,
         shown: view,
         base: kept === undefined ? predictions.base : kept,
       });
@@ -126,14 +137,33 @@ export class KeptViews {
       this.#saveAfter(
         status === "live" ? SAVE_AFTER_MS[isFirst || last.pending !== pending ? "soon" : "later"] : 0,
       );
-    return (open.last = kept === undefined ? snapshot : { ...snapshot, view, status: "offline" });
+    if (kept === undefined) return (open.last = snapshot);
+    const { hasMore, hasPrevious, isFull } = list ?? {};
+    return (open.last = { ...snapshot, view, status: "offline", hasMore, hasPrevious, isFull });
   }
 
-  #onRefused(object: string): void {
-    this.#refused.add(object);
+  /** Undefined unless the object shows a kept list. */
+  lengthOf(object: RemoteObject): { rows: number; previousRows: number | undefined } | undefined {
+    const { view, list } = this.#open.get(object)?.kept ?? {};
+    return list && { rows: (view as unknown[]).length, previousRows: list.previousRows };
+  }
+
+  /** The stored view may show the effect of a call that has failed. If it is open, it is stored anew. */
+  onWrongPrediction(address: Address): void {
+    this.#onRefused(keyOf(address));
+  }
+
+  #onRefused(...keys: string[]): void {
+    for (const key of keys) this.#refused.add(key);
     for (const [key, { address }] of this.#unsaved)
-      if (objectOf(address) === object) this.#unsaved.delete(key);
+      if (this.#isAmong(new Set(keys), address)) this.#unsaved.delete(key);
     this.#saveAfter(0);
+  }
+
+  /** A view that is live is the visitor's to see, whatever else of its object is refused. */
+  #isAmong(refused: ReadonlySet<string>, address: Address): boolean {
+    const isLive = this.#objects.find(address)?.store.value.status === "live";
+    return refused.has(keyOf(address)) || (refused.has(objectOf(address)) && !isLive);
   }
 
   async #load(object: RemoteObject, open: Open): Promise<void> {
@@ -147,8 +177,9 @@ export class KeptViews {
     this.#visitor = login.visitor;
     // This page still has its own predictions.
     const text = found.session === this.#connection.secret ? found.base : (found.shown ?? found.base);
+    kept.list = found.list;
     kept.view = frozen(fromWire(JSON.parse(text) as Wire));
-    this.#onChange();
+    this.#objects.onChange();
   }
 
   /** Resolves to the stored login only if it is the page's. */
@@ -188,7 +219,8 @@ export class KeptViews {
       const [session, savedAt] = [this.#connection.secret, this.#runtime.clock.now()];
       const views = Array.from(
         unsaved.values(),
-        ({ address, shown, base }): StoredView => ({
+        ({ address, list, shown, base }): StoredView => ({
+          list,
           address,
           session,
           savedAt,
@@ -197,7 +229,7 @@ export class KeptViews {
         }),
       );
       const stays = (view: StoredView): boolean =>
-        this.#isFresh(view) && !unsaved.has(keyOf(view.address)) && !refused.has(objectOf(view.address));
+        this.#isFresh(view) && !unsaved.has(keyOf(view.address)) && !this.#isAmong(refused, view.address);
       const add = (old: StoredLogin): StoredLogin =>
         this.#isOf(visitor, old) ? { ...old, views: fitting([...views, ...old.views.filter(stays)]) } : old;
       await this.#store.write([[this.#runtime.url, add]]);

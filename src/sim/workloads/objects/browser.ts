@@ -47,7 +47,9 @@ export class Browser {
       transport: this.isHttp ? "http" : "websocket",
       ...(token ? { token } : { headers: () => ({ cookie: `login=${login()}` }) }),
       ...(namesUser && { visitor: () => this.user }),
-      ...(site.has("reloads") && { persist: keepCalls({ onRestored: (call) => this.#onRestored(call) }) }),
+      ...(site.has("reloads") && {
+        persist: keepCalls({ views: true, onRestored: (call) => this.#onRestored(call) }),
+      }),
       onError(error) {
         if (!(error instanceof PageError)) throw error;
       },
