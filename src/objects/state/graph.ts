@@ -472,7 +472,7 @@ const reported = new WeakSet<Layout>();
 export function reportErasedWrite(layout: Layout, method: string | undefined): void {
   if (reported.has(layout)) return;
   reported.add(layout);
-  const problem = `What ${method}() writes after erase() is erased too, when the call commits.`;
+  const problem = `What ${method === undefined ? "a generator" : `${method}()`} writes after erase() is erased too, when the call commits.`;
   const hint = "If that is meant, call erase() last. To begin anew, reset the fields instead.";
   layout.report?.(new KvorumError("bad-request", problem, hint));
 }

@@ -29,6 +29,11 @@ interface Listener {
 
 const aborted = (problem: string): KvorumError => refusal(new KvorumError("aborted", problem));
 
+export const CAUSE_PREFIX = "work ";
+
+/** Each attempt makes calls of its own, since it may not repeat those of the last. */
+export const causeOf = ({ id, attempts }: Work): string => `${CAUSE_PREFIX}${id} ${attempts}`;
+
 export class Attempt extends WritingSource {
   override readonly delaysMethods = false;
   /** While it shares the call of a method that awaits. */
@@ -42,8 +47,7 @@ export class Attempt extends WritingSource {
   #steppedAt: Millis = 0;
 
   constructor(object: OwnedObject, loaded: LoadedState, work: Work, listener: Listener) {
-    // Each attempt makes calls of its own, since it may not repeat those of the last.
-    const call = { ...work, id: `work ${work.id} ${work.attempts}`, attempt: work.attempts };
+    const call = { ...work, id: causeOf(work), attempt: work.attempts };
     super(object, call, (error) => this.#end({ kind: "threw", error }));
     this.#loaded = loaded;
     this.#state = loaded.state;

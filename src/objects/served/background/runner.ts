@@ -12,7 +12,7 @@ import type { OwnedObject } from "../owner/owned-object.ts";
 import type { Run } from "../owner/run.ts";
 import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { Attempt, type Ending } from "./attempt.ts";
+import { Attempt, CAUSE_PREFIX, causeOf, type Ending } from "./attempt.ts";
 import type { Work } from "./table.ts";
 
 /** From one try at this owner to the next, from the third on. */
@@ -35,6 +35,8 @@ interface Entry {
 export class BackgroundRunner {
   readonly #object: OwnedObject;
   readonly #entries = new Map<string, Entry>();
+  /** The attempts whose triggers have failed a commit. Their work is removed once the object is loaded again. */
+  readonly #failed = new Set<string>();
   #unpin: (() => void) | null = null;
   #overlap: Overlap | null = null;
 
@@ -85,6 +87,8 @@ export class BackgroundRunner {
     entry.tries = now - entry.triedAt > 2 * PAUSES.cap ? 1 : entry.tries + 1;
     entry.triedAt = now;
     entry.timer?.cancel();
+    if (this.#failed.delete(causeOf(stored)))
+      return this.#onEnded(task, stored, loaded, { kind: "returned" });
     if (task.verdict !== null || !host.definition.isStream(stored.method)) {
       this.#report(stored, `waits for a server that can run it. ${task.verdict?.message ?? ""}`);
       queue.settle(task, AGAIN);
@@ -108,6 +112,11 @@ export class BackgroundRunner {
     table.set(work);
     this.#commit(loaded, UNCHANGED);
     this.#object.guard(() => host.telemetry.run(task, name, work.method, () => attempt.run()));
+  }
+
+  /** Work ends as if it had thrown itself. Each further attempt would interrupt all other generators again. */
+  onTriggerFailed(cause: string): void {
+    if (cause.startsWith(CAUSE_PREFIX)) this.#failed.add(cause);
   }
 
   /** A method has begun to await. */

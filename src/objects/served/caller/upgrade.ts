@@ -1,6 +1,7 @@
 /** Has a server upgrade one object, and watches its hash until its rows, indexes and triggers are done too. */
 import { textOf } from "../../../api/objects/messages.ts";
 import {
+  type Backlog,
   fieldRange,
   keyIn,
   spanOf,
@@ -81,15 +82,19 @@ export async function upgradeObject(object: Upgrading): Promise<"upgraded" | "cu
     problems.push(`${plural(keys.length, "row")} of ${table.name} cannot be migrated (${listed}): ${reason}`);
   }
   if (rows.length > 0) throw new FailedRowsError(problems.join(" "), rows);
-  await passedTriggers(object);
+  await passedTriggers(object, declared);
   return outcome;
 }
 
 /** Resolves when the triggers that this class has have got all rows. */
-async function passedTriggers({ name, definition, inventory, request, sleep }: Upgrading): Promise<void> {
+async function passedTriggers(
+  { name, definition, inventory, request, sleep }: Upgrading,
+  declared: ReadonlyMap<string, TableDeclaration> | null,
+): Promise<void> {
+  const isPassed = ({ table, method }: Backlog): boolean =>
+    declared?.has(table) ? declared.get(table)!.onChange !== undefined : definition.has(method);
   for (let [last, stalls] = ["", 0]; ; await sleep(POLL_MS)) {
-    const backlog =
-      (await inventory.find(name))?.backlog.filter(({ method }) => definition.has(method)) ?? [];
+    const backlog = (await inventory.find(name))?.backlog.filter(isPassed) ?? [];
     if (backlog.length === 0) return;
     const position = JSON.stringify(backlog);
     [last, stalls] = [position, position === last ? stalls + 1 : 1];
@@ -97,7 +102,8 @@ async function passedTriggers({ name, definition, inventory, request, sleep }: U
     const problem = backlog.find((each) => each.problem !== undefined)?.problem;
     if (problem !== undefined) throw new KvorumError("aborted", problem, "Correct the trigger, or the row.");
     if (stalls * POLL_MS >= MAX_STALL_MS) {
-      const hint = "Its server may lack the trigger, or its messages may wait.";
+      const hint =
+        "Its server may lack the trigger, its messages may wait, or its writes be refused. See onError.";
       throw new KvorumError("timeout", `${backlog[0]!.method}() got no row within ${MAX_STALL_MS} ms.`, hint);
     }
     await request();

@@ -168,6 +168,7 @@ export class TableDraft {
     objects.checkNotOvertaken(name, key);
     if (shared !== null) shared.#write(name, key, text, this.run);
     this.#write(name, key, text);
+    if (this.isInTrigger && text !== null) objects.onReplacedByTrigger(name, key);
     objects.store(name, key, row, text, how === "add");
     shared?.objects.follow(objects, name, key);
   }

@@ -116,6 +116,10 @@ export class HeldRows {
       (this.#reused ??= new WeakSet()).add(object).add(home.value);
   }
 
+  has(object: object): boolean {
+    return this.#homeOf(object) !== undefined;
+  }
+
   #homeOf(object: object): HeldRow | undefined {
     const row = this.#homes.get(object);
     return row && this.get(row.name, row.key);

@@ -92,7 +92,7 @@ export class OpenTable implements Table<unknown> {
   }
 
   #store(key: string, row: unknown, how: "set" | "add"): void {
-    if (this.#draft.run.erases)
+    if (this.#draft.run.erases && !this.#draft.isInTrigger)
       reportErasedWrite(this.#draft.tables.backend.definition, currentScope()?.method);
     this.#draft.put(this.#name, key, row, how);
   }

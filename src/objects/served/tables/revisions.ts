@@ -96,8 +96,14 @@ export class Revisions {
     this.latest = { stored, ready: null, next: null, reading: new Map() };
   }
 
-  /** Makes `stored`, a changed copy of the latest, the next revision. Its writes, and the removal of `garbage`, go into `fields`. */
-  append(stored: StoredTables, writes: readonly RowWrite[], fields: Fields, garbage?: Page["texts"]): void {
+  /** Makes `stored`, a changed copy of the latest, the next revision. Its changes go into `fields`. */
+  append(
+    stored: StoredTables,
+    writes: readonly RowWrite[],
+    fields: Fields,
+    garbage?: Page["texts"],
+    added?: Page["texts"],
+  ): void {
     const previous = this.latest;
     const entries = writes.map(({ table, key, after }) => allEntriesOf(table.indexes, key, after));
     const touched = writes.flatMap(({ table, key, before, after }, at) =>
@@ -111,6 +117,7 @@ export class Revisions {
     const revision: Revision = { stored, ready: null, next: null, reading: new Map() };
     const step: Step = { writes, touched, changes: new Map(), revision };
     for (const [field, text] of garbage ?? []) step.changes.set(field, [text, null]);
+    for (const [field, text] of added ?? []) step.changes.set(field, [null, text]);
     for (const { unmarks, key } of writes)
       if (unmarks !== undefined) step.changes.set(tableField(unmarks, key), [null, null]);
     const complete = (): void => {

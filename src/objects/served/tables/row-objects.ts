@@ -9,7 +9,7 @@ import { refusal } from "../../state/errors.ts";
 import { isObject } from "../../state/originals/relinking.ts";
 import type { Backend } from "../storage/backend.ts";
 import { decodeRow, encodeRow, type Text } from "./catalog.ts";
-import { contentsOf, freeze, hasChanged, isFrozen, restore } from "./contents.ts";
+import { type Contents, contentsOf, freeze, hasChanged, isFrozen, restore } from "./contents.ts";
 import { type HeldRow, HeldRows } from "./held-rows.ts";
 import { DroppedObjects } from "./late-changes.ts";
 import { rowClasses } from "./row-classes.ts";
@@ -38,6 +38,8 @@ export class RowObjects {
   #recent: Map<string, Map<string, boolean>> | null = null;
   #isRunning = (): boolean => false;
   #dropped: DroppedObjects | null = null;
+  /** For a generator: what it held of the rows that triggers have replaced. */
+  #replaced: DroppedObjects | null = null;
 
   constructor(tables: Tables) {
     this.#tables = tables;
@@ -119,8 +121,22 @@ export class RowObjects {
 
   store(name: string, key: string, value: unknown, text: Text, isAdded: boolean): void {
     if (text === null) return this.#held.drop(name, key);
-    this.#dropped?.forget(contentsOf(value));
+    if ((this.#dropped ?? this.#replaced) !== null) this.#forget(contentsOf(value));
     this.#held.store(name, key, value, text, isAdded ? (object) => this.#copy(object) : undefined);
+  }
+
+  #forget(contents: Contents): void {
+    this.#dropped?.forget(contents);
+    this.#replaced?.forget(contents);
+  }
+
+  /** Nothing in a generator's code shows that its object no longer stands for the row, so changing it must fail. */
+  onReplacedByTrigger(name: string, key: string): void {
+    for (const holder of this.#tables.generators) {
+      const row = holder.#held.get(name, key);
+      if (row !== undefined)
+        (holder.#replaced ??= new DroppedObjects()).add({ name, key, contents: contentsOf(row.value) });
+    }
   }
 
   /** Holds what the other run has stored under the key. */
@@ -144,7 +160,7 @@ export class RowObjects {
         encodeRow(this.#tables.backend, name, value, copies),
       );
       if (text !== row.text) write(name, key, text);
-      for (const other of this.#tables.generators) other.#dropped?.forget(row.contents);
+      for (const other of this.#tables.generators) other.#forget(row.contents);
       hasAny ||= text !== row.text;
       this.#held.hold({
         ...row,
@@ -265,9 +281,14 @@ export class RowObjects {
 
   /** As a step ends. Throws if it finds a change of a row that was let go. */
   checkDropped(isLast: boolean): void {
-    const row = this.#dropped?.findChanged(isLast);
+    const replaced = this.#replaced?.findChanged(isLast);
+    // It still holds the row if the trigger's call has failed.
+    const isLost = replaced !== undefined && !this.#held.has(replaced.contents[0]!.object);
+    const row = isLost ? replaced : this.#dropped?.findChanged(isLast);
     if (row === undefined) return;
     const problem = `A change of the row ${JSON.stringify(row.key)} of ${row.name} was not stored.`;
+    if (isLost)
+      throw refusal(new KvorumError("conflict", `${problem} A trigger has replaced it. Read the row again.`));
     throw refusal(new KvorumError("too-large", `${problem} ${LIMIT}`));
   }
 

@@ -64,7 +64,7 @@ export class ObjectTables {
     const taken = draft.take();
     if (taken !== null) {
       if (taken.hasWritten) this.changes++;
-      this.revisions.append(taken.stored, taken.writes, fields, triggers.marks);
+      this.revisions.append(taken.stored, taken.writes, fields, triggers.marks, triggers.pieces);
       this.#loaded.raiseFormat(fields);
       this.#loaded.isBlank &&= !taken.hasWritten;
       this.upkeep.resume();
@@ -77,7 +77,7 @@ export class ObjectTables {
     const stored = copyOf(this.revisions.latest.stored);
     if (stored.tables.length === 0 && stored.backlog === undefined) return;
     this.changes++;
-    this.revisions.append(eraseTables(this.backend, stored, { state, fields }), [], fields);
+    this.revisions.append(stored, [], fields, undefined, eraseTables(this.backend, stored, state));
     this.triggers.resume();
     this.upkeep.resume();
   }

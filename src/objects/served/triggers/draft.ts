@@ -27,6 +27,7 @@ const MAX_CLEARED_BYTES = 1024 * 1024;
 
 /** The run that has changed a row. Its trigger has the same caller. */
 export interface Writer {
+  readonly cause: string;
   caller: Identity | undefined;
   onBehalfOf: string | undefined;
 }
@@ -91,6 +92,10 @@ export class TriggerDraft {
   stored: StoredTables | null = null;
   /** The marks that this step removes. */
   marks: ReadonlyMap<string, string> | undefined;
+  /** What it stores of an erased state. */
+  pieces: ReadonlyMap<string, string> | undefined;
+  /** The writer of the last row that a trigger has got. */
+  lastWriter: Writer | null = null;
   readonly held: HeldChanges[] = [];
   readonly #draft: Draft;
   readonly #tables = new Map<string, Changes>();
@@ -266,7 +271,7 @@ export class TriggerDraft {
     if (writer !== undefined && writer !== run)
       [run.caller, run.onBehalfOf] = [writer.caller, writer.onBehalfOf];
     this.hasRun = true;
-    this.#passingFor = writer ?? run;
+    this.#passingFor = this.lastWriter = writer ?? run;
     try {
       synchronous(backend.definition.functionOf(method).call(instance, key, ...rows), () =>
         badRequest(`${method}() returned a promise, but a trigger cannot await.`),

@@ -16,7 +16,7 @@ import type { ObjectTables } from "../tables/tables.ts";
 import { MAX_PROBLEM_LENGTH, MAX_STEP_MS } from "../tables/upkeep.ts";
 import { canPass, endBacklog, isUnseen, nextBacklog } from "./backlog.ts";
 import type { HeldChanges, RowChange, TriggerDraft, Triggers } from "./draft.ts";
-import { erasedState } from "./erased-state.ts";
+import { ErasedState } from "./erased-state.ts";
 
 const MAX_ROWS_PER_STEP = 128;
 const RETRIES: Backoff = { base: 1_000, cap: 60_000 };
@@ -44,7 +44,7 @@ export class TriggerRunner implements Triggers {
   #held: (HeldChanges & { readonly state: ObjectState; readonly id: number | undefined })[] = [];
   #holding: Promise<void> | null = null;
   readonly #paces = new Map<string, Pace>();
-  #erased: { readonly id: number; readonly state: ObjectState } | null = null;
+  #erased: ErasedState | null = null;
 
   constructor(object: OwnedObject, loaded: LoadedState) {
     this.#object = object;
@@ -60,8 +60,12 @@ export class TriggerRunner implements Triggers {
     return this.#tables.revisions.latest.stored;
   }
 
-  /** Runs triggers as a call of their own. On an erased state, only their messages and `writes` count. */
-  #call(state: ObjectState, body: (draft: TriggerDraft, instance: object) => void): void {
+  /** Runs triggers as a call of their own. On an erased state, only its fields, messages and `writes` count. */
+  #call(
+    state: ObjectState,
+    body: (draft: TriggerDraft, instance: object) => void,
+    erased?: ErasedState,
+  ): void {
     const [{ host, scheduler, runner }, loaded] = [this.#object, this.#loaded];
     const task = stepTask(host);
     const run = scheduler.beginGenerator(task.id, loaded);
@@ -76,10 +80,10 @@ export class TriggerRunner implements Triggers {
     run.hasEnded = true;
     if (!outcome.ok) throw outcome.thrown;
     if (state !== loaded.state) {
-      outcome.undo();
-      outcome = { ...outcome, patch: null, undo: () => undefined };
+      const pieces = outcome.patch === null ? undefined : erased?.save(outcome.patch, draft.stored!);
+      outcome = { ...outcome, patch: null, undo: () => void (this.#erased = null) };
       run.keepOnlyOutput();
-      Object.assign(run.tableDraft!.triggers, { stored: draft.stored, marks: draft.marks });
+      Object.assign(run.tableDraft!.triggers, { stored: draft.stored, marks: draft.marks, pieces });
     }
     if (draft.stored !== null) this.#tables.upkeep.steps.add(task);
     outcome = runner.finish(task, run, loaded, outcome);
@@ -104,11 +108,13 @@ export class TriggerRunner implements Triggers {
   }
 
   async #passHeld(release: (failure: Error | null) => void): Promise<void> {
+    let passing: TriggerDraft | undefined;
     try {
       // The call that has made the changes has yet to end.
       await Promise.resolve();
       while (this.isHolding) {
         const changes: RowChange[][] = [];
+        passing = undefined;
         // Generators may add to them meanwhile.
         for (const { read } of this.#held) {
           await this.#tables.revisions.latest.ready;
@@ -122,6 +128,7 @@ export class TriggerRunner implements Triggers {
           held.flatMap(({ name, id }, at) => (dropped.has(id!) ? [[name, at]] : [])),
         );
         this.#call(state, (draft, instance) => {
+          passing = draft;
           for (const [at, { name, depth }] of held.entries()) {
             const isGone = state !== this.#loaded.state || at <= (lastDropped.get(name) ?? -1);
             draft.depth = Math.max(draft.depth, depth);
@@ -135,6 +142,7 @@ export class TriggerRunner implements Triggers {
       const problem = `A trigger of ${JSON.stringify(this.#object.name)} failed: ${recordOf(cause).message}`;
       this.failure = Object.assign(new KvorumError("aborted", problem), { cause });
       if (!(cause instanceof SupersededError)) this.#object.host.report(this.failure);
+      if (passing?.lastWriter) this.#object.runner.background?.onTriggerFailed(passing.lastWriter.cause);
     }
     this.#holding = null;
     release(this.failure);
@@ -219,7 +227,7 @@ export class TriggerRunner implements Triggers {
     if (backlog === undefined) return;
     const { kind, rows, marks, from, method } = backlog;
     const id = marks ?? rows;
-    const state = await this.#stateOf(backlog);
+    const erased = await this.#erasedOf(backlog);
     const { texts, rest } = await revisions.page(
       at,
       { ...spanOf(id), from: tableField(id, from) },
@@ -259,13 +267,17 @@ export class TriggerRunner implements Triggers {
     if (next === undefined && (kind !== "changed" || from === "")) endBacklog(stored, moved);
     const startedAt = clock.now();
     try {
-      this.#call(state, (draft, instance) => {
-        draft.stored = stored;
-        if (kind === "changed") draft.marks = new Map(fields.map((field) => [field, texts.get(field)!]));
-        for (const change of changes)
-          if (backlog.isDropped) draft.pass(instance, name, method, change);
-          else draft.adopt(name, change);
-      });
+      this.#call(
+        erased?.state ?? this.#loaded.state,
+        (draft, instance) => {
+          draft.stored = stored;
+          if (kind === "changed") draft.marks = new Map(fields.map((field) => [field, texts.get(field)!]));
+          for (const change of changes)
+            if (backlog.isDropped) draft.pass(instance, name, method, change);
+            else draft.adopt(name, change);
+        },
+        erased,
+      );
       const factor = clock.now() - startedAt > MAX_STEP_MS ? 0.5 : 2;
       Object.assign(pace, { rows: Math.min(MAX_ROWS_PER_STEP, Math.ceil(factor * pace.rows)), failures: 0 });
     } catch (cause) {
@@ -285,14 +297,10 @@ export class TriggerRunner implements Triggers {
     this.#call(this.#loaded.state, (draft) => (draft.stored = stored));
   }
 
-  async #stateOf({ state: id }: Backlog): Promise<ObjectState> {
-    if (id === undefined) return this.#loaded.state;
-    if (this.#erased?.id === id) return this.#erased.state;
-    const { host, name, commitQueue } = this.#object;
-    // Its pieces are in no revision.
-    await commitQueue.committed();
-    const { revisions } = this.#tables;
-    const state = erasedState(host, name, (await revisions.all(revisions.latest, id)).values());
-    return (this.#erased = { id, state }).state;
+  async #erasedOf({ state: id }: Backlog): Promise<ErasedState | undefined> {
+    if (id === undefined) return undefined;
+    if (this.#erased?.id === id) return this.#erased;
+    const [{ host, name }, { revisions }] = [this.#object, this.#tables];
+    return (this.#erased = new ErasedState(host, name, id, await revisions.all(revisions.latest, id)));
   }
 }

@@ -195,6 +195,64 @@ test.each(["run", "stream"] as const)("a trigger that throws, loops or writes to
   })(),
 );
 
+test.each([0, 500])("background work ends if its trigger throws, %i ms before its own end", (rest) =>
+  play(async ({ run, errors, expectChanges }) => {
+    await run(fill(1));
+    hook = refuseNegative;
+    let attempts = 0;
+    const work: Script = async (self) => {
+      await sleep(100);
+      set("k0", -++attempts)(self);
+      if (rest > 0) await sleep(rest);
+    };
+    await run(() => servedContext().start("stream", scripts.push(work) - 1));
+    await sleep(5_000);
+    expect([attempts, errors.splice(0)]).toEqual([1, [expect.stringContaining("negative")]]);
+    expect(await run(() => servedContext().cancel("stream"))).toBe(false);
+    await expectChanges(1);
+  })(),
+);
+
+test.each(["new", "stored"])("a generator fails if it changes a %s row that a trigger has replaced", (kind) =>
+  play(async ({ run, stream, call }) => {
+    if (kind === "stored") await run(set("a", 1));
+    hook = (self, key, row) => row && row.number < 0 && set(key, -row.number)(self);
+    const change =
+      (storesAgain: boolean): Script =>
+      async ({ rows }) => {
+        const row = { number: -2 };
+        rows.set("a", row);
+        await sleep(100);
+        row.number--;
+        if (storesAgain) rows.set("a", row);
+      };
+    await expect(stream(change(false))).rejects.toThrow("A trigger has replaced it");
+    await stream(change(true));
+    expect((await call.read()).numbers).toEqual({ a: 3 });
+  })(),
+);
+
+test(
+  "the trigger of an erased object finds what it has changed for earlier rows, also at the next server",
+  play(async ({ db, run, deploy, errors, fields, expectChanges }) => {
+    await run(fill(300));
+    const counts = new Map<string, number>();
+    let refused = "k80";
+    hook = (self, key) => {
+      if (key === refused) throw new Error("not yet");
+      counts.set(key, self.count);
+    };
+    await db.ledgers.delete("one");
+    await sleep(2_000);
+    refused = "";
+    errors.length = 0;
+    await deploy(TRIGGER);
+    await expectChanges(600, 35_000);
+    expect([...counts.values()]).toEqual(Array.from({ length: 300 }, (_, at) => 300 - at));
+    expect(await fields()).toBeLessThan(15);
+  }),
+);
+
 test(
   "no reader finds a generator's row without what its trigger has done",
   play(async ({ call, stream, expectChanges }) => {
@@ -288,6 +346,7 @@ test(
     await run(fill(50));
     await deploy({});
     await run(({ rows }) => rows.clear());
+    expect(await upgrade()).toEqual([]);
     await deploy({}, { version: 2 });
     expect(await upgrade()).toEqual([]);
     await sleep(3_000);
