@@ -166,13 +166,18 @@ export function valueOf(type: string, json: unknown, before: Value | undefined):
 
 const DATE = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)$/i;
 
+/** `Date.parse` also takes February 31, and reads a time without a zone in that of this machine. */
+export function isZonedTime(text: string): boolean {
+  const day = DATE.exec(text)?.[1];
+  return day !== undefined && !Number.isNaN(Date.parse(text)) && new Date(day).toISOString().startsWith(day);
+}
+
 export function timeOf(at: unknown, what: string): number {
   const text = typeof at === "string" ? at.trim() : "";
   // Fewer digits would be seconds.
   if (/^[1-9]\d{11,15}$/.test(text)) return Math.min(Number(text), Number.MAX_SAFE_INTEGER);
-  const day = DATE.exec(text)?.[1];
   check(
-    day !== undefined && Date.parse(text) > 0 && new Date(day).toISOString().startsWith(day),
+    isZonedTime(text) && Date.parse(text) > 0,
     `${what} must be a time with its zone, as "2031-01-31T12:00:00Z", or milliseconds (not seconds) since 1970`,
   );
   return Date.parse(text);

@@ -15,10 +15,14 @@ import { objectsText } from "./export.ts";
 import { CHANGED, type Field, IncomingObject } from "./incoming.ts";
 import { type Line, parseLine } from "./lines.ts";
 import { ObjectReader } from "./reader.ts";
-import { publish, stage, thatExist } from "./staging.ts";
+import { inTheWay, publish, stage } from "./staging.ts";
 
 /** Calls of the same shard wait while one is applied. */
 const BATCH = { fields: 1_000, bytes: 256 * 1024, objects: 100 };
+
+const TRIGGER_ADVICE =
+  "Their triggers would count the new rows on top of the old. Remove each with db.KEYSPACE.delete(name), and import " +
+  "when its messages are delivered; or skip them with --existing keep";
 
 interface Batch {
   readonly parts: Map<IncomingObject, Uint8Array[]>;
@@ -74,9 +78,8 @@ export class ObjectImport {
         this.#report.say(
           `note: default keeps the objects of ${prefix.slice(0, -1)} until that keyspace is created`,
         );
-    const replaces = this.#choices.existing === "replace";
-    if (!replaces)
-      while (all.length > 0) this.#keep(await thatExist(this.#target.link, all.splice(0, BATCH_KEYS)));
+    while (all.length > 0)
+      this.#keep(await inTheWay(this.#target.link, all.splice(0, BATCH_KEYS), this.#choices.existing));
     this.#stopIfInTheWay("Nothing was written. ");
     // An object that is replaced stays until its successor is complete.
     for (const note of await this.#limits.check(this.#kept.size === 0)) this.#report.say(note);
@@ -203,10 +206,11 @@ export class ObjectImport {
   }
 
   #stopIfInTheWay(untouched: string): void {
-    if (this.#kept.size > 0 && this.#choices.existing === "refuse")
+    const { existing } = this.#choices;
+    if (this.#kept.size > 0 && existing !== "keep")
       throw new CliError(
         `Kvorum already has ${this.#kept.size} of the objects`,
-        `${untouched}${EXISTING_ADVICE}.`,
+        `${untouched}${existing === "refuse" ? EXISTING_ADVICE : TRIGGER_ADVICE}.`,
       );
   }
 }

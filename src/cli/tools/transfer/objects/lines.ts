@@ -5,7 +5,7 @@ import { roundedNumberIn } from "../../../../client/schema/exact-json.ts";
 import { CodecError } from "../../../../core/bytes.ts";
 import { check } from "../../../../data/commands/rdb/input.ts";
 import type { Outcome } from "../../../../objects/replicated/errors.ts";
-import { isObject } from "../json-values.ts";
+import { isObject, isZonedTime } from "../json-values.ts";
 
 const count = z.int().nonnegative();
 const version = z.int().positive();
@@ -135,6 +135,13 @@ export function isOfObject(line: string): boolean {
   return isObject(json) && "object" in json;
 }
 
+/** Matches nothing within a string, whose quotes are escaped. */
+const DATE_TAG = /\{\s*"\$date"\s*:\s*"([^"]*)"\s*\}/g;
+
+/** A day alone begins at midnight UTC. An export may have years of six digits. */
+const isExactDate = (text: string): boolean =>
+  new Date(text).toJSON() === text || isZonedTime(text) || isZonedTime(`${text}T00:00Z`);
+
 /** Null for the line of a key. */
 export function parseLine(line: string): Line | null {
   if (!line.includes('"object"')) return null;
@@ -145,6 +152,8 @@ export function parseLine(line: string): Line | null {
     rounded === undefined,
     `the number ${rounded} would be rounded; write it as text, or as {"$bigint": "…"}`,
   );
+  for (const [, text] of line.matchAll(DATE_TAG))
+    check(isExactDate(text!), 'a $date is malformed; write a time with its zone, as "2031-01-31T12:00:00Z"');
   const ofObject = json["type"] === "replicated" ? replicated : served;
   const schema = "table" in json ? row : "backlogged" in json ? backlogged : ofObject;
   const { data, error: failure } = schema.safeParse(json);

@@ -308,6 +308,13 @@ describe("a served object", () => {
     await load(await exported("s", "sums"), "whole");
     await own.sums.get("whole").call.add(1);
     expect(await settled("whole")).toEqual({ total: 601 });
+    const replace = "import - --prefix sums: --existing replace";
+    expect(await run(replace, linesOf({ object: "whole" }), 1)).toContain("Their triggers");
+    await run(replace, await exported("whole", "sums"));
+    expect(await settled("whole")).toEqual({ total: 601 });
+    await own.sums.delete("whole");
+    await expect.poll(() => exported("whole", "sums")).toBe("");
+    await run(replace, linesOf({ object: "whole" }));
     fails = true;
     await own.sums.get("s").call.clear();
     const cleared = await exported("s", "sums");
@@ -388,6 +395,8 @@ describe("lines of another program", () => {
     [`${row}"Key":"b","value":2}`, '"Key"'],
     [`${row}"key":"b"}`, "value: "],
     [`${row}"value":{"$date":"soon"}}`, "$date is malformed"],
+    [`${row}"value":{"$date": "2031-01-31T12:00:00"}}`, "with its zone"],
+    ['{"object":"e","fields":{"at":{"$date":"2031-02-31"}}}', "$date is malformed"],
     [`${row}"value":9007199254740993}`, "would be rounded"],
     ['{"object":"d"}', "occurs twice"],
     ['{"object":"e","table":"messages","value":1}', "no line of its own"],

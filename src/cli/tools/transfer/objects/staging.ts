@@ -40,19 +40,35 @@ const MAX_SCANNED_BYTES = 2 * 1024 * 1024;
 const FIELD_BYTES = 512;
 const WRITER = "import";
 
-/** A served object that no call has changed does not exist, although it has a hash. */
+/** In the place of "replace", for lines that say nothing of triggers. */
+const UNLESS_TRIGGERED = "replace unless triggered";
+
+const hasTrigger = ({ tables }: IncomingObject): boolean =>
+  tables !== undefined && (tables.backlog !== undefined || tables.tables.some(({ trigger }) => trigger));
+
+/** A trigger would get their rows as new ones, and never the removal of those that they replace. */
+const choiceFor = (object: IncomingObject, existing: string): string =>
+  existing === "replace" && !hasTrigger(object) && !object.head!.erased ? UNLESS_TRIGGERED : existing;
+
+/**
+ * A served object that no call has changed does not exist, although it has a hash. The messages of an erased one may be
+ * those of its triggers.
+ */
 const IS_TAKEN = `
 local kind = redis.call('TYPE', KEYS[1]).ok
 local ok, old = pcall(cjson.decode, kind == 'hash' and redis.call('HGET', KEYS[1], '${PROGRESS_FIELD}') or '{}')
 if not ok or type(old) ~= 'table' then old = {} end
 local isVacant = kind == 'none' or old.isBlank or (old.isKept and not (old.tables or {}).backlog
-  and redis.call('HEXISTS', KEYS[1], '${KEPT_FIELD}') == 0)`;
+  and redis.call('HEXISTS', KEYS[1], '${KEPT_FIELD}') == 0)
+local isTriggered = old.tables and (old.tables.backlog or old.isKept)
+for _, each in ipairs(old.tables and old.tables.tables or {}) do isTriggered = isTriggered or each.trigger end
+local isTaken = not (isVacant or ARGV[1] == 'replace' or (ARGV[1] == '${UNLESS_TRIGGERED}' and not isTriggered))`;
 
 /** Without the staged key, this is a repetition after a lost reply. */
 const BEGIN = `${IS_TAKEN}
 local staged = KEYS[#KEYS]
 if redis.call('EXISTS', staged) == 0 then return 1 end
-if not isVacant and ARGV[1] ~= 'replace' then return 0 end`;
+if isTaken then return 0 end`;
 
 /**
  * As after an erasure, the count of calls and the replies stay, so that a call under way runs once. Visits come from
@@ -100,14 +116,15 @@ async function run(link: PipelineSender, commands: readonly Words[]) {
   return (await link.each(commands)).map((reply) => link.accepted(reply, "to import an object"));
 }
 
-export async function thatExist(
+export async function inTheWay(
   link: PipelineSender,
   objects: readonly IncomingObject[],
+  existing: string,
 ): Promise<IncomingObject[]> {
-  const script = `${IS_TAKEN} return isVacant and 0 or 1`;
+  const script = `${IS_TAKEN} return isTaken and 1 or 0`;
   const replies = await run(
     link,
-    objects.map((object) => ["EVAL_RO", script, 1, keysOf(object)[0]]),
+    objects.map((object) => ["EVAL_RO", script, 1, keysOf(object)[0], choiceFor(object, existing)]),
   );
   return objects.filter((_, at) => replies[at] === 1);
 }
@@ -149,7 +166,7 @@ export async function publish(
   );
   const outcomes = await run(
     link,
-    objects.map((object) => publication(object, existing)),
+    objects.map((object) => publication(object, choiceFor(object, existing))),
   );
   const written = objects.filter((_, at) => outcomes[at] === 1);
   await run(
@@ -178,9 +195,8 @@ function publication(object: IncomingObject, existing: string): Words {
   const keys = [...keysOf(object), stagedKeyOf(object)];
   const json = (value: object): string => binaryOf(JSON.stringify(value));
   if (object.type === "served") {
-    const hasTrigger = object.tables?.backlog ?? object.tables?.tables.some(({ trigger }) => trigger);
     const claim: Claim = {
-      format: hasTrigger ? TRIGGER_FORMAT : SERVED_FORMAT,
+      format: hasTrigger(object) ? TRIGGER_FORMAT : SERVED_FORMAT,
       version,
       token: 0,
       server: WRITER,
