@@ -2,8 +2,8 @@
 import { PendingMap } from "../../core/algorithms/pending-map.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
+import { deferred } from "../calls/batcher.ts";
 import type { Fence } from "../calls/options.ts";
-import { deferred } from "../queues/batcher.ts";
 import type { Codec } from "../schema/codec.ts";
 import { logError, notify } from "../user-code.ts";
 import { isTransient } from "../watch/waiting.ts";

@@ -7,6 +7,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { RealAbortSignal } from "../calls/abort-signal.ts";
+import { deferred, type Batcher } from "../calls/batcher.ts";
 import { checkOptions } from "../calls/check-options.ts";
 import {
   transact,
@@ -15,7 +16,6 @@ import {
   type TransactionOptions,
 } from "../transactions/transact.ts";
 import { isTransient } from "../watch/waiting.ts";
-import { deferred, type Batcher } from "./batcher.ts";
 import type { JobCommits } from "./commits.ts";
 import { errorText } from "./error-text.ts";
 import { type Job, type JobHandler, type JobOutcome, PROGRESS } from "./job.ts";

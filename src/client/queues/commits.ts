@@ -6,9 +6,9 @@ import type { ClientCommand } from "../../api/transport.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
+import { Batcher } from "../calls/batcher.ts";
 import type { Caller } from "../calls/caller.ts";
 import { type Commit, sendCommit } from "../transactions/attempt.ts";
-import { Batcher } from "./batcher.ts";
 import type { RemoteQueue } from "./remote.ts";
 
 /** Bounds of a group, so that it fits into a request and holds its keys briefly. */

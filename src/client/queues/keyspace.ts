@@ -13,6 +13,7 @@ import type {
 import { ERRORS, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { AbortSignalLike } from "../calls/abort-signal.ts";
+import { Batcher } from "../calls/batcher.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import {
   BOUNDS,
@@ -24,7 +25,6 @@ import {
 } from "../calls/options.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { waitFor } from "../watch/waiting.ts";
-import { Batcher } from "./batcher.ts";
 import { CONSUME_OPTIONS, type ConsumeOptions, Consumer } from "./consumer.ts";
 import { enqueue, nameInQueue, optionalNameInQueue, type QueueInTransaction, within } from "./enqueue.ts";
 import { PROGRESS } from "./job.ts";

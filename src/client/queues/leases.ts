@@ -7,8 +7,8 @@ import * as queueCalls from "../../api/types/queue/calls.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
+import { Batcher } from "../calls/batcher.ts";
 import type { ClientRuntime } from "../driver.ts";
-import { Batcher } from "./batcher.ts";
 import type { RemoteQueue } from "./remote.ts";
 
 /** Renewals within one lease: two may fail. */

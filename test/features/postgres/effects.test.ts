@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import type { PoolClient } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { deferred } from "../../../src/client/queues/batcher.ts";
+import { deferred } from "../../../src/client/calls/batcher.ts";
 import { lock as locks, queue } from "../../../src/entries/client.ts";
 import { Fences, Inbox, Outbox } from "../../../src/entries/postgres.ts";
 import { extent } from "../../extent.ts";
