@@ -1,11 +1,11 @@
 /** Batches the requests of one event loop turn into one command. */
-import { MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import type { ClientDriver } from "../driver.ts";
 
 type Send<Item, Answer> = (items: readonly Item[]) => Promise<readonly Answer[]>;
 
 export class Batcher<Item, Answer> {
   readonly #driver: ClientDriver;
+  readonly #maxItems: number;
   readonly #send: Send<Item, Answer>;
   #open: {
     readonly items: Item[];
@@ -13,8 +13,9 @@ export class Batcher<Item, Answer> {
     readonly leave: (send: Send<Item, Answer>) => void;
   } | null = null;
 
-  constructor(driver: ClientDriver, send: Send<Item, Answer>) {
+  constructor(driver: ClientDriver, maxItems: number, send: Send<Item, Answer>) {
     this.#driver = driver;
+    this.#maxItems = maxItems;
     this.#send = send;
   }
 
@@ -27,7 +28,7 @@ export class Batcher<Item, Answer> {
     }
     const { items, answers } = this.#open;
     const index = items.push(item) - 1;
-    if (items.length === MAX_JOBS_PER_COMMAND) this.flush();
+    if (items.length === this.#maxItems) this.flush();
     return answers.then((all) => all[index]!);
   }
 
@@ -42,6 +43,13 @@ export class Batcher<Item, Answer> {
     open?.leave(send);
   }
 }
+
+/** For a command whose reply says nothing about single items. */
+export const writeBatcher = <Item>(
+  driver: ClientDriver,
+  maxItems: number,
+  write: (items: readonly Item[]) => Promise<unknown>,
+): Batcher<Item, void> => new Batcher<Item, void>(driver, maxItems, (items) => write(items).then(() => []));
 
 export interface Deferred<T> {
   readonly promise: Promise<T>;

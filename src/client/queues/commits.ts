@@ -3,6 +3,7 @@
  * share its rounds between shards. If that fails, each is sent alone, and gets its own outcome.
  */
 import type { ClientCommand } from "../../api/transport.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import { binaryString } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
@@ -33,7 +34,7 @@ export class JobCommits {
   constructor(remote: RemoteQueue) {
     this.#caller = remote.caller;
     this.#remote = remote;
-    this.#batcher = new Batcher(remote.caller.driver, async (commits) => {
+    this.#batcher = new Batcher(remote.caller.driver, MAX_JOBS_PER_COMMAND, async (commits) => {
       this.#open = { calls: 0, bytes: 0, written: new Set() };
       const failure = await this.#sendAll(commits);
       return commits.map(() => ({ failure, wasAlone: commits.length === 1 }));

@@ -136,7 +136,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
       declared,
       write,
       leases: new JobLeases(remote, lease),
-      acks: new Batcher(driver, (acks) => write(queueCalls.ackMany(acks))),
+      acks: new Batcher(driver, MAX_JOBS_PER_COMMAND, (acks) => write(queueCalls.ackMany(acks))),
       commits: new JobCommits(remote),
       report: (error, job) => this.#report(error, job),
       started: async (attempt) => {

@@ -1,7 +1,7 @@
 /** The public API of a queue. See docs/guides/queues.md. */
 import type { Call } from "../../api/types/call.ts";
 import type { JobOptions, NewJob, QueueLimits, ScheduleOptions } from "../../api/types/queue/calls.ts";
-import { isFinished, type JobState } from "../../api/types/queue/limits.ts";
+import { isFinished, type JobState, MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import type {
   Enqueued,
   JobInfo,
@@ -66,7 +66,9 @@ export class QueueKeyspace<In, Out = In, Result = unknown, Tx = unknown> impleme
   constructor(remote: RemoteQueue, declared: Declared<In, Out, Result>) {
     this.#remote = remote;
     this.#declared = declared;
-    this.#states = new Batcher(remote.caller.driver, (ids) => remote.read(queueCalls.states(ids), NEWEST));
+    this.#states = new Batcher(remote.caller.driver, MAX_JOBS_PER_COMMAND, (ids) =>
+      remote.read(queueCalls.states(ids), NEWEST),
+    );
   }
 
   /** The name of the queue's keyspace. */

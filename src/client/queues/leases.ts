@@ -4,6 +4,7 @@
  * acknowledgement counts.
  */
 import * as queueCalls from "../../api/types/queue/calls.ts";
+import { MAX_JOBS_PER_COMMAND } from "../../api/types/queue/limits.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
@@ -33,7 +34,7 @@ export class JobLeases {
   constructor(remote: RemoteQueue, duration: Millis) {
     this.#clock = remote.caller.driver.clock;
     this.#duration = duration;
-    this.#renewals = new Batcher(remote.caller.driver, (receipts) =>
+    this.#renewals = new Batcher(remote.caller.driver, MAX_JOBS_PER_COMMAND, (receipts) =>
       remote.write(queueCalls.renew(duration, receipts), { delivery: "at-least-once" }),
     );
   }

@@ -4,6 +4,7 @@
  */
 import type { Call } from "../../api/types/call.ts";
 import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
+import { Batcher, writeBatcher } from "../../client/calls/batcher.ts";
 import type { Caller } from "../../client/calls/caller.ts";
 import { RETRY_MS } from "../../client/directory/remote.ts";
 import type { ClientDriver } from "../../client/driver.ts";
@@ -43,40 +44,43 @@ export async function retrying<T>(
 export class OwnedSet {
   readonly #caller: Caller;
   readonly #target: { readonly kind: "keys"; readonly keyspace: string; readonly keys: Uint8Array[] };
-  readonly #add = this.#batched((entries: Entry[]) => this.#write(sortedSetCalls.add(entries, ["new"])));
-  readonly #transfer = this.#batched((entries: Entry[]) =>
-    retrying(this.#caller.driver, () => this.#write(sortedSetCalls.add(entries, ["existing"]))),
-  );
-  readonly #remove = this.#batched((members: string[]) =>
-    retrying(this.#caller.driver, () => this.#write(sortedSetCalls.remove(members))),
-  );
-  readonly #scores = this.#batched((members: string[]) =>
-    retrying(this.#caller.driver, () => this.#read(sortedSetCalls.scores(members))),
-  );
+  readonly #add: Batcher<Entry, void>;
+  readonly #transfer: Batcher<Entry, void>;
+  readonly #remove: Batcher<string, void>;
+  readonly #scores: Batcher<string, number | null>;
 
   constructor(caller: Caller, names: Names, key: string) {
     this.#caller = caller;
     this.#target = { kind: "keys", keyspace: names.keyspace, keys: [names.inside(key)] };
+    const { driver } = caller;
+    const retried = (call: Call<unknown>) => retrying(driver, () => this.#write(call));
+    this.#add = writeBatcher(driver, PAGE, (entries) => this.#write(sortedSetCalls.add(entries, ["new"])));
+    this.#transfer = writeBatcher(driver, PAGE, (entries) =>
+      retried(sortedSetCalls.add(entries, ["existing"])),
+    );
+    this.#remove = writeBatcher(driver, PAGE, (members) => retried(sortedSetCalls.remove(members)));
+    this.#scores = new Batcher(driver, PAGE, (members) =>
+      retrying(driver, () => this.#read(sortedSetCalls.scores(members))),
+    );
   }
 
   /** Not repeated after an unknown outcome, which could bring back a member that is finished. */
   async add(member: string, owner: number): Promise<void> {
-    await this.#add({ member, score: owner });
+    await this.#add.ask({ member, score: owner });
   }
 
   /** Does nothing if the member has been removed. */
   async transfer(member: string, owner: number): Promise<void> {
-    await this.#transfer({ member, score: owner });
+    await this.#transfer.ask({ member, score: owner });
   }
 
   async remove(member: string): Promise<void> {
-    await this.#remove(member);
+    await this.#remove.ask(member);
   }
 
   /** Null if the member has been removed. */
-  async ownerOf(member: string): Promise<number | null> {
-    const [scores, at] = await this.#scores(member);
-    return scores[at] ?? null;
+  ownerOf(member: string): Promise<number | null> {
+    return this.#scores.ask(member);
   }
 
   /** Takes one read for each. */
@@ -119,22 +123,5 @@ export class OwnedSet {
 
   #command({ name, rest }: Call<unknown>) {
     return { kind: "command", name, args: [...this.#target.keys, ...rest] } as const;
-  }
-
-  /** Gathers the items of one turn of the event loop. Each gets the reply, and its place in the request. */
-  #batched<T, R>(send: (items: T[]) => Promise<R>): (item: T) => Promise<readonly [R, number]> {
-    let batch: { readonly items: T[]; readonly sent: Promise<R> } | null = null;
-    return async (item) => {
-      if (batch === null || batch.items.length === PAGE) {
-        const items: T[] = [];
-        const sent = new Promise<void>((resolve) => this.#caller.driver.defer(resolve)).then(() => {
-          if (batch?.items === items) batch = null;
-          return send(items);
-        });
-        batch = { items, sent };
-      }
-      const at = batch.items.push(item) - 1;
-      return [await batch.sent, at];
-    };
   }
 }

@@ -8,6 +8,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { type AccessCall, type CallOutcome, DETACHED } from "../classes/access.ts";
 import { decodeValue } from "../classes/encoding.ts";
+import { retrying } from "../classes/owned-set.ts";
 import { signatureOfCall } from "../compat/classes/signature.ts";
 import { errorOf } from "../state/errors.ts";
 import { type Visitor, VisitorIdentity } from "../views/identity.ts";
@@ -27,7 +28,6 @@ const VIEW_CHECK_MS = 1_000;
 /** How long a view waits for the first item of a predicted stream. */
 const MAX_ITEM_WAIT_MS = 1_000;
 const MAX_VIEW_WAIT_MS = 30_000;
-const RETRY_MS = 100;
 
 interface OpenCall {
   readonly request: Call;
@@ -361,16 +361,10 @@ export class Calls {
   }
 
   /** The look-up outlasts a failover, as the call itself would. */
-  async #checkCreation(exposed: Exposed, { request, deadline }: OpenCall): Promise<Creation> {
+  #checkCreation(exposed: Exposed, { request, deadline }: OpenCall): Promise<Creation> {
     const { core } = this.#session;
-    for (;;) {
-      try {
-        return await this.#session.checkCreation(exposed, request.name);
-      } catch (error) {
-        if (!isTransient(error) || core.clock.now() >= deadline) throw error;
-        await core.driver.sleep(RETRY_MS);
-      }
-    }
+    const passes = (error: unknown): boolean => isTransient(error) && core.clock.now() < deadline;
+    return retrying(core.driver, () => this.#session.checkCreation(exposed, request.name), passes);
   }
 
   async #run(exposed: Exposed, call: OpenCall, made: AccessCall): Promise<void> {

@@ -10,6 +10,7 @@ import {
 import type { Call } from "../../../api/types/call.ts";
 import { BATCH } from "../../../api/types/directory/limits.ts";
 import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
+import { type Batcher, writeBatcher } from "../../../client/calls/batcher.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -54,19 +55,22 @@ export class DueIndex {
     readonly keyspace: string;
     readonly keys: readonly Uint8Array[];
   };
-  readonly #add = this.#batched((entries: sortedSetCalls.Scored<string>[]) => sortedSetCalls.add(entries));
-  readonly #remove = this.#batched((members: string[]) => sortedSetCalls.remove(members));
+  readonly #add: Batcher<sortedSetCalls.Scored<string>, void>;
+  readonly #remove: Batcher<string, void>;
 
   constructor(caller: Caller, names: Names) {
     this.#caller = caller;
     this.#target = { kind: "keys", keyspace: names.keyspace, keys: [names.inside(ALARMS_KEY)] };
+    const write = (call: Call<unknown>) => caller.write(this.#target, this.#command(call), "harmless");
+    this.#add = writeBatcher(caller.driver, PAGE, (entries) => write(sortedSetCalls.add(entries)));
+    this.#remove = writeBatcher(caller.driver, PAGE, (members) => write(sortedSetCalls.remove(members)));
   }
 
   /** Writes the entries that `next` has and `stored` lacks. Null if there are none. `frees`: as for the commit. */
   add(object: string, stored: Progress | null, next: Progress, frees: boolean): Promise<unknown> | null {
     const added = entriesOnlyIn(object, next, stored);
     if (added.length === 0) return null;
-    return Promise.all(added.map((entry) => this.#add(entry))).catch((error: unknown) => {
+    return Promise.all(added.map((entry) => this.#add.ask(entry))).catch((error: unknown) => {
       const isFull = error instanceof KvorumError && error.code === "too-large";
       if (!isFull || !frees || !canMakeRoom(this.#caller.driver)) throw error;
       const calls = [
@@ -83,12 +87,13 @@ export class DueIndex {
 
   /** After `next` has replaced `former`. */
   prune(object: string, former: Progress | null, next: Progress): void {
-    for (const { member } of entriesOnlyIn(object, former, next)) this.#remove(member).catch(() => undefined);
+    for (const { member } of entriesOnlyIn(object, former, next))
+      this.#remove.ask(member).catch(() => undefined);
   }
 
   remove(entry: IndexEntry): void {
     // An entry that stays is found again when it is due.
-    this.#remove(dueMember(entry.object, entry.id)).catch(() => undefined);
+    this.#remove.ask(dueMember(entry.object, entry.id)).catch(() => undefined);
   }
 
   /** The entries that are due at this time. Some are missed if others are removed meanwhile. */
@@ -124,23 +129,6 @@ export class DueIndex {
 
   #command({ name, rest }: Call<unknown>) {
     return { kind: "command", name, args: [...this.#target.keys, ...rest] } as const;
-  }
-
-  /** Gathers the items of one turn of the event loop into one write, which may be repeated. */
-  #batched<T>(callOf: (items: T[]) => Call<unknown>): (item: T) => Promise<unknown> {
-    let batch: { readonly items: T[]; readonly written: Promise<unknown> } | null = null;
-    return (item) => {
-      if (batch === null || batch.items.length === PAGE) {
-        const items: T[] = [];
-        const written = new Promise<void>((resolve) => this.#caller.driver.defer(resolve)).then(() => {
-          if (batch?.items === items) batch = null;
-          return this.#caller.write(this.#target, this.#command(callOf(items)), "harmless");
-        });
-        batch = { items, written };
-      }
-      batch.items.push(item);
-      return batch.written;
-    };
   }
 }
 
