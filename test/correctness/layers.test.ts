@@ -1,6 +1,7 @@
 /** The order of the folders, as docs/internals/architecture.md describes it. It holds for types too, but not for tests. */
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { directImportsOf, filesIn } from "../runner/imports.ts";
+import { directImportsOf, filesIn, ROOT } from "../runner/imports.ts";
 
 /** For each folder of `src`, the others that it may import. */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
@@ -130,6 +131,15 @@ test.each(Object.entries(PARTS))("the parts of %s import only lower parts", (fol
       .map((other) => `${file} imports ${other}`);
   });
   expect(violations).toEqual([]);
+});
+
+test("no two files export a class of the same name", () => {
+  const homes = new Map<string, string[]>();
+  for (const file of SOURCES) {
+    for (const [, name] of readFileSync(ROOT + file, "utf8").matchAll(/^export (?:abstract )?class (\w+)/gm))
+      homes.set(name!, [...(homes.get(name!) ?? []), file]);
+  }
+  expect([...homes].filter(([, files]) => files.length > 1)).toEqual([]);
 });
 
 test("no files import each other in a circle, types included", () => {

@@ -85,7 +85,7 @@ interface PageView {
 const notAdmitted = (): KvorumError =>
   new KvorumError("overloaded", "The call's time passed before it was admitted.");
 
-export class Calls {
+export class IncomingCalls {
   readonly #session: Session;
   readonly #views: PageViews;
   /** By sequence number, until the answer is sent. */

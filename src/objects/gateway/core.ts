@@ -17,7 +17,7 @@ import { type ObjectName, objectKey } from "./object-name.ts";
 import { OpenObject, type Viewer } from "./open-object.ts";
 import type { Presence } from "./presence/contract.ts";
 import { openPresence } from "./presence/presence.ts";
-import { Bucket, Quotas } from "./quota.ts";
+import { TokenBucket, Quotas } from "./quota.ts";
 import { Revocations } from "./revocations.ts";
 import { type AnyOptions, refuseOption, type Settings, settingsOf } from "./settings.ts";
 
@@ -80,7 +80,7 @@ export class GatewayCore {
   readonly #exposed = new Map<string, Exposed>();
   readonly #presences = new Map<Exposed, Presence>();
   readonly #objects = new Map<string, OpenObject>();
-  readonly #reports = new Bucket(REPORTS_PER_SECOND);
+  readonly #reports = new TokenBucket(REPORTS_PER_SECOND);
   /** When the first of the reads began that have failed since the cluster last answered. */
   #failingSince: Millis = Infinity;
   /** Ticks are counted, not time, so that a process that was busy itself does not blame the cluster. */

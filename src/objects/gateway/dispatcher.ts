@@ -2,30 +2,30 @@
 import { unreachable } from "../../core/assert.ts";
 import type { Deltas } from "../views/diff.ts";
 import type { VisitorIdentity } from "../views/identity.ts";
-import { Calls } from "./calls.ts";
+import { IncomingCalls } from "./calls.ts";
 import { Refusal } from "./failures.ts";
 import { checkInput } from "./named-views.ts";
 import { viewKey } from "./object-name.ts";
 import type { Open, PageMessage } from "./protocol/messages.ts";
 import type { Wire } from "./protocol/values.ts";
 import type { Session } from "./session.ts";
-import { Subscription } from "./subscription.ts";
+import { ViewSubscription } from "./subscription.ts";
 
 const limitOf = ({ view }: Open): "openObjects" | "openViews" =>
   view === undefined ? "openObjects" : "openViews";
 
 export class PageDispatcher {
   readonly session: Session;
-  readonly calls: Calls;
-  readonly #byId = new Map<number, Subscription>();
-  readonly #byView = new Map<string, Subscription>();
-  readonly #byObject = new Map<string, readonly Subscription[]>();
-  readonly #changed = new Set<Subscription>();
+  readonly calls: IncomingCalls;
+  readonly #byId = new Map<number, ViewSubscription>();
+  readonly #byView = new Map<string, ViewSubscription>();
+  readonly #byObject = new Map<string, readonly ViewSubscription[]>();
+  readonly #changed = new Set<ViewSubscription>();
   readonly #counts = { openObjects: 0, openViews: 0 };
 
   constructor(session: Session) {
     this.session = session;
-    this.calls = new Calls(session, this);
+    this.calls = new IncomingCalls(session, this);
   }
 
   get isIdle(): boolean {
@@ -85,20 +85,20 @@ export class PageDispatcher {
     this.session.link.quotas.release(this.session.core.clock.now(), this.session.identity.visitor.id);
   }
 
-  subscriptionOf(view: string): Subscription | undefined {
+  subscriptionOf(view: string): ViewSubscription | undefined {
     return this.#byView.get(view);
   }
 
-  subscriptionsOf(key: string): readonly Subscription[] {
+  subscriptionsOf(key: string): readonly ViewSubscription[] {
     return this.#byObject.get(key) ?? [];
   }
 
-  markChanged(subscription: Subscription): void {
+  markChanged(subscription: ViewSubscription): void {
     this.#changed.add(subscription);
     this.session.link.wake();
   }
 
-  forget(subscription: Subscription): void {
+  forget(subscription: ViewSubscription): void {
     const { request, key } = subscription;
     const others = this.subscriptionsOf(key).filter((each) => each !== subscription);
     this.#byId.delete(request.id);
@@ -141,7 +141,7 @@ export class PageDispatcher {
       checkInput(request.input);
       // Without whatever else the page has put into the message.
       const { type, id, keyspace, name, view, input, rows, previousRows, waits = false } = request;
-      const subscription = new Subscription(this.session, this, exposed, {
+      const subscription = new ViewSubscription(this.session, this, exposed, {
         type,
         id,
         keyspace,

@@ -17,7 +17,7 @@ const MIN_OPEN_RATE = 200;
 export const openRateOf = (rate: number): number => Math.max(rate, MIN_OPEN_RATE);
 
 /** A token bucket. */
-export class Bucket {
+export class TokenBucket {
   readonly #perMillisecond: number;
   readonly #capacity: number;
   #used = 0;
@@ -40,23 +40,23 @@ export class Bucket {
 
 export class Quota {
   connections = 0;
-  readonly requests: Bucket;
-  readonly opens: Bucket;
+  readonly requests: TokenBucket;
+  readonly opens: TokenBucket;
   /** Apart from `requests`, so that a moving cursor cannot make calls fail. */
-  readonly presence: Bucket;
-  readonly bytes: Bucket;
-  readonly #allMessages: Bucket;
-  readonly #allBytes: Bucket;
+  readonly presence: TokenBucket;
+  readonly bytes: TokenBucket;
+  readonly #allMessages: TokenBucket;
+  readonly #allBytes: TokenBucket;
   /** From then on it equals a new quota, if it has no connection. */
   forgetAt: Millis = 0;
 
   constructor({ rate, bytesPerSecond, frameBytes }: GatewayLimits) {
-    this.requests = new Bucket(rate);
-    this.opens = new Bucket(openRateOf(rate));
-    this.presence = new Bucket(rate);
-    this.bytes = new Bucket(bytesPerSecond, frameBytes);
-    this.#allMessages = new Bucket(Math.max(MIN_FLOOD_RATE, FLOOD_FACTOR * rate));
-    this.#allBytes = new Bucket(FLOOD_FACTOR * bytesPerSecond, FLOOD_FACTOR * frameBytes);
+    this.requests = new TokenBucket(rate);
+    this.opens = new TokenBucket(openRateOf(rate));
+    this.presence = new TokenBucket(rate);
+    this.bytes = new TokenBucket(bytesPerSecond, frameBytes);
+    this.#allMessages = new TokenBucket(Math.max(MIN_FLOOD_RATE, FLOOD_FACTOR * rate));
+    this.#allBytes = new TokenBucket(FLOOD_FACTOR * bytesPerSecond, FLOOD_FACTOR * frameBytes);
   }
 
   /** Counts a frame, whatever becomes of its messages. */

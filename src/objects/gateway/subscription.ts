@@ -21,7 +21,7 @@ import { recordOf } from "../state/errors.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import type { Deltas } from "../views/diff.ts";
 import type { Tree } from "../views/tree.ts";
-import type { Calls } from "./calls.ts";
+import type { IncomingCalls } from "./calls.ts";
 import type { Creation, Exposed } from "./exposed.ts";
 import { invalid, Refusal, shownFailure } from "./failures.ts";
 import { ListEnds } from "./list-ends.ts";
@@ -43,13 +43,13 @@ const READ_AGAIN_MS = 500;
 const REFUSED_BACKOFF: Backoff = { base: 2_000, cap: 15_000 };
 
 interface SubscriptionOwner {
-  readonly calls: Calls;
-  markChanged(subscription: Subscription): void;
-  forget(subscription: Subscription): void;
+  readonly calls: IncomingCalls;
+  markChanged(subscription: ViewSubscription): void;
+  forget(subscription: ViewSubscription): void;
   onRefused(key: string): void;
 }
 
-export class Subscription implements Viewer {
+export class ViewSubscription implements Viewer {
   readonly request: Open;
   readonly key: string;
   readonly viewKey: string;

@@ -2,7 +2,7 @@
 import { MAX_UNREAD_ITEMS } from "../compat/page/request-socket.ts";
 import { type Call, type GatewayMessage, STREAM_WINDOW } from "../gateway/protocol/messages.ts";
 import { fromWire, toWire, type Wire } from "../gateway/protocol/values.ts";
-import type { Connection } from "./connection.ts";
+import type { GatewayLink } from "./connection.ts";
 import { definite, PageError } from "./errors.ts";
 import type { Frames } from "./frames.ts";
 import type { KeptViews } from "./kept/views.ts";
@@ -119,9 +119,9 @@ class Reply {
   }
 }
 
-export class Calls {
+export class OutgoingCalls {
   readonly #runtime: Runtime;
-  readonly #connection: Connection;
+  readonly #connection: GatewayLink;
   readonly #keeper: Keeper | undefined;
   readonly #onChange: () => void;
   readonly #open = new Map<number, OpenCall>();
@@ -130,7 +130,7 @@ export class Calls {
   #sequence = 0;
 
   /** `onChange`: a call has settled by something else than a message. */
-  constructor(runtime: Runtime, connection: Connection, keeper: Keeper | undefined, onChange: () => void) {
+  constructor(runtime: Runtime, connection: GatewayLink, keeper: Keeper | undefined, onChange: () => void) {
     this.#runtime = runtime;
     this.#connection = connection;
     this.#keeper = keeper;

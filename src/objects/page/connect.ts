@@ -7,7 +7,7 @@ import { mutableCopy } from "./frozen.ts";
 import type { PageOptions } from "./options.ts";
 import type { Predict } from "./predictions.ts";
 import type { RemoteObject } from "./remote-object.ts";
-import { Session } from "./session.ts";
+import { PageSession } from "./session.ts";
 import {
   type ListActions,
   NOT_OPEN,
@@ -42,7 +42,7 @@ function withFields<T extends { snapshot(): object }>(source: T): T & ReturnType
   return source as T & ReturnType<T["snapshot"]>;
 }
 
-function reference(session: Session, address: Address): PageObject {
+function reference(session: PageSession, address: Address): PageObject {
   const callsWith = (predict?: Predict): object => {
     const calls: object = onDemand(
       (method) =>
@@ -106,7 +106,7 @@ function reference(session: Session, address: Address): PageObject {
  * subscription, so a module that is also loaded on a server can create it.
  */
 export function connectPage<App extends AppType>(url = "/kvorum", options: PageOptions = {}): Page<App> {
-  const session = new Session(runtimeOf(url, options));
+  const session = new PageSession(runtimeOf(url, options));
   const keyspaces = onDemand((keyspace) => ({
     // As a callback of `map`, it gets an index.
     get: (name: string, view?: unknown, args?: unknown) =>

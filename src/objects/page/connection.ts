@@ -50,7 +50,7 @@ const MAX_SILENCE_FACTOR = 8;
 const MAX_REFUSALS = 20;
 const PACE_MS = 50;
 
-export class Connection {
+export class GatewayLink {
   status: LiveStatus = "connecting";
   /** Why it is offline or closed. */
   error: PageError | null = null;

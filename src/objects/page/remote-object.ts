@@ -3,7 +3,7 @@ import type { LiveStatus } from "../../client/watch/status.ts";
 import { applyDelta } from "../gateway/protocol/delta.ts";
 import type { GatewayMessage, ListState, Open, Present } from "../gateway/protocol/messages.ts";
 import { fromWire, type Wire } from "../gateway/protocol/values.ts";
-import type { Connection } from "./connection.ts";
+import type { GatewayLink } from "./connection.ts";
 import { definite, PageError } from "./errors.ts";
 import { type Address, BURST_MS, type Frames } from "./frames.ts";
 import { frozen, splitFrozen } from "./frozen.ts";
@@ -30,7 +30,7 @@ export class RemoteObject {
   /** A page has one state at an object, so only one of its views holds it. */
   announced: readonly [state: Wire, owner: Owner] | undefined;
   readonly #runtime: Runtime;
-  readonly #connection: Connection;
+  readonly #connection: GatewayLink;
   #view: unknown;
   #present = NOT_OPEN.present;
   #status: LiveStatus = "connecting";
@@ -45,7 +45,7 @@ export class RemoteObject {
   readonly #wanted = new Set<boolean>();
   #retry: Timer | undefined;
 
-  constructor(address: Address, runtime: Runtime, connection: Connection, calls = new Set<number>()) {
+  constructor(address: Address, runtime: Runtime, connection: GatewayLink, calls = new Set<number>()) {
     this.address = address;
     this.calls = calls;
     this.store = new Store<ObjectSnapshot>(NOT_OPEN, runtime.onError);

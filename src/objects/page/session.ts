@@ -1,7 +1,7 @@
 /** Joins a page's connection, calls and objects, and keeps the connection for as long as they need it. */
 import type { GatewayMessage } from "../gateway/protocol/messages.ts";
-import { Calls, type Keeper, type MadeCall } from "./calls.ts";
-import { Connection, type ConnectionListener } from "./connection.ts";
+import { OutgoingCalls, type Keeper, type MadeCall } from "./calls.ts";
+import { GatewayLink, type ConnectionListener } from "./connection.ts";
 import { definite, type PageError } from "./errors.ts";
 import { type Address, type Frames, keyOf } from "./frames.ts";
 import type { Logins } from "./logins.ts";
@@ -16,15 +16,19 @@ import { NOT_CONNECTED, type PageSnapshot } from "./types.ts";
 const LINGER_MS = 1000;
 const IDLE_MS = 10_000;
 
-export type StartKeeper = (session: Session, runtime: Runtime, connection: Connection) => Keeper | undefined;
+export type StartKeeper = (
+  session: PageSession,
+  runtime: Runtime,
+  connection: GatewayLink,
+) => Keeper | undefined;
 
-export class Session implements ConnectionListener {
+export class PageSession implements ConnectionListener {
   declare readonly store: Store<PageSnapshot>;
   readonly logins: Logins;
   readonly keeper: Keeper | undefined;
   readonly #runtime: Runtime;
-  readonly #connection: Connection;
-  readonly #calls: Calls;
+  readonly #connection: GatewayLink;
+  readonly #calls: OutgoingCalls;
   readonly #objects = new Map<string, RemoteObject>();
   /** Whose views it holds. */
   #visitor: string | undefined;
@@ -37,9 +41,9 @@ export class Session implements ConnectionListener {
     this.store = new Store(NOT_CONNECTED, runtime.onError);
     this.#runtime = runtime;
     this.logins = runtime.logins;
-    this.#connection = new Connection(runtime, this);
+    this.#connection = new GatewayLink(runtime, this);
     this.keeper = (runtime.persist?.["~start"] as StartKeeper | undefined)?.(this, runtime, this.#connection);
-    this.#calls = new Calls(runtime, this.#connection, this.keeper, () => this.onChange());
+    this.#calls = new OutgoingCalls(runtime, this.#connection, this.keeper, () => this.onChange());
   }
 
   /** Creates nothing, since a render may be discarded, or run on a server. */

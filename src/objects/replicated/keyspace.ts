@@ -22,7 +22,7 @@ import type { Classes } from "./replica/runner.ts";
 import type { CopySetup } from "./replica/site.ts";
 import { Appends } from "./storage/appends.ts";
 import { LogWatches } from "./storage/log-watches.ts";
-import { ObjectStore } from "./storage/store.ts";
+import { LogStore } from "./storage/store.ts";
 
 export interface OpenOptions {
   /** Receives each new `error` of the copy, and the errors of subscribers. Default: `console.error`. */
@@ -192,7 +192,7 @@ export class ReplicatedKeyspace<T extends object> {
     return { driver, store: this.#store(name), classes: this.#classes, writer: `${part()}.${part()}` };
   }
 
-  #store(name: string): ObjectStore {
-    return new ObjectStore(this.#caller, this.#names, this.#appends, name);
+  #store(name: string): LogStore {
+    return new LogStore(this.#caller, this.#names, this.#appends, name);
   }
 }

@@ -19,7 +19,7 @@ import type { Slots } from "./parts/slots.ts";
 import { Usage } from "./parts/usage.ts";
 import { Adoption } from "./patches/adoption.ts";
 import { adoptAll, refuseCycles } from "./patches/call-log.ts";
-import { Counts } from "./patches/counts.ts";
+import { ReferenceCounts } from "./patches/counts.ts";
 import { digestOf, HEADER_BYTES, partBytes, type Patch, patchText, Reader } from "./patches/format.ts";
 import { newRoot } from "./proxies/proxies.ts";
 import { atOnce } from "./slices.ts";
@@ -343,7 +343,7 @@ export class Graph implements Tracker, WrittenState {
       const reader = new Reader(this.root, index);
       atOnce(reader.addParts(rows));
       for (const row of changes) this.record(reader.changeOf(row));
-      const counts = new Counts(
+      const counts = new ReferenceCounts(
         rows.map(([id]) => index.get(id)!),
         this.#changes,
       );
@@ -395,7 +395,7 @@ export class Graph implements Tracker, WrittenState {
       adoption.copies?.forEach((copy, original) => generator.onAdopted(original, copy));
     const patch = patchText(this.digest, adoption.parts, changes, addedFields, this.writesAppends);
     const { size, maxBytes } = this;
-    const counts = new Counts(adoption.parts, changes);
+    const counts = new ReferenceCounts(adoption.parts, changes);
     // A state above a limit that was lowered may still shrink.
     const excess =
       size + counts.bytes > Math.max(maxBytes, size)
@@ -428,7 +428,7 @@ export class Graph implements Tracker, WrittenState {
   #accept(
     patch: string,
     newParts: number,
-    counts: Counts,
+    counts: ReferenceCounts,
     addedFields: readonly string[] | undefined,
   ): Changed {
     const { size, nextId, digest, fields } = this;
@@ -457,7 +457,7 @@ export class Graph implements Tracker, WrittenState {
     };
   }
 
-  #updateIndex({ gained, lost }: Counts): void {
+  #updateIndex({ gained, lost }: ReferenceCounts): void {
     if (this.#index === null) return;
     for (const part of gained.concat(lost))
       if (part.references > 0) this.#index.set(part.id, part);

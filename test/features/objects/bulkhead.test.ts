@@ -5,7 +5,7 @@ import { gateway } from "../../../src/entries/gateway.ts";
 import { simulate, type Simulation } from "../../../src/entries/testing.ts";
 import { GeneratorRun } from "../../../src/objects/classes/generator-run.ts";
 import { ObjectState } from "../../../src/objects/classes/object-state.ts";
-import { Calls } from "../../../src/objects/gateway/calls.ts";
+import { IncomingCalls } from "../../../src/objects/gateway/calls.ts";
 import { PageDispatcher } from "../../../src/objects/gateway/dispatcher.ts";
 import { Exposed } from "../../../src/objects/gateway/exposed.ts";
 import { Sender } from "../../../src/objects/gateway/sender.ts";
@@ -13,7 +13,7 @@ import { Session } from "../../../src/objects/gateway/session.ts";
 import { Followers } from "../../../src/objects/served/following/followers.ts";
 import { TaskRunner } from "../../../src/objects/served/owner/runner.ts";
 import { TaskQueue } from "../../../src/objects/served/owner/task-queue.ts";
-import { Scheduler } from "../../../src/objects/served/schedule/scheduler.ts";
+import { ObjectScheduler } from "../../../src/objects/served/schedule/scheduler.ts";
 import { CommitQueue } from "../../../src/objects/served/storage/commit-queue.ts";
 import { LoadedState } from "../../../src/objects/served/storage/loaded-state.ts";
 import { ObjectStore } from "../../../src/objects/served/storage/store.ts";
@@ -81,7 +81,7 @@ const STEPS = {
   "a call": [
     TaskQueue,
     TaskRunner,
-    Scheduler,
+    ObjectScheduler,
     ObjectState,
     GeneratorRun,
     LoadedState,
@@ -90,7 +90,7 @@ const STEPS = {
   ],
   "a write and its rollback": [Graph, Mirrors, Part],
   "a view": [Followers, Feeds, Snapshot, Views, Deltas],
-  "a page's request and its encoding": [PageDispatcher, Session, Calls, Exposed, Sender],
+  "a page's request and its encoding": [PageDispatcher, Session, IncomingCalls, Exposed, Sender],
 };
 
 /** Counts the calls of all methods of the classes, and makes one of them throw. */

@@ -27,14 +27,14 @@ import {
   commandOf,
   type Extras,
   extrasOf,
-  type ObjectStore,
+  type LogStore,
   type Page,
 } from "../../replicated/storage/store.ts";
 import { Writers } from "../../replicated/storage/writers.ts";
 
 /** Keeps the replies to keys and messages of the settled entry `id` where such copies do not trim them. */
 export async function storeReceipts(
-  store: ObjectStore,
+  store: LogStore,
   id: string,
   calls: readonly { readonly tag: CallTag | null; readonly method: string; readonly args: string }[],
   answers: readonly Answer[],
@@ -57,7 +57,7 @@ export async function storeReceipts(
 }
 
 /** What is left of a stream after `id`. */
-async function* entriesSince(store: ObjectStore, key: Uint8Array, id: string): AsyncGenerator<LinkedEntry> {
+async function* entriesSince(store: LogStore, key: Uint8Array, id: string): AsyncGenerator<LinkedEntry> {
   for (let page: Page | null = null; page?.isLast !== true;) {
     page = await store.page(key, `(${page?.entries.at(-1)!.id ?? id}`);
     yield* page.entries;
@@ -65,7 +65,7 @@ async function* entriesSince(store: ObjectStore, key: Uint8Array, id: string): A
 }
 
 /** Makes up for the trimmed entries between two ids. */
-async function bridge(store: ObjectStore, replies: Replies, after: string, before: string): Promise<void> {
+async function bridge(store: LogStore, replies: Replies, after: string, before: string): Promise<void> {
   replies.doubtUpTo(timeOf(before));
   for await (const { previous: id, value } of entriesSince(store, store.compat.keys[1], BEGINNING)) {
     if (id === null || !precedes(after, id) || !precedes(id, before)) continue;
@@ -79,7 +79,7 @@ async function bridge(store: ObjectStore, replies: Replies, after: string, befor
  * For a snapshot of that release, which ends with the entry `last`: takes the replies that were stored before
  * it, and adds those of the log since then.
  */
-export async function recoverExtras(store: ObjectStore, last: string): Promise<Extras> {
+export async function recoverExtras(store: LogStore, last: string): Promise<Extras> {
   const fields = await store.fields(store.compat.keys[0]);
   const extras = extrasOf(fields);
   const stored = extras && { ...summaryOf(fields.get(SUMMARY_FIELD) ?? new Uint8Array()), extras };

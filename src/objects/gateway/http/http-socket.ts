@@ -2,7 +2,7 @@
 import type { TimerHandle } from "../../../core/world.ts";
 import type { GatewayCore } from "../core.ts";
 import { MAX_REQUEST_BYTES, type RequestHead } from "../protocol/http.ts";
-import { Bucket } from "../quota.ts";
+import { TokenBucket } from "../quota.ts";
 import type { PageSocket, ResponseListener, SocketListener } from "../socket.ts";
 
 /** A page that has neither an open response nor made a request for so long is gone. */
@@ -15,8 +15,8 @@ const HOLD_MS = 1_000;
 export class HttpSocket implements PageSocket {
   /** Whether a frame has been in no response yet. */
   hasUnwrittenFrames = false;
-  readonly #downloads = new Bucket(DOWNLOADS_PER_SECOND);
-  readonly #forwardedLength: Bucket;
+  readonly #downloads = new TokenBucket(DOWNLOADS_PER_SECOND);
+  readonly #forwardedLength: TokenBucket;
   readonly #clock: GatewayCore["clock"];
   readonly #onGone: () => void;
   readonly #listener: SocketListener;
@@ -41,7 +41,7 @@ export class HttpSocket implements PageSocket {
   ) {
     this.#clock = clock;
     // Twice the visitor's limit, since requests may be repeated.
-    this.#forwardedLength = new Bucket(2 * settings.limits.bytesPerSecond, MAX_REQUEST_BYTES);
+    this.#forwardedLength = new TokenBucket(2 * settings.limits.bytesPerSecond, MAX_REQUEST_BYTES);
     this.#onGone = onGone;
     this.#listener = accept(this);
   }

@@ -8,7 +8,7 @@
  */
 import type { Persistence } from "../options.ts";
 import type { StartKeeper } from "../session.ts";
-import { DEFAULT_MAX_AGE_MS, Outbox, type KeepOptions } from "./outbox.ts";
+import { DEFAULT_MAX_AGE_MS, CallOutbox, type KeepOptions } from "./outbox.ts";
 import { browserStore, browserViews, type CallStore, type Records, type StoredLogin } from "./store.ts";
 import { KeptViews } from "./views.ts";
 
@@ -30,7 +30,7 @@ export function keepCalls(options: KeepOptions = {}): Persistence {
     const { maxAge = DEFAULT_MAX_AGE_MS } = options;
     const views =
       options.views && viewStore ? new KeptViews(runtime, connection, viewStore, maxAge, session) : undefined;
-    return callStore && new Outbox(session, runtime, connection, callStore, options, views);
+    return callStore && new CallOutbox(session, runtime, connection, callStore, options, views);
   };
   return { "~start": start };
 }

@@ -3,10 +3,10 @@ import { inTime, notify } from "../../../client/user-code.ts";
 import type { Call, GatewayMessage } from "../../gateway/protocol/messages.ts";
 import { fromWire } from "../../gateway/protocol/values.ts";
 import { DEFAULT_MAX_PENDING, type Keeper, type OpenCall } from "../calls.ts";
-import type { Connection } from "../connection.ts";
+import type { GatewayLink } from "../connection.ts";
 import { definite, PageError } from "../errors.ts";
 import type { Runtime } from "../runtime.ts";
-import type { Session } from "../session.ts";
+import type { PageSession } from "../session.ts";
 import { type CallStore, type Change, hashOf, type StoredCall } from "./store.ts";
 import type { KeptViews } from "./views.ts";
 
@@ -75,12 +75,12 @@ const notCleared = (): PageError => definite("storage-failed", "The browser has 
 const ifShared = (error: PageError): PageError =>
   error.definite && !error.public ? unknown(error, "Another page may have sent it.") : error;
 
-export class Outbox implements Keeper {
+export class CallOutbox implements Keeper {
   isLoading = false;
   readonly views: KeptViews | undefined;
-  readonly #session: Session;
+  readonly #session: PageSession;
   readonly #runtime: Runtime;
-  readonly #connection: Connection;
+  readonly #connection: GatewayLink;
   readonly #store: CallStore;
   readonly #options: KeepOptions;
   readonly #entries = new Map<OpenCall, Entry>();
@@ -108,9 +108,9 @@ export class Outbox implements Keeper {
   #disconnect: (() => void) | undefined;
 
   constructor(
-    session: Session,
+    session: PageSession,
     runtime: Runtime,
-    connection: Connection,
+    connection: GatewayLink,
     store: CallStore,
     options: KeepOptions,
     views: KeptViews | undefined,

@@ -4,7 +4,7 @@
  */
 import type { ListState } from "../../gateway/protocol/messages.ts";
 import { fromWire, type Wire, wireWithGetters } from "../../gateway/protocol/values.ts";
-import type { Connection } from "../connection.ts";
+import type { GatewayLink } from "../connection.ts";
 import { definite } from "../errors.ts";
 import { type Address, keyOf } from "../frames.ts";
 import { frozen } from "../frozen.ts";
@@ -45,7 +45,7 @@ function textOf(view: unknown): string | undefined {
 
 export class KeptViews {
   readonly #runtime: Runtime;
-  readonly #connection: Connection;
+  readonly #connection: GatewayLink;
   readonly #store: Records<StoredLogin>;
   readonly #maxAge: number;
   readonly #objects: OpenObjects;
@@ -65,7 +65,7 @@ export class KeptViews {
 
   constructor(
     runtime: Runtime,
-    connection: Connection,
+    connection: GatewayLink,
     store: Records<StoredLogin>,
     maxAge: number,
     objects: OpenObjects,

@@ -6,7 +6,7 @@ import type { LinkedEntry } from "../../../api/types/stream/linked.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { recoverExtras } from "../../compat/replicated/receipts.ts";
 import { codeOf, damaged, MissingState, MissingVersion } from "../errors.ts";
-import type { ObjectStore, Snapshot } from "../storage/store.ts";
+import type { LogStore, Snapshot } from "../storage/store.ts";
 import { Replica, type ReplicaOwner } from "./replica.ts";
 import { noticeOf, requestOf, type CopySetup } from "./site.ts";
 
@@ -24,7 +24,7 @@ export interface Replayed<T extends object> {
   readonly origin: Snapshot | null;
 }
 
-async function snapshotOf(store: ObjectStore, kept?: Kept): Promise<Snapshot | null> {
+async function snapshotOf(store: LogStore, kept?: Kept): Promise<Snapshot | null> {
   const snapshot = await store.snapshot(kept);
   if (snapshot === null || snapshot.extras !== null) return snapshot;
   return { ...snapshot, extras: await recoverExtras(store, snapshot.entry) };
@@ -73,7 +73,7 @@ export async function replayFrom<T extends object>(
 }
 
 /** Returns false at a gap. */
-async function readOn<T extends object>(store: ObjectStore, replica: Replica<T>): Promise<boolean> {
+async function readOn<T extends object>(store: LogStore, replica: Replica<T>): Promise<boolean> {
   for (;;) {
     const page = await store.entriesAfter(replica.id);
     if (page === null) return false;
@@ -84,7 +84,7 @@ async function readOn<T extends object>(store: ObjectStore, replica: Replica<T>)
 
 /** As `readOn`, after `entries`, for a repair. It reads to the end first, since effects may follow their calls. */
 async function runAgain<T extends object>(
-  store: ObjectStore,
+  store: LogStore,
   replica: Replica<T>,
   entries: LinkedEntry[],
 ): Promise<boolean> {

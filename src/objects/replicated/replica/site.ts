@@ -1,14 +1,14 @@
 /** What the parts of a copy share. */
 import { type Entry, type EntryKind, NO_REPORT, type Report } from "../../../api/objects/entry.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
-import type { ObjectStore, Outgoing } from "../storage/store.ts";
+import type { LogStore, Outgoing } from "../storage/store.ts";
 import type { Replica } from "./replica.ts";
 import type { Classes } from "./runner.ts";
 
 /** An object, and the program that runs it. */
 export interface CopySetup<T extends object> {
   readonly driver: ClientDriver;
-  readonly store: ObjectStore;
+  readonly store: LogStore;
   readonly classes: Classes<T>;
   /** The name under which this copy writes. */
   readonly writer: string;

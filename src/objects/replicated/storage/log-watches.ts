@@ -7,7 +7,7 @@ import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { KeyWaits } from "../../../core/keys/key-waits.ts";
-import type { ObjectStore } from "./store.ts";
+import type { LogStore } from "./store.ts";
 
 export interface LogListener {
   /** Returns false if the copy has missed something before this entry. */
@@ -47,7 +47,7 @@ class Watchers {
   }
 
   /** Returns the function that ends it. */
-  follow({ log, latest }: ObjectStore, listener: LogListener): () => void {
+  follow({ log, latest }: LogStore, listener: LogListener): () => void {
     let failures = 0;
     const review = (): void =>
       listener.onStatus(failures === 0 && !this.#offline.has(this.#driver.groupOfKey(log)));
@@ -130,7 +130,7 @@ export class LogWatches {
   }
 
   /** Returns the function that ends it. */
-  follow(store: ObjectStore, listener: LogListener): () => void {
+  follow(store: LogStore, listener: LogListener): () => void {
     const shared = (): Watchers => (this.#shared ??= new Watchers(this.#driver));
     const own = ++this.#copies <= MAX_OWN_WATCHES ? new Watchers(this.#driver) : null;
     let unfollow = (own ?? shared()).follow(store, listener);

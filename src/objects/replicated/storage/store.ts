@@ -102,7 +102,7 @@ export function checkedName(given: string): string {
   return name;
 }
 
-export class ObjectStore {
+export class LogStore {
   readonly name: string;
   readonly appends: Appends;
   readonly compat: StoreCompat;

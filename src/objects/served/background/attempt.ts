@@ -34,7 +34,7 @@ export const CAUSE_PREFIX = "work ";
 /** Each attempt makes calls of its own, since it may not repeat those of the last. */
 export const causeOf = ({ id, attempts }: Work): string => `${CAUSE_PREFIX}${id} ${attempts}`;
 
-export class Attempt extends WritingSource {
+export class WorkAttempt extends WritingSource {
   override readonly delaysMethods = false;
   /** While it shares the call of a method that awaits. */
   overlap: Overlap | null = null;

@@ -12,7 +12,7 @@ import type { OwnedObject } from "../owner/owned-object.ts";
 import type { Run } from "../owner/run.ts";
 import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { Attempt, CAUSE_PREFIX, causeOf, type Ending } from "./attempt.ts";
+import { WorkAttempt, CAUSE_PREFIX, causeOf, type Ending } from "./attempt.ts";
 import type { Work } from "./table.ts";
 
 /** From one try at this owner to the next, from the third on. */
@@ -26,7 +26,7 @@ interface Entry {
   readonly method: string;
   /** Set from when its next try is planned until that has ended. */
   timer: TimerHandle | null;
-  attempt: Attempt | null;
+  attempt: WorkAttempt | null;
   /** Those that followed each other quickly. */
   tries: number;
   triedAt: Millis;
@@ -44,7 +44,7 @@ export class BackgroundRunner {
     this.#object = object;
   }
 
-  get #attempts(): Attempt[] {
+  get #attempts(): WorkAttempt[] {
     return [...this.#entries.values()].flatMap(({ attempt }) => attempt ?? []);
   }
 
@@ -96,7 +96,7 @@ export class BackgroundRunner {
       return this.#plan(stored);
     }
     const work = { ...stored, attempts: stored.attempts + 1 };
-    const attempt = (entry.attempt = new Attempt(this.#object, loaded, work, {
+    const attempt = (entry.attempt = new WorkAttempt(this.#object, loaded, work, {
       onProgress: () => {
         if (host.caller.driver.clock.now() - now >= HARMLESS_AFTER_MS) this.#object.crashes.clear(task);
       },

@@ -22,7 +22,7 @@ import { CrashGuard } from "../crashes/crash-guard.ts";
 import { PausedError } from "../crashes/paused-error.ts";
 import type { Followers } from "../following/followers.ts";
 import { positioned } from "../network/answers.ts";
-import { Scheduler } from "../schedule/scheduler.ts";
+import { ObjectScheduler } from "../schedule/scheduler.ts";
 import { ObjectSockets } from "../sockets/object-sockets.ts";
 import type { ObjectSocket } from "../sockets/socket.ts";
 import type { Backend } from "../storage/backend.ts";
@@ -50,7 +50,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   readonly runner: TaskRunner = new TaskRunner(this);
   readonly store: ObjectStore;
   readonly commitQueue: CommitQueue;
-  readonly scheduler: Scheduler;
+  readonly scheduler: ObjectScheduler;
   readonly connections: ObjectSockets;
   readonly crashes: CrashGuard;
   loaded: LoadedState | null = null;
@@ -75,7 +75,7 @@ export class LiveObject implements OwnedObject, CommitListener {
     this.name = name;
     this.host = host;
     this.#token = token;
-    this.scheduler = new Scheduler(host, this);
+    this.scheduler = new ObjectScheduler(host, this);
     this.connections = new ObjectSockets(host, name);
     this.crashes = new CrashGuard(this);
     this.store = new ObjectStore(host, name);

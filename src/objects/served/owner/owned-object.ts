@@ -2,7 +2,7 @@
 import type { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Applied } from "../../state/calls/applied.ts";
-import type { Scheduler } from "../schedule/scheduler.ts";
+import type { ObjectScheduler } from "../schedule/scheduler.ts";
 import type { ObjectSockets } from "../sockets/object-sockets.ts";
 import type { SocketIndex } from "../sockets/socket-index.ts";
 import type { CommitQueue } from "../storage/commit-queue.ts";
@@ -37,7 +37,7 @@ export interface OwnedObject extends RunHost, QueueOwner {
   readonly queue: TaskQueue;
   readonly store: ObjectStore;
   readonly commitQueue: CommitQueue;
-  readonly scheduler: Scheduler;
+  readonly scheduler: ObjectScheduler;
   readonly connections: ObjectSockets;
   readonly runner: {
     /** The task whose method has begun and not ended, and that method's name. */

@@ -24,7 +24,7 @@ const MAX_DELAY_MS = 60_000;
 
 const NONE: readonly never[] = [];
 
-export class Scheduler implements SendingObject {
+export class ObjectScheduler implements SendingObject {
   readonly host: IndexedHost;
   readonly #object: RunHost;
   /** That of the loaded state. */

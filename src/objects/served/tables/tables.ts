@@ -13,13 +13,13 @@ import { IndexWaits, type WaitingObject } from "./index-waits.ts";
 import { withOwedMigrations } from "./passes.ts";
 import { Revisions } from "./revisions.ts";
 import type { RowObjects } from "./row-objects.ts";
-import { Upkeep, type UpkeptObject } from "./upkeep.ts";
+import { TableMaintenance, type UpkeptObject } from "./upkeep.ts";
 
 export class ObjectTables {
   readonly backend: Backend;
   readonly declared: ReadonlyMap<string, TableDeclaration>;
   readonly revisions: Revisions;
-  readonly upkeep: Upkeep;
+  readonly upkeep: TableMaintenance;
   readonly triggers: Triggers;
   /** Whether this class declares any. */
   readonly hasTriggers: boolean;
@@ -54,7 +54,7 @@ export class ObjectTables {
     this.waits = new IndexWaits(object);
     this.released = loaded.state.graph.audit && new ReleasedRows();
     this.revisions = new Revisions(object, loaded);
-    this.upkeep = new Upkeep(object, loaded, this.revisions, declared, triggers);
+    this.upkeep = new TableMaintenance(object, loaded, this.revisions, declared, triggers);
     this.#loaded = loaded;
   }
 

@@ -51,7 +51,7 @@ export interface UpkeptObject extends TableOwner {
   upkeepRefusedAt: Millis;
 }
 
-export class Upkeep {
+export class TableMaintenance {
   isRunning = false;
   /** The tasks of its commits, and of those that work off the backlog of triggers. */
   readonly steps = new WeakSet<Task>();

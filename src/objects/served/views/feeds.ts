@@ -16,7 +16,7 @@ import type { CallTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { uniqueId } from "../unique-id.ts";
 import type { Unseen } from "./list.ts";
-import { Query, type QueryTerms, type Reader } from "./query.ts";
+import { Query, type QueryTerms, type QueryReader } from "./query.ts";
 import { type Outcome, Snapshot } from "./snapshot.ts";
 import {
   type Change,
@@ -41,9 +41,9 @@ export type ViewedObject = OwnedObject & { feeds: Feeds | null };
 interface Watch {
   readonly identity: VisitorIdentity;
   /** Null if the class has no `allow`. */
-  readonly allowed: Reader | null;
+  readonly allowed: QueryReader | null;
   /** Null for a page that only has to be allowed. */
-  readonly view: Reader | null;
+  readonly view: QueryReader | null;
   extent: Extent;
   /** Its list has to be read further. */
   isExtended: boolean;
@@ -178,7 +178,7 @@ export class Feeds {
     });
   }
 
-  #join(terms: QueryTerms): Reader {
+  #join(terms: QueryTerms): QueryReader {
     const key = JSON.stringify(terms);
     if (!this.#queries.has(key))
       this.#queries.set(

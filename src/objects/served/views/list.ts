@@ -180,7 +180,7 @@ class Side implements Result {
   }
 }
 
-export class List implements Result {
+export class PagedResult implements Result {
   readonly #main: Side;
   readonly #previous: Side;
   /** Readers with the same pages get the same outcome, and so share its differences. */

@@ -5,7 +5,7 @@ import { decodeValue } from "../../classes/encoding.ts";
 import type { VisitorIdentity } from "../../views/identity.ts";
 import type { Instances } from "../../views/instances.ts";
 import { Copier, sizeOf, tooLarge, type Tree } from "../../views/tree.ts";
-import { List, type Result, type Unseen } from "./list.ts";
+import { PagedResult, type Result, type Unseen } from "./list.ts";
 import type { Changes, Computation, Outcome, Snapshot } from "./snapshot.ts";
 import type { Extent } from "./wire.ts";
 
@@ -44,11 +44,11 @@ interface Shared {
   /** The visitor for whom it is computed. */
   readonly identity: VisitorIdentity;
   readonly result: Result;
-  readonly readers: Set<Reader>;
+  readonly readers: Set<QueryReader>;
 }
 
 /** One visitor's use of a query. */
-export class Reader {
+export class QueryReader {
   readonly query: Query;
   /** Null while it has to be computed. */
   outcome: Outcome | null = null;
@@ -76,13 +76,13 @@ export class Query {
     this.#onUnused = onUnused;
   }
 
-  join(): Reader {
+  join(): QueryReader {
     this.#readers++;
-    return new Reader(this);
+    return new QueryReader(this);
   }
 
   /** Not while it is read. */
-  leave(reader: Reader): void {
+  leave(reader: QueryReader): void {
     this.#attach(reader, null);
     if (--this.#readers === 0) this.#onUnused();
   }
@@ -102,7 +102,7 @@ export class Query {
 
   /** Gives the reader its outcome. Never rejects. */
   async read(
-    reader: Reader,
+    reader: QueryReader,
     identity: VisitorIdentity,
     snapshot: Snapshot,
     extent: Extent = { rows: 0 },
@@ -118,7 +118,7 @@ export class Query {
     }
   }
 
-  #attach(reader: Reader, shared: Shared | null): void {
+  #attach(reader: QueryReader, shared: Shared | null): void {
     reader.shared?.readers.delete(reader);
     (reader.shared = shared)?.readers.add(reader);
   }
@@ -140,7 +140,7 @@ export class Query {
       );
     return {
       identity,
-      result: kind === "list" ? new List(compute, maxBytes) : new Single(compute),
+      result: kind === "list" ? new PagedResult(compute, maxBytes) : new Single(compute),
       readers: new Set(),
     };
   }

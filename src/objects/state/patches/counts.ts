@@ -6,7 +6,7 @@ import { appendedBy, partBytes, slotBytes } from "./format.ts";
 export const isScalar = (value: unknown): boolean =>
   value === null || (typeof value !== "object" && typeof value !== "function" && typeof value !== "symbol");
 
-export class Counts {
+export class ReferenceCounts {
   bytes = 0;
   readonly gained: Part[] = [];
   readonly lost: Part[] = [];
