@@ -41,6 +41,9 @@ const mayBeAdopted = (task: CallTask, { lostAt }: ObjectHost): boolean =>
 
 /** Null for a task that runs none of the class's code, or that no next owner would run again. */
 function workOf(task: Task, host: ObjectHost): Work | null {
+  // A backlog has no age, so it counts as older than any loss of a server.
+  if (task.kind === "step" && task.backlog !== undefined)
+    return { kind: "timer", method: task.backlog.method, isWork: true, stamp: 1, args: task.backlog.table };
   if (task.stamp === null) return null;
   const { stamp } = task;
   if (task.kind === "timer")

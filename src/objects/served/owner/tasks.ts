@@ -61,6 +61,8 @@ export interface StepTask extends Queued<null> {
   readonly onRefused: () => void;
   /** A step waits for it, so it passes the methods that wait for that step. */
   readsTables?: true;
+  /** The backlog of a trigger that it works off, as the next owner would too. */
+  backlog?: { readonly table: string; readonly method: string };
 }
 
 const nothing = (): void => undefined;

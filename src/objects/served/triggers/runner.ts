@@ -6,7 +6,7 @@ import type { ObjectState } from "../../classes/object-state.ts";
 import type { Applied } from "../../state/calls/applied.ts";
 import { recordOf } from "../../state/errors.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
-import { stepTask } from "../owner/tasks.ts";
+import { type StepTask, stepTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { copyOf, named } from "../tables/catalog.ts";
 import { compare } from "../tables/order.ts";
@@ -181,7 +181,7 @@ export class TriggerRunner implements Triggers {
       for (let isFirst = true; this.#next(name) !== undefined; isFirst = false)
         if (driver.clock.now() < pace.retryAt || this.#mustWait(name)) await driver.sleep(POLL_MS);
         else {
-          await this.#inTurn(isFirst, () => this.#step(name, pace));
+          await this.#inTurn(this.#next(name)!, isFirst, () => this.#step(name, pace));
           await commitQueue.committed();
         }
     } catch (error) {
@@ -194,15 +194,15 @@ export class TriggerRunner implements Triggers {
   }
 
   /** The first turn goes ahead of the waiting calls, so that they find a short backlog done. */
-  async #inTurn(isFirst: boolean, body: () => Promise<void>): Promise<void> {
+  async #inTurn(backlog: Backlog, isFirst: boolean, body: () => Promise<void>): Promise<void> {
     const object = this.#object;
-    await new Promise<void>((resolve, reject) => {
+    const turn = await new Promise<StepTask>((resolve, reject) => {
       const start = (): void => {
         this.hasTurn = true;
-        resolve();
-        object.queue.settle(task, null);
+        resolve(task);
       };
       const task = stepTask(object.host, start, () => reject(superseded()));
+      task.backlog = backlog;
       if (isFirst) object.queue.waiting.unshift(task);
       else object.queue.waiting.push(task);
       queueMicrotask(() => object.resume());
@@ -214,6 +214,8 @@ export class TriggerRunner implements Triggers {
       if (!(error instanceof SupersededError)) throw error;
     } finally {
       this.hasTurn = false;
+      // Only now, so that the crash guard covers the trigger.
+      object.queue.settle(turn, null);
       object.resume();
     }
   }

@@ -402,6 +402,36 @@ test.each(["run", "stream"] as const)("a trigger can erase its object in a %s", 
   })(),
 );
 
+test("a backlog whose trigger ends its servers is paused, and calls go on", () =>
+  simulate({ keyspaces: keyspacesOf({}), nodes: 1, seed: 1, faults: [] }, async ({ db, spawn }) => {
+    const [first, { call }] = [await db.ledgers.serve(), db.ledgers.get("one")];
+    await call.run(scripts.push(fill(1)) - 1);
+    await first.drain();
+    const kills = new Map<unknown, () => void>();
+    const options = { keyspaces: keyspacesOf(TRIGGER) };
+    for (let at = 0; at < 8; at++) {
+      const server = spawn(
+        `server ${at}`,
+        (own) => {
+          kills.set(own.ledgers, () => server.kill());
+          return own.ledgers.serve({ onError: () => undefined });
+        },
+        options,
+      );
+    }
+    let deaths = 0;
+    hook = () => {
+      kills.get(servedContext().db["ledgers"])!();
+      deaths++;
+    };
+    for (let second = 0; second < 20; second++, await sleep(1_000)) await call.run(scripts.push(() => 0) - 1);
+    expect(deaths).toBeGreaterThan(1);
+    expect(deaths).toBeLessThan(6);
+    hook = () => undefined;
+    await sleep(60_000);
+    expect((await call.read()).count).toBe(1);
+  }));
+
 test("a trigger follows rows from an array into a table, through a rename, and out with the table", () =>
   simulate({ keyspaces: {}, nodes: 1, seed: 1, faults: [] }, async ({ connect }) => {
     const releases: [
