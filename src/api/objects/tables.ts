@@ -54,8 +54,9 @@ export interface Backlog {
   readonly unseen?: Pick<Backlog, "from" | "next"> | undefined;
   /** The id under which the fields of the erased object are kept. */
   state?: number;
-  /** Why the next row has failed. */
+  /** Why the next row has failed, and its key. */
   problem?: string | undefined;
+  failedKey?: string | undefined;
 }
 
 /** It has done so many `rows` before this `cursor`. One that repeats failed rows stops before the key `end`. */

@@ -75,6 +75,7 @@ export interface TableOptions<Row> {
   /**
    * The trigger: a method `(key, row, old)` that runs for each changed row, in the same commit. It cannot await.
    * `row` is undefined for a deleted row, and `old` for a new one. The `_` in its name keeps callers from it.
+   * `old` is the last `row` that it got, even if `migrate` has changed it since. A fourth parameter gets its version.
    */
   readonly onChange?: `_${string}`;
 }

@@ -9,7 +9,7 @@ export interface UpgradeReport {
   readonly failed: readonly {
     readonly name: string;
     readonly error: Error;
-    /** All rows that could not be migrated, if that is the reason. */
+    /** All rows that could not be migrated, or at which a trigger is stuck, if that is the reason. */
     readonly rows?: readonly FailedRow[];
   }[];
 }
@@ -22,11 +22,11 @@ export interface FailedRow {
 export class FailedRowsError extends KvorumError {
   readonly rows: readonly FailedRow[];
 
-  constructor(problem: string, rows: readonly FailedRow[]) {
+  constructor(problem: string, rows: readonly FailedRow[], culprit = "migrate") {
     super(
       "invalid-value",
       problem,
-      "Correct the table's migrate, or replace or delete the rows. Then upgrade again.",
+      `Correct the table's ${culprit}, or replace or delete the rows. Then upgrade again.`,
     );
     this.rows = rows;
   }

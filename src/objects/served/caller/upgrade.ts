@@ -99,11 +99,12 @@ async function passedTriggers(
     const position = JSON.stringify(backlog);
     [last, stalls] = [position, position === last ? stalls + 1 : 1];
     if (stalls % POLLS_PER_REQUEST !== 0) continue;
-    const problem = backlog.find((each) => each.problem !== undefined)?.problem;
-    if (problem !== undefined) throw new KvorumError("aborted", problem, "Correct the trigger, or the row.");
+    const stuck = backlog.filter(({ problem }) => problem !== undefined);
+    const rows = stuck.flatMap(({ table, failedKey: key }) => (key === undefined ? [] : { table, key }));
+    if (stuck.length > 0) throw new FailedRowsError(stuck.map(({ problem }) => problem).join(" "), rows, "trigger");
     if (stalls * POLL_MS >= MAX_STALL_MS) {
       const hint =
-        "Its server may lack the trigger, its messages may wait, or its writes be refused. See onError.";
+        "Its server may lack the trigger, its messages may wait, or its keyspace be full. See onError.";
       throw new KvorumError("timeout", `${backlog[0]!.method}() got no row within ${MAX_STALL_MS} ms.`, hint);
     }
     await request();

@@ -215,7 +215,7 @@ export class LiveObject implements OwnedObject, CommitListener {
         else runner.start(last, this.loaded!);
         continue;
       }
-      if (queue.waiting.length === 0 || !commitQueue.admitsCall || this.#triggers?.hasTurn === true) return;
+      if (queue.waiting.length === 0 || this.#triggers?.hasTurn === true || !commitQueue.admitsCall) return;
       if (this.#token !== UNOWNED && !host.use(name)) return;
       const needsReload = this.loaded?.state.graph.needsReload === true;
       if (needsReload && !commitQueue.isEmpty) return;
@@ -339,6 +339,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   #onLoaded(loaded: LoadedState, version: number): void {
     // If nobody has written the hash meanwhile, the commit was refused for what the call itself wrote.
     if (this.#suspect?.version === version) this.#failRefused(this.#suspect.task, this.#suspect.error);
+    const refused = this.#suspect?.task;
     this.#suspect = null;
     this.loaded = loaded;
     this.tables = ObjectTables.of(this, loaded, () => (this.#triggers = new TriggerRunner(this, loaded)));
@@ -349,6 +350,7 @@ export class LiveObject implements OwnedObject, CommitListener {
     this.scheduler.onLoaded(loaded);
     this.runner.reconcileWork(loaded);
     this.#triggers?.resume();
+    if (refused?.kind === "step") this.#triggers?.onRefused(refused);
   }
 
   /** The loaded state is empty. The indexes must not load another at once, since the constructor may end the process. */

@@ -63,6 +63,8 @@ export interface StepTask extends Queued<null> {
   readsTables?: true;
   /** The backlog of a trigger that it works off, as the next owner would too. */
   backlog?: { readonly table: string; readonly method: string };
+  /** The backlog whose rows it commits, and the key if that is one row. */
+  passes?: { readonly table: string; readonly method: string; readonly key: string | undefined } | undefined;
 }
 
 const nothing = (): void => undefined;

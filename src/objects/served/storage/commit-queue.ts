@@ -14,6 +14,9 @@ import type { ObjectStore } from "./store.ts";
 const FULL_COMMIT_BYTES = 1024 * 1024;
 /** A session has to remember the reply of the transaction. */
 const MAX_KEPT_PER_COMMIT = 128;
+/** What a write counts besides its arguments, and in their place if an asynchronous schema has yet to give them. */
+const WRITE_BYTES = 4 * 1024;
+const UNENCODED_WRITE_BYTES = 128 * 1024;
 
 export interface Ended {
   readonly task: Task;
@@ -31,6 +34,8 @@ export interface Ended {
 
 interface Entry {
   readonly ended: Ended;
+  /** How many entries up to this one have written other keys. */
+  readonly writers: number;
   bytes: number;
   isComplete: boolean;
   /** Why it will never be complete. */
@@ -42,6 +47,18 @@ interface Entry {
 }
 
 const hasWrites = ({ ended }: Entry): boolean => ended.writes.length > 0;
+
+/**
+ * The size of an entry's writes, or Infinity if they share no commit. Those of generators do: one that never yields
+ * would outrun its commits, and a refusal interrupts them all anyway.
+ */
+function sharedBytes({ ended: { task, writes } }: Entry): number {
+  if (task.kind !== "step" || task.passes !== undefined) return Infinity;
+  let bytes = 0;
+  for (const { rest } of writes)
+    bytes += rest instanceof Promise ? UNENCODED_WRITE_BYTES : rest.reduce((sum, { length }) => sum + length, WRITE_BYTES);
+  return bytes;
+}
 
 export interface CommitListener {
   /** The queue may admit calls again. */
@@ -59,12 +76,12 @@ export class CommitQueue {
   /** Those of the commit under way come first. */
   readonly #entries: Entry[] = [];
   #bytes = 0;
-  /** How many of them write other keys. */
-  #writing = 0;
+  /** How many entries that write other keys have been added, and how many of those have left. */
+  readonly #writing = { added: 0, ended: 0 };
   #isCommitting = false;
   #holds = 0;
   #isHeldForTurn = false;
-  /** The last entry when the next call began to wait. Generators may add incomplete ones without end. */
+  /** The last entry when the next call began to wait. Generators may add further ones without end. */
   #awaited: Entry | undefined;
   /** How many of the next calls commit alone, to find the one for which a shared commit was refused. */
   #alone = 0;
@@ -80,9 +97,9 @@ export class CommitQueue {
 
   /** A call waits for the writes of those before, which it may read, and which the cluster may refuse. */
   get admitsCall(): boolean {
-    if (this.#holds > 0 || this.#writing > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
+    if (this.#holds > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
     this.#awaited ??= this.#entries.at(-1);
-    if (this.#awaited?.isComplete === false) return false;
+    if (this.#awaited && (!this.#awaited.isComplete || this.#awaited.writers > this.#writing.ended)) return false;
     this.#awaited = undefined;
     return true;
   }
@@ -121,8 +138,10 @@ export class CommitQueue {
 
   add(ended: Ended): void {
     if (this.isClosed) return;
+    if (ended.writes.length > 0) this.#writing.added++;
     const entry: Entry = {
       ended,
+writers: this.#writing.added,
       bytes: 0,
       isComplete: false,
       failure: null,
@@ -130,7 +149,6 @@ export class CommitQueue {
       listeners: null,
     };
     this.#entries.push(entry);
-    if (hasWrites(entry)) this.#writing++;
     if (ended.saving === null) this.#onComplete(entry);
     else
       ended.saving.then(
@@ -188,6 +206,8 @@ export class CommitQueue {
     const kept = last.kept === undefined ? [] : [last.kept];
     let traceparent = last.task.measurement?.traceparent;
     let count = 1;
+    let shared = 0;
+    for (let at = 0; at < end; at++) shared += sharedBytes(this.#entries[at]!);
     const isAlone = this.#alone > 0;
     if (isAlone) this.#alone--;
     for (; ; count++) {
@@ -196,7 +216,9 @@ export class CommitQueue {
         if (end === count || isAlone || bytes >= FULL_COMMIT_BYTES || kept.length >= MAX_KEPT_PER_COMMIT)
           break;
         // Writes of other keys commit alone, so that their refusal fails no other call.
-        if (writes.length > 0 || this.#entries.slice(count, end).some(hasWrites)) break;
+        const group = this.#entries.slice(count, end);
+        for (const entry of group) shared += sharedBytes(entry);
+        if ((writes.length > 0 || group.some(hasWrites)) && shared > FULL_COMMIT_BYTES) break;
       }
       const next = this.#entries[count]!;
       last = next.ended;
@@ -215,7 +237,7 @@ export class CommitQueue {
   #onAnswer(error: Error | null, count: number, bytes: number): void {
     const entries = this.#entries.splice(0, error === null ? count : Infinity);
     this.#bytes = error === null ? this.#bytes - bytes : 0;
-    if (this.#writing > 0) this.#writing -= entries.filter(hasWrites).length;
+    this.#writing.ended = entries.at(-1)?.writers ?? this.#writing.ended;
     if (error !== null) this.#awaited = undefined;
     this.#isCommitting = false;
     const hasNextFailed = this.#nextFailure !== null;

@@ -85,6 +85,8 @@ export class Revisions {
   readonly #loaded: LoadedState;
   readonly #counts = new Counts();
   #uncommitted: Step[] = [];
+  /** Of rows with a trigger, since the last commit. Reading them again would keep the next one open. */
+  readonly #lastWrites = new Map<string, RowWrite>();
   /** The first revision whose tables are all still stored, or can be restored from the steps. */
   #firstReadable = 0;
   #lastDrop = 0;
@@ -135,6 +137,12 @@ export class Revisions {
       this.#counts.follow(step.changes);
       revision.ready = null;
     };
+    for (const write of writes) {
+      if (write.table.trigger === undefined) continue;
+      const field = tableField(write.table.id, write.key);
+      if (write.before === undefined) write.before = this.#lastWrites.get(field)?.after;
+      this.#lastWrites.set(field, write);
+    }
     const unread = writes.filter(({ before }) => before === undefined);
     const marked = writes.filter(({ marks }) => marks !== undefined);
     if (unread.length === 0 && marked.length === 0 && previous.ready === null) complete();
@@ -176,6 +184,7 @@ export class Revisions {
   }
 
   onCommitted(): void {
+    this.#lastWrites.clear();
     this.#uncommitted = this.#uncommitted.filter(({ revision }) => !this.#isCommitted(revision));
   }
 

@@ -1,5 +1,5 @@
 /** Passes the rows that one run has changed to their triggers, before its call commits (SPEC.md). */
-import { type StoredTable, type StoredTables, tableField, valueInRow } from "../../../api/objects/tables.ts";
+import { type StoredTable, type StoredTables, tableField, valueInRow, versionOfRow } from "../../../api/objects/tables.ts";
 import { synchronous } from "../../../client/user-code.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import type { Identity } from "../../state/calls/call-context.ts";
@@ -18,6 +18,7 @@ import { badRequest } from "../tables/order.ts";
 import type { Revision, Revisions, RowWrite } from "../tables/revisions.ts";
 import type { Written } from "../tables/written.ts";
 import { attach, backlogOf, checkCluster, endBacklog, isUnseen, marksFor, nextBacklog } from "./backlog.ts";
+import { oldRow } from "./old-row.ts";
 
 /** Of triggers that write rows, whose triggers write rows, and so on. */
 const MAX_DEPTH = 32;
@@ -44,6 +45,7 @@ export interface RowChange {
 export interface HeldChanges {
   readonly name: string;
   readonly depth: number;
+  readonly run: Writer;
   /** To be called once their revision is ready. */
   read(): Promise<RowChange[]>;
 }
@@ -54,6 +56,8 @@ export interface Triggers {
   /** Why a commit that was held open has failed. */
   readonly failure: Error | null;
   hold(changes: readonly HeldChanges[]): void;
+  /** Before a write whose old row is unknown. Throws if this run keeps a commit from ever closing. */
+  checkPace(run: Writer, name: string): void;
   /** Null if readers find each change together with what its trigger has done. Otherwise, ask again when it resolves. */
   pending(): Promise<void> | null;
   /** Works off the backlog. */
@@ -69,6 +73,7 @@ interface Draft {
     readonly triggers: Triggers;
   };
   writtenTo(name: string): Written;
+  put(name: string, key: string, row: unknown, how: "set"): void;
   catchUp(): boolean;
 }
 
@@ -90,8 +95,8 @@ export class TriggerDraft {
   hasRun = false;
   /** In the place of the latest catalog, for a step through the backlog. */
   stored: StoredTables | null = null;
-  /** The marks that this step removes. */
-  marks: ReadonlyMap<string, string> | undefined;
+  /** The marks and dropped rows that this step removes. */
+  marks: Map<string, string> | undefined;
   /** What it stores of an erased state. */
   pieces: ReadonlyMap<string, string> | undefined;
   /** The writer of the last row that a trigger has got. */
@@ -125,12 +130,16 @@ export class TriggerDraft {
   }
 
   onWrite(name: string, key: string, after: Text, writer: Writer): void {
-    this.#changesOf(name)?.due.set(key, { after, writer: this.#passingFor ?? writer });
+    const changes = this.#changesOf(name);
+    if (changes === undefined) return;
+    if (this.#before(name, changes, key) === undefined) this.#draft.tables.triggers.checkPace(writer, name);
+    changes.due.set(key, { after, writer: this.#passingFor ?? writer });
   }
 
   onClear(name: string, writer: Writer): void {
     const [changes, table] = [this.#changesOf(name), named(this.#catalog, name)];
     if (changes === undefined) return;
+    this.#draft.tables.triggers.checkPace(writer, name);
     if (table !== undefined && !changes.isCleared) {
       const isSmall = table.rows <= MAX_CLEARED_ROWS && table.bytes <= MAX_CLEARED_BYTES;
       if (isSmall && nextBacklog(this.#catalog, name) === undefined) changes.clearedBy = writer;
@@ -145,7 +154,16 @@ export class TriggerDraft {
   adopt(name: string, { key, before = null, after, writer = this.#draft.run }: RowChange): void {
     const { known, due } = this.#changesOf(name)!;
     if (!known.has(key)) known.set(key, before);
-    if (!this.#draft.writtenTo(name).rows.has(key)) due.set(key, { after, writer });
+    if (this.#draft.writtenTo(name).rows.has(key)) return;
+    const { backend, declared } = this.#draft.tables;
+    // What the trigger gets is stored, since it is the next `old`.
+    if (this.isUnmigrated(name, after)) this.#draft.put(name, key, decodeRow(backend, declared.get(name)!, after!), "set");
+    else due.set(key, { after, writer });
+  }
+
+  isUnmigrated(name: string, text: Text): boolean {
+    const { backend, declared } = this.#draft.tables;
+    return text !== null && declared.get(name)?.migrate !== undefined && versionOfRow(text) < backend.definition.version;
   }
 
   /** Tells which changes of a table are passed in this commit. The others have to follow its backlog. */
@@ -265,7 +283,8 @@ export class TriggerDraft {
     const migrate = declared.get(name)?.migrate;
     const rows = [
       after === null ? undefined : decodeRow(backend, { migrate }, after),
-      before === null ? undefined : decodeOld(backend, migrate, before),
+      before === null ? undefined : oldRow(backend, method, migrate, before),
+before === null ? undefined : versionOfRow(before),
     ];
     const contents = contentsOf(rows[0]);
     if (writer !== undefined && writer !== run)
@@ -329,7 +348,7 @@ export class TriggerDraft {
       const removed = cleared.map(([key]) => [key, { after: null, writer: clearedBy! }] as const);
       return [...removed, ...due].map(([key, change]) => ({ ...change, key, before: befores.get(key) }));
     };
-    if (due.length > 0 || clearedBy !== null) this.held.push({ name, depth: this.depth, read });
+    if (due.length > 0 || clearedBy !== null) this.held.push({ name, depth: this.depth, run: this.#draft.run, read });
   }
 }
 
@@ -351,13 +370,4 @@ async function readMarks(
           confirms,
         );
   return new Map(texts.flatMap((text, position) => (text === null ? [] : [[keys[position]!, text || null]])));
-}
-
-/** A row that `migrate` rejects can still be replaced or deleted. The trigger then gets it as it was stored. */
-function decodeOld(backend: Backend, migrate: TableDeclaration["migrate"], text: string): unknown {
-  try {
-    return decodeRow(backend, { migrate }, text);
-  } catch {
-    return decodeRow(backend, { migrate: undefined }, text);
-  }
 }

@@ -4,7 +4,7 @@ import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { ObjectState } from "../../classes/object-state.ts";
 import type { Applied } from "../../state/calls/applied.ts";
-import { recordOf } from "../../state/errors.ts";
+import { recordOf, refusal } from "../../state/errors.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import { type StepTask, stepTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -15,12 +15,15 @@ import { SupersededError } from "../tables/stored-fields.ts";
 import type { ObjectTables } from "../tables/tables.ts";
 import { MAX_PROBLEM_LENGTH, MAX_STEP_MS } from "../tables/upkeep.ts";
 import { canPass, endBacklog, isUnseen, nextBacklog } from "./backlog.ts";
-import type { HeldChanges, RowChange, TriggerDraft, Triggers } from "./draft.ts";
+import type { HeldChanges, RowChange, TriggerDraft, Triggers, Writer } from "./draft.ts";
 import { ErasedState } from "./erased-state.ts";
 
 const MAX_ROWS_PER_STEP = 128;
 const RETRIES: Backoff = { base: 1_000, cap: 60_000 };
 const POLL_MS = 50;
+/** A commit is overdue after both. The time alone may be that of one slow read. */
+const MAX_HOLD_MS = 1_000;
+const MAX_HELD_READS = 32;
 /** The backlog waits while so many messages do, which leaves the rest of their limits to calls. */
 const MAX_WAITING_MESSAGES = 2_000;
 const MAX_WAITING_LENGTH = 2 * 1024 * 1024;
@@ -43,6 +46,7 @@ export class TriggerRunner implements Triggers {
   /** With the state and the id of the table that they were made on. */
   #held: (HeldChanges & { readonly state: ObjectState; readonly id: number | undefined })[] = [];
   #holding: Promise<void> | null = null;
+  #isOverdue = false;
   readonly #paces = new Map<string, Pace>();
   #erased: ErasedState | null = null;
 
@@ -65,9 +69,11 @@ export class TriggerRunner implements Triggers {
     state: ObjectState,
     body: (draft: TriggerDraft, instance: object) => void,
     erased?: ErasedState,
+    passes?: StepTask["passes"],
   ): void {
     const [{ host, scheduler, runner }, loaded] = [this.#object, this.#loaded];
     const task = stepTask(host);
+    task.passes = passes;
     const run = scheduler.beginGenerator(task.id, loaded);
     const draft = run.tableDraft!.triggers;
     let outcome!: Applied;
@@ -102,6 +108,12 @@ export class TriggerRunner implements Triggers {
     if (this.isHolding) this.#holding ??= this.#passHeld(this.#object.commitQueue.holdOpen());
   }
 
+  checkPace(writer: Writer, name: string): void {
+    if (!this.#isOverdue || this.#held.filter(({ run }) => run === writer).length < MAX_HELD_READS) return;
+    const problem = `This generator writes rows of ${name} faster than their trigger can get the old ones.`;
+    throw refusal(new KvorumError("overloaded", problem, "Yield now and then, or get a row before you set it."));
+  }
+
   pending(): Promise<void> | null {
     this.#object.generators?.commitOpen();
     return this.#holding;
@@ -109,6 +121,8 @@ export class TriggerRunner implements Triggers {
 
   async #passHeld(release: (failure: Error | null) => void): Promise<void> {
     let passing: TriggerDraft | undefined;
+    const { clock } = this.#object.host.caller.driver;
+    const deadline = clock.now() + MAX_HOLD_MS;
     try {
       // The call that has made the changes has yet to end.
       await Promise.resolve();
@@ -119,6 +133,7 @@ export class TriggerRunner implements Triggers {
         for (const { read } of this.#held) {
           await this.#tables.revisions.latest.ready;
           changes.push(await read());
+          this.#isOverdue ||= changes.length >= MAX_HELD_READS && clock.now() > deadline;
           this.#object.generators?.commitOpen();
         }
         const [held, { declared }, stored] = [this.#held.splice(0), this.#tables, this.#stored];
@@ -145,6 +160,7 @@ export class TriggerRunner implements Triggers {
       if (passing?.lastWriter) this.#object.runner.background?.onTriggerFailed(passing.lastWriter.cause);
     }
     this.#holding = null;
+    this.#isOverdue = false;
     release(this.failure);
   }
 
@@ -275,10 +291,15 @@ export class TriggerRunner implements Triggers {
           draft.stored = stored;
           if (kind === "changed") draft.marks = new Map(fields.map((field) => [field, texts.get(field)!]));
           for (const change of changes)
-            if (backlog.isDropped) draft.pass(instance, name, method, change);
-            else draft.adopt(name, change);
+            if (!backlog.isDropped) draft.adopt(name, change);
+            else if (draft.isUnmigrated(name, change.after)) {
+              // A dropped table cannot store the migrated row as the next `old`, so the row is removed now.
+              draft.marks!.set(tableField(rows, change.key), change.after!);
+              draft.pass(instance, name, method, { ...change, after: null });
+            } else draft.pass(instance, name, method, change);
         },
         erased,
+        { table: name, method, key: changes.length === 1 ? changes[0]!.key : undefined },
       );
       const factor = clock.now() - startedAt > MAX_STEP_MS ? 0.5 : 2;
       Object.assign(pace, { rows: Math.min(MAX_ROWS_PER_STEP, Math.ceil(factor * pace.rows)), failures: 0 });
@@ -288,13 +309,19 @@ export class TriggerRunner implements Triggers {
     }
   }
 
+  /** The object was loaded again, because the cluster has refused this step. */
+  onRefused({ passes, verdict }: StepTask): void {
+    const pace = passes && this.#paces.get(passes.table);
+    if (pace && passes.key !== undefined && verdict !== null) this.#onFailed(passes, passes.key, pace, verdict);
+  }
+
   /** The row is tried again, and those after it wait. */
-  #onFailed({ table, method }: Backlog, key: string | undefined, pace: Pace, cause: unknown): void {
+  #onFailed({ table, method }: Pick<Backlog, "table" | "method">, key: string | undefined, pace: Pace, cause: unknown): void {
     const { host, name } = this.#object;
     const problem = `${method}() fails for the row ${key} of ${table}: ${recordOf(cause).message}`;
     const stored = copyOf(this.#stored);
-    nextBacklog(stored, table)!.problem = problem.slice(0, MAX_PROBLEM_LENGTH);
-    pace.retryAt = host.caller.driver.clock.now() + delayAfter(++pace.failures, RETRIES);
+    Object.assign(nextBacklog(stored, table)!, { problem: problem.slice(0, MAX_PROBLEM_LENGTH), failedKey: key });
+    pace.retryAt = Math.max(pace.retryAt, host.caller.driver.clock.now() + delayAfter(++pace.failures, RETRIES));
     host.report(new Error(`In ${JSON.stringify(name)}, ${problem}`, { cause }));
     this.#call(this.#loaded.state, (draft) => (draft.stored = stored));
   }

@@ -26,8 +26,7 @@ class Copy {
   changes = 0;
 
   change(key: string, number?: number, old?: number): void {
-    // A migration gives both rows in their new form.
-    if (old !== number) expect([key, old]).toEqual([key, this.numbers.get(key)]);
+    expect([key, old]).toEqual([key, this.numbers.get(key)]);
     if (number === undefined) this.numbers.delete(key);
     else this.numbers.set(key, number);
     this.changes++;

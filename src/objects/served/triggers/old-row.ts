@@ -1,0 +1,51 @@
+/** Keeps a trigger from mistaking a row of an earlier version for one of its own (R6). */
+import { versionOfRow } from "../../../api/objects/tables.ts";
+import type { TableDeclaration } from "../../classes/table.ts";
+import { isObject } from "../../state/originals/relinking.ts";
+import { dataGetters } from "../../state/patches/adoption.ts";
+import type { Backend } from "../storage/backend.ts";
+import { decodeRow } from "../tables/catalog.ts";
+import { badRequest } from "../tables/order.ts";
+
+const typeOf = (value: unknown): unknown => (isObject(value) ? Object.getPrototypeOf(value) : typeof value);
+const isCollection = (value: unknown): value is Iterable<unknown> => isObject(value) && Symbol.iterator in value;
+
+/** Whether `old` has all fields of `migrated`, with their types. Collections may differ in length. */
+function hasShape(old: unknown, migrated: unknown): boolean {
+  if (typeOf(old) !== typeOf(migrated)) return false;
+  if (isCollection(old) && isCollection(migrated)) {
+    const elements = [...migrated];
+    return [...old].slice(0, elements.length).every((each, at) => hasShape(each, elements[at]));
+  }
+  return !isObject(old) || reshapedFields(old, migrated as object).length === 0;
+}
+
+const reshapedFields = (old: object, migrated: object): string[] =>
+  Object.keys(migrated).filter((field) => !hasShape(Reflect.get(old, field), Reflect.get(migrated, field)));
+
+/** The row as the trigger has last got it. Unless that takes `from`, reading a field that `migrate` reshapes throws. */
+export function oldRow(backend: Backend, method: string, migrate: TableDeclaration["migrate"], text: string): unknown {
+  const [{ definition }, from] = [backend, versionOfRow(text)];
+  const old = decodeRow(backend, { migrate: undefined }, text);
+  if (migrate === undefined || from >= definition.version || definition.functionOf(method).length > 3) return old;
+  let migrated: unknown;
+  try {
+    migrated = decodeRow(backend, { migrate }, text);
+  } catch {
+    // A row that `migrate` rejects can still be replaced or deleted.
+    return old;
+  }
+  const refuse = (what: string): never => {
+    throw badRequest(
+      `${what} had another shape in version ${from}. Declare ${method}(key, row, old, from), and read old as of the version from.`,
+    );
+  };
+  if (!isObject(old) || isCollection(old) || typeOf(old) !== typeOf(migrated))
+    return hasShape(old, migrated) || definition.functionOf(method).length < 3 ? old : refuse("old");
+  for (const field of reshapedFields(old, migrated as object)) {
+    const get = (): never => refuse(`old.${field}`);
+    dataGetters.add(get);
+    Object.defineProperty(old, field, { get, enumerable: true });
+  }
+  return old;
+}

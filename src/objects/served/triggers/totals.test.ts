@@ -1,0 +1,125 @@
+/** A total that a trigger keeps, through migrations, refusals and generators that never yield. */
+import { expect, test } from "vitest";
+import { counter, served, servedContext, table, type TableOptions } from "../../../entries/client.ts";
+import { simulate } from "../../../entries/testing.ts";
+import { sleep } from "../tables/scene.testkit.ts";
+
+type Row = { boxes?: number; units?: number };
+
+const tally = (key: string, by: number): void => {
+  const { writes, db } = servedContext();
+  (writes(db)["tally"] as { increment(key: string, by: number): void }).increment(key, by);
+};
+
+class Stock {
+  rows = table<Row>();
+  total = 0;
+
+  fill(boxes: number): void {
+    for (const key of "abc") this.rows.set(key, { boxes });
+  }
+  clear(): void {
+    this.rows.clear();
+  }
+  read(): number {
+    return this.total;
+  }
+  async *busy(keys: number): AsyncGenerator<void> {
+    for (let at = 0; at < 1_500; at++, await sleep(1))
+      if (keys === 0) tally("busy", 1);
+      else this.rows.set(`k${at % keys}`, { boxes: 1 });
+    yield;
+  }
+  _boxes(_key: string, row?: Row, old?: Row): void {
+    this.total += (row?.boxes ?? 0) - (old?.boxes ?? 0);
+  }
+  _units(_key: string, row?: Row, old?: Row): void {
+    this.total += (row?.units ?? 0) - (old?.units ?? 0);
+  }
+  _either(_key: string, row?: Row, old?: Row, from?: number): void {
+    this.total += (row?.units ?? 0) - ((from === 1 ? old?.boxes : old?.units) ?? 0);
+  }
+  _tally(key: string): void {
+    for (let at = 0; at < (key === "b" ? 1_100 : 1); at++) tally(key, Number.MAX_SAFE_INTEGER);
+  }
+}
+
+const BOXES = { onChange: "_boxes" } as const;
+
+const keyspacesOf = (declared: TableOptions<Row>, version = 1) => ({
+  stocks: served<Stock>(
+    class extends Stock {
+      override rows = table(declared);
+    },
+    { shards: 1, version },
+  ),
+  tally: counter(),
+});
+
+type Simulated = Parameters<Parameters<typeof simulate<ReturnType<typeof keyspacesOf>>>[1]>[0];
+
+async function sceneOf({ db, connect }: Simulated) {
+  let server = await db.stocks.serve();
+  const { call } = db.stocks.get("one");
+  await call.fill(1);
+  /** Resolves to the failures of the upgrade. */
+  async function deploy(...release: Parameters<typeof keyspacesOf>) {
+    await server.close();
+    const { stocks } = await connect({ keyspaces: keyspacesOf(...release) });
+    server = await stocks.serve({ onError: () => undefined });
+    return (await stocks.upgrade()).failed.map(({ error, rows }) => [error.message, rows]);
+  }
+  return { db, call, deploy };
+}
+
+const play = (story: (scene: Awaited<ReturnType<typeof sceneOf>>) => Promise<void>, declared: TableOptions<Row> = BOXES) =>
+  simulate({ keyspaces: keyspacesOf(declared), nodes: 1, seed: 1, faults: [] }, async (sim) => story(await sceneOf(sim)));
+
+test.each(["nothing", "changed", "cleared"])("a total follows migrated values, after a rollback has %s", (what) =>
+  play(async ({ call, deploy }) => {
+    await deploy({});
+    if (what !== "nothing") await call.fill(2);
+    if (what === "cleared") await call.clear();
+    expect(await deploy({ ...BOXES, migrate: ({ boxes }) => ({ boxes: 12 * boxes, units: 0 }) }, 2)).toEqual([]);
+    expect(await call.read()).toBe({ nothing: 36, changed: 72, cleared: 0 }[what]);
+    await call.clear();
+    expect(await call.read()).toBe(0);
+  }),
+);
+
+test("a trigger that reads a renamed field of an old row fails until it takes the version", () =>
+  play(async ({ call, deploy }) => {
+    const migrate = ({ boxes }: Row): Row => ({ units: 12 * boxes! });
+    expect(await deploy({ onChange: "_units", migrate }, 2)).toEqual([
+      [expect.stringContaining("old.units had another shape"), [{ table: "rows", key: "a" }]],
+    ]);
+    expect(await deploy({ onChange: "_either", migrate }, 2)).toEqual([]);
+    expect(await call.read()).toBe(36);
+  }));
+
+test("an upgrade names the row whose writes are refused", () =>
+  play(async ({ deploy }) => {
+    expect(await deploy({ onChange: "_tally" })).toEqual([[expect.stringContaining("overflow"), [{ table: "rows", key: "b" }]]]);
+  }, {}));
+
+test.each([
+  ["uses writes", 0, 200, "ended"],
+  ["sets the same rows", 10, 200, "ended"],
+  ["sets ever new rows", 9_999, 1_200, "faster than their trigger"],
+])("calls go on beside a generator that never yields and %s", (_what, keys, longest, end) =>
+  play(async ({ db, call }) => {
+    const busy = (async () => {
+      for await (const item of call.busy(keys)) expect(item).toBeUndefined();
+      return "ended";
+    })().catch(String);
+    for (let at = 0; at < 10; at++) {
+      await sleep(100);
+      expect(await Promise.race([call.read(), sleep(longest)])).toBeGreaterThanOrEqual(3);
+    }
+    expect(await busy).toContain(end);
+    if (keys === 0) expect(await db.tally.get("busy")).toBe(1_500);
+    await call.clear();
+    await sleep(2_000);
+    expect(await call.read()).toBe(0);
+  }),
+);
