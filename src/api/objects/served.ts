@@ -1,4 +1,5 @@
 /** The keys of served objects, and the summary that operators see (src/objects/served/SPEC.md). */
+import { actualClaim, unmarked } from "../compat/trigger-claims.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type Call, call } from "../types/call.ts";
@@ -64,7 +65,7 @@ export const RELAYED_SUFFIX = "_r";
 export const isRelayed = (name: string): boolean => name.endsWith(RELAYED_SUFFIX);
 
 /** A server's name ends with the version of its class and a random part. */
-export const versionOf = (server: string): number => Number(/\.v(\d+)\.\w+$/.exec(server)?.[1] ?? 0);
+export const versionOf = (server: string): number => Number(/\.v(\d+)\.\w+$/.exec(unmarked(server))?.[1] ?? 0);
 
 /** An object has format 1 until it uses something that needs this one. */
 export const SERVED_FORMAT = 2;
@@ -165,7 +166,7 @@ const parse = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decod
 
 /** Throws `contradiction` for a format of a later release. */
 export function claimOf(bytes: Uint8Array): Claim {
-  const claim = parse(bytes) as Claim;
+  const claim = actualClaim(parse(bytes) as Claim);
   if ([1, SERVED_FORMAT, TRIGGER_FORMAT].includes(claim.format)) return claim;
   throw new KvorumError(
     "contradiction",

@@ -26,6 +26,7 @@ import type { ValueClass, ValueClasses } from "../state/values/value-classes.ts"
 import { DEFAULT_MAX_ARGUMENT_BYTES, decodeValue, encodeArguments, tooLarge } from "./encoding.ts";
 import { idOfCode, idOfName, isNamed, MAX_RELEASE_LENGTH, type Release } from "./releases/release.ts";
 import type { MethodName, ObjectClass, Schemas } from "./types.ts";
+import { tablesIn } from "./table.ts";
 
 export interface ClassOptions<T> {
   /** The methods that callers may call. Default: all whose names do not start with `_`. */
@@ -134,6 +135,8 @@ export class Definition<T extends object = object> {
   readonly dependencies: readonly unknown[];
   /** False where a served class lacks its dependencies, as in a gateway. */
   readonly canConstruct: boolean;
+  /** Without a trial instance, any method whose name begins with `_` may be one. */
+  readonly mayHaveTriggers: boolean;
   readonly report: ((error: unknown) => void) | undefined;
   readonly comparison: Comparison;
   /** For each method and hook, the form in which its requests carry the release. */
@@ -202,7 +205,11 @@ export class Definition<T extends object = object> {
     this.comparison = new Comparison(this.name);
     this.dependencies = server?.dependencies ?? [];
     this.report = server?.report;
-    const lack = tryOut(this);
+    let mayHaveTriggers = [...this.#functions.keys()].some((name) => name.startsWith("_"));
+    const lack = tryOut(this, (graph) => {
+      mayHaveTriggers = [...tablesIn(graph).values()].some(({ onChange }) => onChange !== undefined);
+    });
+    this.mayHaveTriggers = mayHaveTriggers;
     if (lack !== null && (replicated || server !== undefined)) throw lack;
     this.canConstruct = lack === null;
   }

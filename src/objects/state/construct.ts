@@ -140,7 +140,7 @@ export function graphOf(recipe: Recipe, initial: Initial, migrated: Fields = new
  * Constructs an instance, so that a class whose fields cannot be stored is refused where it is declared.
  * Returns the refusal, instead of throwing it, if dependencies may be all that is missing.
  */
-export function tryOut(recipe: Recipe): KvorumError | null {
+export function tryOut(recipe: Recipe, inspect: (graph: Graph) => void): KvorumError | null {
   const { Class, dependencies, isReplicated } = recipe;
   const lacksArguments = parameterCount(Class) > dependencies.length;
   const advice = isReplicated
@@ -159,7 +159,7 @@ export function tryOut(recipe: Recipe): KvorumError | null {
   try {
     const initial = refusingPrivates(Class, () => construct(recipe, nameless));
     markAllShared(initial.transient);
-    graphOf(recipe, initial);
+    inspect(graphOf(recipe, initial));
   } catch (error) {
     if (error instanceof KvorumError && extendsClass(Class, "EventEmitter"))
       refuseClass(

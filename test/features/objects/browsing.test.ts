@@ -197,6 +197,8 @@ test("a call as a visitor needs `write` and the consent of the class, and a refu
     expect(await call(`who --as ${id} --idempotency-key k`)).toBe(`{"id":"${id}"}\n`);
   expect(await call("greet --as ada")).toBe('"ada"\n');
   for (const user of ["read", "call"]) await expect(call("who --as ada", user)).rejects.toThrow("role");
+  await expect(call("admits")).rejects.toThrow("add --as ID");
+  await expect(call("admits --as bob")).rejects.toThrow(`first argument: '{"id":"bob"}'`);
   await expect(call("who --as {}")).rejects.toThrow("visitor.id");
   await expect(call('who --as {"id":"ada","at":{"$date":1}}')).rejects.toThrow("cannot be read");
 

@@ -78,11 +78,18 @@ export async function callObject(
     throw new CliError(message, repeat, EXIT.unreachable, error);
   });
   if (answer instanceof IncomingMessage)
-    return { ...(await readStream(answer, method, onItem)), streamed: true };
+    return { ...(await readStream(answer, method, visitor, onItem)), streamed: true };
   if (answer.ok) return answer.body as Called;
   const error = (answer.body as { readonly error?: CallError } | null)?.error;
   if (error === undefined) throw new CliError(`HTTP status ${answer.status}`, repeat);
-  throw failureOf(method, error, error.definite ? error.hint : repeat);
+  throw failureOf(method, error, error.definite ? hintOf(error, visitor) : repeat);
+}
+
+/** A method that is written for pages throws a `TypeError` where it uses a visitor that it has not got. */
+function hintOf({ thrown, hint }: CallError, visitor: unknown): string {
+  if (thrown?.name !== "TypeError") return hint;
+  const view = `A view takes its visitor as the first argument: '${JSON.stringify(visitor ?? { id: "ada" })}'.`;
+  return `${visitor === undefined ? "If it reads its caller, add --as ID." : "--as only sets the caller."} ${view}`;
 }
 
 function failureOf(method: string, error: CallError, hint: string): CliError {
@@ -90,7 +97,7 @@ function failureOf(method: string, error: CallError, hint: string): CliError {
   return new CliError(oneLine(message), oneLine(hint), EXIT.failed, error);
 }
 
-async function readStream(response: IncomingMessage, method: string, onItem: OnItem): Promise<Called> {
+async function readStream(response: IncomingMessage, method: string, visitor: unknown, onItem: OnItem): Promise<Called> {
   const brokenOff = (cause?: unknown): never => {
     const hint = "What it changed before its last item is stored.";
     throw new CliError(`the stream of ${method}() broke off`, hint, EXIT.unreachable, cause);
@@ -113,7 +120,7 @@ async function readStream(response: IncomingMessage, method: string, onItem: OnI
         if (event !== "end") continue;
         const end = JSON.parse(data!) as Called & { readonly error?: CallError };
         if (end.error === undefined) return end;
-        throw failureOf(method, end.error, end.error.hint);
+        throw failureOf(method, end.error, hintOf(end.error, visitor));
       }
     }
   } finally {

@@ -1,4 +1,5 @@
 /** A server's machinery: takes tasks from callers, sockets and alarms, and hands them to its objects. */
+import { TRIGGER_MARK } from "../../../api/compat/trigger-claims.ts";
 import {
   AGAIN,
   type Answer,
@@ -137,7 +138,8 @@ export class ServerHost implements HostServices {
     this.definition = definition;
     this.directory = directoryOf(caller, names);
     this.dueIndex = new DueIndex(caller, names);
-    this.server = `${terms.name}.v${definition.version}.${uniqueId(driver).slice(0, 12)}${SERVER_SUFFIX}`;
+    const mark = definition.mayHaveTriggers ? TRIGGER_MARK : "";
+    this.server = `${terms.name}.v${definition.version}${mark}.${uniqueId(driver).slice(0, 12)}${SERVER_SUFFIX}`;
     this.socketIndex = new SocketIndex(this);
     this.owners = new Lookups(this.directory, { assigns: false });
     this.versions = new VersionReader(caller, names.keyspace);
