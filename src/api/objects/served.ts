@@ -65,7 +65,8 @@ export const RELAYED_SUFFIX = "_r";
 export const isRelayed = (name: string): boolean => name.endsWith(RELAYED_SUFFIX);
 
 /** A server's name ends with the version of its class and a random part. */
-export const versionOf = (server: string): number => Number(/\.v(\d+)\.\w+$/.exec(unmarked(server))?.[1] ?? 0);
+export const versionOf = (server: string): number =>
+  Number(/\.v(\d+)\.\w+$/.exec(unmarked(server))?.[1] ?? 0);
 
 /** An object has format 1 until it uses something that needs this one. */
 export const SERVED_FORMAT = 2;

@@ -97,7 +97,12 @@ function failureOf(method: string, error: CallError, hint: string): CliError {
   return new CliError(oneLine(message), oneLine(hint), EXIT.failed, error);
 }
 
-async function readStream(response: IncomingMessage, method: string, visitor: unknown, onItem: OnItem): Promise<Called> {
+async function readStream(
+  response: IncomingMessage,
+  method: string,
+  visitor: unknown,
+  onItem: OnItem,
+): Promise<Called> {
   const brokenOff = (cause?: unknown): never => {
     const hint = "What it changed before its last item is stored.";
     throw new CliError(`the stream of ${method}() broke off`, hint, EXIT.unreachable, cause);

@@ -101,7 +101,8 @@ async function passedTriggers(
     if (stalls % POLLS_PER_REQUEST !== 0) continue;
     const stuck = backlog.filter(({ problem }) => problem !== undefined);
     const rows = stuck.flatMap(({ table, failedKey: key }) => (key === undefined ? [] : { table, key }));
-    if (stuck.length > 0) throw new FailedRowsError(stuck.map(({ problem }) => problem).join(" "), rows, "trigger");
+    if (stuck.length > 0)
+      throw new FailedRowsError(stuck.map(({ problem }) => problem).join(" "), rows, "trigger");
     if (stalls * POLL_MS >= MAX_STALL_MS) {
       const hint =
         "Its server may lack the trigger, its messages may wait, or its keyspace be full. See onError.";

@@ -56,7 +56,10 @@ function sharedBytes({ ended: { task, writes } }: Entry): number {
   if (task.kind !== "step" || task.passes !== undefined) return Infinity;
   let bytes = 0;
   for (const { rest } of writes)
-    bytes += rest instanceof Promise ? UNENCODED_WRITE_BYTES : rest.reduce((sum, { length }) => sum + length, WRITE_BYTES);
+    bytes +=
+      rest instanceof Promise
+        ? UNENCODED_WRITE_BYTES
+        : rest.reduce((sum, { length }) => sum + length, WRITE_BYTES);
   return bytes;
 }
 
@@ -99,7 +102,8 @@ export class CommitQueue {
   get admitsCall(): boolean {
     if (this.#holds > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
     this.#awaited ??= this.#entries.at(-1);
-    if (this.#awaited && (!this.#awaited.isComplete || this.#awaited.writers > this.#writing.ended)) return false;
+    if (this.#awaited && (!this.#awaited.isComplete || this.#awaited.writers > this.#writing.ended))
+      return false;
     this.#awaited = undefined;
     return true;
   }
@@ -141,7 +145,7 @@ export class CommitQueue {
     if (ended.writes.length > 0) this.#writing.added++;
     const entry: Entry = {
       ended,
-writers: this.#writing.added,
+      writers: this.#writing.added,
       bytes: 0,
       isComplete: false,
       failure: null,

@@ -1,5 +1,11 @@
 /** Passes the rows that one run has changed to their triggers, before its call commits (SPEC.md). */
-import { type StoredTable, type StoredTables, tableField, valueInRow, versionOfRow } from "../../../api/objects/tables.ts";
+import {
+  type StoredTable,
+  type StoredTables,
+  tableField,
+  valueInRow,
+  versionOfRow,
+} from "../../../api/objects/tables.ts";
 import { synchronous } from "../../../client/user-code.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import type { Identity } from "../../state/calls/call-context.ts";
@@ -157,13 +163,18 @@ export class TriggerDraft {
     if (this.#draft.writtenTo(name).rows.has(key)) return;
     const { backend, declared } = this.#draft.tables;
     // What the trigger gets is stored, since it is the next `old`.
-    if (this.isUnmigrated(name, after)) this.#draft.put(name, key, decodeRow(backend, declared.get(name)!, after!), "set");
+    if (this.isUnmigrated(name, after))
+      this.#draft.put(name, key, decodeRow(backend, declared.get(name)!, after!), "set");
     else due.set(key, { after, writer });
   }
 
   isUnmigrated(name: string, text: Text): boolean {
     const { backend, declared } = this.#draft.tables;
-    return text !== null && declared.get(name)?.migrate !== undefined && versionOfRow(text) < backend.definition.version;
+    return (
+      text !== null &&
+      declared.get(name)?.migrate !== undefined &&
+      versionOfRow(text) < backend.definition.version
+    );
   }
 
   /** Tells which changes of a table are passed in this commit. The others have to follow its backlog. */
@@ -284,7 +295,7 @@ export class TriggerDraft {
     const rows = [
       after === null ? undefined : decodeRow(backend, { migrate }, after),
       before === null ? undefined : oldRow(backend, method, migrate, before),
-before === null ? undefined : versionOfRow(before),
+      before === null ? undefined : versionOfRow(before),
     ];
     const contents = contentsOf(rows[0]);
     if (writer !== undefined && writer !== run)
@@ -348,7 +359,8 @@ before === null ? undefined : versionOfRow(before),
       const removed = cleared.map(([key]) => [key, { after: null, writer: clearedBy! }] as const);
       return [...removed, ...due].map(([key, change]) => ({ ...change, key, before: befores.get(key) }));
     };
-    if (due.length > 0 || clearedBy !== null) this.held.push({ name, depth: this.depth, run: this.#draft.run, read });
+    if (due.length > 0 || clearedBy !== null)
+      this.held.push({ name, depth: this.depth, run: this.#draft.run, read });
   }
 }
 

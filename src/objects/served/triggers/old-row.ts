@@ -8,7 +8,8 @@ import { decodeRow } from "../tables/catalog.ts";
 import { badRequest } from "../tables/order.ts";
 
 const typeOf = (value: unknown): unknown => (isObject(value) ? Object.getPrototypeOf(value) : typeof value);
-const isCollection = (value: unknown): value is Iterable<unknown> => isObject(value) && Symbol.iterator in value;
+const isCollection = (value: unknown): value is Iterable<unknown> =>
+  isObject(value) && Symbol.iterator in value;
 
 /** Whether `old` has all fields of `migrated`, with their types. Collections may differ in length. */
 function hasShape(old: unknown, migrated: unknown): boolean {
@@ -24,10 +25,16 @@ const reshapedFields = (old: object, migrated: object): string[] =>
   Object.keys(migrated).filter((field) => !hasShape(Reflect.get(old, field), Reflect.get(migrated, field)));
 
 /** The row as the trigger has last got it. Unless that takes `from`, reading a field that `migrate` reshapes throws. */
-export function oldRow(backend: Backend, method: string, migrate: TableDeclaration["migrate"], text: string): unknown {
+export function oldRow(
+  backend: Backend,
+  method: string,
+  migrate: TableDeclaration["migrate"],
+  text: string,
+): unknown {
   const [{ definition }, from] = [backend, versionOfRow(text)];
   const old = decodeRow(backend, { migrate: undefined }, text);
-  if (migrate === undefined || from >= definition.version || definition.functionOf(method).length > 3) return old;
+  if (migrate === undefined || from >= definition.version || definition.functionOf(method).length > 3)
+    return old;
   let migrated: unknown;
   try {
     migrated = decodeRow(backend, { migrate }, text);
@@ -37,7 +44,7 @@ export function oldRow(backend: Backend, method: string, migrate: TableDeclarati
   }
   const refuse = (what: string): never => {
     throw badRequest(
-      `${what} had another shape in version ${from}. Declare ${method}(key, row, old, from), and read old as of the version from.`,
+      `${what} had another shape in version ${from}. Declare ${method}(key, row, old, from), and handle it.`,
     );
   };
   if (!isObject(old) || isCollection(old) || typeOf(old) !== typeOf(migrated))

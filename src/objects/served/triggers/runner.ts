@@ -111,7 +111,9 @@ export class TriggerRunner implements Triggers {
   checkPace(writer: Writer, name: string): void {
     if (!this.#isOverdue || this.#held.filter(({ run }) => run === writer).length < MAX_HELD_READS) return;
     const problem = `This generator writes rows of ${name} faster than their trigger can get the old ones.`;
-    throw refusal(new KvorumError("overloaded", problem, "Yield now and then, or get a row before you set it."));
+    throw refusal(
+      new KvorumError("overloaded", problem, "Yield now and then, or get a row before you set it."),
+    );
   }
 
   pending(): Promise<void> | null {
@@ -312,16 +314,28 @@ export class TriggerRunner implements Triggers {
   /** The object was loaded again, because the cluster has refused this step. */
   onRefused({ passes, verdict }: StepTask): void {
     const pace = passes && this.#paces.get(passes.table);
-    if (pace && passes.key !== undefined && verdict !== null) this.#onFailed(passes, passes.key, pace, verdict);
+    if (pace && passes.key !== undefined && verdict !== null)
+      this.#onFailed(passes, passes.key, pace, verdict);
   }
 
   /** The row is tried again, and those after it wait. */
-  #onFailed({ table, method }: Pick<Backlog, "table" | "method">, key: string | undefined, pace: Pace, cause: unknown): void {
+  #onFailed(
+    { table, method }: Pick<Backlog, "table" | "method">,
+    key: string | undefined,
+    pace: Pace,
+    cause: unknown,
+  ): void {
     const { host, name } = this.#object;
     const problem = `${method}() fails for the row ${key} of ${table}: ${recordOf(cause).message}`;
     const stored = copyOf(this.#stored);
-    Object.assign(nextBacklog(stored, table)!, { problem: problem.slice(0, MAX_PROBLEM_LENGTH), failedKey: key });
-    pace.retryAt = Math.max(pace.retryAt, host.caller.driver.clock.now() + delayAfter(++pace.failures, RETRIES));
+    Object.assign(nextBacklog(stored, table)!, {
+      problem: problem.slice(0, MAX_PROBLEM_LENGTH),
+      failedKey: key,
+    });
+    pace.retryAt = Math.max(
+      pace.retryAt,
+      host.caller.driver.clock.now() + delayAfter(++pace.failures, RETRIES),
+    );
     host.report(new Error(`In ${JSON.stringify(name)}, ${problem}`, { cause }));
     this.#call(this.#loaded.state, (draft) => (draft.stored = stored));
   }

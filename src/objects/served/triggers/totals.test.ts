@@ -1,7 +1,8 @@
 /** A total that a trigger keeps, through migrations, refusals and generators that never yield. */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { counter, served, servedContext, table, type TableOptions } from "../../../entries/client.ts";
 import { simulate } from "../../../entries/testing.ts";
+import { ObjectStore } from "../storage/store.ts";
 import { sleep } from "../tables/scene.testkit.ts";
 
 type Row = { boxes?: number; units?: number };
@@ -25,7 +26,7 @@ class Stock {
     return this.total;
   }
   async *busy(keys: number): AsyncGenerator<void> {
-    for (let at = 0; at < 1_500; at++, await sleep(1))
+    for (let at = 0; at < 300; at++, await sleep(5))
       if (keys === 0) tally("busy", 1);
       else this.rows.set(`k${at % keys}`, { boxes: 1 });
     yield;
@@ -72,19 +73,28 @@ async function sceneOf({ db, connect }: Simulated) {
   return { db, call, deploy };
 }
 
-const play = (story: (scene: Awaited<ReturnType<typeof sceneOf>>) => Promise<void>, declared: TableOptions<Row> = BOXES) =>
-  simulate({ keyspaces: keyspacesOf(declared), nodes: 1, seed: 1, faults: [] }, async (sim) => story(await sceneOf(sim)));
+const play = (
+  story: (scene: Awaited<ReturnType<typeof sceneOf>>) => Promise<void>,
+  declared: TableOptions<Row> = BOXES,
+) =>
+  simulate({ keyspaces: keyspacesOf(declared), nodes: 1, seed: 1, faults: [] }, async (sim) =>
+    story(await sceneOf(sim)),
+  );
 
-test.each(["nothing", "changed", "cleared"])("a total follows migrated values, after a rollback has %s", (what) =>
-  play(async ({ call, deploy }) => {
-    await deploy({});
-    if (what !== "nothing") await call.fill(2);
-    if (what === "cleared") await call.clear();
-    expect(await deploy({ ...BOXES, migrate: ({ boxes }) => ({ boxes: 12 * boxes, units: 0 }) }, 2)).toEqual([]);
-    expect(await call.read()).toBe({ nothing: 36, changed: 72, cleared: 0 }[what]);
-    await call.clear();
-    expect(await call.read()).toBe(0);
-  }),
+test.each(["nothing", "changed", "cleared"])(
+  "a total follows migrated values, after a rollback has %s",
+  (what) =>
+    play(async ({ call, deploy }) => {
+      await deploy({});
+      if (what !== "nothing") await call.fill(2);
+      if (what === "cleared") await call.clear();
+      expect(
+        await deploy({ ...BOXES, migrate: ({ boxes }) => ({ boxes: 12 * boxes, units: 0 }) }, 2),
+      ).toEqual([]);
+      expect(await call.read()).toBe({ nothing: 36, changed: 72, cleared: 0 }[what]);
+      await call.clear();
+      expect(await call.read()).toBe(0);
+    }),
 );
 
 test("a trigger that reads a renamed field of an old row fails until it takes the version", () =>
@@ -99,8 +109,22 @@ test("a trigger that reads a renamed field of an old row fails until it takes th
 
 test("an upgrade names the row whose writes are refused", () =>
   play(async ({ deploy }) => {
-    expect(await deploy({ onChange: "_tally" })).toEqual([[expect.stringContaining("overflow"), [{ table: "rows", key: "b" }]]]);
+    expect(await deploy({ onChange: "_tally" })).toEqual([
+      [expect.stringContaining("overflow"), [{ table: "rows", key: "b" }]],
+    ]);
   }, {}));
+
+/** Has each read and each commit outlast several writes of the generator. */
+function slowDownStore(): void {
+  const { read, commit } = ObjectStore.prototype;
+  vi.spyOn(ObjectStore.prototype, "read").mockImplementation(function (this: ObjectStore, ...args) {
+    return sleep(15).then(() => read.apply(this, args));
+  });
+  vi.spyOn(ObjectStore.prototype, "commit").mockImplementation(function (this: ObjectStore, ...args) {
+    setTimeout(() => commit.apply(this, args), 15);
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
+}
 
 test.each([
   ["uses writes", 0, 200, "ended"],
@@ -108,18 +132,16 @@ test.each([
   ["sets ever new rows", 9_999, 1_200, "faster than their trigger"],
 ])("calls go on beside a generator that never yields and %s", (_what, keys, longest, end) =>
   play(async ({ db, call }) => {
-    const busy = (async () => {
-      for await (const item of call.busy(keys)) expect(item).toBeUndefined();
-      return "ended";
-    })().catch(String);
+    slowDownStore();
+    const items = call.busy(keys)[Symbol.asyncIterator]();
+    const busy = items.next().then(() => "ended", String);
     for (let at = 0; at < 10; at++) {
       await sleep(100);
       expect(await Promise.race([call.read(), sleep(longest)])).toBeGreaterThanOrEqual(3);
     }
     expect(await busy).toContain(end);
-    if (keys === 0) expect(await db.tally.get("busy")).toBe(1_500);
+    expect(await db.tally.get("busy")).toBe(keys === 0 ? 300 : 0);
     await call.clear();
-    await sleep(2_000);
     expect(await call.read()).toBe(0);
   }),
 );
