@@ -35,7 +35,7 @@ export function defineInit(init: Command, context: CliContext): void {
       ) => {
         const folder = resolve(directory ?? ".");
         const source = kvorum !== undefined && existsSync(kvorum) ? `file:${resolve(kvorum)}` : kvorum;
-        await writeProject(folder, context.version, next === true, source);
+        await writeProject(folder, next === true, source);
         const cd =
           folder === resolve() ? "" : `  cd ${/\s/.test(directory!) ? `"${directory}"` : directory}\n`;
         context.stdout.write(okLine(context.style, `wrote a project to ${folder}`));
@@ -54,6 +54,7 @@ type Manifest = Partial<Record<"scripts" | "dependencies" | "devDependencies", R
 /** What a folder has after `git init`, `npm init` and the installation of Kvorum. */
 const PRELIMINARY = /^(\..*|package(-lock)?\.json|node_modules|.*\.(tgz|md)|.*lock(\.yaml)?|LICENSE)$/;
 const CLIENT = "kvorum-client";
+const INSTALLED_CLIENT = "node_modules/kvorum/dist";
 const NEXT = "starter/next";
 /** What the project of Next.js has from the other, and where if its path differs. */
 const SHARED: readonly (readonly [string, string?])[] = [
@@ -84,25 +85,24 @@ function prepare(folder: string): Manifest {
 
 /**
  * Writes a new project from the package's folder `starter`. `source` says where npm gets Kvorum. Default:
- * where the folder has it from, or else a copy of this one. The same default holds for the client.
+ * where the folder has it from, or else a copy of this one. Unless the folder has a client, it gets that of the
+ * same Kvorum, since different builds do not work together.
  */
 async function writeProject(
   folder: string,
-  version: string,
   isNext: boolean,
   source?: string,
 ): Promise<void> {
   const starter = readManifest(ownPath(isNext ? NEXT : "starter"));
   const before = prepare(folder);
   const known = { ...before.devDependencies, ...before.dependencies };
-  const vendor = async (name: string, pack: (target: string) => Promise<unknown>): Promise<string> => {
+  const vendor = async (name: string, pack: (target: string) => Promise<string>): Promise<string> => {
     try {
       mkdirSync(join(folder, "vendor"), { recursive: true });
-      await pack(join(folder, "vendor"));
-      return `file:vendor/${name}-${version}.tgz`;
+      return `file:vendor/${await pack(join(folder, "vendor"))}`;
     } catch (error) {
       rmSync(join(folder, "vendor"), { recursive: true, force: true });
-      const advice = `Put npm on the PATH, or install ${name} in the folder first.`;
+      const advice = `This needs npm, and Kvorum 0.6 or later. Or install ${name} in the folder first.`;
       throw new CliError(
         `cannot pack ${name} for the project: ${messageOf(error)}`,
         advice,
@@ -111,8 +111,15 @@ async function writeProject(
       );
     }
   };
-  const kvorum = source ?? known["kvorum"] ?? (await vendor("kvorum", packOwnPackage));
-  const client = known[CLIENT] ?? (await vendor(CLIENT, (target) => npmPack(ownPath("dist"), target)));
+  const named = source ?? known["kvorum"];
+  const installed = join(folder, INSTALLED_CLIENT);
+  const packClient = (target: string): Promise<string> => {
+    if (named === undefined) return npmPack(ownPath("dist"), target);
+    if (source === undefined && existsSync(installed)) return npmPack(installed, target);
+    return packClientOf(named.replace(/(?<=^file:).*/, (path) => resolve(folder, path)), target);
+  };
+  const kvorum = named ?? (await vendor("kvorum", packOwnPackage));
+  const client = known[CLIENT] ?? (await vendor(CLIENT, packClient));
   const copy = (from: string, to: string): void =>
     cpSync(ownPath(from), join(folder, to), {
       recursive: true,
@@ -146,24 +153,35 @@ async function writeProject(
 
 const ownPath = (path: string): string => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
 
-/** Writes the tarball of the package in `cwd` into the folder `target`. A variable needs no quotes for the shell. */
-const npmPack = (cwd: string, target: string): Promise<unknown> =>
-  promisify(exec)("npm pack --loglevel=error --no-update-notifier", {
-    cwd,
-    env: { ...process.env, npm_config_pack_destination: target },
+const npm = (command: string, cwd: string, env?: NodeJS.ProcessEnv) =>
+  promisify(exec)(`npm ${command} --prefix=. --loglevel=error --no-update-notifier`, { cwd, env: { ...process.env, ...env } });
+
+/** Packs `cwd` into the folder `target`, and returns the file's name. A variable needs no quotes for the shell. */
+const npmPack = async (cwd: string, target: string): Promise<string> =>
+  (await npm("pack --no-json", cwd, { npm_config_pack_destination: target })).stdout.trim();
+
+async function inTemporaryPackage(manifest: object, use: (folder: string) => Promise<string>): Promise<string> {
+  const folder = mkdtempSync(join(tmpdir(), "kvorum-init-"));
+  try {
+    writeFileSync(join(folder, "package.json"), JSON.stringify(manifest, null, 2));
+    return await use(folder);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+const packClientOf = (kvorum: string, target: string): Promise<string> =>
+  inTemporaryPackage({ dependencies: { kvorum } }, async (folder) => {
+    await npm("install --no-audit", folder);
+    return npmPack(join(folder, INSTALLED_CLIENT), target);
   });
 
-async function packOwnPackage(target: string): Promise<void> {
+function packOwnPackage(target: string): Promise<string> {
   const manifest = JSON.parse(readFileSync(ownPath("package.json"), "utf8")) as { files: string[] };
-  const copy = mkdtempSync(join(tmpdir(), "kvorum-init-"));
-  try {
+  // npm runs `prepare` even with --ignore-scripts, and an installed package lacks what that needs.
+  return inTemporaryPackage({ ...manifest, scripts: undefined, workspaces: undefined }, (copy) => {
     for (const path of manifest.files)
       if (existsSync(ownPath(path))) cpSync(ownPath(path), join(copy, path), { recursive: true });
-    // npm runs `prepare` even with --ignore-scripts, and an installed package lacks what that needs.
-    const packed = { ...manifest, scripts: undefined, workspaces: undefined };
-    writeFileSync(join(copy, "package.json"), JSON.stringify(packed, null, 2));
-    await npmPack(copy, target);
-  } finally {
-    rmSync(copy, { recursive: true });
-  }
+    return npmPack(copy, target);
+  });
 }
