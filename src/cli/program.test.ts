@@ -157,8 +157,8 @@ describe("KVORUM_URL selects the cluster", () => {
     const refused = "-ERR wrong number of arguments\r\n";
     const { redis, web } = await node();
     const self = fakeStatus().nodes.map((info) => ({ ...info, http: web }));
-    const door = await resp(refused, refused, bulk({ ...fakeStatus(), nodes: self }));
-    const { run, out } = fakeProcess({ env: { KVORUM_URL: `kvorum://${door.address}` } });
+    const endpoint = await resp(refused, refused, bulk({ ...fakeStatus(), nodes: self }));
+    const { run, out } = fakeProcess({ env: { KVORUM_URL: `kvorum://${endpoint.address}` } });
     expect(await run("keyspace", "list")).toBe(0);
     expect(out()).toContain("default");
     expect(redis.received()).toBe("");

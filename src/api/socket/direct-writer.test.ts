@@ -46,10 +46,10 @@ test("a destroyed socket writes nothing to a reused file descriptor", async () =
   old.writer.write(Buffer.from("a"));
   old.near.destroy();
   await once(old.near, "close");
-  const heir = await pair();
+  const successor = await pair();
   old.writer.write(Buffer.from("secret"));
-  heir.near.end("own");
-  expect(String(await buffer(heir.far))).toBe("own");
+  successor.near.end("own");
+  expect(String(await buffer(successor.far))).toBe("own");
 });
 
 test("a broken connection is an error of the socket", async () => {

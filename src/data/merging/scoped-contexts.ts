@@ -93,7 +93,7 @@ export class ScopedContexts {
       this.#entries.push({ scopes, context: causalContexts.decode(reader) });
     }
     if (this.size > MAX_CONTEXTS || this.scopes > MAX_SCOPES)
-      throw new CodecError("hearsay beyond its bound");
+      throw new CodecError("a scoped context beyond its bound");
   }
 }
 

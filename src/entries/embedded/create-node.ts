@@ -57,8 +57,8 @@ export async function createNode({
   ...given
 }: CreateNodeOptions): Promise<EmbeddedNode> {
   const options = { ...readSettings(given), isDevelopment: hasSignOfDevelopment() };
-  const doors = { resp: given.respPort !== undefined, http: given.httpPort !== undefined };
-  const server = await startServer(options, log, packageVersion(), doors, route);
+  const endpoints = { resp: given.respPort !== undefined, http: given.httpPort !== undefined };
+  const server = await startServer(options, log, packageVersion(), endpoints, route);
   const { node, addresses } = server;
   const clock = new NodeClock();
   /** The clients, and the calls of `ready` that still wait. */

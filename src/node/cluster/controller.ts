@@ -34,7 +34,7 @@ import type { Splitter } from "../moving/splitting/splitter.ts";
 const INTERVAL_MS = 250;
 /** The interval while all groups are quiesced and the catalog is unchanged. */
 const IDLE_INTERVAL_MS = 2000;
-const GIVE_AWAY_RETRY_MS = 5000;
+const TRANSFER_RETRY_MS = 5000;
 /** Quiesced groups are checked round-robin, this many at a time: of a thousand, each once a minute. */
 const QUIESCED_PER_PASS = 32;
 
@@ -53,7 +53,7 @@ export class Controller {
   readonly #splitter: Splitter;
   /** Groups whose leader (this node) has a change under way. */
   readonly #changing = new Set<GroupId>();
-  readonly #gaveAwayAt = new Map<GroupId, Millis>();
+  readonly #transferredAt = new Map<GroupId, Millis>();
   readonly #proposing = new Set<string>();
   #stopped = false;
   /** The inputs of the last full pass. While they are unchanged, quiesced groups need little attention. */
@@ -116,7 +116,7 @@ export class Controller {
         continue;
       }
       if (replica.membersBy === "themselves") {
-        this.#tendHolder(replica);
+        this.#reportHolder(replica);
         continue;
       }
       this.#reportReaders(replica);
@@ -126,17 +126,17 @@ export class Controller {
       }
       this.#reportNumber(catalog, replica.group, replica.applier.commandNumber ?? 0);
       if (this.#space.isFull) {
-        this.#giveAway(replica);
+        this.#stepDown(replica);
         continue;
       }
       if (replica.membersBy === "views") {
-        if (!this.#makesWay(replica)) this.#tendLeadership(replica);
+        if (!this.#stepDownIfReplaced(replica)) this.#reconcileLeadership(replica);
         continue;
       }
       const desired = this.#desiredMembers(catalog, replica.group);
       if (desired !== null && this.#reconcile(replica, desired)) this.#reportSettled(replica);
-      if (replica.group === SYSTEM_GROUP) this.#tendCatalog(catalog, replica);
-      else if (desired !== null) this.#tendLeadership(replica);
+      if (replica.group === SYSTEM_GROUP) this.#reconcileCatalog(catalog, replica);
+      else if (desired !== null) this.#reconcileLeadership(replica);
     }
   }
 
@@ -213,7 +213,7 @@ export class Controller {
   }
 
   /** Reports how far this holder of a merging shard has come in a move, until the catalog knows. */
-  #tendHolder({ group: id, isReady, machine }: MergingReplica): void {
+  #reportHolder({ group: id, isReady, machine }: MergingReplica): void {
     const { self: node } = this.#node;
     if (machine.isRetired) return this.reportLeft(id);
     const group = this.#node.table().group(id);
@@ -251,7 +251,7 @@ export class Controller {
    * For groups with views: this node is no longer wanted, and all wanted live nodes have joined. It leaves
    * once it is not the first member.
    */
-  #makesWay(replica: OrderedReplica): boolean {
+  #stepDownIfReplaced(replica: OrderedReplica): boolean {
     const { self, isUp } = this.#node;
     const wanted = this.#node.table().group(replica.group)?.replicas ?? [self];
     const { voters } = replica.configuration;
@@ -264,10 +264,10 @@ export class Controller {
   /** Picks the transferee; null if no replica can take over, or a transfer was tried recently. */
   #transfereeOf(replica: OrderedReplica, isFit: (node: NodeId) => boolean): NodeId | null {
     const now = this.#node.clock.now();
-    const last = this.#gaveAwayAt.get(replica.group);
+    const last = this.#transferredAt.get(replica.group);
     const transferee = bestTransferee(replica, (node) => this.#node.isUp(node) && isFit(node));
-    if (transferee === null || (last !== undefined && now - last < GIVE_AWAY_RETRY_MS)) return null;
-    this.#gaveAwayAt.set(replica.group, now);
+    if (transferee === null || (last !== undefined && now - last < TRANSFER_RETRY_MS)) return null;
+    this.#transferredAt.set(replica.group, now);
     return transferee;
   }
 
@@ -275,19 +275,19 @@ export class Controller {
    * A leader that cannot write hands over to one that can; it gets the leadership back once it has caught up
    * again.
    */
-  #giveAway(replica: OrderedReplica): void {
+  #stepDown(replica: OrderedReplica): void {
     const transferee = this.#transfereeOf(replica, () => true);
     if (transferee === null) return;
     this.#leaderships.vacate(replica);
-    this.#leaderships.giveAway(replica, transferee);
+    this.#leaderships.stepDown(replica, transferee);
   }
 
-  #tendLeadership(replica: OrderedReplica): void {
+  #reconcileLeadership(replica: OrderedReplica): void {
     const preferred = this.#node.table().group(replica.group)?.replicas[0] ?? null;
     this.#leaderships.tend(replica, preferred, !this.#changing.has(replica.group));
   }
 
-  #tendCatalog(catalog: Catalog, system: OrderedReplica): void {
+  #reconcileCatalog(catalog: Catalog, system: OrderedReplica): void {
     if (catalog.version === 0) {
       if (this.#founders !== null) this.#proposeOnce({ type: "cluster-found", nodes: this.#founders });
       return;

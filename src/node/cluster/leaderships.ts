@@ -127,7 +127,7 @@ export class Leaderships {
   }
 
   /** The leader cannot go on. */
-  giveAway(replica: OrderedReplica, transferee: NodeId): void {
+  stepDown(replica: OrderedReplica, transferee: NodeId): void {
     this.#node.logger.info(
       { group: replica.group, to: transferee },
       "handing a leadership over: the disk is full",

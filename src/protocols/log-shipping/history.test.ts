@@ -21,12 +21,12 @@ test("a history knows the term of every entry, also when it was cut", () => {
   expect([history.lastIndex, history.lastTerm, history.termAt(5)]).toEqual([4, 5, undefined]);
 });
 
-/** Logs as reigns leave them: each goes on from a part of one before it. */
+/** Logs as primaries leave them: each goes on from a part of one before it. */
 const logs = fc
   .array(fc.tuple(fc.nat(), fc.nat(), fc.integer({ min: 1, max: 4 })), { minLength: 2, maxLength: 12 })
-  .map((reigns) => {
+  .map((primaries) => {
     const all: (readonly number[])[] = [[]];
-    reigns.forEach(([from, cut, length], at) => {
+    primaries.forEach(([from, cut, length], at) => {
       const base = all[from % all.length]!;
       const kept = base.slice(0, cut % (base.length + 1));
       all.push([...kept, ...Array.from({ length }, () => at + 1)]);

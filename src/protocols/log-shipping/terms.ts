@@ -16,6 +16,6 @@ export const firstTermOf = (epoch: number): number => epoch * TERMS_PER_VIEW;
 /** The next term in the view of this epoch, for a node that has seen the term `seen`. */
 export function nextTerm(seen: number, epoch: number): number {
   const term = Math.max(seen, firstTermOf(epoch)) + 1;
-  invariant(epochOf(term) === epoch, `view ${epoch} has had too many reigns`);
+  invariant(epochOf(term) === epoch, `view ${epoch} has had too many terms`);
   return term;
 }

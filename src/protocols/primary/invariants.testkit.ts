@@ -17,7 +17,7 @@ interface Seen {
   readonly disk: Mirror;
   term: number;
   commit: LogIndex;
-  reigns: boolean;
+  leads: boolean;
   /** Learners that were reported in this term. */
   readonly reported: Set<NodeId>;
 }
@@ -59,7 +59,7 @@ export class Invariants {
 
   added(host: TestHost): void {
     const [memory, disk] = [new Mirror(), new Mirror()];
-    this.#seen.set(host.id, { memory, disk, term: 0, commit: 0, reigns: false, reported: new Set() });
+    this.#seen.set(host.id, { memory, disk, term: 0, commit: 0, leads: false, reported: new Set() });
   }
 
   durable(host: TestHost, records: readonly ShippingRecord[]): void {
@@ -71,13 +71,13 @@ export class Invariants {
     seen.memory.restarted(seen.disk, host.durableStateLength);
     seen.term = seen.disk.term;
     seen.commit = 0;
-    seen.reigns = false;
+    seen.leads = false;
   }
 
   stepped(host: TestHost, effects: readonly PrimaryEffect[]): void {
     const seen = this.#of(host);
     const { role, term, commitIndex } = host.primary!;
-    const reigned = seen.reigns && seen.term === term;
+    const wasLeading = seen.leads && seen.term === term;
     if (term < seen.term) fail(`${host.id} goes back from term ${seen.term} to ${term}`);
     for (const effect of effects) {
       if (effect.type === "send" && effect.message.term < seen.term)
@@ -86,16 +86,16 @@ export class Invariants {
       for (const record of effect.records) {
         const last = seen.memory.terms.length;
         seen.memory.apply(record);
-        if (reigned && record.type === "entries" && record.start !== last + 1)
+        if (wasLeading && record.type === "entries" && record.start !== last + 1)
           fail(`primary ${host.id} rewrites ${record.start}`);
       }
     }
     seen.term = term;
-    seen.reigns = role === "leader";
-    if (!reigned) {
+    seen.leads = role === "leader";
+    if (!wasLeading) {
       // It has learnt that from others.
       seen.commit = commitIndex;
-      if (!seen.reigns) return;
+      if (!seen.leads) return;
       seen.reported.clear();
       this.#checkComplete(host, seen);
     }
@@ -109,7 +109,7 @@ export class Invariants {
   /** A new primary has everything that must not be lost. */
   #checkComplete(host: TestHost, seen: Seen): void {
     const view = this.#views.get(epochOf(seen.term));
-    if (view?.members[0] !== host.id) fail(`${host.id} reigns in a view that is not its own`);
+    if (view?.members[0] !== host.id) fail(`${host.id} leads in a view that is not its own`);
     for (const { index, term, line, ack, ackedInTerm } of this.safe.values()) {
       // In a view that is long over a replica may still become primary. It will never commit anything.
       if (ackedInTerm < seen.term && seen.memory.termAt(index) !== term)
@@ -189,7 +189,7 @@ export class Invariants {
   /** A client is told that the entry is done. */
   acknowledge(host: TestHost, index: LogIndex, line: string): void {
     const ack = this.#ackOf(line);
-    // Who reigned before may learn from the next one that it is done.
+    // A former primary may learn from the next one that it is done.
     if (host.primary!.role === "leader") this.#checkDurable(host, index, ack);
     const { memory, term: ackedInTerm } = this.#of(host);
     const done = { index, term: memory.termAt(index)!, line, ack, ackedInTerm };

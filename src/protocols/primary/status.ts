@@ -52,10 +52,10 @@ export function replicaStatus(r: PrimaryBackupReplica): Readonly<Record<string, 
 export function checkReplica(r: PrimaryBackupReplica): void {
   checkShipping(r);
   const { log, primaryState, takeover, view } = r;
-  invariant(primaryState === null || takeover === null, "R1: it reigns, and is about to");
+  invariant(primaryState === null || takeover === null, "R1: it leads, and is about to");
   if (primaryState !== null || takeover !== null) {
-    invariant(view?.epoch === epochOf(r.term), "R2: it reigns in another view than its term's");
-    invariant(view.members[0] === r.id, "R3: only the first member reigns");
+    invariant(view?.epoch === epochOf(r.term), "R2: it leads in another view than its term's");
+    invariant(view.members[0] === r.id, "R3: only the first member leads");
   }
   invariant(
     (primaryState !== null) === (r.leader === r.id),

@@ -1,4 +1,4 @@
-/** Lists through all three doors of a real node. */
+/** Lists through all three endpoints of a real node. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

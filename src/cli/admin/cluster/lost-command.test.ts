@@ -1,4 +1,4 @@
-/** `kvorum lost` against a real HTTP door and a real folder. */
+/** `kvorum lost` against a real HTTP endpoint and a real folder. */
 import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

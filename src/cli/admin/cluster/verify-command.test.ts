@@ -1,4 +1,4 @@
-/** `kvorum verify` against a real HTTP door. */
+/** `kvorum verify` against a real HTTP endpoint. */
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Verification } from "../../../api/admin.ts";
 import { groupId } from "../../../core/ids.ts";

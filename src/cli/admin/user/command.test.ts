@@ -1,4 +1,4 @@
-/** `kvorum user` against a real HTTP door. */
+/** `kvorum user` against a real HTTP endpoint. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

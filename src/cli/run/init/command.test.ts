@@ -10,9 +10,9 @@ function folderWith(files: Readonly<Record<string, string>>): string {
   const folder = mkdtempSync(join(tmpdir(), "kvorum-init-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   for (const [name, text] of Object.entries(files)) {
- mkdirSync(dirname(join(folder, name)), { recursive: true });
- writeFileSync(join(folder, name), text);
-}
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
+    writeFileSync(join(folder, name), text);
+  }
   return folder;
 }
 
@@ -43,18 +43,23 @@ test("init --next writes the same class into a project of Next.js", async () => 
   expect(files).not.toContain("vite.config.ts");
 });
 
-test.each(["named", "installed"])("init takes the client from the Kvorum that is %s, not from its own", async (kind) => {
-  const other = folderWith({
-    "package.json": JSON.stringify({ dependencies: { kvorum: "file:../k.tgz" } }),
-    "node_modules/kvorum/package.json": JSON.stringify({ name: "kvorum", version: "9.0.0" }),
-    "node_modules/kvorum/dist/package.json": JSON.stringify({ name: "kvorum-client", version: "9.0.0" }),
-  });
-  const folder = kind === "named" ? folderWith({}) : other;
-  const flags = kind === "named" ? ["--kvorum", join(other, "node_modules/kvorum")] : [];
-  expect(await fakeProcess().run("init", folder, ...flags)).toBe(0);
-  expect(readdirSync(join(folder, "vendor"))).toEqual(["kvorum-client-9.0.0.tgz"]);
-  expect(readFileSync(join(folder, "package.json"), "utf8")).toContain('"file:vendor/kvorum-client-9.0.0.tgz"');
-});
+test.each(["named", "installed"])(
+  "init takes the client from the Kvorum that is %s, not from its own",
+  async (kind) => {
+    const other = folderWith({
+      "package.json": JSON.stringify({ dependencies: { kvorum: "file:../k.tgz" } }),
+      "node_modules/kvorum/package.json": JSON.stringify({ name: "kvorum", version: "9.0.0" }),
+      "node_modules/kvorum/dist/package.json": JSON.stringify({ name: "kvorum-client", version: "9.0.0" }),
+    });
+    const folder = kind === "named" ? folderWith({}) : other;
+    const flags = kind === "named" ? ["--kvorum", join(other, "node_modules/kvorum")] : [];
+    expect(await fakeProcess().run("init", folder, ...flags)).toBe(0);
+    expect(readdirSync(join(folder, "vendor"))).toEqual(["kvorum-client-9.0.0.tgz"]);
+    expect(readFileSync(join(folder, "package.json"), "utf8")).toContain(
+      '"file:vendor/kvorum-client-9.0.0.tgz"',
+    );
+  },
+);
 
 test.each(["index.html", "package.json"])("init writes nothing beside an unexpected %s", async (name) => {
   const [folder, cli] = [folderWith({ [name]: "<" }), fakeProcess()];

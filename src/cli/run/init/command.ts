@@ -88,11 +88,7 @@ function prepare(folder: string): Manifest {
  * where the folder has it from, or else a copy of this one. Unless the folder has a client, it gets that of the
  * same Kvorum, since different builds do not work together.
  */
-async function writeProject(
-  folder: string,
-  isNext: boolean,
-  source?: string,
-): Promise<void> {
+async function writeProject(folder: string, isNext: boolean, source?: string): Promise<void> {
   const starter = readManifest(ownPath(isNext ? NEXT : "starter"));
   const before = prepare(folder);
   const known = { ...before.devDependencies, ...before.dependencies };
@@ -116,7 +112,10 @@ async function writeProject(
   const packClient = (target: string): Promise<string> => {
     if (named === undefined) return npmPack(ownPath("dist"), target);
     if (source === undefined && existsSync(installed)) return npmPack(installed, target);
-    return packClientOf(named.replace(/(?<=^file:).*/, (path) => resolve(folder, path)), target);
+    return packClientOf(
+      named.replace(/(?<=^file:).*/, (path) => resolve(folder, path)),
+      target,
+    );
   };
   const kvorum = named ?? (await vendor("kvorum", packOwnPackage));
   const client = known[CLIENT] ?? (await vendor(CLIENT, packClient));
@@ -154,13 +153,19 @@ async function writeProject(
 const ownPath = (path: string): string => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
 
 const npm = (command: string, cwd: string, env?: NodeJS.ProcessEnv) =>
-  promisify(exec)(`npm ${command} --prefix=. --loglevel=error --no-update-notifier`, { cwd, env: { ...process.env, ...env } });
+  promisify(exec)(`npm ${command} --prefix=. --loglevel=error --no-update-notifier`, {
+    cwd,
+    env: { ...process.env, ...env },
+  });
 
 /** Packs `cwd` into the folder `target`, and returns the file's name. A variable needs no quotes for the shell. */
 const npmPack = async (cwd: string, target: string): Promise<string> =>
   (await npm("pack --no-json", cwd, { npm_config_pack_destination: target })).stdout.trim();
 
-async function inTemporaryPackage(manifest: object, use: (folder: string) => Promise<string>): Promise<string> {
+async function inTemporaryPackage(
+  manifest: object,
+  use: (folder: string) => Promise<string>,
+): Promise<string> {
   const folder = mkdtempSync(join(tmpdir(), "kvorum-init-"));
   try {
     writeFileSync(join(folder, "package.json"), JSON.stringify(manifest, null, 2));

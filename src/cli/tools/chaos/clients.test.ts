@@ -4,7 +4,7 @@ import { WORKLOADS, type WorkloadName } from "../../../sim/workloads/workloads.t
 import { ChaosClients, type Endpoint } from "./clients.ts";
 import { exitCodeOf, judgeChaos, longestGap } from "./verdict.ts";
 
-/** A register store of three doors, right in all it says unless `lose` says that a write is only acknowledged. */
+/** A register store of three endpoints, right in all it says unless `lose` says that a write is only acknowledged. */
 function store(lose: (write: number) => boolean, breakAfter = Infinity) {
   const values = new Map<string, Uint8Array>();
   let writes = 0;

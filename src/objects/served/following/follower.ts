@@ -12,9 +12,9 @@ import { signatureOfVersion } from "../../compat/classes/signature.ts";
 import { followUsage } from "../../state/view-run.ts";
 import type { RequestSender } from "../caller/requests.ts";
 import { DEFAULT_CALL_TIMEOUT_MS } from "../options.ts";
-import { BEAT_MS, cursorBytes, markOf, MAX_CALLERS, placeOf, type Update, updateOf } from "./wire.ts";
+import { HEARTBEAT_MS, cursorBytes, markOf, MAX_CALLERS, placeOf, type Update, updateOf } from "./wire.ts";
 
-export const MAX_SILENCE_MS = BEAT_MS + 3_000;
+export const MAX_SILENCE_MS = HEARTBEAT_MS + 3_000;
 export const RETRY_MS = 1_000;
 /** Besides outages, the errors that a deploy or a lower load ends. */
 const PASSING: ReadonlySet<string> = new Set(["no-server", "upgrade-pending", "overloaded"]);

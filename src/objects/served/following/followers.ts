@@ -8,7 +8,7 @@ import type { CallTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import {
   answerOf,
-  BEAT_MS,
+  HEARTBEAT_MS,
   type Cursor,
   cursorBytes,
   cursorOf,
@@ -20,7 +20,7 @@ import {
 
 /** A follower that lags by more than this, and by more than the state's size, gets a snapshot. */
 const MIN_KEPT_LENGTH = 32 * 1024;
-/** A standing request ends after so many updates, which bounds what a slow follower is sent, or after a beat's time. */
+/** A standing request ends after so many updates, which bounds what a slow follower is sent, or after a heartbeat's time. */
 const MAX_UPDATES = 32;
 
 interface Waiting {
@@ -61,7 +61,7 @@ export class Followers {
     this.#loaded = loaded;
     this.#mark = markOf(loaded.state);
     this.#unpin = object.host.pin(object.name);
-    this.#timer = this.#nextBeat();
+    this.#timer = this.#nextHeartbeat();
   }
 
   /** Takes the request, unless its follower needs a snapshot. */
@@ -150,7 +150,7 @@ export class Followers {
     const committed = this.#entries.slice(from).filter((entry) => entry.position <= position);
     const patches = committed.map(({ patch }) => patch);
     const notes = this.#notesSince(cursor, position);
-    const hasMore = updatesLeft > 1 && this.#now - askedAt < BEAT_MS;
+    const hasMore = updatesLeft > 1 && this.#now - askedAt < HEARTBEAT_MS;
     const answer = answerOf({ snapshot: "", patches, ...notes, position, from: fromOf(cursor), hasMore });
     if (hasMore) {
       const mark = this.#entries[from + committed.length]?.mark ?? this.#mark;
@@ -172,23 +172,23 @@ export class Followers {
     return { calls, usage: cursor.wantsUsage ? this.#loaded.state.graph.links?.uses.usage() : undefined };
   }
 
-  #nextBeat(delay: Millis = BEAT_MS): TimerHandle {
+  #nextHeartbeat(delay: Millis = HEARTBEAT_MS): TimerHandle {
     return this.#object.host.caller.driver.clock.setTimer(delay, () =>
-      this.#object.guard(() => this.#beat()),
+      this.#object.guard(() => this.#heartbeat()),
     );
   }
 
   /** Tells the followers that they miss nothing, which only the cluster knows. */
-  async #beat(): Promise<void> {
+  async #heartbeat(): Promise<void> {
     if (!this.#wasAsked && this.#waiting.size === 0) return this.close();
-    // A commit has told them as much. The margin leaves them time to ask again before the next beat.
-    const left = this.#answeredAt + BEAT_MS - this.#now;
+    // A commit has told them as much. The margin leaves them time to ask again before the next heartbeat.
+    const left = this.#answeredAt + HEARTBEAT_MS - this.#now;
     this.#wasAsked = false;
-    if (left > BEAT_MS / 2) return void (this.#timer = this.#nextBeat(left));
+    if (left > HEARTBEAT_MS / 2) return void (this.#timer = this.#nextHeartbeat(left));
     const isCurrent = await this.#object.confirm(this.#loaded);
     if (this.#object.followers !== this) return;
     if (!isCurrent) return this.close();
-    this.#timer = this.#nextBeat();
+    this.#timer = this.#nextHeartbeat();
     this.onCommitted();
   }
 }

@@ -5,7 +5,7 @@ import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { ObjectState } from "../../classes/object-state.ts";
 
 /** An owner answers at least this often, even if nothing has changed. */
-export const BEAT_MS = 4_000;
+export const HEARTBEAT_MS = 4_000;
 
 /** An update names the last calls of so many callers at most, the latest first. */
 export const MAX_CALLERS = 4_096;

@@ -9,7 +9,7 @@ import { diff } from "../../views/diff.ts";
 import { type Visitor, VisitorIdentity } from "../../views/identity.ts";
 import { Instances } from "../../views/instances.ts";
 import { sizeOf } from "../../views/tree.ts";
-import { BEAT_MS, MAX_CALLERS } from "../following/wire.ts";
+import { HEARTBEAT_MS, MAX_CALLERS } from "../following/wire.ts";
 import { returned } from "../network/answers.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask } from "../owner/tasks.ts";
@@ -100,7 +100,7 @@ export class Feeds {
     this.#loaded = loaded;
     this.#graph = loaded.state.graph;
     this.#unpin = object.host.pin(object.name);
-    this.#timer = this.#nextBeat();
+    this.#timer = this.#nextHeartbeat();
   }
 
   /** Takes the request. One that begins a feed has to wait until the loaded state is confirmed. */
@@ -267,14 +267,14 @@ export class Feeds {
     this.#object.queue.settle(task, answer);
   }
 
-  #nextBeat(): TimerHandle {
-    return this.#object.host.caller.driver.clock.setTimer(BEAT_MS, () =>
-      this.#object.guard(() => this.#beat()),
+  #nextHeartbeat(): TimerHandle {
+    return this.#object.host.caller.driver.clock.setTimer(HEARTBEAT_MS, () =>
+      this.#object.guard(() => this.#heartbeat()),
     );
   }
 
   /** Forgets the gateways that no longer ask, and tells the others that they miss nothing, which only the cluster knows. */
-  async #beat(): Promise<void> {
+  async #heartbeat(): Promise<void> {
     for (const [id, feed] of this.#feeds) {
       if (!feed.wasAsked && feed.task === null) this.#drop(id);
       feed.wasAsked = feed.task !== null;
@@ -282,7 +282,7 @@ export class Feeds {
     const isCurrent = this.#feeds.size > 0 && (await this.#object.confirm(this.#loaded));
     if (this.#isClosed) return;
     if (!isCurrent) return this.close();
-    this.#timer = this.#nextBeat();
+    this.#timer = this.#nextHeartbeat();
     for (const feed of this.#feeds.values()) feed.isDue = true;
     // By a round, so that a gateway notices views that do not end.
     this.#object.guard(() => this.#compute());
