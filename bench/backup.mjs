@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * How long backup and restore take, what a second run stores, what following costs, and how long a writer waits meanwhile.
  *
@@ -68,7 +67,10 @@ try {
   await cluster.stop();
 }
 
-/** Values of 100 bytes that compress to half. */
+/**
+ * Values of 100 bytes that compress to half.
+ * @type {(prefix: string, count: number) => Promise<void>}
+ */
 async function fill(prefix, count) {
   for (let first = 0; first < count; first += BATCH) {
     const text = randomBytes(50 * BATCH).toString("hex");
@@ -81,8 +83,12 @@ async function fill(prefix, count) {
   }
 }
 
-/** Fifty writers for `--seconds`. */
+/**
+ * Fifty writers for `--seconds`.
+ * @param {string} title
+ */
 async function write(title) {
+  /** @type {number[]} */
   const times = [];
   const end = performance.now() + 1000 * SECONDS;
   const writer = async () => {
@@ -93,12 +99,14 @@ async function write(title) {
   };
   await Promise.all(Array.from({ length: 50 }, writer));
   times.sort((a, b) => a - b);
+  /** @param {number} share */
   const at = (share) => times[Math.floor(share * (times.length - 1))].toFixed(1);
   console.log(
     `${title}: ${Math.round(times.length / SECONDS)}/s, p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, slowest ${at(1)} ms\n`,
   );
 }
 
+/** @type {(title: string, ...args: string[]) => Promise<void>} */
 async function measure(title, ...args) {
   const start = performance.now();
   const run = promisify(execFile)(process.execPath, [MAIN, ...args, "--url", `127.0.0.1:${PORT}`]);

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Two or more builds of Kvorum against each other. A cluster of each runs all the time and idles while another one is measured, in slices of
  * a second or two that take turns: what else the machine does strikes all of them alike, so that differences of a few percent show.
@@ -23,10 +22,20 @@
  */
 import { resolve } from "node:path";
 import { Cluster, sleep, stallNodes } from "./lib/cluster.mjs";
-import { chosenNames, readFlags } from "./lib/flags.mjs";
+import { chosenNames, readFlags, replicationOf } from "./lib/flags.mjs";
 import { generate, measureLoad, startLoad } from "./lib/generator.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { comparisonTable } from "./lib/table.mjs";
+
+/**
+ * @import { Load, LoadResult } from "./lib/generator.mjs"
+ * @import { Rounds } from "./lib/table.mjs"
+ */
+
+/**
+ * @typedef {{ name: string, cluster: Cluster, shape: Omit<Load, "clients">, results: Record<string, Rounds> }} Build
+ */
 
 const flags = readFlags({
   rounds: 15,
@@ -49,6 +58,7 @@ if (flags.positionals.length === 0) {
   console.error("Name the dist folders to compare: node bench/builds.mjs OLD/dist NEW/dist");
   process.exit(2);
 }
+/** @type {Record<string, Omit<Load, "ports" | "keys">>} */
 const ALL_LOADS = {
   "1 connection": { clients: 1 },
   "64 connections, plain": { clients: 64 },
@@ -60,10 +70,11 @@ const ALL_LOADS = {
 const LOADS = chosenNames(Object.keys(ALL_LOADS), flags.only);
 const SHARDS = (flags.shards ?? "1").split(",").map(Number);
 const SHAPE = { keys: Math.max(flags.keys, 20 * Math.max(...SHARDS)), value: "x".repeat(100) };
-const LARGE = { kind: "write", clients: 1, rate: flags.large, valueBytes: 8192, keys: 20_000, prefix: "L" };
+const LARGE = { clients: 1, rate: flags.large, valueBytes: 8192, keys: 20_000, prefix: "L" };
 const KEYSPACE = "measured";
 const MEASURES = { "writes/s": "perSecond", "p50 µs": "p50", "p99 µs": "p99", "CPU µs/op": "cpu" };
 
+/** @type {Build[]} */
 const builds = [];
 const setups = flags.positionals.flatMap((dist) => SHARDS.map((shards) => ({ dist, shards })));
 for (const [i, { dist, shards }] of setups.entries()) {
@@ -75,9 +86,14 @@ for (const [i, { dist, shards }] of setups.entries()) {
     dist: resolve(dist),
   });
   await cluster.start();
+  /** @type {Build["shape"]} */
   const shape = { ...SHAPE, ports: flags.spread ? cluster.ports : cluster.ports.slice(0, 1) };
   if (flags.replication !== undefined || flags.shards !== undefined) {
-    await cluster.createKeyspace({ name: KEYSPACE, replication: flags.replication ?? "raft", shards });
+    await cluster.createKeyspace({
+      name: KEYSPACE,
+      replication: replicationOf(flags.replication ?? "raft"),
+      shards,
+    });
     await sleep(unlessSmoke(1000 + 5 * shards, 0));
     shape.prefix = `${KEYSPACE}:`;
   }
@@ -94,17 +110,22 @@ for (const [i, { dist, shards }] of setups.entries()) {
   });
 }
 
+/** @type {(cluster: Cluster, name: string) => Promise<number>} */
 async function portOfFollower(cluster, name) {
   // An idle shard's leadership takes two seconds to reach its preferred node.
   await sleep(unlessSmoke(3000, 0));
   const { keyspaces, nodes } = await cluster.status();
-  const { leader } = keyspaces.find((keyspace) => keyspace.name === name).shardList[0];
-  const follower = nodes.find(({ id }) => id !== leader);
-  return cluster.nodes.find((node) => node.name === follower.name).resp;
+  const { leader } = present(keyspaces.find((keyspace) => keyspace.name === name)).shardList[0];
+  const follower = present(nodes.find(({ id }) => id !== leader));
+  return present(cluster.nodes.find((node) => node.name === follower.name)).resp;
 }
 
-/** One slice of a load. */
+/**
+ * One slice of a load.
+ * @type {(build: Build, how: (typeof ALL_LOADS)[string]) => Promise<LoadResult>}
+ */
 async function measure({ cluster, shape }, how) {
+  /** @type {Load} */
   const load = { ...shape, kind: "write", seconds: flags.seconds, warmSeconds: 0.3, ...how };
   if (flags.rate > 0) load.rate = flags.rate;
   const endLarge = flags.large > 0 ? await startLoad({ ...LARGE, ports: shape.ports }) : undefined;
@@ -126,6 +147,7 @@ for (let round = 0; round < flags.rounds; round++) {
 for (const { cluster } of builds) await cluster.stop();
 
 for (const load of LOADS) {
+  /** @type {[string, Rounds][]} */
   const contenders = builds.map(({ name, results }) => [name, results[load]]);
   console.log(comparisonTable(load, MEASURES, contenders));
 }

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Whether memory stays flat while clients come and go. Each round opens and closes connections of every kind, and uses
  * names that never come again: a session, locks, a watch, scripts, channels, tracked keys. Half of the clients leave
@@ -12,10 +11,16 @@
 import { once } from "node:events";
 import { get } from "node:http";
 import { join } from "node:path";
-import Redis from "ioredis";
+import { Redis } from "ioredis";
 import { connect, counter, lock } from "../dist/entries/client.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
+
+/**
+ * @import { BenchNode } from "./lib/cluster.mjs"
+ * @import { Cell } from "./lib/table.mjs"
+ */
 
 const flags = readFlags({ minutes: 60, rate: 2, samples: 12, nodes: 3, port: 24100, snapshots: undefined });
 const HOST = "127.0.0.1";
@@ -28,6 +33,7 @@ const LEASE_MS = 2000;
 const TIMEOUT_MS = 60_000;
 const KEYSPACES = { locks: lock({ shards: 1 }), visits: counter({ shards: 1 }) };
 
+/** @type {(port: number, round: number, isTidy: boolean) => Promise<void>} */
 async function typedClient(port, round, isTidy) {
   const db = await connect(`kvorum://${HOST}:${port}`, { keyspaces: KEYSPACES, timeout: TIMEOUT_MS });
   const key = `round-${round}`;
@@ -38,6 +44,7 @@ async function typedClient(port, round, isTidy) {
   db.close();
 }
 
+/** @type {(port: number, round: number, isTidy: boolean) => Promise<void>} */
 async function redisClient(port, round, isTidy) {
   const redis = new Redis(port, HOST, { enableReadyCheck: false, retryStrategy: null });
   const key = `round-${round}`;
@@ -47,13 +54,16 @@ async function redisClient(port, round, isTidy) {
   }
   pipeline.call("GET", key).call("LOCK.ACQUIRE", `lock-${round}`, key, LEASE_MS);
   pipeline.call("PUBLISH", key, "news").call("WATCH", key);
-  for (const [error] of await pipeline.exec()) if (error !== null) throw error;
+  for (const [error] of present(await pipeline.exec())) if (error !== null) throw error;
   await Promise.all([redis.subscribe(key), redis.psubscribe(`${key}*`)]);
   if (isTidy) await redis.quit();
   else redis.disconnect();
 }
 
-/** Leaves as soon as the watch has begun. */
+/**
+ * Leaves as soon as the watch has begun.
+ * @type {(port: number, round: number, isTidy: boolean) => Promise<void>}
+ */
 async function httpWatcher(port, round) {
   const path = `/v1/keyspaces/visits/watch?prefix=round-${round}`;
   const [response] = await once(get({ host: HOST, port: port + 1, path, agent: false }), "response");
@@ -61,12 +71,15 @@ async function httpWatcher(port, round) {
   response.destroy();
 }
 
+/** @type {(node: BenchNode, snapshot?: string) => Promise<NodeJS.MemoryUsage>} */
 async function measure(node, snapshot) {
-  node.process.send({ snapshot });
-  return (await once(node.process, "message"))[0];
+  present(node.process).send({ snapshot });
+  return (await once(present(node.process), "message"))[0];
 }
 
+/** @param {number} bytes */
 const megabytes = (bytes) => (bytes / 1e6).toFixed(1);
+/** @param {Cell[]} cells */
 const printRow = (cells) => console.log(cells.map((cell, i) => `${cell}`.padStart(i < 2 ? 8 : 22)).join(""));
 
 const cluster = new Cluster({
@@ -93,9 +106,11 @@ for (let sample = 1; sample <= SAMPLES; sample++) {
     rounds++;
   } while (performance.now() < end);
   const snapshot = flags.snapshots && join(flags.snapshots, `${sample}.heapsnapshot`);
+  /** @type {NodeJS.MemoryUsage[]} */
   const all = [];
   for (const [i, node] of cluster.nodes.entries())
     all.push(await measure(node, i === 0 ? snapshot : undefined));
+  /** @param {keyof NodeJS.MemoryUsage} name */
   const ofAll = (name) => all.map((memory) => megabytes(memory[name])).join(" / ");
   const minute = ((performance.now() - began) / 60_000).toFixed(1);
   printRow([minute, rounds, ofAll("heapUsed"), ofAll("arrayBuffers"), ofAll("rss")]);

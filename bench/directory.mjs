@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * `node bench/directory.mjs [--keys 100000] [--servers 10] [--nodes 3]`: what a directory's look-ups, moves and failovers cost. The nodes are
  * processes; the service's servers are clients in this one, which call each other without a network.
@@ -6,14 +5,24 @@
 import { connect, counter } from "../dist/entries/client.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { table } from "./lib/table.mjs";
+
+/**
+ * @import { Cell } from "./lib/table.mjs"
+ * @import { Ownership, Serving } from "../dist/entries/client.js"
+ * @typedef {{ visits: number, text: string }} Session
+ */
 
 const flags = readFlags({ keys: 100_000, servers: 10, nodes: 3, port: 17610 });
 
 const cluster = new Cluster(flags);
 const keys = Array.from({ length: flags.keys }, (_, i) => `room:${i}`);
+/** @type {{ close(): void }[]} */
 const clients = [];
+/** @type {Map<string, { sessions: Map<string, Session>, serving: Serving }>} */
 const servers = new Map();
+/** @type {Cell[][]} */
 const rows = [];
 
 async function client() {
@@ -25,10 +34,14 @@ async function client() {
   return db;
 }
 
+/** @type {(url: string, weight: number) => Promise<void>} */
 async function serve(url, weight) {
+  /** @type {Map<string, Session>} */
   const sessions = new Map();
   const handlers = {
+    /** @type {(key: string, state?: Session) => void} */
     acquired: (key, state) => sessions.set(key, state ?? { visits: 0, text: "x".repeat(200) }),
+    /** @param {string} key */
     released(key) {
       const session = sessions.get(key);
       sessions.delete(key);
@@ -41,7 +54,10 @@ async function serve(url, weight) {
   });
 }
 
-/** `run` answers how many it did. */
+/**
+ * `run` answers how many it did.
+ * @type {(what: string, run: () => number | Promise<number>, note?: () => string | Promise<string>) => Promise<void>}
+ */
 async function measure(what, run, note = () => "") {
   const [began, cpu] = [performance.now(), cluster.cpuOfAll().all];
   const count = await run();
@@ -68,17 +84,18 @@ try {
   for (let i = 0; i < flags.servers; i++) await serve(`s${i}`, 1 + (i % 2));
   const db = await client();
   const rooms = db.directory("rooms");
+  /** @param {typeof rooms} directory */
   const lookUpAll = async (directory) => {
     for (let at = 0; at < keys.length; at += 2048)
       await Promise.all(keys.slice(at, at + 2048).map((key) => directory.lookup(key)));
     return keys.length;
   };
+  /** @type {(key: string, request: (session: Session, ownership: Ownership) => unknown) => Promise<unknown>} */
   const atOwner = (key, request) =>
-    rooms.route(key, ({ url }) =>
-      servers
-        .get(url)
-        .serving.handle(key, (ownership) => request(servers.get(url).sessions.get(key), ownership)),
-    );
+    rooms.route(key, ({ url }) => {
+      const { serving, sessions } = present(servers.get(url));
+      return serving.handle(key, (ownership) => request(present(sessions.get(key)), ownership));
+    });
   const evenness = async () => {
     const all = await rooms.servers();
     const perWeight = keys.length / all.reduce((sum, { weight }) => sum + weight, 0);
@@ -94,6 +111,7 @@ try {
     return 50;
   });
   await measure("fenced writes, 64 at a time", async () => {
+    /** @param {string} key */
     const write = async (key) => {
       for (let i = 0; i < 50; i++)
         await atOwner(key, (_, { fence }) => db.counts.increment(key, 1, { fence }));
@@ -103,7 +121,7 @@ try {
   await serve("new", 1);
   await measure("rebalancing to a new server", () => rooms.rebalance({ budget: keys.length }), evenness);
 
-  const drained = servers.get("s1").serving;
+  const drained = present(servers.get("s1")).serving;
   const own = drained.keys();
   const load = { on: true, longest: 0 };
   const visitors = own
@@ -131,7 +149,7 @@ try {
     },
   );
   await measure("takeover after a lease has ended", async () => {
-    const { serving } = servers.get("s0");
+    const { serving } = present(servers.get("s0"));
     const { length } = serving.keys();
     await serving.close().then(untilAllServed);
     return length;

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * The hit rate of a cache under each eviction policy, beside that of Redis with as many keys held. Both get the same
  * requests: read a key, and write it if it is missing. Popularity follows Zipf's law, and keys that are similarly
@@ -14,10 +13,11 @@ import { spawn } from "node:child_process";
 import { Zipf } from "../dist/cli/tools/bench/generator/keys.js";
 import { EVICTION_POLICIES } from "../dist/core/keys/eviction.js";
 import { SeededRandom } from "../dist/data/engine/keys/random.js";
-import Redis from "ioredis";
+import { Redis } from "ioredis";
 import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { whole } from "./lib/table.mjs";
 
 const flags = readFlags({
@@ -37,17 +37,23 @@ const VALUE = "v".repeat(100);
 const KEY_BYTES = 169;
 const BATCH = 500;
 
+/** @param {number} rank */
 function nameOf(rank) {
   const prefix = PREFIXES[Math.min(PREFIXES.length - 1, Math.floor(Math.log2(1 + (2 * rank) / flags.held)))];
   return `${flags.tags ? `{${prefix}}` : `/${prefix}/`}${String(rank).padStart(14, "0")}`;
 }
 
+/** @type {(client: Redis, keys: string[]) => Promise<void>} */
 async function write(client, keys) {
   const replies = await client.pipeline(keys.map((key) => ["set", key, VALUE, "EX", 3600])).exec();
-  for (const [error] of replies) if (error !== null) throw error;
+  for (const [error] of present(replies)) if (error !== null) throw error;
 }
 
-/** `afterBatch` gets the share of the requests that are done. */
+/**
+ * `afterBatch` gets the share of the requests that are done.
+ * @param {Redis} client
+ * @param {(done: number) => Promise<void>} [afterBatch]
+ */
 async function run(client, afterBatch) {
   const random = new SeededRandom();
   random.reseed(1, 1);
@@ -67,19 +73,23 @@ async function run(client, afterBatch) {
   return { rate: 100 * (1 - sums.misses / sums.batches / BATCH), held: sums.held / sums.batches };
 }
 
+/** @type {(client: Redis, policy: string, bytes: number) => Promise<void>} */
 async function reset(client, policy, bytes) {
   await client.flushall();
   await client.config("SET", "maxmemory-policy", policy);
   await client.config("SET", "maxmemory", bytes);
 }
 
-/** Redis' limit includes its buffers and tables, so it is adjusted after each batch to hold so many keys. */
+/**
+ * Redis' limit includes its buffers and tables, so it is adjusted after each batch to hold so many keys.
+ * @type {(client: Redis, policy: string, held: number) => ReturnType<typeof run>}
+ */
 async function runRedis(client, policy, held) {
   await reset(client, policy, 0);
   const began = performance.now();
   return run(client, async (done) => {
     const surplus = (await client.dbsize()) - held;
-    const used = Number(/used_memory:(\d+)/.exec(await client.info("memory"))[1]);
+    const used = Number(/used_memory:(\d+)/.exec(await client.info("memory"))?.[1]);
     const limit = Math.round(used - surplus * KEY_BYTES);
     if (surplus > 0)
       await client.pipeline().config("SET", "maxmemory", limit).config("SET", "maxmemory", 0).exec();
@@ -88,12 +98,13 @@ async function runRedis(client, policy, held) {
   });
 }
 
+/** @param {number} port */
 async function startRedis(port) {
   const args = ["--bind", HOST, "--port", port, "--save", "", "--dir", temporaryFolder("kvorum-bench-")];
   const server = spawn(process.env["REDIS_SERVER"] ?? "redis-server", args.map(String));
   atExit(() => server.kill());
   await new Promise((resolve, reject) => {
-    server.stdout.on("data", (text) => text.includes("Ready to accept") && resolve());
+    server.stdout.on("data", (text) => text.includes("Ready to accept") && resolve(null));
     server
       .on("error", reject)
       .on("exit", () => reject(new Error(`redis-server cannot serve at port ${port}`)));
@@ -110,6 +121,7 @@ await cluster.start();
 const redisPort = flags.port + 9;
 const server = await startRedis(redisPort);
 const [kvorum, redis] = [cluster.ports[0], redisPort].map((port) => new Redis(port, HOST));
+/** @param {string[]} row */
 const printRow = ([name, ...cells]) =>
   console.log(name.padEnd(16) + cells.map((cell) => cell.padStart(13)).join(""));
 printRow(["policy", "Kvorum hits", "keys", "Redis hits", "keys"]);

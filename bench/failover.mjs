@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * How long a shard takes no writes after a node was killed with -9, or stopped in an orderly way, and whether anything acknowledged is lost.
  *
@@ -11,8 +10,13 @@ import { Redis } from "ioredis";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
 import { promisesOf } from "../dist/core/replication/replications.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { readFlags } from "./lib/flags.mjs";
+import { readFlags, replicationOf } from "./lib/flags.mjs";
 import { spread } from "./lib/table.mjs";
+
+/**
+ * @typedef {{ replication: string, keyspace: string, shard: number } & Record<"acks" | "led" | "followed", number[]>}
+ *   Shard
+ */
 
 const flags = readFlags({ replication: "raft", signal: "SIGKILL", shards: 8, port: 17420, positionals: [] });
 const KILLS = Number(flags.positionals[0] ?? 5);
@@ -20,16 +24,21 @@ const HALF_MS = (Number(flags.positionals[1] ?? 12) * 1000) / 2;
 const SHARDS = flags.shards;
 const MAX_PAUSE_MS = 60_000;
 
-/** A tag whose keys lie in the shard. */
+/**
+ * A tag whose keys lie in the shard.
+ * @param {number} shard
+ */
 function tagOf(shard) {
   for (let i = 0; ; i++) {
     if (shardOfSlot(hashSlot(Buffer.from(`t${i}`)), SHARDS) === shard) return `t${i}`;
   }
 }
 
+/** @type {[key: string, value: string][]} */
 const acknowledged = [];
 const run = { on: true };
 
+/** @param {Shard} shard */
 async function write({ keyspace, shard, acks }) {
   const tag = tagOf(shard);
   const clients = cluster.ports.map((port) => {
@@ -63,18 +72,22 @@ async function write({ keyspace, shard, acks }) {
 /** A pause can be measured only once it is over, which may be later than the next start is due. */
 async function untilAllAcknowledge() {
   const from = performance.now();
-  while (!shards.every(({ acks }) => acks.at(-1) > from)) {
+  while (!shards.every(({ acks }) => (acks.at(-1) ?? 0) > from)) {
     if (performance.now() - from > MAX_PAUSE_MS) throw new Error("a shard takes no writes any more");
     await sleep(10);
   }
 }
 
-/** Milliseconds. Answers that were on their way at the kill still come, so the first one says nothing. */
+/**
+ * Milliseconds. Answers that were on their way at the kill still come, so the first one says nothing.
+ * @type {(times: number[], from: number) => number}
+ */
 function longestPause(times, from) {
   const after = times.filter((time) => time > from);
   return Math.round(Math.max(...after.map((time, i) => time - (i === 0 ? from : after[i - 1]))));
 }
 
+/** @param {number[]} pauses */
 const describe = (pauses) =>
   pauses.length === 0
     ? "none"
@@ -82,11 +95,12 @@ const describe = (pauses) =>
 
 const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
-const protocols = flags.replication.split(",");
+const protocols = flags.replication.split(",").map(replicationOf);
 for (const replication of protocols) {
   await cluster.createKeyspace({ name: `by-${replication}`, replication, shards: SHARDS, replicas: 3 });
 }
 await cluster.untilAllReady();
+/** @type {Shard[]} */
 const shards = protocols.flatMap((replication) =>
   Array.from({ length: SHARDS }, (_, shard) => ({
     replication,
@@ -113,7 +127,7 @@ for (let kill = 1; kill <= KILLS; kill++) {
   );
   const node = cluster.nodes[most];
   const at = performance.now();
-  const stopped = cluster.stopNode(node, flags.signal);
+  const stopped = cluster.stopNode(node, /** @type {NodeJS.Signals} */ (flags.signal));
   await sleep(HALF_MS);
   await stopped;
   await untilAllAcknowledge();

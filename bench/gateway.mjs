@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Gateways on three nodes, with pages on real WebSockets. A run fails if a call is lost or done twice.
  *
@@ -26,6 +25,13 @@ import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
 import { whole } from "./lib/table.mjs";
 
+/**
+ * @import { NodeStatus } from "../dist/api/status.js"
+ * @import { Orders as ServerOrders } from "./lib/gateway/server.mjs"
+ * @import { Orders as VisitorOrders } from "./lib/gateway/visitors.mjs"
+ * @typedef {{ "server.mjs": ServerOrders, "visitors.mjs": VisitorOrders }} Programs
+ */
+
 const flags = readFlags({
   only: "idle,rooms,field,kills",
   peers: undefined,
@@ -37,7 +43,9 @@ const flags = readFlags({
   port: 24600,
   profile: undefined,
 });
+/** @type {Record<string, () => Promise<void>>} */
 const PARTS = { idle, rooms, field, kills };
+/** @type {Record<string, { product: "colyseus" | "rivet", name: string, atOnce?: boolean }>} */
 const PEERS = {
   colyseus: { product: "colyseus", name: "@colyseus/core" },
   "colyseus-at-once": { product: "colyseus", name: "@colyseus/core", atOnce: true },
@@ -49,25 +57,33 @@ const peers =
 const [FIRST_PORT, SECOND_PORT, PEER_PORT] = [30, 31, 35].map((offset) => flags.port + offset);
 const cluster = new Cluster({ nodes: 3, port: flags.port });
 
+/** @param {number} microseconds */
 const ms = (microseconds) => `${(microseconds / 1000).toFixed(microseconds < 10_000 ? 2 : 0)} ms`;
 
+/** @param {string} peer */
 function isInstalled(peer) {
   if (versionOf(PEERS[peer].name) !== null && existsSync(NODE_22)) return true;
   console.error(`${peer} is skipped: it needs ./scripts/install-peers.sh and ./scripts/install-runtimes.sh.`);
   return false;
 }
 
+/** @type {<File extends keyof Programs>(file: File, nodeFlags?: string[]) => Remote<Programs[File]>} */
 function launch(file, nodeFlags = []) {
   const path = fileURLToPath(new URL(`lib/gateway/${file}`, import.meta.url));
   return new Remote(peers.length > 0 ? NODE_22 : process.execPath, [...nodeFlags, path]);
 }
 
+/** @param {{ serves?: boolean, port?: number }} options */
 async function startServer(options) {
   const server = launch("server.mjs", profileFlags(flags.profile));
   await server.ask("kvorum", { url: cluster.url, kind: flags.kind, ...options });
   return server;
 }
 
+/**
+ * @type {(product: string, port: number, prefix: string, count: number, size: number) =>
+ *   Promise<Remote<VisitorOrders>>}
+ */
 async function startVisitors(product, port, prefix, count, size) {
   const visitors = launch("visitors.mjs");
   await visitors.ask("route", port);
@@ -75,6 +91,7 @@ async function startVisitors(product, port, prefix, count, size) {
   return visitors;
 }
 
+/** @param {{ stop(): Promise<unknown> }[]} remotes */
 async function stop(...remotes) {
   for (const remote of remotes) await remote.stop();
 }
@@ -113,7 +130,8 @@ async function rooms() {
     // Rivet's engine outlives its parent.
     const killChildren = () => childrenOf(other.pid).forEach((pid) => process.kill(pid, "SIGKILL"));
     const forget = atExit(killChildren);
-    await other.ask(product, { port: PEER_PORT, atOnce, folder: temporaryFolder("kvorum-peer-") });
+    if (product === "colyseus") await other.ask(product, { port: PEER_PORT, atOnce });
+    else await other.ask(product, { port: PEER_PORT, folder: temporaryFolder("kvorum-peer-") });
     await measureRooms(`${peer} ${versionOf(name)}`, product, PEER_PORT, [
       other.pid,
       ...childrenOf(other.pid),
@@ -124,10 +142,12 @@ async function rooms() {
   }
 }
 
+/** @param {number} parent */
 function childrenOf(parent) {
+  /** @param {number} pid */
   const parentOf = (pid) => {
     try {
-      return Number(/PPid:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))[1]);
+      return Number(/PPid:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1]);
     } catch {
       // It has ended meanwhile.
       return null;
@@ -138,6 +158,7 @@ function childrenOf(parent) {
     .filter((pid) => pid > 0 && parentOf(pid) === parent);
 }
 
+/** @type {(title: string, product: string, port: number, pids: number[]) => Promise<void>} */
 async function measureRooms(title, product, port, pids) {
   const cpu = () => pids.reduce((sum, pid) => sum + ticks(`/proc/${pid}/stat`), 0);
   for (const shape of flags.rooms.split(",")) {
@@ -177,6 +198,7 @@ async function kills() {
   const nextOwner = await startServer({ serves: true });
   await visitors.ask("route", SECOND_PORT);
   const leader = await leadingNode();
+  /** @type {Record<string, () => Promise<unknown>>} */
   const victims = {
     "a gateway": () => first.kill(),
     ...(flags.kind === "served" && { "an owner": () => owner.kill() }),
@@ -198,6 +220,7 @@ async function kills() {
 }
 
 async function leadingNode() {
+  /** @param {NodeStatus} status */
   const leads = ({ replicas }) =>
     replicas.some(({ keyspace, role }) => keyspace === "rooms" && role === "leader");
   return cluster.nodes[(await cluster.statuses()).findIndex(leads)];

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * A cluster that starts with one shard, and grows and shrinks while a typed client writes to random keys.
  *
@@ -11,10 +10,17 @@
  */
 import { Redis } from "ioredis";
 import { shardOfKey } from "../dist/core/placement/layout.js";
-import { connect, register } from "../dist/entries/client.js";
+import { connect, KvorumError, register } from "../dist/entries/client.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { readFlags } from "./lib/flags.mjs";
+import { readFlags, replicationOf } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { mib, table, times, whole } from "./lib/table.mjs";
+
+/**
+ * @import { KeyspaceInfo } from "../dist/api/keyspaces.js"
+ * @import { NodeStatus } from "../dist/api/status.js"
+ * @import { Cell } from "./lib/table.mjs"
+ */
 
 const flags = readFlags({
   keys: 1_000_000,
@@ -39,27 +45,40 @@ const STEPS = flags.steps.split(",").map((step) => {
 });
 if (flags.keys < flags.callers) throw new Error("--keys: each caller needs a key of its own");
 
-/** 100 bytes as JSON. */
+/**
+ * 100 bytes as JSON.
+ * @param {number} version
+ */
 const valueOf = (version) => String(version).padStart(98, "0");
+/** @param {number} key */
 const storedKey = (key) => `${NAME}:${key}`;
+/** @param {number} first */
 const keysFrom = (first) => Array.from({ length: Math.min(BATCH, flags.keys - first) }, (_, i) => first + i);
 
 /** Each caller has keys of its own, so the last acknowledged version of every key is known. */
 class Load {
-  /** By error code. */
+  /**
+   * By error code.
+   * @type {Map<string, number>}
+   */
   errors = new Map();
   #acknowledged = new Uint32Array(flags.keys);
-  /** The keys of failed writes, each with the versions that it may have as well. */
+  /**
+   * The keys of failed writes, each with the versions that it may have as well.
+   * @type {Map<number, number[]>}
+   */
   #unsure = new Map();
   #version = 0;
   #window = { writes: 0, errors: 0, longest: 0 };
   #isRunning = true;
   #callers;
 
+  /** @param {typeof db.grown} keyspace */
   constructor(keyspace) {
     this.#callers = Array.from({ length: flags.callers }, (_, caller) => this.#write(keyspace, caller));
   }
 
+  /** @type {(keyspace: typeof db.grown, caller: number) => Promise<void>} */
   async #write(keyspace, caller) {
     const own = Math.floor(flags.keys / flags.callers);
     while (this.#isRunning) {
@@ -71,7 +90,7 @@ class Load {
         this.#acknowledged[key] = version;
         this.#window.writes++;
       } catch (error) {
-        const code = error.code ?? error.message;
+        const code = error instanceof KvorumError ? error.code : String(error);
         this.errors.set(code, (this.errors.get(code) ?? 0) + 1);
         this.#unsure.set(key, [...(this.#unsure.get(key) ?? []), version]);
         this.#window.errors++;
@@ -81,7 +100,10 @@ class Load {
     }
   }
 
-  /** What the callers saw until `work` was done. */
+  /**
+   * What the callers saw until `work` was done.
+   * @param {Promise<unknown>} work
+   */
   async during(work) {
     const window = (this.#window = { writes: 0, errors: 0, longest: 0 });
     const began = performance.now();
@@ -95,7 +117,10 @@ class Load {
     await Promise.all(this.#callers);
   }
 
-  /** Whether the key may have this stored value. */
+  /**
+   * Whether the key may have this stored value.
+   * @type {(key: number, stored: string | null) => boolean}
+   */
   allows(key, stored) {
     const versions = [this.#acknowledged[key], ...(this.#unsure.get(key) ?? [])];
     return versions.some((version) => JSON.stringify(valueOf(version)) === stored);
@@ -107,21 +132,25 @@ const joining = STEPS.reduce((sum, { what, count }) => sum + (what === "nodes" ?
 const cluster = new Cluster({ nodes: flags.nodes + joining, port: flags.port });
 const unused = cluster.nodes.splice(flags.nodes);
 const [first] = cluster.nodes;
-const keyspaceOf = ({ keyspaces }) => keyspaces.find(({ name }) => name === NAME);
+/** @param {NodeStatus} status */
+const keyspaceOf = ({ keyspaces }) => present(keyspaces.find(({ name }) => name === NAME));
+/** @param {KeyspaceInfo} keyspace */
 const replicasOf = ({ shardList }) =>
   shardList.flatMap(({ group, replicas, retired }) =>
     retired ? [] : replicas.map((node) => `${group}@${node}`),
   );
 
-/** Polls until the cluster has these nodes and shards, and is at rest. Returns all replicas that it had meanwhile. */
+/**
+ * Polls until the cluster has these nodes and shards, and is at rest. Returns all replicas that it had meanwhile.
+ * @type {(nodes: number, shards: number) => Promise<Set<string>>}
+ */
 async function untilSettled(nodes, shards) {
   const seen = new Set();
   for (const deadline = performance.now() + STEP_LIMIT_MS; performance.now() < deadline;) {
     const status = await cluster.status();
-    if (status === null) throw new Error(`${first.name} does not answer`);
     const keyspace = keyspaceOf(status);
     for (const replica of replicasOf(keyspace)) seen.add(replica);
-    const { moving, waiting } = status.placement;
+    const { moving, waiting } = present(status.placement);
     const hasArrived = status.nodes.length === nodes && keyspace.shards === shards;
     if (hasArrived && keyspace.resharding === undefined && moving.length + waiting === 0) return seen;
     await sleep(POLL_MS);
@@ -129,6 +158,10 @@ async function untilSettled(nodes, shards) {
   throw new Error(`the cluster does not settle with ${nodes} nodes and ${shards} shards`);
 }
 
+/**
+ * @param {number} count
+ * @param {KeyspaceInfo} before
+ */
 async function changeNodes(count, before) {
   const had = cluster.nodes.length;
   const joined = unused.splice(0, Math.max(0, count - had));
@@ -150,6 +183,10 @@ async function changeNodes(count, before) {
   return { leaving, moved: () => moved / before.shards, least: least / before.shards };
 }
 
+/**
+ * @param {number} shards
+ * @param {KeyspaceInfo} before
+ */
 async function changeShards(shards, before) {
   await cluster.admin({ type: "keyspace-alter", name: NAME, limits: {}, shards });
   await untilSettled(cluster.nodes.length, shards);
@@ -174,7 +211,10 @@ async function snapshotBytes() {
   return each.reduce((sum, bytes) => sum + bytes, 0);
 }
 
-/** Returns what makes the row of the table. That is left until the load is over, which it would hold up. */
+/**
+ * Returns what makes the row of the table. That is left until the load is over, which it would hold up.
+ * @type {(step: (typeof STEPS)[number], load: Load) => Promise<() => Cell[]>}
+ */
 async function takeStep({ what, count }, load) {
   const before = keyspaceOf(await cluster.status());
   const title = `${what === "nodes" ? cluster.nodes.length : before.shards} to ${count} ${what}`;
@@ -205,8 +245,9 @@ async function takeStep({ what, count }, load) {
 }
 
 await cluster.start();
-await cluster.createKeyspace({ name: NAME, shards: 1, replication: flags.replication });
+await cluster.createKeyspace({ name: NAME, shards: 1, replication: replicationOf(flags.replication) });
 const redis = new Redis(first.resp, "127.0.0.1");
+/** @type {(_: unknown, lane: number) => Promise<void>} */
 const fill = async (_, lane) => {
   const value = JSON.stringify(valueOf(0));
   for (let at = lane * BATCH; at < flags.keys; at += FILLERS * BATCH)
@@ -214,7 +255,8 @@ const fill = async (_, lane) => {
 };
 await Promise.all(Array.from({ length: FILLERS }, fill));
 const db = await connect(cluster.url, {
-  keyspaces: { [NAME]: register({ replication: flags.replication }) },
+  // The protocol chooses the keyspace's type, and all of them have `set`.
+  keyspaces: { [NAME]: register({ replication: /** @type {"raft"} */ (flags.replication) }) },
 });
 const load = new Load(db[NAME]);
 await sleep(1000 * flags.seconds);

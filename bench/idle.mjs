@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * What a cluster of three costs while nobody asks it, and how soon all of its shards have leaders.
  *
@@ -17,6 +16,11 @@ import { readFlags } from "./lib/flags.mjs";
 import { startLoad } from "./lib/generator.mjs";
 import { locate } from "./lib/peers.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
+
+/**
+ * @import { NodeStatus } from "../dist/api/status.js"
+ * @import { BenchNode } from "./lib/cluster.mjs"
+ */
 
 const flags = readFlags({ shards: "1,100,1000", seconds: 30, port: 17600, load: false });
 const { seconds, port } = flags;
@@ -41,6 +45,7 @@ function startRedis() {
   return server;
 }
 
+/** @param {number} shards */
 async function measure(shards) {
   const cluster = new Cluster({ nodes: 3, port });
   await cluster.start();
@@ -75,7 +80,10 @@ async function measure(shards) {
   await cluster.stop();
 }
 
-/** In percent of one core. */
+/**
+ * In percent of one core.
+ * @param {Cluster} cluster
+ */
 async function idle(cluster) {
   const used = () => [
     ...cluster.nodes.map((node) => cluster.cpu(node).all),
@@ -87,7 +95,10 @@ async function idle(cluster) {
   return `${percents.slice(0, 3).join(", ")} of a core; redis-server ${percents[3] ?? "-"}`;
 }
 
-/** Kills one node, and brings it back. */
+/**
+ * Kills one node, and brings it back.
+ * @type {(cluster: Cluster, shards: number, when: string) => Promise<void>}
+ */
 async function lose(cluster, shards, when) {
   const lost = cluster.nodes[LOST];
   await cluster.stopNode(lost, "SIGKILL");
@@ -102,18 +113,24 @@ async function lose(cluster, shards, when) {
   );
 }
 
-/** Shards that one of the nodes leads, the system group not counted. */
+/**
+ * Shards that one of the nodes leads, the system group not counted.
+ * @param {BenchNode[]} nodes
+ */
 async function countLed(nodes) {
   const led = new Set();
   for (const node of nodes) {
     const url = `http://127.0.0.1:${node.http}/v1/status`;
-    const { replicas } = await (await fetch(url)).json();
+    const { replicas } = /** @type {NodeStatus} */ (await (await fetch(url)).json());
     for (const { group, role } of replicas) if (group !== 0 && role === "leader") led.add(group);
   }
   return led.size;
 }
 
-/** Milliseconds. */
+/**
+ * Milliseconds.
+ * @type {(nodes: BenchNode[], shards: number) => Promise<number>}
+ */
 async function untilLed(nodes, shards) {
   const from = performance.now();
   for (;;) {
@@ -125,6 +142,7 @@ async function untilLed(nodes, shards) {
   }
 }
 
+/** @param {number} milliseconds */
 function shown(milliseconds) {
   return milliseconds < 10_000 ? `${Math.round(milliseconds)} ms` : `${(milliseconds / 1000).toFixed(1)} s`;
 }

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * `kvorum import` and `export` between a local Redis and a cluster, check and comparison included. Nine keys in ten are strings of 100
  * bytes, the rest hashes of five fields; one in five expires.
@@ -25,14 +24,20 @@ const { port } = flags;
 const redisPort = String(port - 1);
 const url = `redis://127.0.0.1:${redisPort}`;
 const cluster = new Cluster({ nodes: flags.nodes, port });
+/** @type {(at: number | string, ...words: string[]) => void} */
 const tell = (at, ...words) => execFileSync("redis-cli", ["-e", "-p", String(at), ...words]);
 
+/**
+ * @param {string} program
+ * @param {string[]} args
+ */
 function start(program, args) {
   const child = spawn(program, args, { cwd: cluster.directory });
   atExit(() => child.kill("SIGKILL"));
   return child;
 }
 
+/** @type {(title: string, args: string[], onProgress?: (text: string) => void) => Promise<void>} */
 async function measure(title, args, onProgress = () => {}) {
   const [from, before] = [performance.now(), cluster.cpuOfAll().all];
   const child = start(process.execPath, ["--import", METER, MAIN, ...args, `--address=127.0.0.1:${port}`]);
@@ -64,6 +69,7 @@ if (redis.exitCode !== null) throw new Error(`redis-server did not start on port
 tell(redisPort, "EVAL", FILL, "0", String(flags.keys));
 
 const choices = [...(flags.compare ? [] : ["--no-compare"]), ...(flags.early ? ["--early-expiry"] : [])];
+/** @type {Promise<void> | undefined} */
 let switching;
 await measure("live, with switch", ["import", url, "--live", ...choices], (text) => {
   if (text.includes("following changes")) switching ??= measure("the switch alone", ["import", "--switch"]);

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * What large values cost: how often each byte of them is written to the disk, how much processor time they take, how many get through, and what small writes beside them feel.
  *
@@ -19,8 +18,14 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { mib, table } from "./lib/table.mjs";
+
+/**
+ * @import { BenchNode } from "./lib/cluster.mjs"
+ * @import { Cell } from "./lib/table.mjs"
+ */
 
 const flags = readFlags({
   sizes: "10,100,1024",
@@ -53,11 +58,16 @@ let refused = 0;
 
 /** One connection with one request under way. */
 class Client {
+  /** @type {(chunk: Buffer) => void} */
+  answer = () => undefined;
+
+  /** @param {number} port */
   constructor(port) {
     this.socket = connect({ port, host: "127.0.0.1", noDelay: true });
     this.socket.on("data", (reply) => this.answer(reply));
   }
 
+  /** @type {(key: string, value: string | Buffer) => Promise<void>} */
   async set(key, value) {
     for (;;) {
       const reply = await this.#ask(key, value);
@@ -69,7 +79,10 @@ class Client {
     }
   }
 
-  /** Of a key that has a value of so many bytes. */
+  /**
+   * Of a key that has a value of so many bytes.
+   * @type {(key: string, bytes: number) => Promise<void>}
+   */
   get(key, bytes) {
     const head = `$${bytes}\r\n`;
     let received = 0;
@@ -84,6 +97,7 @@ class Client {
     });
   }
 
+  /** @type {(key: string, value: string | Buffer) => Promise<string>} */
   async #ask(key, value) {
     const reply = await new Promise((answer) => {
       this.answer = answer;
@@ -99,12 +113,17 @@ class Client {
   }
 }
 
+/** @param {number} bytes */
 const randomValue = (bytes) => {
   const at = Math.floor(Math.random() * (noise.length - bytes));
   return noise.subarray(at, at + bytes);
 };
 
-/** Has all clients ask until `isOver` says so. Returns how often. */
+/**
+ * Has all clients ask until `isOver` says so. Returns how often.
+ * @type {(port: number, isOver: (count: number) => boolean, ask: (client: Client, nth: number) => Promise<void>) =>
+ *   Promise<number>}
+ */
 async function repeat(port, isOver, ask) {
   let count = 0;
   const loops = Array.from({ length: CLIENTS }, async () => {
@@ -116,18 +135,27 @@ async function repeat(port, isOver, ask) {
   return count;
 }
 
+/** @param {number} keys */
 const anyOf = (keys) => Math.floor(Math.random() * keys);
 
-/** Sets random ones of `keys` keys. */
+/**
+ * Sets random ones of `keys` keys.
+ * @type {(port: number, keys: number, bytes: number, isOver: (count: number) => boolean) => Promise<number>}
+ */
 const setValues = (port, keys, bytes, isOver) =>
   repeat(port, isOver, (client) => client.set(`key ${anyOf(keys)}`, randomValue(bytes)));
 
-/** Milliseconds of processor time for a MiB that is set, and for one that is read: a pair for each size. */
+/**
+ * Milliseconds of processor time for a MiB that is set, and for one that is read: a pair for each size.
+ * @param {Cluster} cluster
+ */
 async function cpuPerMib(cluster) {
   const port = cluster.nodes[0].resp;
   const kinds = sizes.map((bytes) => {
     const keys = Math.ceil(STORED_BYTES / bytes);
+    /** @param {Client} client */
     const set = (client, key = anyOf(keys)) => client.set(`${bytes} ${key}`, randomValue(bytes));
+    /** @param {Client} client */
     const get = (client) => client.get(`${bytes} ${anyOf(keys)}`, bytes);
     return { bytes, keys, set, get, sums: [set, get].map(() => ({ us: 0, bytes: 0 })) };
   });
@@ -152,10 +180,13 @@ async function cpuPerMib(cluster) {
   return kinds.map(({ sums }) => sums.map(({ us, bytes }) => (us / 1000 / (bytes / MIB)).toFixed(2)));
 }
 
-function written({ process: { pid } }) {
-  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))[1]);
+/** @param {BenchNode} node */
+function written(node) {
+  const { pid } = present(node.process);
+  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
 }
 
+/** @param {BenchNode} node */
 async function writtenInTheEnd(node) {
   let before = written(node);
   for (let since = performance.now(); performance.now() - since < QUIET_MS; await sleep(500)) {
@@ -167,6 +198,7 @@ async function writtenInTheEnd(node) {
   return before;
 }
 
+/** @type {<T>(nodes: number, run: (cluster: Cluster) => Promise<T>) => Promise<T>} */
 async function withCluster(nodes, run) {
   const cluster = new Cluster({ nodes, port: flags.port, nodeFlags: profileFlags(flags.prof) });
   await cluster.start();
@@ -181,6 +213,7 @@ const sizes = flags.sizes
   .split(",")
   .filter(Boolean)
   .map((kib) => Number(kib) * KIB);
+/** @type {Cell[][]} */
 const rows = [];
 for (const bytes of wanted.includes("disk") ? sizes : []) {
   const total = Math.ceil((flags.mib * MIB) / bytes);
@@ -202,12 +235,14 @@ for (const nodes of wanted.includes("cpu") && sizes.length > 0 ? nodeCounts : []
 }
 if (costs.length > 0) console.log(`\n${table(["nodes", "values of", "CPU ms/MiB: SET", "GET"], costs)}`);
 
+/** @type {Cell[][]} */
 const loads = [];
 for (const nodes of wanted.includes("load") ? nodeCounts : []) {
   await withCluster(nodes, async (cluster) => {
     const port = cluster.nodes[0].resp;
     const until = performance.now() + flags.seconds * 1000;
     const isOver = () => performance.now() >= until;
+    /** @type {number[]} */
     const times = [];
     refused = 0;
     const small = (async () => {
@@ -223,6 +258,7 @@ for (const nodes of wanted.includes("load") ? nodeCounts : []) {
     const count = await setValues(port, 100, MIB, isOver);
     await small;
     times.sort((a, b) => a - b);
+    /** @param {number} share */
     const at = (share) => `${times[Math.floor(times.length * share)].toFixed(1)} ms`;
     loads.push([nodes, (count / flags.seconds).toFixed(0), at(0.5), at(0.99), refused]);
   });
@@ -232,11 +268,20 @@ if (loads.length > 0)
     `\n${table(["nodes", "MiB/s of 1 MiB values", "small writes: p50", "p99", "refused or late"], loads)}`,
   );
 
-/** Calls `write` so often a second, with one call under way in each lane. Returns the times from due to done. */
+/**
+ * Calls `write` so often a second, with one call under way in each lane. Returns the times from due to done.
+ * @template Lane
+ * @param {number} perSecond
+ * @param {Lane[]} lanes
+ * @param {number} seconds
+ * @param {(lane: Lane) => Promise<unknown>} write
+ */
 async function atRate(perSecond, lanes, seconds, write) {
   const from = performance.now();
+  /** @type {number[]} */
   const times = [];
   let next = 0;
+  /** @param {Lane} lane */
   const run = async (lane) => {
     while (next < perSecond * seconds) {
       const due = from + (1000 * next++) / perSecond;
@@ -251,11 +296,17 @@ async function atRate(perSecond, lanes, seconds, write) {
 
 const SMALL = Buffer.alloc(100, "x");
 
-/** The times of small writes to the large values' shard and to another keyspace. `bytes` 0: no large values. */
+/**
+ * The times of small writes to the large values' shard and to another keyspace. `bytes` 0: no large values.
+ * @type {(cluster: Cluster, bytes: number, seconds: number) => Promise<{ same: number[], other: number[] }>}
+ */
 async function besideInCluster(cluster, bytes, seconds) {
+  /** @type {Client[]} */
   const clients = [];
+  /** @param {number} count */
   const lanes = (count) =>
     Array.from({ length: count }, () => clients[clients.push(new Client(cluster.nodes[0].resp)) - 1]);
+  /** @param {string} prefix */
   const small = (prefix) =>
     atRate(SMALL_PER_SECOND, lanes(2 * CLIENTS), seconds, (client) =>
       client.set(`${prefix}${anyOf(1000)}`, SMALL),
@@ -271,9 +322,13 @@ async function besideInCluster(cluster, bytes, seconds) {
   return { same, other };
 }
 
-/** One sync takes everything that has come meanwhile, as in a log. */
+/**
+ * One sync takes everything that has come meanwhile, as in a log.
+ * @param {string} path
+ */
 async function bareLog(path) {
   const file = await open(path, "w");
+  /** @type {Buffer[]} */
   let waiting = [];
   let last = Promise.resolve();
   const flush = async () => {
@@ -283,15 +338,18 @@ async function bareLog(path) {
     await file.datasync();
   };
   return {
+    /** @param {Buffer} bytes */
     append: (bytes) => (waiting.push(bytes) > 1 ? last : (last = last.then(flush))),
     remove: () => file.close().then(() => rm(path)),
   };
 }
 
+/** @type {(cluster: Cluster, bytes: number, seconds: number) => Promise<number[]>} */
 async function besideOnDisk({ nodes, directory }, bytes, seconds) {
   const [small, ...large] = await Promise.all(
     ["small", ...nodes.map(({ name }) => name)].map((name) => bareLog(join(directory, `${name}.bare`))),
   );
+  /** @param {number} count */
   const lanes = (count) => Array.from({ length: count });
   const [times] = await Promise.all([
     atRate(SMALL_PER_SECOND, lanes(2 * CLIENTS), seconds, () => small.append(SMALL)),
@@ -303,11 +361,13 @@ async function besideOnDisk({ nodes, directory }, bytes, seconds) {
   return times;
 }
 
+/** @param {number[]} times */
 function percentiles(times) {
   times.sort((a, b) => a - b);
   return [0.5, 0.99].map((share) => times[Math.floor(times.length * share)].toFixed(1)).join("; ");
 }
 
+/** @type {Cell[][]} */
 const waits = [];
 for (const nodes of wanted.includes("beside") ? nodeCounts : []) {
   await withCluster(nodes, async (cluster) => {
@@ -315,6 +375,7 @@ for (const nodes of wanted.includes("beside") ? nodeCounts : []) {
     const seconds = flags.seconds / 2;
     for (const bytes of sizes) {
       await besideInCluster(cluster, bytes, seconds);
+      /** @type {number[][]} */
       const [alone, disk, same, other] = [[], [], [], []];
       for (let round = 0; round < unlessSmoke(2, 1); round++) {
         const beside = await besideInCluster(cluster, bytes, seconds);

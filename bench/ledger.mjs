@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Appends beside plain SETs of the same size, in turns on one shard; then the typed client and the command line on the ledger that has grown.
  *
@@ -14,6 +13,11 @@ import { readFlags } from "./lib/flags.mjs";
 import { measureLoad } from "./lib/generator.mjs";
 import { ratioOf, spreadOf, table, whole } from "./lib/table.mjs";
 
+/**
+ * @import { Load } from "./lib/generator.mjs"
+ * @import { Rounds } from "./lib/table.mjs"
+ */
+
 const { nodes, bytes, rounds, seconds, port } = readFlags({
   nodes: 3,
   bytes: 100,
@@ -23,7 +27,10 @@ const { nodes, bytes, rounds, seconds, port } = readFlags({
 });
 
 const CLIENTS = 64;
-/** Each append stores a new record, so the SETs go to many keys too. */
+/**
+ * Each append stores a new record, so the SETs go to many keys too.
+ * @type {Record<string, Omit<Load, "ports" | "clients">>}
+ */
 const WRITES = {
   "SET, 100,000 keys": { write: "set", keys: 100_000 },
   "LEDGER.APPEND, one ledger": { write: "ledger", keys: 1 },
@@ -40,12 +47,15 @@ try {
   await cluster.stop();
 }
 
+/** @param {(typeof WRITES)[string]} how */
 function measure(how) {
-  const load = { kind: "write", ports: cluster.ports, clients: CLIENTS, value, seconds, warmSeconds: 0.3 };
+  const load = { ports: cluster.ports, clients: CLIENTS, value, seconds, warmSeconds: 0.3 };
   return measureLoad(() => cluster.cpuOfAll().all, { ...load, ...how });
 }
 
+/** @param {number} pipeline */
 async function compare(pipeline) {
+  /** @type {Rounds[]} */
   const results = Object.keys(WRITES).map(() => []);
   for (let round = 0; round < rounds; round++)
     for (const [i, how] of Object.values(WRITES).entries())
@@ -64,6 +74,7 @@ async function verifying() {
   const url = `kvorum://127.0.0.1:${cluster.ports[0]}`;
   const db = await connect(url, { keyspaces: { default: ledger({ codec: text() }) } });
   const { size } = await db.default.head("ledger");
+  /** @param {() => Promise<unknown>} call */
   const repeated = (call) => async () => {
     const end = performance.now() + 1000 * seconds;
     let count = 0;

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * The pause of a migration beside that of a leader's move, on three nodes with one shard. A Redis connection at each node increments a key, one
  * write at a time; the pause is the longest that any write took. Medians over the rounds, each of which goes through all ordered pairs.
@@ -10,25 +9,31 @@
  */
 import { Redis } from "ioredis";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { readFlags } from "./lib/flags.mjs";
+import { readFlags, replicationOf } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { spreadOf, table } from "./lib/table.mjs";
+import { spread, table } from "./lib/table.mjs";
+
+/** @import { Replication } from "../dist/core/replication/replications.js" */
 
 const flags = readFlags({ rounds: 3, keys: 50000, port: 24900 });
-const TOUR = "primary chain active raft chain primary active chain raft active primary raft".split(" ");
+const TOUR = "primary chain active raft chain primary active chain raft active primary raft"
+  .split(" ")
+  .map(replicationOf);
 
 const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
-const status = () => cluster.status();
-const keyspace = async () => (await status()).keyspaces.find(({ name }) => name === "m");
-const { nodes } = await status();
+const { nodes } = await cluster.status();
 const connections = cluster.ports.map((port) => new Redis(port, "127.0.0.1"));
 const counts = connections.map(() => 0);
+/** @type {Map<string, (number | void)[][]>} */
 const samples = new Map();
 
+/** @type {(name: string, action: () => Promise<number | void>) => Promise<void>} */
 async function measure(name, action) {
   const over = new AbortController();
   let longest = 0;
+  /** @type {(redis: Redis, at: number) => Promise<void>} */
   const write = async (redis, at) => {
     while (!over.signal.aborted) {
       const began = performance.now();
@@ -51,14 +56,19 @@ async function measure(name, action) {
 }
 
 async function moveLeader() {
-  const [{ group, leader }] = (await keyspace()).shardList;
-  await cluster.admin({ type: "transfer-leader", group, to: nodes.find(({ id }) => id !== leader).name });
+  const [{ group, leader }] = (await cluster.keyspace("m")).shardList;
+  await cluster.admin({
+    type: "transfer-leader",
+    group,
+    to: present(nodes.find(({ id }) => id !== leader)).name,
+  });
 }
 
+/** @param {Replication} replication */
 async function migrate(replication) {
   await cluster.admin({ type: "migration-start", name: "m", to: { replication } });
   for (; ; await sleep(50)) {
-    const { migration } = await keyspace();
+    const { migration } = await cluster.keyspace("m");
     if (migration?.phase === "failed") throw new Error(migration.reason);
     if (migration?.to.replication === replication && migration.pause) return migration.pause.ms;
   }
@@ -78,7 +88,14 @@ try {
     }
   await measure("raft to gossip", () => migrate("gossip"));
 } finally {
-  const cell = (rows, at) => (rows[0][at] === undefined ? "" : spreadOf(rows, at, Math.round));
+  /** @type {(rows: (number | void)[][], at: number) => string} */
+  const cell = (rows, at) =>
+    rows[0][at] === undefined
+      ? ""
+      : spread(
+          rows.map((row) => Number(row[at])),
+          Math.round,
+        );
   const rows = [...samples].map(([name, all]) => [name, ...[0, 1, 2].map((at) => cell(all, at))]);
   rows.sort(([a], [b]) => a.localeCompare(b));
   console.log(table(["", "longest write, ms", "reported pause, ms", "in all, ms"], rows));

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Replicated and served objects on three nodes, beside plain writes of the same processes in the same run.
  * Every copy, server and caller is a process of its own. A run fails if a call is lost or done twice.
@@ -26,9 +25,32 @@ import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { checkTotals, randomBelow } from "./lib/objects/load.mjs";
 import { findPySyncObj, startWorkerd } from "./lib/objects/peers.mjs";
 import { now, Remote } from "./lib/objects/remote.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
 import { ratioOf, spread, spreadOf, table, whole } from "./lib/table.mjs";
+
+/** @import { Rounds } from "./lib/table.mjs" */
+
+/**
+ * @template {string} Order
+ * @typedef {object} Parts
+ * @property {{ ask(order: NoInfer<Order>, ...args: number[]): Run, cpu(): number }[]} clients
+ * @property {Order} order
+ * @property {number} [keys]
+ * @property {() => number} [store]
+ * @property {{ cpu(): number }[]} [servers]
+ * @property {number} [settleMs]
+ */
+
+/**
+ * @import { Orders as ApplicationOrders } from "./lib/objects/application-process.mjs"
+ * @import { Orders } from "./lib/objects/kvorum-process.mjs"
+ * @import { Run } from "./lib/objects/load.mjs"
+ * @typedef {Remote<Orders>} Client
+ * @typedef {{ servers: Client[], caller: Client }} Service
+ * @typedef {{ name: string, run(seconds: number, callers: number): ReturnType<typeof turn> }} Contender
+ */
 
 const flags = readFlags({
   only: "rate,seen,open,passive,failover",
@@ -56,37 +78,52 @@ const SAMPLES = unlessSmoke(Math.ceil(200 * flags.seconds), 10);
 const PROBES = Math.min(100, flags.objects);
 const FAILOVER_TIMEOUT_US = 60e6;
 
+/** @type {Record<string, () => Promise<void>>} */
 const ROWS = { rate, seen, open, passive, failover, loads, memory };
 const chosen = chosenNames(Object.keys(ROWS), flags.only);
 const cluster = new Cluster({ nodes: 3, port: flags.port, nodeFlags: profileFlags(flags.profile) });
 
+/** @param {number[]} numbers */
 const sum = (numbers) => numbers.reduce((a, b) => a + b, 0);
+/** @param {number} microseconds */
 const ms = (microseconds, digits = 0) => (microseconds / 1000).toFixed(digits);
+/**
+ * @template {keyof Orders} Name
+ * @param {Client[]} remotes
+ * @param {[Name, ...Parameters<Orders[Name]>]} order
+ */
 const askAll = (remotes, ...order) => Promise.all(remotes.map((remote) => remote.ask(...order)));
+/** @param {{ stop(): Promise<unknown> }[]} remotes */
 const stopAll = (remotes) => Promise.all(remotes.map((remote) => remote.stop()));
 
-async function startClients(count, way) {
+/** @type {(count: number) => Promise<Client[]>} */
+async function startClients(count) {
   const clients = Array.from(
     { length: count },
     () => new Remote(process.execPath, [...profileFlags(flags.profile), PROCESS]),
   );
-  await askAll(clients, "connect", cluster.url, way, flags.shards);
+  await askAll(clients, "connect", cluster.url, flags.shards);
   return clients;
 }
 
+/** @param {string} name */
 async function startCopies(name, count = 3) {
-  const copies = await startClients(count, "active");
+  const copies = await startClients(count);
   await askAll(copies, "open", name);
   return copies;
 }
 
+/** @type {(count: number) => Promise<Client[]>} */
 async function startServers(count) {
-  const servers = await startClients(count, "passive");
+  const servers = await startClients(count);
   await askAll(servers, "serve", flags.suspect === undefined ? {} : { suspectAfter: Number(flags.suspect) });
   return servers;
 }
 
-/** Compares each copy with what was acknowledged to all. Returns the number of calls. */
+/**
+ * Compares each copy with what was acknowledged to all. Returns the number of calls.
+ * @param {Client[]} copies
+ */
 async function checkCopies(copies) {
   const each = await askAll(copies, "acknowledged");
   const all = { calls: sum(each.map(({ calls }) => calls)), sum: sum(each.map((one) => one.sum)) };
@@ -97,10 +134,15 @@ async function checkCopies(copies) {
 /**
  * One turn of a contender: its `clients` share the callers, and each gets the `order`. `store` and `servers`
  * are the other processes whose time it takes, until `settleMs` after the last call.
+ * @template {string} Order
+ * @param {Parts<Order>} parts
+ * @param {number} seconds
+ * @param {number} callers
  */
 async function turn({ clients, order, keys, store, servers = [], settleMs = 0 }, seconds, callers) {
   const cpu = () => [store?.() ?? 0, ...[servers, clients].map((all) => sum(all.map((one) => one.cpu())))];
   const before = cpu();
+  /** @param {number} i */
   const share = (i) => Math.floor((callers + i) / clients.length);
   const results = await Promise.all(
     clients.map((client, i) => client.ask(order, seconds, share(i), ...(keys === undefined ? [] : [keys]))),
@@ -116,10 +158,14 @@ async function turn({ clients, order, keys, store, servers = [], settleMs = 0 },
   };
 }
 
-/** Loads the contenders in turn, so that a slow minute of the machine strikes all. The first is the reference. */
+/**
+ * Loads the contenders in turn, so that a slow minute of the machine strikes all. The first is the reference.
+ * @type {(title: string, contenders: Contender[]) => Promise<void>}
+ */
 async function compare(title, contenders) {
   for (const callers of flags.callers.split(",").map(Number)) {
     for (const contender of contenders) await contender.run(WARM_UP_SECONDS, callers);
+    /** @type {Rounds[]} */
     const rounds = contenders.map(() => []);
     for (let round = 0; round < flags.rounds; round++)
       for (const place of contenders.keys()) {
@@ -151,10 +197,12 @@ function cpuOfNodes() {
   return cluster.cpuOfAll().all;
 }
 
+/** @type {(clients: Parts<"write">["clients"], keys: number) => Contender} */
 function plainWrites(clients, keys) {
   return contenderOf("plain writes", { clients, order: "write", keys, store: cpuOfNodes });
 }
 
+/** @type {<Order extends string>(name: string, parts: Parts<Order>) => Contender} */
 function contenderOf(name, parts) {
   return { name, run: (seconds, callers) => turn(parts, seconds, callers) };
 }
@@ -162,6 +210,8 @@ function contenderOf(name, parts) {
 /** PySyncObj polls while it is idle, which would slow the others down, so it runs only during its turns. */
 function pySyncObj() {
   const peer = findPySyncObj(PEER_PORT);
+  if (peer === null) return [];
+  /** @type {Contender["run"]} */
   const run = async (seconds, callers) => {
     const clients = await peer.start();
     const result = await turn({ clients, order: "callCopy" }, seconds, callers);
@@ -169,7 +219,7 @@ function pySyncObj() {
     await stopAll(clients);
     return result;
   };
-  return peer === null ? [] : [{ name: peer.title, run }];
+  return [{ name: peer.title, run }];
 }
 
 async function rate() {
@@ -190,6 +240,7 @@ async function seen() {
   await caller.ask("callCopy", WARM_UP_SECONDS, 4);
   await listener.ask("totals");
   await listener.ask("listen");
+  /** @type {Rounds[]} */
   const rounds = [];
   while (rounds.length < flags.rounds) {
     const write = await caller.ask("timeWrites", SAMPLES);
@@ -197,6 +248,7 @@ async function seen() {
     await listener.ask("totals");
     rounds.push([write, call, await listener.ask("delays")].map((all) => ({ p50: median(all) })));
   }
+  /** @param {number} i */
   const ofRow = (i) => rounds.map((round) => round[i]);
   const rows = ["a plain write", "a call returns", "another copy has applied it"].map((name, i) => [
     name,
@@ -213,7 +265,7 @@ async function open() {
   await writer.ask("fill", flags.history, 1024);
   const openings = [];
   while (openings.length < unlessSmoke(3 * flags.rounds, 1)) {
-    const [reader] = await startClients(1, "active");
+    const [reader] = await startClients(1);
     // Right before the opening, since an idle object gets a snapshot that leaves no call to replay.
     await writer.ask("fill", randomBelow(Math.min(flags.history, 20_000) / 2), 1024);
     const opened = await reader.ask("open", "open");
@@ -228,15 +280,19 @@ async function open() {
   await writer.stop();
 }
 
-/** The servers and the caller of both passive rows, with all objects alive. */
+/**
+ * The servers and the caller of both passive rows, with all objects alive.
+ * @type {Service | undefined}
+ */
 let service;
 async function startService() {
   const servers = await startServers(flags.servers);
-  const [caller] = await startClients(1, "passive");
+  const [caller] = await startClients(1);
   await startObjects("served objects", caller);
   return { servers, caller };
 }
 
+/** @type {(name: string, caller: Parts<"callEach">["clients"][number], count?: number) => Promise<void>} */
 async function startObjects(name, caller, count = flags.objects) {
   const { calls, seconds } = await caller.ask("callEach", count, 256);
   console.log(`\nfirst calls of ${whole(calls)} ${name}: ${whole(calls / seconds)} per second`);
@@ -258,11 +314,15 @@ async function passive() {
   await stopAll([peer.caller, peer.server]);
 }
 
-/** Kills the server that owns most of the probed objects. Returns how long each of them was silent. */
+/**
+ * Kills the server that owns most of the probed objects. Returns how long each of them was silent.
+ * @param {Service} service
+ */
 async function killOwner({ servers, caller }) {
   const before = await caller.ask("probes");
+  /** @param {Client} server */
   const ownedBy = ({ pid }) => before.filter(({ owner }) => owner === pid);
-  const victim = servers.sort((a, b) => ownedBy(a).length - ownedBy(b).length).pop();
+  const victim = present(servers.sort((a, b) => ownedBy(a).length - ownedBy(b).length).pop());
   const killedAt = now();
   await victim.kill();
   while (now() - killedAt < FAILOVER_TIMEOUT_US) {
@@ -293,8 +353,12 @@ async function failover() {
   );
 }
 
-/** With 0 shards, the number is left to the cluster. */
+/**
+ * With 0 shards, the number is left to the cluster.
+ * @type {(kind: "served" | "replicated", shards: number) => Promise<void>}
+ */
 async function load(kind, shards) {
+  /** @type {Remote<ApplicationOrders>} */
   const application = new Remote(process.execPath, [...profileFlags(flags.profile), APPLICATION]);
   await application.ask("start", cluster.url, kind, shards, APPLICATION_OBJECTS);
   await application.ask("callEach", APPLICATION_OBJECTS, 256);
@@ -315,7 +379,7 @@ async function loads() {
 }
 
 async function memory() {
-  const [server, caller] = await startClients(2, "passive");
+  const [server, caller] = await startClients(2);
   await server.ask("serve", { idle: 3_600_000 });
   await caller.ask("createEach", flags.objects);
   const { objects, peakKiB } = await server.ask("memory");

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Kvorum and other stores side by side: three processes of each on this machine, under the same closed loop of one load generator.
  *
@@ -25,14 +24,33 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import process from "node:process";
+import { messageOf } from "../dist/cli/shared/failure.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags, say } from "./lib/flags.mjs";
 import { generate, measureLoad } from "./lib/generator.mjs";
 import { locate, PEERS } from "./lib/peers.mjs";
+import { present } from "./lib/present.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
 import { mib, spread, table, times, whole } from "./lib/table.mjs";
+
+/**
+ * @import { Replication } from "../dist/core/replication/replications.js"
+ * @import { Load } from "./lib/generator.mjs"
+ * @import { Peer } from "./lib/peers.mjs"
+ * @typedef {object} Store
+ * @property {Partial<Load>} load
+ * @property {number[]} ports
+ * @property {() => Promise<void> | void} start
+ * @property {() => number} cpu
+ * @property {() => Promise<void>} stop
+ * @property {() => string} why
+ * @property {() => { memory: number, log: number, all: number }} [footprint]
+ * @property {() => Promise<number> | number} ledElsewhere
+ * @typedef {{ store: Store, shape: Omit<Load, "clients"> }} Running
+ * @typedef {Record<string, Record<string, Record<string, number>>>} Round Figures by store, load and measure.
+ */
 
 const flags = readFlags({
   quick: false,
@@ -67,6 +85,7 @@ const FILL_RATE = 2000;
 /** Of each load, again and again, with `--after`. */
 const AGEING_SECONDS = 60;
 
+/** @type {Record<string, Omit<Load, "ports" | "keys"> & { title: string }>} */
 const LOADS = {
   single: { title: "1 connection, writes", kind: "write", clients: 1, pipeline: 1 },
   many: { title: "64 connections, writes", kind: "write", clients: 64, pipeline: 1 },
@@ -83,7 +102,11 @@ const LOADS = {
 };
 const MEASURES = ["perSecond", "p50", "p99", "cpu", "busy", "ownCpu"];
 
-/** Three nodes of this build, of which so many are asked. `replication`: of a keyspace that is used instead of `default`. */
+/**
+ * Three nodes of this build, of which so many are asked. `replication`: of a keyspace that is used instead of
+ * `default`.
+ * @type {(asked: number, port: number, replication?: Replication) => Store}
+ */
 function kvorum(asked, port, replication) {
   const cluster = new Cluster({ nodes: 3, port });
   return {
@@ -104,12 +127,13 @@ function kvorum(asked, port, replication) {
     footprint: () => ({ memory: cluster.memory(cluster.nodes[0]).own, ...cluster.disk(cluster.nodes[0]) }),
     async ledElsewhere() {
       const states = await cluster.statuses(cluster.nodes.slice(asked));
-      const replicas = states.flatMap((state) => state?.replicas ?? []);
+      const replicas = states.flatMap((state) => state.replicas);
       return replicas.filter(({ keyspace, role }) => keyspace === "default" && role === "leader").length;
     },
   };
 }
 
+/** @type {(name: string, port: number) => Store} */
 function other(name, port) {
   const { load, clientPorts, commands } = PEERS[name];
   const processes = new Processes();
@@ -118,7 +142,7 @@ function other(name, port) {
     ports: clientPorts(port),
     start: () =>
       processes.start((directory) =>
-        commands(directory, port).map(([program, ...args]) => [locate(program), ...args]),
+        commands(directory, port).map(([program, ...args]) => [present(locate(program)), ...args]),
       ),
     cpu: () => processes.cpu(),
     stop: () => processes.stop(),
@@ -132,6 +156,7 @@ const KVORUM = {
   reads: "linearizable",
   missing: () => null,
 };
+/** @type {Record<string, Pick<Peer, "title" | "promise" | "reads" | "missing"> & { open(port: number): Store }>} */
 const CANDIDATES = {
   kvorum: { ...KVORUM, title: "Kvorum", open: (port) => kvorum(1, port) },
   "kvorum-all": { ...KVORUM, title: "Kvorum, all nodes", open: (port) => kvorum(3, port) },
@@ -155,7 +180,9 @@ const CANDIDATES = {
   ),
 };
 
+/** @param {string} name */
 function versionOf(name) {
+  /** @param {string} text */
   const number = (text) => /\d+\.\d+(\.\d+)?/.exec(text)?.[0] ?? "?";
   if (PEERS[name] === undefined) {
     return JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")).version;
@@ -163,11 +190,14 @@ function versionOf(name) {
   if (name === "zookeeper") {
     return number(readdirSync("/usr/share/java").find((file) => /^zookeeper-\d/.test(file)) ?? "");
   }
-  const [program, ...args] = PEERS[name].version;
-  return number(execFileSync(locate(program), args, { encoding: "utf8" }));
+  const [program, ...args] = present(PEERS[name].version);
+  return number(execFileSync(present(locate(program)), args, { encoding: "utf8" }));
 }
 
-/** All keys written; tried until it works, as a cluster needs its time to come up. */
+/**
+ * All keys written; tried until it works, as a cluster needs its time to come up.
+ * @type {(shape: Running["shape"], store: Store) => Promise<void>}
+ */
 async function fill(shape, store) {
   const end = performance.now() + READY_SECONDS * 1000;
   for (;;) {
@@ -182,13 +212,15 @@ async function fill(shape, store) {
       });
       return;
     } catch (error) {
-      if (performance.now() > end) throw new Error(`${error.message}\n${store.why()}`, { cause: error });
+      if (performance.now() > end) throw new Error(`${messageOf(error)}\n${store.why()}`, { cause: error });
       await sleep(200);
     }
   }
 }
 
+/** @type {(shape: Running["shape"], store: Store) => Promise<void>} */
 async function warmUp(shape, store) {
+  /** @type {Load} */
   const load = { ...shape, kind: "write", clients: 64, pipeline: 1, seconds: WARM_UP.seconds };
   let writes = 0;
   let elsewhere = 0;
@@ -200,6 +232,10 @@ async function warmUp(shape, store) {
   if (elsewhere > 0) say(`  ${elsewhere} shards are still led by nodes that are not asked`);
 }
 
+/**
+ * @param {Running} running
+ * @param {Omit<Load, "ports" | "keys">} load
+ */
 async function measured({ shape, store }, load, seconds = SECONDS) {
   const timing = { seconds, warmSeconds: WARM_SECONDS, generators: GENERATORS };
   const { ops, perSecond, p50, p99, cpu, busy, ownCpu } = await measureLoad(store.cpu, {
@@ -210,7 +246,10 @@ async function measured({ shape, store }, load, seconds = SECONDS) {
   return { ops, perSecond, p50, p99, cpu, busy, ownCpu };
 }
 
-/** A store that runs, has all keys and is warm. */
+/**
+ * A store that runs, has all keys and is warm.
+ * @param {string} name
+ */
 async function prepare(name) {
   const store = CANDIDATES[name].open(PORT + PORTS_PER_STORE * names.indexOf(name));
   const shape = { ...store.load, ports: store.ports, keys: KEYS, value: VALUE };
@@ -225,13 +264,14 @@ async function prepare(name) {
   }
 }
 
+/** @type {(running: Running, minutes: number) => Promise<void>} */
 async function age(running, minutes) {
   const from = performance.now();
   const loads = Object.values(LOADS);
   for (let i = 0; i * AGEING_SECONDS < minutes * 60; i++) {
     const { title, ...load } = loads[i % loads.length];
     const { perSecond, p50, p99, cpu } = await measured(running, load, AGEING_SECONDS);
-    const { memory, log, all } = running.store.footprint();
+    const { memory, log, all } = present(running.store.footprint)();
     say(
       `  minute ${whole((performance.now() - from) / 60_000)}, ${title}: ${whole(perSecond)}/s, p50 ${whole(p50)} µs, p99 ${whole(p99)} µs, ` +
         `CPU ${whole(cpu)} µs; memory ${mib(memory)} MiB, log ${mib(log)} MiB, state ${mib(all - log)} MiB`,
@@ -239,6 +279,7 @@ async function age(running, minutes) {
   }
 }
 
+/** @param {number} share */
 const percent = (share) => `${Math.round(share * 100)}%`;
 
 const names = flags.only.split(",").filter((name) => {
@@ -254,16 +295,22 @@ say(
   `${availableParallelism()} processors (${cpus()[0].model}), Node ${process.version}; ${ROUNDS} round${ROUNDS === 1 ? "" : "s"}, ${SECONDS} s a load, ${whole(KEYS)} keys, ${GENERATORS} generator${GENERATORS === 1 ? "" : "s"}`,
 );
 
-/** By name; one that has failed is not among them. */
+/**
+ * By name; one that has failed is not among them.
+ * @type {Map<string, Running>}
+ */
 const stores = new Map();
 
-/** What the others do still counts. */
+/**
+ * What the others do still counts.
+ * @type {(name: string, work: () => Promise<void>) => Promise<void>}
+ */
 async function unlessItFails(name, work) {
   try {
     await work();
   } catch (error) {
     process.exitCode = 1;
-    console.error(`!!! ${CANDIDATES[name].title} FAILED: ${error.message}`);
+    console.error(`!!! ${CANDIDATES[name].title} FAILED: ${messageOf(error)}`);
     await stores.get(name)?.store.stop();
     stores.delete(name);
   }
@@ -274,13 +321,15 @@ for (const name of names.toSorted((a, b) => Number(b === "kvorum") - Number(a ==
   say(`starting ${CANDIDATES[name].title}`);
   await unlessItFails(name, async () => {
     stores.set(name, await prepare(name));
-    if (name === "kvorum") await age(stores.get(name), flags.after);
+    if (name === "kvorum") await age(present(stores.get(name)), flags.after);
   });
 }
 
+/** @type {Round[]} */
 const rounds = [];
 for (let round = 0; round < ROUNDS; round++) {
   say(`round ${round + 1}`);
+  /** @type {Round} */
   const results = Object.fromEntries(names.map((name) => [name, {}]));
   for (const [key, { title: _title, ...load }] of Object.entries(LOADS)) {
     const running = [...stores];
@@ -295,8 +344,14 @@ for (let round = 0; round < ROUNDS; round++) {
 }
 for (const { store } of stores.values()) await store.stop();
 
-/** Over the rounds: a figure's values and their ratios to Kvorum's, with the median of each, or null. */
+/**
+ * Over the rounds: a figure's values and their ratios to Kvorum's, with the median of each, or null.
+ * @param {string} name
+ * @param {string} load
+ * @param {string} measure
+ */
 function middle(name, load, measure) {
+  /** @param {Round} results */
   const of = (results) => results[name][load][measure];
   const own = rounds.filter((each) => each[name] !== undefined);
   const both = name === "kvorum" ? [] : own.filter(({ kvorum: reference }) => reference !== undefined);
@@ -320,8 +375,11 @@ const results = done.map((name) => ({
   ),
 }));
 
+/** @param {ReturnType<typeof middle>} figure */
 const compared = ({ value, ratio }) => [whole(value), ratio === null ? "" : times(ratio)];
+/** @param {ReturnType<typeof middle>} figure */
 const withRanges = ({ values, ratios }) => [spread(values), ratios.length === 0 ? "" : spread(ratios, times)];
+/** @param {{ title: string, version: string }} store */
 const titleOf = ({ title, version }) => `${title} (${version})`;
 
 for (const [load, { title }] of Object.entries(LOADS)) {

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * The replication protocols beside each other: a keyspace of each in one cluster, which are loaded in turns.
  *
@@ -12,9 +11,17 @@
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { generate, measureLoad } from "./lib/generator.mjs";
+import { present } from "./lib/present.mjs";
 import { IS_SMOKE } from "./lib/smoke.mjs";
 import { comparisonTable } from "./lib/table.mjs";
 
+/**
+ * @import { KeyspaceDeclaration } from "../dist/api/keyspaces.js"
+ * @import { Load } from "./lib/generator.mjs"
+ * @import { Rounds } from "./lib/table.mjs"
+ */
+
+/** @type {Record<string, Partial<KeyspaceDeclaration>>} */
 const KEYSPACES = {
   raft: { replication: "raft" },
   "primary, ack majority": { replication: "primary", ack: "majority" },
@@ -26,6 +33,7 @@ const KEYSPACES = {
   "active, order agreed": { replication: "active", answer: "first", order: "agreed" },
   paxos: { replication: "paxos" },
 };
+/** @type {Record<string, Partial<Load>>} */
 const ALL_LOADS = {
   writes: { kind: "write" },
   "writes, 1 connection": { kind: "write", clients: 1 },
@@ -46,10 +54,14 @@ for (const nodes of flags.nodes.split(",").map(Number)) {
 }
 if (flags.json) console.log(JSON.stringify(all, null, 2));
 
-/** By load, then by protocol: one result a round. */
+/**
+ * By load, then by protocol: one result a round.
+ * @param {number} nodes
+ */
 async function measureCluster(nodes) {
   const cluster = new Cluster({ nodes, port: flags.port });
   await cluster.start();
+  /** @type {Map<string, Omit<Load, "clients">>} */
   const shapes = new Map();
   for (const [i, name] of names.entries()) {
     const keyspace = `p${i}`;
@@ -62,6 +74,7 @@ async function measureCluster(nodes) {
     await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
     if (!IS_SMOKE) await generate({ ...shape, kind: "write", clients: 64, seconds: 2 });
   }
+  /** @type {Record<string, Record<string, Rounds>>} */
   const results = Object.fromEntries(
     Object.keys(LOADS).map((load) => [load, Object.fromEntries(names.map((name) => [name, []]))]),
   );
@@ -69,7 +82,13 @@ async function measureCluster(nodes) {
     for (const [load, how] of Object.entries(LOADS)) {
       for (let i = 0; i < names.length; i++) {
         const name = names[(i + round) % names.length];
-        const slice = { ...shapes.get(name), clients: 64, seconds: flags.seconds, warmSeconds: 0.3, ...how };
+        const slice = {
+          ...present(shapes.get(name)),
+          clients: 64,
+          seconds: flags.seconds,
+          warmSeconds: 0.3,
+          ...how,
+        };
         results[load][name].push(await measureLoad(() => cluster.cpuOfAll().all, slice));
       }
     }
@@ -78,6 +97,7 @@ async function measureCluster(nodes) {
   return results;
 }
 
+/** @type {(nodes: number, results: Record<string, Record<string, Rounds>>) => void} */
 function print(nodes, results) {
   for (const [load, byName] of Object.entries(results))
     console.log(`${comparisonTable(`${nodes} nodes: ${load}`, MEASURES, Object.entries(byName))}\n`);

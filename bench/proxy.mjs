@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * `node bench/proxy.mjs [--seconds 1] [--rounds 3]`: `kvorum proxy` and nginx, one process each, in front of the same `node:http` service,
  * which does no work. Needs nginx and wrk. They take turns, and each figure is the median of the rounds.
@@ -12,11 +11,15 @@ import { promisify } from "node:util";
 import { Cluster, MAIN, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
 import { locate } from "./lib/peers.mjs";
+import { present } from "./lib/present.mjs";
 import { Processes } from "./lib/processes.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { ratioOf, spreadOf, table } from "./lib/table.mjs";
 
+/** @import { Rounds } from "./lib/table.mjs" */
+
 const { seconds, rounds, port } = readFlags({ seconds: 1, rounds: 3, port: 17710 });
+/** @type {Record<string, number>} */
 const ports = { direct: port + 3, nginx: port + 4, kvorum: port + 5 };
 const KEYS = 1000;
 const ALL_LOADS = [
@@ -67,14 +70,18 @@ function done(all, latency)
 end`;
 
 const cluster = new Cluster({ nodes: 1, port });
+/** @type {Record<string, Processes>} */
 const processes = { direct: new Processes(), nginx: new Processes(), kvorum: new Processes() };
+/** @param {string} way */
 const urlOf = (way) => `http://127.0.0.1:${ports[way]}`;
 
+/** @type {(name: string, content: string) => string} */
 function file(name, content) {
   writeFileSync(join(cluster.directory, name), content);
   return join(cluster.directory, name);
 }
 
+/** @type {(way: string, command: string[]) => Promise<void>} */
 async function start(way, command) {
   processes[way].start(() => [command]);
   for (let tries = 0; !(await fetch(`${urlOf(way)}/rooms/1`).catch(() => null))?.ok; tries++) {
@@ -83,6 +90,10 @@ async function start(way, command) {
   }
 }
 
+/**
+ * @param {string} way
+ * @param {(typeof LOADS)[number]} load
+ */
 async function measure(way, { connections, size, body }) {
   const before = processes[way].cpu();
   const args = [
@@ -97,7 +108,7 @@ async function measure(way, { connections, size, body }) {
     body,
   ];
   const { stdout } = await promisify(execFile)("wrk", args.map(String));
-  const [count, micros, p50, p99, errors] = stdout.trim().split("\n").at(-1).split("\t").map(Number);
+  const [count, micros, p50, p99, errors] = present(stdout.trim().split("\n").at(-1)).split("\t").map(Number);
   if (errors !== 0) throw new Error(`${way}: ${stdout}`);
   return { count, p50, p99, rate: (1e6 * count) / micros, cpu: (processes[way].cpu() - before) / count };
 }
@@ -122,6 +133,7 @@ try {
       count += (await measure("kvorum", load)).count;
   const rows = [];
   for (const load of LOADS) {
+    /** @type {Record<string, Rounds>} */
     const runs = { direct: [], nginx: [], kvorum: [] };
     for (let round = 0; round < rounds; round++)
       for (const way of Object.keys(runs)) runs[way].push(await measure(way, load));

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Queues beside BullMQ on one Redis with `appendfsync always`, in one run. Producer and worker are this process, with a connection each; jobs
  * have 100 bytes, handlers do nothing, and a job counts when its acknowledgement is confirmed. Needs a build, `redis-server`, and npm once.
@@ -11,8 +10,11 @@
 import { profileFlags, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
 import { startBullmq, startKvorum } from "./lib/job-queues.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
+
+/** @import { JobStore, Jobs, Handler } from "./lib/job-queues.mjs" */
 
 const flags = readFlags({
   only: "bullmq,bullmq3,1,3,depth",
@@ -33,9 +35,13 @@ const DATA = { text: "x".repeat(89) };
 const THOUSAND = Array.from({ length: 1000 }, () => DATA);
 
 const nothing = () => undefined;
-const commit = (_data, job) => job.commit((tx) => tx.effects.increment(job.id));
+/** @type {Handler} */
+const commit = (_data, commitJob) => present(commitJob)();
 
-/** `run` answers how many jobs it has dealt with. */
+/**
+ * `run` answers how many jobs it has dealt with.
+ * @type {(store: JobStore, run: () => Promise<number>) => Promise<string>}
+ */
 async function measured(store, run) {
   const [began, servers, own] = [performance.now(), store.cpu(), process.cpuUsage()];
   const jobs = await run();
@@ -44,7 +50,10 @@ async function measured(store, run) {
   return `${rate} (${Math.round((store.cpu() - servers) / jobs)} + ${Math.round((user + system) / jobs)})`;
 }
 
-/** How often `callers` loops get through `call`. */
+/**
+ * How often `callers` loops get through `call`.
+ * @type {(callers: number, call: () => Promise<unknown>) => Promise<number>}
+ */
 async function repeated(callers, call) {
   const end = performance.now() + DURATION_MS;
   let calls = 0;
@@ -55,11 +64,17 @@ async function repeated(callers, call) {
   return calls;
 }
 
+/** @type {(jobs: Jobs, count: number) => Promise<void>} */
 async function fill(jobs, count) {
   for (let added = 0; added < count; added += 1000) await jobs.addMany(THOUSAND);
 }
 
-/** Until `count` jobs are completed or the time is over. */
+/**
+ * Until `count` jobs are completed or the time is over.
+ * @param {JobStore} store
+ * @param {string} name
+ * @param {{ count: number, concurrency: number, handler?: Handler, duration?: number }} options
+ */
 async function worked(
   store,
   name,
@@ -68,6 +83,7 @@ async function worked(
   const count = Math.min(wanted, MAX_JOBS);
   const jobs = store.open(name);
   await fill(jobs, count);
+  /** @type {(() => Promise<unknown>) | undefined} */
   let stop;
   const figure = await measured(store, () => {
     let completed = 0;
@@ -78,18 +94,23 @@ async function worked(
       });
     });
   });
-  await stop();
+  await stop?.();
   return figure;
 }
 
-/** From the call of enqueue to the start of the handler, at a worker that is idle. */
+/**
+ * From the call of enqueue to the start of the handler, at a worker that is idle.
+ * @param {JobStore} store
+ */
 async function latency(store) {
   const jobs = store.open("latency");
+  /** @type {number[]} */
   const times = [];
+  /** @type {(value?: unknown) => void} */
   let completed;
   const stop = jobs.work(
     8,
-    ({ at }) => void times.push(performance.now() - at),
+    ({ at }) => void times.push(performance.now() - Number(at)),
     () => completed(),
   );
   await sleep(200);
@@ -106,6 +127,7 @@ async function latency(store) {
   return [0.5, 0.99].map((share) => times[Math.floor(share * times.length)].toFixed(2)).join(" / ");
 }
 
+/** @type {(store: JobStore) => Promise<Record<string, string>>} */
 async function compare(store) {
   await worked(store, "warm-up", { count: 20_000, concurrency: 16, duration: WARM_UP_MS });
   if (store.commits) await worked(store, "warm-up", { count: 5000, concurrency: 100, handler: commit });
@@ -128,12 +150,16 @@ async function compare(store) {
   };
 }
 
-/** The queue keeps its length: for every 200 jobs that are completed, 200 are added. */
+/**
+ * The queue keeps its length: for every 200 jobs that are completed, 200 are added.
+ * @param {number} depth
+ */
 async function atDepth(depth) {
   const store = await startKvorum(1, PORT, NODE_FLAGS);
   await worked(store, "warm-up", { count: 50_000, concurrency: 100 });
   const jobs = store.open("deep");
   await fill(jobs, depth);
+  /** @type {Promise<unknown>[]} */
   const refills = [];
   let completed = 0;
   const stop = jobs.work(100, nothing, () => {
@@ -156,6 +182,7 @@ async function atDepth(depth) {
 }
 
 const parts = flags.only.split(",");
+/** @type {Record<string, string>[]} */
 const columns = [];
 for (const part of parts.filter((name) => name !== "depth")) {
   if (!/^(bullmq[1-9]?|[1-9])$/.test(part))

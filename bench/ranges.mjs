@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Range placement on three nodes, with the typed client in this process and values of 100 bytes: single keys beside a keyspace that is placed
  * by hash, scans, and a move of all keys while 16 callers write to random ones.
@@ -9,20 +8,28 @@ import { Redis } from "ioredis";
 import { connect, register } from "../dist/entries/client.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { table } from "./lib/table.mjs";
 
 const flags = readFlags({ keys: 100_000, seconds: 2, port: 24700 });
 const KEYS = flags.keys;
 const VALUE = "x".repeat(98);
+/** @param {number} i */
 const keyOf = (i) => String(i).padStart(9, "0");
 const anyKey = () => keyOf(Math.floor(Math.random() * KEYS));
+/** @type {(count: number, began: number) => string} */
 const perSecond = (count, began) =>
   Math.round((1000 * count) / (performance.now() - began)).toLocaleString("en");
+/** @type {string[][]} */
 const rows = [];
 
-/** `call` may answer how many keys it has read. */
+/**
+ * `call` may answer how many keys it has read.
+ * @type {(name: string, callers: number, call: () => Promise<unknown>, lasting?: Promise<void>) => Promise<void>}
+ */
 async function measure(name, callers, call, lasting = sleep(1000 * flags.seconds)) {
   const over = new AbortController();
+  /** @type {number[]} */
   const times = [];
   const began = performance.now();
   let keys = 0;
@@ -47,8 +54,7 @@ async function measure(name, callers, call, lasting = sleep(1000 * flags.seconds
 async function move() {
   const began = performance.now();
   await cluster.admin({ type: "range-move", name: "ranged", key: "", shard: 1 });
-  while ((await cluster.status()).keyspaces.find(({ name }) => name === "ranged").layout.totals.moves === 0)
-    await sleep(100);
+  while (present((await cluster.keyspace("ranged")).layout).totals.moves === 0) await sleep(100);
   rows.push(["the move", "", perSecond(KEYS, began), "", "", ""]);
 }
 
@@ -70,10 +76,11 @@ redis.disconnect();
 const write = () => db.ranged.set(anyKey(), VALUE);
 await measure("warming up", 64, () => write().then(() => db.hashed.get(anyKey())));
 rows.pop();
-for (const name of ["hashed", "ranged"]) {
+for (const name of /** @type {const} */ (["hashed", "ranged"])) {
   await measure(`get, ${name}`, 64, () => db[name].get(anyKey()));
   await measure(`set, ${name}`, 64, () => db[name].set(anyKey(), VALUE));
 }
+/** @param {Parameters<typeof db.ranged.entryPage>[0]} bounds */
 const scan = async (bounds) => (await db.ranged.entryPage(bounds)).entries.length;
 for (const pageSize of [10, 1000]) {
   await measure(`scan of ${pageSize}`, 1, () => scan({ from: anyKey(), pageSize }));

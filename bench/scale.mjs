@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * What grows with the number of keys, and what must not: the cost of a write, memory, the log, the time of a restart;
  * and how long writes take while the node has work of its own.
@@ -25,8 +24,16 @@ import { rmSync } from "node:fs";
 import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
 import { readFlags, say } from "./lib/flags.mjs";
 import { generate, startLoad } from "./lib/generator.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { mib, ratioOf, spreadOf, table, times, whole } from "./lib/table.mjs";
+
+/**
+ * @import { ReplicaStatus } from "../dist/api/status.js"
+ * @import { BenchNode } from "./lib/cluster.mjs"
+ * @import { Load, LoadResult } from "./lib/generator.mjs"
+ * @import { Rounds } from "./lib/table.mjs"
+ */
 
 const flags = readFlags({
   nodes: 3,
@@ -49,7 +56,8 @@ const SECONDS = flags.seconds;
 const RATE = flags.rate;
 const CONNECTIONS = 64;
 const VALUE_BYTES = 100;
-const WRITING = { kind: "write", valueBytes: VALUE_BYTES, seconds: Infinity };
+const WRITING = { valueBytes: VALUE_BYTES, seconds: Infinity };
+/** @type {Omit<Load, "ports" | "keys">} */
 const LOADING = { ...WRITING, kind: "fill", clients: 8, pipeline: 100 };
 
 const nodeFlags = profileFlags(flags.prof);
@@ -77,7 +85,10 @@ async function settle(of = cluster) {
   return (performance.now() - from) / 1000;
 }
 
-/** The load, and what it cost the nodes for each request. */
+/**
+ * The load, and what it cost the nodes for each request.
+ * @param {Omit<Load, "ports">} options
+ */
 async function measured(options, of = cluster) {
   const before = of.cpuOfAll();
   const result = await generate({ ports: [of.nodes[0].resp], ...WRITING, ...options });
@@ -86,12 +97,18 @@ async function measured(options, of = cluster) {
   return { ...result, cpu, loop: (after.loop - before.loop) / result.ops };
 }
 
+/** @type {(from: number, to: number, of?: Cluster) => Promise<LoadResult>} */
 const addKeys = (from, to, of = cluster) => generate({ ports: of.ports, ...LOADING, from, keys: to });
 
 const MEASURES = ["cpu", "loop", "perSecond", "p50", "p99"];
 
-/** The same load on the reference and on the cluster, in turn. */
+/**
+ * The same load on the reference and on the cluster, in turn.
+ * @param {number} size
+ * @param {Omit<Load, "ports" | "keys">} options
+ */
 async function compared(size, options) {
+  /** @type {Rounds[]} */
   const [references, rounds] = [[], []];
   const load = { ...options, seconds: SECONDS / ROUNDS };
   for (let i = 0; i < ROUNDS; i++) {
@@ -101,7 +118,10 @@ async function compared(size, options) {
   return { rounds, references };
 }
 
-/** Until the leaderships have come to the node that is asked, or half a minute has passed. */
+/**
+ * Until the leaderships have come to the node that is asked, or half a minute has passed.
+ * @type {(size: number, of: Cluster) => Promise<void>}
+ */
 async function warm(size, of) {
   for (let rounds = 0; rounds < unlessSmoke(10, 1); rounds++) {
     await measured({ clients: CONNECTIONS, seconds: WARM_SECONDS, keys: size }, of);
@@ -112,6 +132,10 @@ async function warm(size, of) {
   say("(some shards are led by other nodes than the one that is asked)");
 }
 
+/**
+ * @param {number} from
+ * @param {number} size
+ */
 async function step(from, size) {
   const loaded = await addKeys(from, size);
   // The compiler of the runtime has to see the path before anything is worth measuring.
@@ -144,7 +168,10 @@ async function step(from, size) {
   };
 }
 
-/** Writes at a fixed rate, for a while or while `work` goes on. */
+/**
+ * Writes at a fixed rate, for a while or while `work` goes on.
+ * @type {(name: string, size: number, work: () => Promise<void>) => Promise<LoadResult & { name: string }>}
+ */
 async function under(name, size, work) {
   const stop = await startLoad({ ports: [first.resp], ...WRITING, clients: 16, rate: RATE, keys: size });
   await work();
@@ -153,11 +180,14 @@ async function under(name, size, work) {
   return result;
 }
 
+/** @param {number} size */
 async function background(size) {
   // After the restart everything is cold.
   await measured({ keys: size, clients: CONNECTIONS, seconds: WARM_SECONDS });
   await settle();
+  /** @type {(LoadResult & { name: string, alone: LoadResult })[]} */
   const results = [];
+  /** @type {(name: string, work: () => Promise<void>) => Promise<void>} */
   const next = async (name, work) => {
     await settle();
     const alone = await under("nothing else", size, () => sleep(SECONDS * 1000));
@@ -205,12 +235,14 @@ async function replaceNode() {
   await untilCopied(node);
 }
 
+/** @param {BenchNode} node */
 async function untilCopied(node) {
   await cluster.untilReady(node);
   for (;;) {
     const [here, there] = await Promise.all([cluster.status(first), cluster.status(node)]);
-    const wanted = here?.replicas.filter(({ keyspace }) => keyspace === "default") ?? [];
-    const copied = there?.replicas.filter(({ keyspace }) => keyspace === "default") ?? [];
+    const wanted = here.replicas.filter(({ keyspace }) => keyspace === "default");
+    const copied = there.replicas.filter(({ keyspace }) => keyspace === "default");
+    /** @type {(shard: ReplicaStatus) => (other: ReplicaStatus) => boolean} */
     const near = (shard) => (other) =>
       other.shard === shard.shard && shard.appliedIndex - other.appliedIndex < 500;
     if (wanted.length > 0 && wanted.every((shard) => copied.some(near(shard)))) return;
@@ -218,7 +250,9 @@ async function untilCopied(node) {
   }
 }
 
+/** @param {number} n */
 const us = (n) => (n < 10 ? n.toFixed(1) : whole(n));
+/** @type {(compared: { rounds: Rounds, references: Rounds }, field: string) => string[]} */
 const cells = ({ rounds, references }, field) => [
   spreadOf(rounds, field, us),
   ratioOf(rounds, references, field),
@@ -233,7 +267,7 @@ let from = 0;
 for (const size of SIZES) {
   steps.push(await step(from, size));
   from = size;
-  const { loaded, settled, restart } = steps.at(-1);
+  const { loaded, settled, restart } = present(steps.at(-1));
   say(
     `${whole(size)} keys: ${whole(loaded.perSecond)} loaded a second, idle ${settled.toFixed(1)} s later, restart ${restart.toFixed(2)} s`,
   );

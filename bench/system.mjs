@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * A whole cluster under load, one dimension at a time: nodes, connections, size of values, shards, share of reads. Every
  * point is measured right after the default point (3 nodes, 64 connections, 100 bytes, 8 shards, writes only), and what
@@ -19,9 +18,14 @@ import { availableParallelism } from "node:os";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags, say } from "./lib/flags.mjs";
 import { generate } from "./lib/generator.mjs";
+import { present } from "./lib/present.mjs";
 import { countSimulated, measureNodes } from "./lib/sizing.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { ratioOf, spreadOf, table, whole } from "./lib/table.mjs";
+
+/** @import { Rounds } from "./lib/table.mjs" */
+
+/** @typedef {typeof DEFAULT} Point */
 
 const flags = readFlags({
   quick: false,
@@ -50,6 +54,7 @@ const ALL_SWEEPS = flags.quick
       shards: [1, 2, 32, 64],
       reads: [0.5, 0.9, 1],
     };
+/** @type {Record<string, number[]>} */
 const SWEEPS = unlessSmoke(ALL_SWEEPS, {
   nodes: [1],
   connections: [1],
@@ -58,9 +63,13 @@ const SWEEPS = unlessSmoke(ALL_SWEEPS, {
   reads: [0.5],
 });
 
+/** @type {Map<number, Cluster>} */
 const clusters = new Map();
 
-/** Clusters live until another number of nodes is asked for: more processes than needed would only take memory. */
+/**
+ * Clusters live until another number of nodes is asked for: more processes than needed would only take memory.
+ * @param {number} nodes
+ */
 async function clusterOf(nodes) {
   const running = clusters.get(nodes);
   if (running !== undefined) return running;
@@ -70,39 +79,44 @@ async function clusterOf(nodes) {
   return cluster;
 }
 
-/** The keyspace with so many shards, on all nodes of the cluster; what it is named in front of keys. */
+/**
+ * The keyspace with so many shards, on all nodes of the cluster; what it is named in front of keys.
+ * @type {(cluster: Cluster, point: Point) => Promise<string>}
+ */
 async function keyspace(cluster, { nodes, shards }) {
-  cluster.keyspaces ??= new Set();
   const name = `s${shards}`;
-  if (!cluster.keyspaces.has(name)) {
-    cluster.keyspaces.add(name);
+  if (!(await cluster.status()).keyspaces.some((each) => each.name === name)) {
     await cluster.createKeyspace({ name, shards, replicas: Math.min(nodes, 5) });
     await untilLed(cluster, name, shards);
   }
   return `${name}:`;
 }
 
+/** @type {(cluster: Cluster, name: string, shards: number) => Promise<void>} */
 async function untilLed(cluster, name, shards) {
   for (;;) {
     const states = await cluster.statuses();
-    const led = states.flatMap((state) => state?.replicas ?? []);
+    const led = states.flatMap((state) => state.replicas);
     if (led.filter((each) => each.keyspace === name && each.role === "leader").length === shards) return;
     await sleep(50);
   }
 }
 
-/** Shards that nobody asks keep nodes busy nevertheless. */
+/**
+ * Shards that nobody asks keep nodes busy nevertheless.
+ * @param {Point} point
+ */
 async function forget({ nodes, shards }) {
-  const cluster = clusters.get(nodes);
+  const cluster = present(clusters.get(nodes));
   if (nodes !== DEFAULT.nodes) {
     await cluster.stop();
     clusters.delete(nodes);
   } else if (shards !== DEFAULT.shards) {
     await cluster.admin({ type: "keyspace-drop", name: `s${shards}` });
-    cluster.keyspaces.delete(`s${shards}`);
   }
 }
 
+/** @param {Point} point */
 async function once(point, seconds = SECONDS) {
   const cluster = await clusterOf(point.nodes);
   const prefix = await keyspace(cluster, point);
@@ -119,11 +133,15 @@ async function once(point, seconds = SECONDS) {
 
 const MEASURES = ["perSecond", "p50", "p99", "cpu"];
 
-/** The point and the default, in turn. */
+/**
+ * The point and the default, in turn.
+ * @param {Point} point
+ */
 async function compared(point) {
   // Both have to be compiled and connected before they count.
   for (const each of [DEFAULT, point])
     await once(each, clusters.has(each.nodes) ? SECONDS / 2 : WARM_UP_SECONDS);
+  /** @type {Rounds[]} */
   const [bases, rounds] = [[], []];
   for (let i = 0; i < ROUNDS; i++) {
     bases.push(await once(DEFAULT));
@@ -132,13 +150,16 @@ async function compared(point) {
   return { rounds, bases };
 }
 
+/** @type {Record<string, (n: number) => string>} */
 const show = { value: (n) => (n < 1024 ? `${n} B` : `${n / 1024} KiB`), reads: (n) => `${n * 100}%` };
 
+/** @param {string} list */
 const numbersIn = (list) => list.split(",").filter(Boolean).map(Number);
 const results = [];
 for (const nodes of numbersIn(flags.sizing)) {
   const rounds = await measureNodes({ nodes, port: flags.port, seconds: SECONDS, rounds: ROUNDS });
   results.push({ dimension: "sizing", value: nodes, rounds });
+  /** @param {keyof (typeof rounds)[number]} name */
   const each = (name) => rounds.map((round) => whole(round[name])).join(" ");
   say(
     `${nodes} nodes, CPU us/write: busiest ${each("busiest")}; all ${each("all")}; writes/s ${each("perSecond")}`,

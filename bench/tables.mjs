@@ -265,9 +265,7 @@ const storedBytes = () => cluster.nodes.reduce((sum, node) => sum + cluster.disk
 
 async function reshard() {
   const keyspace = async () => {
-    const status = /** @type {{ keyspaces: import("../dist/api/keyspaces.js").KeyspaceInfo[] }} */ (
-      await cluster.status()
-    );
+    const status = await cluster.status();
     return status.keyspaces.filter(({ name }) => name === "channels")[0];
   };
   await waitsDuring("Resharding", async () => {

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * The latency of writes while one of three replicas is slow: active replication beside Raft, in one cluster. experiments/tails.ts has it in virtual time.
  *
@@ -10,22 +9,32 @@
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { Redis } from "ioredis";
+import { ANSWERS, ORDERINGS } from "../dist/core/replication/replications.js";
 import { Cluster, sleep, stallNodes } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { table } from "./lib/table.mjs";
 
+/** @import { BenchNode } from "./lib/cluster.mjs" */
+
+/**
+ * @typedef {"leader" | "other"} Role
+ * @typedef {{ begin?: (nodes: BenchNode[]) => () => void, at?: Role, client?: Role }} Trouble
+ */
+
 const KEYSPACES = [
   { name: "raft" },
-  ...["sequencer", "agreed"].flatMap((order) =>
-    ["first", "uniform"].map((answer) => ({
+  ...ORDERINGS.flatMap((order) =>
+    ANSWERS.map((answer) => ({
       name: `${answer}-${order}`,
-      replication: "active",
+      replication: /** @type {const} */ ("active"),
       answer,
       order,
     })),
   ),
 ];
+/** @type {Record<string, Trouble>} */
 const TROUBLES = {
   "all is well": {},
   "another replica stalls": { begin: stall, at: "other" },
@@ -69,11 +78,12 @@ console.log(table(["ms: p50 / p99 / p99.9", ...KEYSPACES.map(({ name }) => name)
 for (const client of [...clients.values()].flat()) client.disconnect();
 await cluster.stop();
 
+/** @type {(keyspace: string, trouble: Trouble) => Promise<string>} */
 async function measure(keyspace, { begin, at, client = "leader" }) {
   const byRole = await rolesOf(keyspace);
   // Wakes the shard, and the leases.
   await write(byRole[client][0], keyspace, unlessSmoke(0.1, 0.01));
-  const end = begin?.(byRole[at]);
+  const end = begin?.(byRole[present(at)]);
   const latencies = await write(byRole[client][0], keyspace, flags.seconds);
   end?.();
   return [0.5, 0.99, 0.999]
@@ -81,6 +91,7 @@ async function measure(keyspace, { begin, at, client = "leader" }) {
     .join(" / ");
 }
 
+/** @param {string} name */
 async function rolesOf(name) {
   for (let attempt = 0; attempt < 100; attempt++) {
     for (const node of cluster.nodes) {
@@ -93,7 +104,10 @@ async function rolesOf(name) {
   throw new Error(`${name} has no leader`);
 }
 
-/** Latencies in milliseconds, ascending. */
+/**
+ * Latencies in milliseconds, ascending.
+ * @type {(node: BenchNode, keyspace: string, seconds: number) => Promise<number[]>}
+ */
 async function write(node, keyspace, seconds) {
   const rate = flags.rate;
   const start = performance.now();
@@ -101,18 +115,20 @@ async function write(node, keyspace, seconds) {
   for (let i = 0; i < seconds * rate; i++) {
     const early = start + (1000 * i) / rate - performance.now();
     if (early > 0) await sleep(early);
-    const client = clients.get(node)[i % CONNECTIONS];
+    const client = present(clients.get(node))[i % CONNECTIONS];
     const sent = performance.now();
     answers.push(client.set(`${keyspace}:${i % 1000}`, VALUE).then(() => performance.now() - sent));
   }
   return (await Promise.all(answers)).sort((a, b) => a - b);
 }
 
+/** @param {BenchNode[]} nodes */
 function stall(nodes) {
   return stallNodes(nodes, STALL_MS, () => 18 * STALL_MS * Math.random());
 }
 
+/** @param {BenchNode[]} nodes */
 function slowDisk([node]) {
-  node.process.send({ syncDelay: SLOW_SYNC_MS });
-  return () => node.process.send({ syncDelay: 0 });
+  present(node.process).send({ syncDelay: SLOW_SYNC_MS });
+  return () => present(node.process).send({ syncDelay: 0 });
 }

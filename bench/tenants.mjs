@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * What one user's flood does to the latency of another, with limits on the first and without.
  *
@@ -16,9 +15,12 @@ import { connect } from "node:net";
 import { atExit } from "./lib/cleanup.mjs";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
 import { table } from "./lib/table.mjs";
+
+/** @import { Socket } from "node:net" */
 
 const flags = readFlags({
   floods: "writes,connections,large-writes,large-reads,http,typed",
@@ -43,6 +45,7 @@ const LIMITS = {
 const cluster = new Cluster({ nodes: flags.nodes, port: flags.port });
 const [node] = cluster.nodes;
 
+/** @param {object} user */
 async function putUser(user) {
   const response = await fetch(`http://127.0.0.1:${node.http}/v1/admin`, {
     method: "POST",
@@ -52,14 +55,17 @@ async function putUser(user) {
   if (!response.ok) throw new Error(await response.text());
 }
 
+/** @type {(socket: Socket, line: string) => Promise<void>} */
 async function ask(socket, line) {
   socket.write(`${line}\r\n`);
   const reply = String(await once(socket, "data"));
   if (reply.startsWith("-")) throw new Error(reply);
 }
 
+/** @type {(socket: Socket, i: number) => Promise<void>} */
 const request = (socket, i) => ask(socket, i % 2 === 0 ? `SET quiet:${i % 100} ${i}` : "GET quiet:0");
 
+/** @param {Socket} socket */
 async function latencies(socket) {
   const times = [];
   for (const until = performance.now() + flags.seconds * 1000; performance.now() < until; await sleep(1)) {
@@ -70,13 +76,18 @@ async function latencies(socket) {
   return times;
 }
 
+/** @type {(times: number[], share: number) => number} */
 const quantile = (times, share) => times.toSorted((a, b) => a - b)[Math.floor(times.length * share)];
 
 await cluster.start();
-const flooder = fork(new URL("lib/flooder.mjs", import.meta.url), [node.resp, node.http, PASSWORD]);
+const flooder = fork(
+  new URL("lib/flooder.mjs", import.meta.url),
+  [node.resp, node.http, PASSWORD].map(String),
+);
 atExit(() => flooder.kill());
 flooder.on("exit", (code) => code && process.exit(code));
 const started = once(flooder, "message");
+/** @type {(name: string) => Promise<number[]>} */
 const flood = (name) => {
   flooder.send(name);
   return once(flooder, "message");
@@ -92,6 +103,7 @@ try {
   const socket = connect({ host: "127.0.0.1", port: node.resp, noDelay: true });
   await ask(socket, `AUTH quiet "${PASSWORD}"`);
   for (let i = 0; i < WARM_UP_REQUESTS; i++) await request(socket, i);
+  /** @type {Map<string, { times: number[], answered: number }[]>} */
   const results = new Map(["none", ...flags.floods.split(",")].map((name) => [name, []]));
   for (let round = 0; round < flags.rounds; round++) {
     for (const [name, rounds] of results) {
@@ -110,7 +122,8 @@ try {
     }
   }
   socket.destroy();
-  const of = (name, share) => results.get(name).map(({ times }) => quantile(times, share));
+  /** @type {(name: string, share: number) => number[]} */
+  const of = (name, share) => present(results.get(name)).map(({ times }) => quantile(times, share));
   const rows = [...results].map(([name, rounds]) => [
     name,
     (median(rounds.map(({ answered }) => answered)) / flags.seconds).toFixed(0),

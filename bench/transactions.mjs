@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Transactions beside plain writes: the typed client in this process, three nodes, a raft keyspace of 16 shards. A transfer changes two of
  * 16,000 counters. Messages (between nodes), log entries and CPU (all nodes + client) are per operation; figures are medians of the rounds.
@@ -11,7 +10,10 @@ import { connect, counter } from "../dist/entries/client.js";
 import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { Histogram, summaryOf } from "./lib/histogram.mjs";
+import { present } from "./lib/present.mjs";
 import { spreadOf, table } from "./lib/table.mjs";
+
+/** @import { Rounds } from "./lib/table.mjs" */
 
 const flags = readFlags({
   callers: "1,64",
@@ -26,25 +28,34 @@ const SHARDS = 16;
 /** What follows the answer, finishing and forgetting, belongs to the cost. */
 const AFTERMATH_MS = 150;
 
+/** @type {string[][]} */
 const byShard = Array.from({ length: SHARDS }, () => []);
 for (let i = 0; i < 1000 * SHARDS; i++)
   byShard[shardOfSlot(hashSlot(Buffer.from(`accounts:${i}`)), SHARDS)].push(String(i));
+/** @param {number} count */
 const below = (count) => Math.floor(Math.random() * count);
+/** @param {number} shard */
 const accountIn = (shard) => byShard[shard][below(byShard[shard].length)];
+/** @param {number} shard */
 const accountOutside = (shard) => accountIn((shard + 1 + below(SHARDS - 1)) % SHARDS);
 
-/** `share` of all pairs lie in two shards. */
+/**
+ * `share` of all pairs lie in two shards.
+ * @param {number} share
+ */
 function pair(share) {
   const shard = below(SHARDS);
   return [accountIn(shard), Math.random() < share ? accountOutside(shard) : accountIn(shard)];
 }
 
+/** @param {string[]} pair */
 const transfer = ([from, to]) =>
   db.transaction(({ accounts }) => {
     accounts.decrement(from);
     accounts.increment(to);
   });
 
+/** @param {string[]} pair */
 const readAndTransfer = ([from, to]) =>
   db.transaction(async ({ accounts }) => {
     const [payer, payee] = await Promise.all([accounts.get(from), accounts.get(to)]);
@@ -52,6 +63,7 @@ const readAndTransfer = ([from, to]) =>
     accounts.set(to, payee + 1);
   });
 
+/** @type {Record<string, () => Promise<unknown>>} */
 const LOADS = {
   "plain increment": () => db.accounts.increment(accountIn(below(SHARDS))),
   "transfer, 0% over two shards": () => transfer(pair(0)),
@@ -63,11 +75,12 @@ const LOADS = {
 };
 const names = chosenNames(Object.keys(LOADS), flags.only);
 
+/** @returns {Promise<Record<string, number>>} */
 async function costsSoFar() {
   let messages = 0;
   for (const node of cluster.nodes) {
-    node.process.send("frames");
-    messages += (await once(node.process, "message"))[0];
+    present(node.process).send("frames");
+    messages += (await once(present(node.process), "message"))[0];
   }
   const statuses = await cluster.statuses();
   const leaders = statuses.flatMap(({ replicas }) => replicas).filter(({ role }) => role === "leader");
@@ -80,6 +93,10 @@ async function costsSoFar() {
   };
 }
 
+/**
+ * @param {() => Promise<unknown>} call
+ * @param {number} callers
+ */
 async function measure(call, callers) {
   const before = await costsSoFar();
   const latencies = new Histogram();
@@ -94,6 +111,7 @@ async function measure(call, callers) {
   };
   await Promise.all(Array.from({ length: callers }, loop));
   const { p50, p99 } = summaryOf([latencies.export()]);
+  /** @type {Record<string, number>} */
   const result = { "a second": (1000 * done) / (performance.now() - began), "p50 µs": p50, "p99 µs": p99 };
   await sleep(AFTERMATH_MS);
   for (const [cost, total] of Object.entries(await costsSoFar()))
@@ -101,6 +119,7 @@ async function measure(call, callers) {
   return result;
 }
 
+/** @param {number} value */
 const figure = (value) => (value < 30 ? value.toFixed(2) : Math.round(value).toLocaleString("en"));
 
 const nodeFlags = [
@@ -114,6 +133,7 @@ await cluster.start();
 const db = await connect(cluster.url, { keyspaces: { accounts: counter({ shards: SHARDS }) }, ensure: true });
 for (const name of names) await measure(LOADS[name], Math.max(...CALLERS));
 for (const callers of CALLERS) {
+  /** @type {Rounds[]} */
   const results = names.map(() => []);
   for (let round = 0; round < flags.rounds; round++)
     for (const [i, name] of names.entries()) results[i].push(await measure(LOADS[name], callers));

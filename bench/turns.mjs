@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * The longest turn of a node's event loop for commands with many elements. While it lasts nobody else is served, and from some 0.5 s on
  * a leader may lose its lease.
@@ -15,8 +14,13 @@ import { createConnection } from "node:net";
 import { fileURLToPath } from "node:url";
 import { Redis } from "ioredis";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { readFlags } from "./lib/flags.mjs";
+import { readFlags, replicationOf } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
+
+/** @import { NodeStatus } from "../dist/api/status.js" */
+
+/** @typedef {[name: string, ...args: (string | ((client: Redis, at: number) => Promise<unknown>))[]]} Command */
 
 const flags = readFlags({ elements: 100_000, nodes: 1, replication: "raft", only: undefined, port: 17610 });
 const COUNT = flags.elements;
@@ -29,17 +33,18 @@ const cluster = new Cluster({
   ipc: true,
 });
 await cluster.start();
-await cluster.createKeyspace({ name: "k", replication: flags.replication, shards: 1 });
+await cluster.createKeyspace({ name: "k", replication: replicationOf(flags.replication), shards: 1 });
 
 const longest = async () => {
-  const answers = cluster.nodes.map((node) => once(node.process, "message"));
-  for (const node of cluster.nodes) node.process.send("longest");
+  const answers = cluster.nodes.map((node) => once(present(node.process), "message"));
+  for (const node of cluster.nodes) present(node.process).send("longest");
   return (await Promise.all(answers)).map(([milliseconds]) => milliseconds);
 };
 
 /** One that does not lead the keyspace's shard, if there is one. */
 async function chosen() {
   const states = await cluster.statuses();
+  /** @param {NodeStatus} state */
   const leads = (state) => state.replicas.some(({ keyspace, role }) => keyspace === "k" && role === "leader");
   const follower = states.findIndex((state) => !leads(state));
   return Math.max(0, follower);
@@ -56,7 +61,10 @@ const pairs = members.flatMap((member) => [member, "v"]);
 const keys = members.map((_, i) => `k:${i}`);
 const keyPairs = keys.flatMap((key) => [key, "v"]);
 
-/** As many commands in one write, and nothing but their replies counted: the client takes no time that matters. */
+/**
+ * As many commands in one write, and nothing but their replies counted: the client takes no time that matters.
+ * @type {(at: number, command: (key: string) => string, reply: string) => Promise<unknown>}
+ */
 async function pipeline(at, command, reply) {
   const socket = createConnection(cluster.ports[at], "127.0.0.1");
   let left = COUNT * reply.length;
@@ -68,15 +76,18 @@ async function pipeline(at, command, reply) {
   return done.finally(() => socket.destroy());
 }
 
+/** @param {string[]} words */
 const bulks = (...words) =>
   `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`;
 
+/** @param {Redis} client */
 async function transaction(client) {
   const transaction = client.multi();
   for (const key of keys) transaction.set(key, "v");
   return transaction.exec();
 }
 
+/** @type {Command[]} */
 const COMMANDS = [
   ["SADD", "k:s", ...members],
   ["SADD", "k:r", ...members],
@@ -114,8 +125,11 @@ const COMMANDS = [
 
 /** They write what others read. */
 const WRITERS = new Set(["SADD", "HSET", "MSET", "SUNIONSTORE"]);
+/** @param {Command} command */
 const firstKeys = (command) => command.slice(1, 5).filter((word) => String(word).startsWith("k:"));
+/** @param {Command} command */
 const isChosen = ([name]) => only === undefined || only.includes(name);
+/** @param {Command} command */
 const isNeeded = (command) =>
   isChosen(command) ||
   (WRITERS.has(command[0]) &&
@@ -130,7 +144,8 @@ for (const command of COMMANDS.filter(isNeeded)) {
   await longest();
   const begun = performance.now();
   const [how] = args;
-  const work = typeof how === "function" ? how(clients[at], at) : clients[at].call(name, args);
+  const work =
+    typeof how === "function" ? how(clients[at], at) : clients[at].call(name, /** @type {string[]} */ (args));
   const reply = await work.catch((error) => error);
   const took = performance.now() - begun;
   const turns = (await longest()).map(Math.round);
@@ -141,7 +156,7 @@ for (const command of COMMANDS.filter(isNeeded)) {
     "longest turn (ms)": asked,
     ...(turns.length > 0 ? { "of other nodes": Math.max(...turns) } : {}),
     "whole (ms)": Math.round(took),
-    answer: reply instanceof Error ? reply.message.slice(0, 60) : (reply?.length ?? reply),
+    answer: reply instanceof Error ? reply.message.slice(0, 60) : Array.isArray(reply) ? reply.length : reply,
   });
 }
 console.log(`${COUNT} elements, ${flags.replication}, nodes: ${flags.nodes}`);

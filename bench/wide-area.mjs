@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Three nodes with default options, each in a region of its own: what a request costs, and how long the loss of a region does.
  *
@@ -14,10 +13,16 @@ import { connect, createServer } from "node:net";
 import { Redis } from "ioredis";
 import { promisesOf } from "../dist/core/replication/replications.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { readFlags } from "./lib/flags.mjs";
+import { readFlags, replicationOf } from "./lib/flags.mjs";
+import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
 import { table, whole } from "./lib/table.mjs";
+
+/**
+ * @import { KeyspaceInfo } from "../dist/api/keyspaces.js"
+ * @import { BenchNode } from "./lib/cluster.mjs"
+ */
 
 const flags = readFlags({
   delay: "40,150",
@@ -26,12 +31,16 @@ const flags = readFlags({
   signals: "SIGKILL,SIGSTOP",
   port: 17520,
 });
-const PROTOCOLS = flags.replication.split(",");
-const SIGNALS = flags.signals.split(",");
+const PROTOCOLS = flags.replication.split(",").map(replicationOf);
+const SIGNALS = /** @type {NodeJS.Signals[]} */ (flags.signals.split(","));
 const RELAY_HOST = "127.0.0.2";
 const PAUSE_MS = 50;
 const MAX_WAIT_MS = 30_000;
 
+/**
+ * @param {number} port
+ * @param {number} delay
+ */
 async function startRelay(port, delay) {
   const relay = createServer({ noDelay: true }, (near) => {
     const far = connect(port, "127.0.0.1").setNoDelay();
@@ -48,6 +57,7 @@ async function startRelay(port, delay) {
   return relay;
 }
 
+/** @param {() => Promise<unknown>} call */
 async function timed(call) {
   const began = performance.now();
   await call();
@@ -56,13 +66,21 @@ async function timed(call) {
 
 /** The client of one keyspace at one node. */
 class Client {
+  /** @type {number[]} */
   writes = [];
+  /** @type {number[]} */
   reads = [];
   acknowledged = 0;
   errors = 0;
 
+  /**
+   * @param {BenchNode} node
+   * @param {string} keyspace
+   */
   constructor(node, keyspace) {
-    Object.assign(this, { node, keyspace, key: `${keyspace}:${node.name}` });
+    this.node = node;
+    this.keyspace = keyspace;
+    this.key = `${keyspace}:${node.name}`;
     this.redis = new Redis(node.resp, "127.0.0.1", { retryStrategy: () => null, maxRetriesPerRequest: 0 });
     this.redis.on("error", () => undefined);
   }
@@ -72,6 +90,7 @@ class Client {
     this.acknowledged++;
   }
 
+  /** @param {() => boolean} goesOn */
   async work(goesOn) {
     while (goesOn()) {
       try {
@@ -85,7 +104,10 @@ class Client {
   }
 }
 
-/** By keyspace, and `system`: the replica that leads it, with its node. */
+/**
+ * By keyspace, and `system`: the replica that leads it, with its node.
+ * @param {Cluster} cluster
+ */
 async function leadersOf(cluster) {
   const leading = (await cluster.statuses()).flatMap(({ replicas }, at) =>
     replicas
@@ -95,7 +117,10 @@ async function leadersOf(cluster) {
   return new Map(leading.map((replica) => [replica.group === 0 ? "system" : replica.keyspace, replica]));
 }
 
-/** Runs `during` while clients work at all nodes, and returns the clients. */
+/**
+ * Runs `during` while clients work at all nodes, and returns the clients.
+ * @type {(cluster: Cluster, during: (clients: Client[]) => Promise<unknown>) => Promise<Client[]>}
+ */
 async function underLoad(cluster, during) {
   const clients = PROTOCOLS.flatMap((keyspace) => cluster.nodes.map((node) => new Client(node, keyspace)));
   const run = { on: true };
@@ -107,10 +132,15 @@ async function underLoad(cluster, during) {
   return clients;
 }
 
-/** By keyspace: the times until the other nodes acknowledge a write, sorted. */
+/**
+ * By keyspace: the times until the other nodes acknowledge a write, sorted.
+ * @param {Cluster} cluster
+ * @param {NodeJS.Signals} signal
+ * @param {Client[]} clients
+ */
 async function loseLeader(cluster, signal, clients) {
   const leaders = await leadersOf(cluster);
-  const victim = leaders.get("system").node;
+  const victim = present(leaders.get("system")).node;
   const moved = PROTOCOLS.flatMap((keyspace) => leaders.get(keyspace) ?? []);
   await Promise.all(
     moved.map(({ group }) => cluster.admin({ type: "transfer-leader", group, to: victim.name })),
@@ -121,22 +151,28 @@ async function loseLeader(cluster, signal, clients) {
     .filter(({ node }) => node !== victim)
     .map(({ node, keyspace }) => new Client(node, keyspace));
   await Promise.all(probes.map(({ redis }) => redis.ping()));
-  victim.process.kill(signal);
+  present(victim.process).kill(signal);
   const times = await Promise.all(probes.map((probe) => timed(() => probe.increment())));
   await cluster.stopNode(victim, "SIGKILL");
   for (const { redis } of probes) redis.disconnect();
+  /** @param {string} keyspace */
   const of = (keyspace) => times.filter((_, at) => probes[at].keyspace === keyspace).sort((a, b) => a - b);
   return { victim, probes, times: new Map(PROTOCOLS.map((keyspace) => [keyspace, of(keyspace)])) };
 }
 
+/** @param {Cluster} cluster */
 async function untilInSync(cluster) {
+  /** @param {KeyspaceInfo} keyspace */
   const isWhole = ({ shardList }) => shardList.every(({ inSync }) => (inSync?.replicas.length ?? 3) === 3);
   for (const from = performance.now(); !(await cluster.status()).keyspaces.every(isWhole); await sleep(100))
     if (performance.now() - from > MAX_WAIT_MS) throw new Error("a replica does not return to its view");
   await sleep(unlessSmoke(3000, 0));
 }
 
-/** The acknowledged increments that the keys do not show. */
+/**
+ * The acknowledged increments that the keys do not show.
+ * @type {(cluster: Cluster, clients: Client[]) => Promise<number>}
+ */
 async function countLost(cluster, clients) {
   const reader = new Redis(cluster.ports[0], "127.0.0.1");
   const owed = new Map();
@@ -148,9 +184,10 @@ async function countLost(cluster, clients) {
   return missing.reduce((sum, count) => sum + Math.max(0, count), 0);
 }
 
+/** @param {number} delay */
 async function measure(delay) {
   const cluster = new Cluster({ nodes: 3, port: flags.port, flags: ["--advertise-host", RELAY_HOST] });
-  for (const node of cluster.nodes) node.host = RELAY_HOST;
+  cluster.nodes = cluster.nodes.map((node) => ({ ...node, host: RELAY_HOST }));
   const relays = await Promise.all(cluster.nodes.map(({ peer }) => startRelay(peer, delay)));
   await cluster.start();
   await Promise.all(PROTOCOLS.map((name) => cluster.createKeyspace({ name, replication: name, shards: 1 })));
@@ -160,6 +197,7 @@ async function measure(delay) {
   const steady = await underLoad(cluster, () => sleep(flags.seconds * 1000));
   const after = await leadersOf(cluster);
   const all = [...steady];
+  /** @type {Awaited<ReturnType<typeof loseLeader>>[]} */
   const losses = [];
   for (const signal of SIGNALS) {
     all.push(
@@ -167,8 +205,8 @@ async function measure(delay) {
         losses.push(await loseLeader(cluster, signal, clients)),
       )),
     );
-    all.push(...losses.at(-1).probes);
-    cluster.startNode(losses.at(-1).victim);
+    all.push(...present(losses.at(-1)).probes);
+    cluster.startNode(present(losses.at(-1)).victim);
     await cluster.untilAllReady();
     await untilInSync(cluster);
   }
@@ -176,14 +214,17 @@ async function measure(delay) {
 
   const rows = PROTOCOLS.map((keyspace) => {
     const own = steady.filter((client) => client.keyspace === keyspace);
-    const leader = promisesOf(keyspace).leader ? after.get(keyspace).node : cluster.nodes[0];
-    const [near, far] = [own.find(({ node }) => node === leader), own.find(({ node }) => node !== leader)];
+    const leader = promisesOf(keyspace).leader ? present(after.get(keyspace)).node : cluster.nodes[0];
+    const [near, far] = [
+      own.find(({ node }) => node === leader),
+      own.find(({ node }) => node !== leader),
+    ].map(present);
     return [
       keyspace,
       ...[near.writes, near.reads, far.writes, far.reads].map((times) => median(times).toFixed(1)),
       own.reduce((sum, { errors }) => sum + errors, 0),
       before.get(keyspace)?.term === after.get(keyspace)?.term ? "no" : "yes",
-      ...losses.map(({ times }) => times.get(keyspace).map(whole).join(" / ")),
+      ...losses.map(({ times }) => present(times.get(keyspace)).map(whole).join(" / ")),
     ];
   });
   const header = ["write at leader", "read", "write elsewhere", "read", "errors", "leader changed"];

@@ -1,11 +1,20 @@
-// @ts-nocheck
-/**
- * What `bench/commands.mjs` measures. `command(nth)` gives the words of one call. `prepare()` gives commands that run first, once for all
- * rows that share it. `small` is the title of the same row on a small collection.
- */
+/** What `bench/commands.mjs` measures. */
 import { unlessSmoke } from "./smoke.mjs";
+
+/**
+ * @typedef {(string | number)[]} Words
+ * @typedef {object} Row
+ * @property {string} title
+ * @property {(nth: number) => Words} command
+ * @property {() => Iterable<Words>} [prepare] Commands that run first, once for all rows that share it.
+ * @property {boolean} [writes]
+ * @property {string | false} [small] The title of the same row on a small collection.
+ */
+
 const VALUE = "x".repeat(16);
+/** @param {number} bound */
 const below = (bound) => Math.floor(Math.random() * bound);
+/** @type {(length: number, make: (i: number) => string | Words) => Words} */
 const many = (length, make) => Array.from({ length }, (_, i) => make(i)).flat();
 
 const basics = () => [
@@ -16,6 +25,7 @@ const basics = () => [
 
 const backlog = () => [["RPUSH", "list", ...many(10_000, () => VALUE)]];
 
+/** @param {number} power */
 function sortedSetRows(power) {
   const size = 10 ** power;
   const key = `sorted${power}`;
@@ -24,6 +34,7 @@ function sortedSetRows(power) {
       yield ["ZADD", key, ...many(1000, (i) => [(from + i) * 1000, `member${((from + i) * 7919) % size}`])];
   }
   const member = () => `member${below(size)}`;
+  /** @param {number} rank */
   const tenFrom = (rank) => ["ZRANGE", key, rank, rank + 9];
   let last = size * 1000;
   return [
@@ -37,7 +48,8 @@ function sortedSetRows(power) {
     {
       title: "ZADD at the end, ZPOPMIN",
       writes: true,
-      command: (nth) => (nth % 2 === 0 ? ["ZADD", key, ++last, `member${last}`] : ["ZPOPMIN", key]),
+      command: (/** @type {number} */ nth) =>
+        nth % 2 === 0 ? ["ZADD", key, ++last, `member${last}`] : ["ZPOPMIN", key],
     },
   ].map((row) => ({
     ...row,
@@ -50,6 +62,7 @@ function sortedSetRows(power) {
 const LIMITER =
   "local n = redis.call('incr', KEYS[1]) if n == 1 then redis.call('pexpire', KEYS[1], ARGV[1]) end return n";
 
+/** @type {Row[]} */
 export const ROWS = [
   { title: "GET", prepare: basics, command: () => ["GET", `key${below(1000)}`] },
   { title: "SET", writes: true, command: () => ["SET", `key${below(1000)}`, VALUE] },
@@ -73,7 +86,7 @@ export const ROWS = [
     title: `RPUSH, ${pop[0]}`,
     writes: true,
     prepare: backlog,
-    command: (nth) => (nth % 2 === 0 ? ["RPUSH", "list", VALUE] : pop),
+    command: (/** @type {number} */ nth) => (nth % 2 === 0 ? ["RPUSH", "list", VALUE] : pop),
   })),
   {
     title: "XADD with MAXLEN ~",

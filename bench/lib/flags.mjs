@@ -1,33 +1,48 @@
-// @ts-nocheck
 /** The command line of a benchmark. */
 import { parseArgs } from "node:util";
+import { isReplication } from "../../dist/core/replication/replications.js";
 import { ARGUMENTS } from "./smoke.mjs";
+
+/**
+ * @template Flags
+ * @typedef {{ [Name in keyof Flags]: Name extends "positionals" ? string[] : Flags[Name] extends undefined ? string |
+ *   undefined : Flags[Name] }} Parsed
+ */
 
 /**
  * Parses the flags that `defaults` names. A flag has the type of its default; with `undefined` it is an optional
  * string. `--no-NAME` turns a boolean off. Other words are accepted if `defaults` has `positionals`.
  *
- * @type {<Flags>(defaults: Flags) => {
- *   [Name in keyof Flags]: Name extends "positionals" ? string[] : Flags[Name] extends undefined ? string | undefined : Flags[Name]
- * }}
+ * @template {object} Flags
+ * @param {Flags} defaults
  */
-export function readFlags({ positionals: accepted, ...defaults }) {
-  const entries = Object.entries(defaults);
+export function readFlags(defaults) {
+  const entries = Object.entries(defaults).filter(([name]) => name !== "positionals");
   const { values, positionals } = parseArgs({
     args: ARGUMENTS,
     options: Object.fromEntries(
       entries.map(([name, value]) => [name, { type: typeof value === "boolean" ? "boolean" : "string" }]),
     ),
     allowNegative: true,
-    allowPositionals: accepted !== undefined,
+    allowPositionals: "positionals" in defaults,
   });
+  /** @type {Record<string, unknown>} */
   const flags = { positionals };
   for (const [name, value] of entries)
     flags[name] = typeof value === "number" ? Number(values[name] ?? value) : (values[name] ?? value);
-  return flags;
+  return /** @type {Parsed<Flags>} */ (flags);
 }
 
-/** The names that contain one of the comma-separated parts of `--only`. Exits if there is none. */
+/** @param {string} name */
+export function replicationOf(name) {
+  if (isReplication(name)) return name;
+  throw new Error(`--replication: there is no protocol "${name}"`);
+}
+
+/**
+ * The names that contain one of the comma-separated parts of `--only`. Exits if there is none.
+ * @type {(names: readonly string[], only: string) => string[]}
+ */
 export function chosenNames(names, only) {
   const chosen = names.filter((name) => only.split(",").some((part) => name.includes(part.trim())));
   if (chosen.length > 0) return chosen;
@@ -35,7 +50,10 @@ export function chosenNames(names, only) {
   process.exit(2);
 }
 
-/** Prints a line, unless `--json` is given. */
+/**
+ * Prints a line, unless `--json` is given.
+ * @param {string} line
+ */
 export function say(line) {
   if (!ARGUMENTS.includes("--json")) console.log(line);
 }

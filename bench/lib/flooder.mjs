@@ -1,9 +1,13 @@
-// @ts-nocheck
 /** The flooding user of tenants.mjs. Each message names a flood or a step, and is answered with the replies since the last. */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { connect as connectTyped, register } from "../../dist/entries/index.js";
+
+/**
+ * @typedef {{ port?: string, login?: string, request: string | Buffer, depth: number, replies?: (chunk: Buffer) =>
+ *   number }} Flood
+ */
 
 const [resp, http, password] = process.argv.slice(2);
 const LARGE_BYTES = 256 * 1024;
@@ -16,9 +20,13 @@ const SET_LARGE = Buffer.concat([
 const OK_BYTES = "+OK\r\n".length;
 
 let answered = 0;
+/** @type {Set<() => unknown>} */
 const stops = new Set();
 
-/** Keeps `depth` requests under way, and reconnects at once when it is refused. */
+/**
+ * Keeps `depth` requests under way, and reconnects at once when it is refused.
+ * @param {Flood} flood
+ */
 function pipeline({
   port = resp,
   login = LOGIN,
@@ -48,6 +56,7 @@ function pipeline({
   socket.on("close", () => stops.delete(stop) && pipeline({ port, login, request, depth, replies }));
 }
 
+/** @type {(count: number, options: Flood) => void} */
 const pipelines = (count, options) => Array.from({ length: count }, () => pipeline(options));
 
 const STEPS = {
@@ -100,9 +109,9 @@ const STEPS = {
   },
 };
 
-process.on("message", async (name) => {
+process.on("message", async (/** @type {keyof typeof STEPS} */ name) => {
   await STEPS[name]();
-  process.send(answered);
+  process.send?.(answered);
   answered = 0;
 });
-process.send(0);
+process.send?.(0);

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * The process behind generator.mjs: the load generator of `kvorum bench`, with lanes for every protocol. An
  * operation is `pipeline` requests; when all of them are answered, a client's next ones go.
@@ -12,6 +11,14 @@ import { EtcdConnection } from "./wire/etcd.mjs";
 import { NatsConnection } from "./wire/nats.mjs";
 import { RespConnection } from "./wire/resp.mjs";
 import { ZooKeeperConnection } from "./wire/zookeeper.mjs";
+
+/**
+ * @import { Load } from "./generator.mjs"
+ * @import { Caller } from "./wire/connection.mjs"
+ * @import { Lane } from "../../dist/cli/tools/bench/generator/generator.js"
+ * @import { PlannedOperation } from "../../dist/cli/tools/bench/generator/plan.js"
+ * @typedef {ReturnType<typeof report>} Report
+ */
 
 const PROTOCOLS = {
   resp: RespConnection,
@@ -30,10 +37,10 @@ const told = () => new Promise((done) => process.once("message", done));
 const {
   protocol = "resp",
   ports,
-  kind,
+  kind = "write",
   clients,
   pipeline = 1,
-  seconds,
+  seconds = Infinity,
   requests = Infinity,
   rate = 0,
   reads = 0,
@@ -42,7 +49,7 @@ const {
   from = 0,
   setUp,
   ...options
-} = await told();
+} = /** @type {Load} */ (await told());
 const Protocol = PROTOCOLS[protocol];
 
 const connections = await Promise.all(
@@ -51,31 +58,42 @@ const connections = await Promise.all(
     (_, i) => new Protocol(options).open(ports[i % ports.length]),
   ),
 );
-if (setUp) await Protocol.setUp?.(connections[0], options);
-process.send("connected");
+if (setUp) await connections[0].setUp(options);
+process.send?.("connected");
 await told();
 
 const clock = new MetronomeClock();
-/** What counts, from its start on. */
+/**
+ * What counts, from its start on.
+ * @type {ReturnType<typeof counters>}
+ */
 let counted;
 
-function count() {
-  counted = {
+/** @param {number} errors */
+function counters(errors) {
+  return {
     ops: 0,
-    // Failures count from the beginning.
-    errors: counted?.errors ?? 0,
+    errors,
     histogram: new Histogram(),
     since: performance.now(),
     utilization: performance.eventLoopUtilization(),
     cpu: process.cpuUsage(),
   };
-  process.send("counting");
+}
+
+function count() {
+  // Failures count from the beginning.
+  counted = counters(counted?.errors ?? 0);
+  process.send?.("counting");
 }
 
 let filled = from;
 const chosen = Array.from({ length: pipeline }, () => 0);
 
-/** The next operation, whose keys are good until the next call. Filling takes each key once. */
+/**
+ * The next operation, whose keys are good until the next call. Filling takes each key once.
+ * @type {() => { kind: NonNullable<Load["kind"]>, keys: number[] }}
+ */
 function next() {
   if (kind === "fill") {
     const first = filled;
@@ -86,12 +104,17 @@ function next() {
   return { kind: reads > 0 && Math.random() < reads ? "read" : kind, keys: chosen };
 }
 
-/** One for each operation that may be under way: protocols tell clients apart by their objects. */
+/**
+ * One for each operation that may be under way: protocols tell clients apart by their objects.
+ * @type {(_: unknown, i: number) => Lane}
+ */
 function laneOf(_, i) {
   const connection = connections[i % connections.length];
-  const client = { left: 0, since: 0, done: null };
+  /** @type {Caller} */
+  const client = { left: 0, since: 0, done() {} };
   return {
-    send(operation, done) {
+    send(_planned, done) {
+      const operation = next();
       client.left = operation.keys.length;
       client.done = done;
       if (pipeline > 1) client.since = clock.now();
@@ -102,9 +125,13 @@ function laneOf(_, i) {
   };
 }
 
+/** @param {number} milliseconds */
 const record = (milliseconds) => counted.histogram.record(1000 * milliseconds);
 
-/** The generator times the last answer of an operation; the earlier ones of a pipeline are timed here. */
+/**
+ * The generator times the last answer of an operation; the earlier ones of a pipeline are timed here.
+ * @type {(client: Caller, times: number, failed: number) => void}
+ */
 function answered(client, times, failed) {
   counted.ops += times;
   counted.errors += failed;
@@ -115,11 +142,10 @@ function answered(client, times, failed) {
   if (client.left === 0) client.done(null);
 }
 
-function finish() {
+function report() {
   const { ops, errors, histogram, since, utilization, cpu } = counted;
   const { user, system } = process.cpuUsage(cpu);
-  for (const connection of connections) connection.close();
-  process.send({
+  return {
     ops,
     errors,
     firstError: connections.find(({ firstError }) => firstError !== null)?.firstError ?? null,
@@ -127,10 +153,21 @@ function finish() {
     histogram: histogram.export(),
     busy: performance.eventLoopUtilization(utilization).utilization,
     cpu: user + system,
-  });
+  };
+}
+
+function finish() {
+  process.send?.(report());
+  for (const connection of connections) connection.close();
   clock.close();
   process.disconnect();
 }
+
+/**
+ * A planned operation has only one key, so the lanes choose their own.
+ * @type {PlannedOperation}
+ */
+const PLANNED = { kind: "set", key: 0, item: 0 };
 
 const start = clock.now();
 const slots = rate > 0 ? clients * OPEN_LOOP_DEPTH : clients;
@@ -138,8 +175,8 @@ const generator = new LoadGenerator(
   {
     lanes: Array.from({ length: slots }, laneOf),
     slots,
-    plan: { next },
-    arrivals: rate > 0 ? arrivalsOf("constant", { rate, start }) : null,
+    plan: { next: () => PLANNED },
+    arrivals: rate > 0 ? arrivalsOf("constant", { rate, start, chance: { next: Math.random } }) : null,
     start,
     // `measure` times the load, so that a stall in the warm-up cannot end it before anything is counted.
     warmup: 0,

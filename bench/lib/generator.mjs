@@ -1,10 +1,12 @@
-// @ts-nocheck
 /** Load on Kvorum or a store that it is compared with, from processes of their own. */
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { atExit } from "./cleanup.mjs";
 import { summaryOf } from "./histogram.mjs";
+import { present } from "./present.mjs";
 import { unlessSmoke } from "./smoke.mjs";
+
+/** @import { Report } from "./generator-worker.mjs" */
 
 const WORKER = fileURLToPath(new URL("./generator-worker.mjs", import.meta.url));
 
@@ -13,27 +15,39 @@ const GRACE_SECONDS = 15;
 const MAX_WARM_SECONDS = unlessSmoke(Infinity, 0.01);
 
 /**
- * Runs one load to its end.
+ * @typedef {object} Load
+ * @property {"resp" | "etcd" | "nats" | "zookeeper"} [protocol] By default "resp".
+ * @property {number[]} ports Connections go to them in turn.
+ * @property {"write" | "read" | "fill"} [kind] By default "write". "fill" writes every key once.
+ * @property {number} [from] The first key to fill.
+ * @property {number} [reads] The share of writes that are reads instead.
+ * @property {number} clients Closed loops.
+ * @property {number} [pipeline] The requests that each client has under way.
+ * @property {number} [rate] Makes an open loop: requests a second of each generator, timed from when each was due.
+ * @property {number} [seconds] Infinity: until the keys are filled, `requests` are sent, or it is ended.
+ * @property {number} [warmSeconds] They come first and do not count: a generator has to be compiled.
+ * @property {number} [requests]
+ * @property {number} keys How many there are.
+ * @property {string} [value] What is written.
+ * @property {boolean} [setUp] Does whatever the store needs before its first write.
+ * @property {number} [generators] Among how many processes the clients are divided.
+ * @property {(stop: () => void) => void} [onStart] Called when it begins to count.
+ * @property {boolean} [tolerant] Failed requests are no error.
+ * @property {number} [beside] For `measureLoad`: so many more connections write meanwhile.
+ * @property {number} [wait] This and the rest are explained in wire/resp.mjs.
+ * @property {number} [replicas]
+ * @property {number} [valueBytes]
+ * @property {string} [prefix]
+ * @property {"set" | "ledgers" | "ledger" | "incr" | "sadd"} [write]
  *
- *   protocol     "resp" (the default), "etcd", "nats" or "zookeeper"
- *   ports        where to connect; connections go to them in turn
- *   kind         "write", "read", or "fill": writes every key once, from the number `from` (0) on
- *   reads        the share of writes that are reads instead
- *   clients      closed loops, each with `pipeline` (1) requests under way
- *   rate         makes an open loop: requests a second of each generator, timed from when each was due
- *   seconds      how long, after `warmSeconds` (0) that do not count: a generator has to be compiled first.
- *                Infinity: until the keys are filled, `requests` are sent, or it is ended
- *   keys         how many there are
- *   value        what is written
- *   setUp        true: whatever the store needs before its first write
- *   generators   among how many processes the clients are divided
- *   onStart      called when it begins to count, with a function that ends the load early
- *   tolerant     true: failed requests are no error
- *   wait, replicas, valueBytes, prefix   of the protocol "resp", see there
- *
- * Gives { ops, seconds, perSecond, p50, p90, p99, p999, max, busy, cpu }: latencies in microseconds; `busy` is the share of time
- * that the busiest event loop of a generator had work, `cpu` the microseconds of processor time of all generators. Rejects
- * when a request fails, and when there is no end long after there should be one.
+ * @typedef {ReturnType<typeof merged>} LoadResult
+ */
+
+/**
+ * Runs one load to its end. Latencies are in microseconds. `busy` is the share of time that the busiest event
+ * loop of a generator had work, and `cpu` the microseconds of processor time of all generators. Rejects when a
+ * request fails, and when there is no end long after there should be one.
+ * @type {(load: Load) => Promise<LoadResult>}
  */
 export async function generate({
   generators = 1,
@@ -49,13 +63,14 @@ export async function generate({
     return start({ ...options, warmSeconds, clients: share });
   });
   try {
+    /** @param {string} name */
     const all = (name) => Promise.all(workers.map((worker) => worker.until(name)));
     await all("connected");
     for (const worker of workers) worker.tell("go");
     await all("counting");
     if (warmSeconds > 0) await all("counting");
     onStart(() => workers.forEach((worker) => worker.tell("stop")));
-    return merged(await all("result"), tolerant);
+    return merged(/** @type {Report[]} */ (await all("result")), tolerant);
   } finally {
     for (const worker of workers) worker.kill();
   }
@@ -63,7 +78,9 @@ export async function generate({
 
 /**
  * `generate`, with the processor time for an operation: `cpu` of the servers, whose total `serverCpu()` gives, and
- * `ownCpu` of the generators. `beside`: so many more connections write meanwhile.
+ * `ownCpu` of the generators.
+ * @param {() => number} serverCpu
+ * @param {Load} load
  */
 export async function measureLoad(serverCpu, { beside = 0, ...load }) {
   let before = 0;
@@ -74,9 +91,13 @@ export async function measureLoad(serverCpu, { beside = 0, ...load }) {
   return { ...result, cpu: (serverCpu() - before) / result.ops, ownCpu: result.cpu / result.ops };
 }
 
-/** Starts a load that lasts while something else happens. Gives a function that ends it and gives its result. */
+/**
+ * Starts a load that lasts while something else happens. Gives a function that ends it and gives its result.
+ * @type {(options: Load) => Promise<() => Promise<LoadResult>>}
+ */
 export function startLoad(options) {
   return new Promise((started, failed) => {
+    /** @param {() => void} stop */
     const onStart = (stop) =>
       started(() => {
         stop();
@@ -87,16 +108,22 @@ export function startLoad(options) {
   });
 }
 
-/** What a generator says comes one after the other; `until` takes the next. */
+/**
+ * What a generator says comes one after the other; `until` takes the next.
+ * @param {Load} options
+ */
 function start(options) {
   const child = fork(WORKER, { serialization: "advanced", stdio: ["ignore", "inherit", "pipe", "ipc"] });
   const cancelKill = atExit(() => child.kill("SIGKILL"));
+  /** @type {unknown[]} */
   const said = [];
+  /** @type {((value?: unknown) => void) | null} */
   let waiting = null;
+  /** @type {Error | null} */
   let ended = null;
   let complaint = "";
   const wake = () => waiting?.();
-  child.stderr.on("data", (text) => {
+  present(child.stderr).on("data", (text) => {
     complaint += text;
   });
   child.on("message", (message) => {
@@ -110,6 +137,7 @@ function start(options) {
   const { seconds = 0, warmSeconds = 0 } = options;
   const limitMs = (seconds + warmSeconds + GRACE_SECONDS) * 1000;
   const timeout = limitMs < Infinity ? setTimeout(() => child.kill("SIGKILL"), limitMs) : undefined;
+  /** @param {string} name */
   const until = async (name) => {
     while (said.length === 0) {
       if (ended !== null) throw ended;
@@ -128,14 +156,19 @@ function start(options) {
   };
   child.send(options);
   // Telling fails only when the generator has ended, which `until` reports.
-  return { until, tell: (word) => child.send(word, () => undefined), kill };
+  return { until, tell: (/** @type {string} */ word) => child.send(word, () => undefined), kill };
 }
 
+/**
+ * @param {Report[]} results
+ * @param {boolean} tolerant
+ */
 function merged(results, tolerant) {
+  /** @param {"errors" | "ops" | "cpu"} name */
   const sum = (name) => results.reduce((total, each) => total + each[name], 0);
   const errors = sum("errors");
   if (errors > 0 && !tolerant) {
-    const { firstError } = results.find((each) => each.errors > 0);
+    const { firstError } = present(results.find((each) => each.errors > 0));
     throw new Error(`${errors} of ${sum("ops")} requests failed: ${firstError}`);
   }
   const seconds = Math.max(...results.map((each) => each.seconds));

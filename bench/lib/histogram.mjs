@@ -1,4 +1,3 @@
-// @ts-nocheck
 /** Latencies in microseconds, in the histogram of the nodes with a scale that is exact to 1.1%. */
 import { addHistograms, bucketOf, histogramOf, quantile } from "../../dist/node/requests/calls/histogram.js";
 
@@ -8,6 +7,7 @@ export class Histogram {
   #counts = new Uint32Array(SCALE.buckets);
   #max = 0;
 
+  /** @param {number} microseconds */
   record(microseconds) {
     this.#counts[bucketOf(microseconds, SCALE)]++;
     if (microseconds > this.#max) this.#max = microseconds;
@@ -19,10 +19,14 @@ export class Histogram {
   }
 }
 
-/** The percentiles of exported histograms together. */
+/**
+ * The percentiles of exported histograms together.
+ * @param {ReturnType<Histogram["export"]>[]} exported
+ */
 export function summaryOf(exported) {
-  const sum = exported.reduce(addHistograms);
+  const sum = exported.reduce(addHistograms, histogramOf([]));
   const max = Math.max(...exported.map((each) => each.max));
+  /** @param {number} share */
   const at = (share) => Math.min(quantile(sum, share, SCALE) ?? max, max);
   return { p50: at(0.5), p90: at(0.9), p99: at(0.99), p999: at(0.999), max };
 }

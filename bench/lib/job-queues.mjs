@@ -1,4 +1,3 @@
-// @ts-nocheck
 /** Kvorum and BullMQ behind one interface, for `bench/queues.mjs`. Both remember completed jobs for five minutes, as Kvorum does by default. */
 import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
@@ -8,12 +7,40 @@ import { ensureInstalled, ROOT } from "../../scripts/ensure.mjs";
 import { Cluster, sleep } from "./cluster.mjs";
 import { Processes } from "./processes.mjs";
 
+/**
+ * @typedef {{ title: string, port: number, cpu(): number, stop(): Promise<void> }} Server
+ * @typedef {Record<string, string | number>} Data
+ * @typedef {(data: Data, commit?: () => Promise<unknown>) => unknown} Handler `commit` completes the job with an
+ *   increment.
+ * @typedef {object} Jobs
+ * @property {(data: Data) => Promise<unknown>} add
+ * @property {(all: Data[]) => Promise<unknown>} addMany
+ * @property {(concurrency: number, handler: Handler, completed: () => void) => () => Promise<unknown>} work Returns
+ *   what stops it.
+ * @typedef {Omit<Server, "port"> & { commits: boolean, open(name: string): Jobs }} JobStore
+ */
+
+/**
+ * What the benchmarks use of BullMQ, whose own types are installed only with it.
+ * @typedef {object} BullQueue
+ * @property {(name: string, data: Data) => Promise<unknown>} add
+ * @property {(jobs: { name: string, data: Data }[]) => Promise<{ remove(): Promise<void> }[]>} addBulk
+ * @property {() => Promise<void>} close
+ * @typedef {import("node:events").EventEmitter & { close(): Promise<void> }} BullWorker
+ * @typedef {object} Bullmq
+ * @property {new (name: string, options: object) => BullQueue} Queue
+ * @property {new (name: string, handler: (job: { data: Data }) => Promise<unknown>, options: object) => BullWorker}
+ *   Worker
+ */
+
 const HOST = "127.0.0.1";
 
+/** @param {unknown} error */
 function fail(error) {
   throw error;
 }
 
+/** @type {(nodes: number, port: number, nodeFlags: string[]) => Promise<Server & { url: string }>} */
 async function startNodes(nodes, port, nodeFlags) {
   const cluster = new Cluster({ nodes, port, nodeFlags });
   await cluster.start();
@@ -26,6 +53,7 @@ async function startNodes(nodes, port, nodeFlags) {
   };
 }
 
+/** @type {(nodes: number, port: number, nodeFlags: string[]) => Promise<JobStore>} */
 export async function startKvorum(nodes, port, nodeFlags) {
   const { title, url, cpu, stop } = await startNodes(nodes, port, nodeFlags);
   const options = {
@@ -48,7 +76,8 @@ export async function startKvorum(nodes, port, nodeFlags) {
           const loop = async () => {
             for await (const job of consumer) {
               void job.outcome.then(completed);
-              await job.run((data) => handler(data, job));
+              const commit = () => job.commit((tx) => tx.effects.increment(job.id));
+              await job.run((data) => handler(/** @type {Data} */ (data), commit));
             }
           };
           const ended = loop();
@@ -64,8 +93,9 @@ export async function startKvorum(nodes, port, nodeFlags) {
   };
 }
 
+/** @type {(port: number) => Promise<Server>} */
 export async function startRedis(port) {
-  const version = /v=(\S+)/.exec(execFileSync("redis-server", ["--version"], { encoding: "utf8" }))[1];
+  const version = /v=(\S+)/.exec(execFileSync("redis-server", ["--version"], { encoding: "utf8" }))?.[1];
   const redis = new Processes();
   const durable = ["--save", "", "--appendonly", "yes", "--appendfsync", "always"];
   redis.start(() => [["redis-server", "--bind", HOST, "--port", String(port), ...durable]]);
@@ -83,12 +113,17 @@ export function ecosystemPackages() {
   return createRequire(join(root, "package.json"));
 }
 
-/** On `nodes` nodes of Kvorum, or with 0 on Redis. */
+/**
+ * On `nodes` nodes of Kvorum, or with 0 on Redis.
+ * @type {(nodes: number, port: number, nodeFlags: string[]) => Promise<JobStore>}
+ */
 export async function startBullmq(nodes, port, nodeFlags) {
   const require = ecosystemPackages();
+  /** @type {Bullmq} */
   const { Queue, Worker } = require("bullmq");
   const server = await (nodes === 0 ? startRedis(port) : startNodes(nodes, port, nodeFlags));
   const connection = { host: HOST, port: server.port };
+  /** @type {BullQueue[]} */
   const queues = [];
   return {
     title: `BullMQ ${require("bullmq/package.json").version} on ${server.title}`,

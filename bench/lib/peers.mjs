@@ -1,8 +1,9 @@
-// @ts-nocheck
 /** The stores that Kvorum is compared with: how three processes of each are started, and what each promises. */
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import process from "node:process";
+
+/** @import { Load } from "./generator.mjs" */
 
 /** The jar names what else it needs. */
 const ZOOKEEPER_JAR = "/usr/share/java/zookeeper.jar";
@@ -10,12 +11,18 @@ const HOST = "127.0.0.1";
 const NODES = [0, 1, 2];
 
 /** Debian keeps some of them where only root looks. */
-const FOLDERS = [...process.env["PATH"].split(delimiter), "/usr/sbin"];
-/** The program's path, or undefined. */
+const FOLDERS = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"];
+/**
+ * The program's path, or undefined.
+ * @param {string} program
+ */
 export const locate = (program) =>
   FOLDERS.map((folder) => join(folder, program)).find((path) => existsSync(path));
 
-/** The file's path; its lines are written to it. */
+/**
+ * The file's path; its lines are written to it.
+ * @type {(directory: string, name: string, lines: string[]) => string}
+ */
 function config(directory, name, lines) {
   const path = join(directory, name);
   writeFileSync(path, `${lines.join("\n")}\n`);
@@ -23,10 +30,18 @@ function config(directory, name, lines) {
 }
 
 /**
- * For each: `missing` gives the Debian packages that are to be installed, or null; `commands(directory, port)` the three
- * processes, as [program, ...arguments], with ports from `port` on; `clientPorts(port)` where clients connect; `load` what the
- * generator has to know.
+ * @typedef {object} Peer
+ * @property {string} title
+ * @property {string[] | null} version The command that prints it.
+ * @property {string} promise
+ * @property {string} reads
+ * @property {() => string | null} missing The Debian packages that are to be installed.
+ * @property {(port: number) => number[]} clientPorts
+ * @property {(directory: string, port: number) => string[][]} commands Three processes, with ports from `port` on.
+ * @property {Partial<Load>} load What the generator has to know.
  */
+
+/** @type {Record<string, Peer>} */
 export const PEERS = {
   etcd: {
     title: "etcd",
@@ -36,9 +51,12 @@ export const PEERS = {
     missing: () => (locate("etcd") ? null : "etcd-server"),
     clientPorts: (port) => NODES.map((i) => port + i),
     commands(directory, port) {
+      /** @param {number} i */
       const peer = (i) => `http://${HOST}:${port + 10 + i}`;
+      /** @param {number} i */
       const client = (i) => `http://${HOST}:${port + i}`;
       const cluster = NODES.map((i) => `n${i}=${peer(i)}`).join(",");
+      /** @param {number} i */
       const flags = (i) => ({
         name: `n${i}`,
         "data-dir": join(directory, `n${i}`),

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /** Processes of one store, in a folder that is gone with them when they stop. */
 import { spawn } from "node:child_process";
 import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
@@ -7,13 +6,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { atExit, temporaryFolder } from "./cleanup.mjs";
 import { ticks } from "./cluster.mjs";
 
+/** @import { ChildProcess } from "node:child_process" */
+
 const STOP_TIMEOUT_MS = 5000;
 
 export class Processes {
+  /** @type {ChildProcess[]} */
   #children = [];
   #directory = temporaryFolder("kvorum-peers-");
 
-  /** `commands(directory)`: of each process the program and its arguments. */
+  /**
+   * `commands(directory)`: of each process the program and its arguments.
+   * @param {(directory: string) => string[][]} commands
+   */
   start(commands) {
     atExit(() => this.#kill());
     for (const [i, [program, ...args]] of commands(this.#directory).entries()) {
@@ -23,6 +28,7 @@ export class Processes {
     }
   }
 
+  /** @param {number} i */
   #logOf(i) {
     return join(this.#directory, `output-${i}`);
   }

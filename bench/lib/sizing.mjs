@@ -1,4 +1,3 @@
-// @ts-nocheck
 /** What a write costs the busiest node of a cluster. Shards have three replicas, and writes go straight to their leaders. */
 import { Failure } from "../../dist/core/reply.js";
 import { PEER_VERSION } from "../../dist/core/world.js";
@@ -8,6 +7,7 @@ import { connect, register } from "../../dist/entries/client.js";
 import { DEFAULT_NODE_LIMITS } from "../../dist/node/options.js";
 import { SimulatedCluster } from "../../dist/sim/simulated-cluster.js";
 import { Cluster } from "./cluster.mjs";
+import { present } from "./present.mjs";
 import { unlessSmoke } from "./smoke.mjs";
 
 const NAME = "sized";
@@ -21,14 +21,19 @@ const KEYS = 10_000;
 const WARM_UP_SECONDS_PER_NODE = unlessSmoke(3, 0.01);
 const SIMULATED = { shardsPerNode: 2, writesPerNode: 200, milliseconds: 1000, settling: 5000, limit: 60_000 };
 
+/** @param {number[]} numbers */
 const sum = (numbers) => numbers.reduce((all, each) => all + each, 0);
 
-/** For each round: writes a second, and microseconds of CPU for each write, of the busiest node and of all. */
+/**
+ * For each round: writes a second, and microseconds of CPU for each write, of the busiest node and of all.
+ * @param {Record<"nodes" | "port" | "seconds" | "rounds", number>} options
+ */
 export async function measureNodes({ nodes, port, seconds, rounds }) {
   const cluster = new Cluster({ nodes, port });
   await cluster.start();
   await cluster.createKeyspace({ name: NAME, shards: SHARDS });
   const db = await connect(cluster.url, { keyspaces: { [NAME]: register() } });
+  /** @param {number} time */
   const writeFor = async (time) => {
     const before = cluster.nodes.map((node) => cluster.cpu(node).all);
     const began = performance.now();
@@ -53,6 +58,7 @@ export async function measureNodes({ nodes, port, seconds, rounds }) {
   return results;
 }
 
+/** @param {number} nodes */
 function simulatedCluster(nodes) {
   const cluster = new SimulatedCluster({
     seed: 1,
@@ -71,25 +77,32 @@ function simulatedCluster(nodes) {
   while (hosts.length < nodes) cluster.addHost(undefined, [hosts[0].name]).start();
   untilReady();
   const spec = { name: NAME, shards: nodes * SIMULATED.shardsPerNode };
-  hosts[0].node.admin({ type: "keyspace-create", spec }, (result) => {
+  present(hosts[0].node).admin({ type: "keyspace-create", spec }, (result) => {
     if (!result.ok) throw new Error(JSON.stringify(result));
   });
   scheduler.run(scheduler.now() + SIMULATED.settling);
   return cluster;
 }
 
-/** Messages and bytes that a node sends or receives for each write, periodic ones included. The load grows with the nodes. */
+/**
+ * Messages and bytes that a node sends or receives for each write, periodic ones included. The load grows with the
+ * nodes.
+ * @param {number} nodes
+ */
 export function countSimulated(nodes) {
   const { scheduler, hosts, network } = simulatedCluster(nodes);
   const leaders = new Map(
     hosts.flatMap(({ node }) =>
-      node.status().replicas.flatMap(({ group, role }) => (role === "leader" ? [[group, node]] : [])),
+      present(node)
+        .status()
+        .replicas.flatMap(({ group, role }) => (role === "leader" ? [[group, node]] : [])),
     ),
   );
   const traffic = new Map(hosts.map(({ name }) => [name, { messages: 0, bytes: 0 }]));
-  network.observe = ({ type, from, to, frames }) => {
-    if (type !== "delivered") return;
-    for (const each of [traffic.get(from), traffic.get(to)]) {
+  network.observe = (event) => {
+    if (event.type !== "delivered") return;
+    const { from, to, frames } = event;
+    for (const each of [traffic.get(from), traffic.get(to)].map(present)) {
       each.messages += frames.length;
       each.bytes += sum(frames.map(({ length }) => length));
     }
@@ -99,14 +112,19 @@ export function countSimulated(nodes) {
   for (let i = 0; i < writes; i++) {
     const call = callIn(0, internalCallOf("set", [`${NAME}:${i}`, JSON.stringify(VALUE)]));
     scheduler.after((i * SIMULATED.milliseconds) / writes, () =>
-      leaders.get(hosts[0].node.groupOfKey(call.args[0], 0)).execute(call, {}, (reply) => {
-        if (reply instanceof Failure) throw new Error(reply.message);
-        answered++;
-      }),
+      present(leaders.get(present(present(hosts[0].node).groupOfKey(call.args[0], 0)))).execute(
+        call,
+        {},
+        (reply) => {
+          if (reply instanceof Failure) throw new Error(reply.message);
+          answered++;
+        },
+      ),
     );
   }
   if (!scheduler.runUntil(() => answered === writes, scheduler.now() + SIMULATED.limit))
     throw new Error("some simulated writes have no answer");
+  /** @param {"messages" | "bytes"} what */
   const each = (what) => [...traffic.values()].map((counts) => counts[what] / writes);
   return {
     messages: Math.max(...each("messages")),

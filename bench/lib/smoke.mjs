@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * `--smoke` cuts the warm-ups, waits and sizes that a benchmark has no option for. Its figures then mean
  * nothing: such a run only shows that the program still works, which test/release/bench checks.
@@ -11,5 +10,8 @@ export const IS_SMOKE = process.argv.includes("--smoke");
 process.argv = process.argv.filter((word) => word !== "--smoke");
 export const ARGUMENTS = process.argv.slice(2);
 
-/** `usual` in a measurement, `smoke` with `--smoke`. */
+/**
+ * `usual` in a measurement, `smoke` with `--smoke`.
+ * @type {<T>(usual: T, smoke: T) => T}
+ */
 export const unlessSmoke = (usual, smoke) => (IS_SMOKE ? smoke : usual);

@@ -1,4 +1,4 @@
-// @ts-nocheck
+/** @param {readonly number[]} numbers */
 export function median(numbers) {
   const sorted = numbers.toSorted((a, b) => a - b);
   const half = sorted.length >> 1;

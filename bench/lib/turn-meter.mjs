@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Loaded into a node by `--import`: how much processor time the main thread took at once, at most. Taken every millisecond from
  * /proc/self, so that other processes on the machine do not count; turns that follow each other within a millisecond are one.
@@ -17,7 +16,7 @@ setInterval(() => {
   last = now;
 }, 1).unref();
 process.on("message", () => {
-  process.send(longest);
+  process.send?.(longest);
   longest = 0;
 });
 process.channel?.unref();

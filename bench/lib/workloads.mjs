@@ -1,11 +1,29 @@
-// @ts-nocheck
 /**
  * The loads of `bench/workloads.mjs`. `run(session, count)` does `count` units of work on a store that is
- * empty but for what `prepare` has put there. A session has `clients`, `connect()` for one more, `random(n)`,
- * the counter `tick()`, and what BullMQ needs: `bullmq()` and `connection`.
+ * empty but for what `prepare` has put there.
  */
 import { sleep } from "./cluster.mjs";
 import { unlessSmoke } from "./smoke.mjs";
+
+/** @import { Redis } from "ioredis" */
+
+/**
+ * @typedef {object} Session
+ * @property {Redis[]} clients
+ * @property {() => Redis} connect Opens one more.
+ * @property {(below: number) => number} random
+ * @property {() => number} tick Counts up.
+ * @property {() => import("./job-queues.mjs").Bullmq} bullmq
+ * @property {object} connection For BullMQ.
+ * @typedef {object} Workload
+ * @property {number} count
+ * @property {boolean} [keeps]
+ * @property {(session: Session) => Promise<unknown>} [prepare]
+ * @property {(session: Session, count: number) => Promise<unknown>} run
+ * @typedef {(client: Redis, i: number) => Promise<unknown>} Step
+ * @typedef {(client: Redis, i: number) => Promise<number>} Take
+ * @typedef {(client: Redis, member: string, score: number) => Promise<unknown>} BoardStep
+ */
 
 const TEXT = "x".repeat(100);
 const LIST_LENGTH = unlessSmoke(10_000, 100);
@@ -21,20 +39,29 @@ const LIMITER = `local now = tonumber(ARGV[1])
   redis.call('PEXPIRE', KEYS[1], 60000)
   return 1`;
 
+/** @type {<T>(length: number, make: (i: number) => T) => T[]} */
 const listOf = (length, make) => Array.from({ length }, (_, i) => make(i));
 
-/** Calls `step(client, i)` for each `i` below `count`, with `width` requests under way. */
+/**
+ * Calls `step(client, i)` for each `i` below `count`, with `width` requests under way.
+ * @type {(session: Session, count: number, step: Step, width?: number) => Promise<void>}
+ */
 async function spread({ clients }, count, step, width = 50) {
   let next = 0;
+  /** @param {number} lane */
   const loop = async (lane) => {
     while (next < count) await step(clients[lane % clients.length], next++);
   };
   await Promise.all(listOf(width, loop));
 }
 
-/** Until `count` are taken. `take(client, i)` may block, and answers how many it took. */
+/**
+ * Until `count` are taken. `take(client, i)` may block, and answers how many it took.
+ * @type {(session: Session, readers: number, count: number, take: Take) => Promise<void>}
+ */
 async function consume(session, readers, count, take) {
   let taken = 0;
+  /** @param {number} i */
   const loop = async (i) => {
     const client = session.connect();
     while (taken < count) {
@@ -46,16 +73,22 @@ async function consume(session, readers, count, take) {
   await Promise.all(listOf(readers, loop));
 }
 
+/** @type {(session: Session, members: number) => Promise<void>} */
 async function fillBoard(session, members) {
+  /** @param {number} i */
   const entry = (i) => [session.random(SCORES), `player:${i}`];
+  /** @type {Step} */
   const add = (client, part) => {
     const entries = listOf(Math.min(1000, members - 1000 * part), (i) => entry(1000 * part + i));
-    return client.zadd("board", entries.flat());
+    return client.zadd("board", ...entries.flat());
   };
   await spread(session, Math.ceil(members / 1000), add, 2);
 }
 
-/** `send(client, member, score)` for random members of a sorted set, which keeps its size. */
+/**
+ * `send(client, member, score)` for random members of a sorted set, which keeps its size.
+ * @type {(members: number, count: number, send: BoardStep) => Workload}
+ */
 const onBoard = (members, count, send) => ({
   count,
   keeps: true,
@@ -66,14 +99,18 @@ const onBoard = (members, count, send) => ({
     ),
 });
 
+/** @type {BoardStep} */
 const rescore = (client, member, score) => client.zadd("board", score, member);
+/** @type {BoardStep} */
 const rank = (client, member) => client.zrank("board", member);
+/** @type {(session: Session, count: number, life: number) => Promise<void>} */
 const setWithLife = (session, count, life) =>
   spread(session, count, (client, i) => client.set(`k${i}`, TEXT, "PX", life));
 
 /**
  * `large`: the members of the largest sorted set. `keeps`: one `prepare` serves all rounds, because `run`
  * leaves the store as it was, or nearly.
+ * @type {(large: number) => Record<string, Workload>}
  */
 export const workloads = (large) => ({
   bullmq: {
@@ -85,9 +122,10 @@ export const workloads = (large) => ({
       const worker = new Worker("load", async ({ data }) => data.i, { connection, concurrency: 20 });
       let completed = 0;
       const all = new Promise((resolve, reject) => {
-        worker.on("completed", () => ++completed === count && resolve());
+        worker.on("completed", () => ++completed === count && resolve(null));
         worker.on("error", reject).on("failed", (_job, error) => reject(error));
       });
+      /** @type {Step} */
       const add = (_client, i) => queue.add("mail", { i, to: "someone@example.org", text: TEXT });
       await Promise.all([spread(session, count, add, 20), all]);
       await Promise.all([worker.close(), queue.close()]);
@@ -105,7 +143,7 @@ export const workloads = (large) => ({
   lrem: {
     count: 2000,
     keeps: true,
-    prepare: ({ clients }) => clients[0].rpush("long", listOf(LIST_LENGTH, String)),
+    prepare: ({ clients }) => clients[0].rpush("long", ...listOf(LIST_LENGTH, String)),
     run: (session, count) => spread(session, count, (client) => client.lrem("long", 0, "absent"), 10),
   },
   brpop: {
@@ -119,7 +157,7 @@ export const workloads = (large) => ({
   limiter: {
     count: 30_000,
     async run(session, count) {
-      const sha = await session.clients[0].script("LOAD", LIMITER);
+      const sha = String(await session.clients[0].script("LOAD", LIMITER));
       await spread(session, count, (client) =>
         client.evalsha(sha, 1, `limit:${session.random(1000)}`, session.tick()),
       );
@@ -129,8 +167,11 @@ export const workloads = (large) => ({
     count: 30_000,
     prepare: ({ clients }) => clients[0].xgroup("CREATE", "s", "g", "$", "MKSTREAM"),
     run(session, count) {
+      /** @type {Take} */
       const take = async (client, i) => {
-        const read = await client.xreadgroup("GROUP", "g", i, "COUNT", 10, "BLOCK", 300, "STREAMS", "s", ">");
+        const read = /** @type {[stream: string, entries: [id: string, fields: string[]][]][] | null} */ (
+          await client.xreadgroup("GROUP", "g", `${i}`, "COUNT", 10, "BLOCK", 300, "STREAMS", "s", ">")
+        );
         return read === null ? 0 : client.xack("s", "g", ...read[0][1].map(([id]) => id));
       };
       return Promise.all([

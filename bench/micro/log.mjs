@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * How long an append to the write-ahead log takes, on this machine's disk. Build first: npm run build.
  *
@@ -13,13 +12,18 @@
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import process from "node:process";
+import { groupId } from "../../dist/core/ids.js";
+import { NodeDisk } from "../../dist/io/storage/disk/node-disk.js";
+import { openLog } from "../../dist/io/storage/log/write-ahead-log.js";
+import { NodeClock } from "../../dist/io/world/node-clock.js";
 import { temporaryFolder } from "../lib/cleanup.mjs";
-import { part } from "../lib/micro.mjs";
+import { present } from "../lib/present.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
 
-const { NodeDisk } = await part("io/storage/disk/node-disk.js");
-const { openLog } = await part("io/storage/log/write-ahead-log.js");
-const { NodeClock } = await part("io/world/node-clock.js");
+/**
+ * @import { DiskFile } from "../../dist/core/world.js"
+ * @import { WriteAheadLog } from "../../dist/io/storage/log/write-ahead-log.js"
+ */
 
 const json = process.argv.includes("--json");
 const [parent = tmpdir(), seconds = unlessSmoke("2", "0.01")] = process.argv
@@ -28,46 +32,48 @@ const [parent = tmpdir(), seconds = unlessSmoke("2", "0.01")] = process.argv
 const milliseconds = Number(seconds) * 1000;
 
 /** Hides the durable write of files, so that the log falls back to a write and a sync. */
-function twoTrips(disk) {
-  const plain = (done) => (error, file) => {
-    if (error !== null) done(error);
-    else {
-      done(null, {
-        write: (...of) => file.write(...of),
-        sync: (...of) => file.sync(...of),
-        close: (...of) => file.close(...of),
-      });
-    }
-  };
-  return {
-    create: (path, bytes, done) => disk.create(path, bytes, plain(done)),
-    open: (path, done) => disk.open(path, plain(done)),
-    list: (...of) => disk.list(...of),
-    remove: (...of) => disk.remove(...of),
-    readAll: (...of) => disk.readAll(...of),
-    replace: (...of) => disk.replace(...of),
-  };
+class TwoTripDisk extends NodeDisk {
+  /**
+   * @override
+   * @type {NodeDisk["create"]}
+   */
+  create(path, bytes, done) {
+    super.create(path, bytes, (error, file) => done(error, file && withoutDurableWrite(file)));
+  }
 }
 
+/** @type {(file: DiskFile) => DiskFile} */
+const withoutDurableWrite = (file) => ({
+  write: file.write.bind(file),
+  sync: file.sync.bind(file),
+  close: file.close.bind(file),
+  read: file.read.bind(file),
+  size: file.size.bind(file),
+  truncate: file.truncate.bind(file),
+});
+
+/** @param {number} duration */
 function spin(duration) {
   const end = performance.now() + duration;
   while (performance.now() < end);
 }
 
+/** @param {Record<"trips" | "clients" | "bytes" | "busy", number>} shape */
 async function measure({ trips, clients, bytes, busy }) {
   const root = temporaryFolder("kvorum-bench-", parent);
-  const real = new NodeDisk(root, { openStore: () => undefined });
-  const disk = trips === 1 ? real : twoTrips(real);
+  const disk = new (trips === 1 ? NodeDisk : TwoTripDisk)(root, { openStore: () => undefined });
   const options = { clock: new NodeClock(), instance: "0".repeat(32), onPressure: () => undefined };
+  /** @type {WriteAheadLog} */
   const log = await new Promise((done, failed) => {
     openLog(
       disk,
       "log",
       options,
       () => undefined,
-      (error, opened) => (error ? failed(error) : done(opened)),
+      (error, opened) => (error ? failed(error) : done(present(opened))),
     );
   });
+  /** @type {number[]} */
   const latencies = [];
   const payload = new Uint8Array(bytes).fill(1);
   const end = performance.now() + milliseconds;
@@ -83,11 +89,11 @@ async function measure({ trips, clients, bytes, busy }) {
       const next = () => {
         const start = performance.now();
         if (start > end && latencies.length > 0) {
-          done();
+          done(null);
           return;
         }
         // Each append is a full description, so that old segments go as they would in a node.
-        log.append([{ group: 1, checkpoint: true, bytes: payload }], (error) => {
+        log.append([{ group: groupId(1), checkpoint: true, bytes: payload }], (error) => {
           if (error !== null) failed(error);
           latencies.push(performance.now() - start);
           turns++;
@@ -103,7 +109,9 @@ async function measure({ trips, clients, bytes, busy }) {
   });
   rmSync(root, { recursive: true });
   latencies.sort((a, b) => a - b);
+  /** @param {number} share */
   const us = (share) => latencies[Math.floor((latencies.length - 1) * share)] * 1000;
+  /** @param {number} share */
   const at = (share) => `${us(share).toFixed(0)} us`;
   const shape = `${clients} at once, ${bytes} B${busy > 0 ? ", busy loop" : ""}`;
   results.push({ name: `${shape}, ${trips} trip${trips === 1 ? "" : "s"}`, us: us(0.5) });
@@ -123,7 +131,10 @@ async function measure({ trips, clients, bytes, busy }) {
   );
 }
 
-/** Median latencies, for `--json`. */
+/**
+ * Median latencies, for `--json`.
+ * @type {{ name: string, us: number }[]}
+ */
 const results = [];
 for (const shape of [
   { clients: 1, bytes: 200, busy: 0 },

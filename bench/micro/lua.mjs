@@ -1,8 +1,7 @@
-// @ts-nocheck
 /**
  * The Lua engine beside Debian's lua5.1 and fengari, which is installed into a temporary folder. Build first: npm run build.
  *
- *   node bench/micro/lua.mjs [--alone]          KVORUM_DIST=FOLDER: another build
+ *   node bench/micro/lua.mjs [--alone]
  *
  * Microseconds of processor time for a run of a compiled chunk, and our nanoseconds for a step of the budget. `redis.call`
  * is a host function that does nothing. The other two have neither cjson nor cmsgpack.
@@ -13,10 +12,9 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
-import { measure, part } from "../lib/micro.mjs";
+import { call, compile, createGlobals, LuaTable, run, stepsLeft } from "../../dist/data/lua/index.js";
+import { measure } from "../lib/micro.mjs";
 import { table, times } from "../lib/table.mjs";
-
-const { call, compile, createGlobals, LuaTable, run, stepsLeft } = await part("data/lua/index.js");
 
 const LUA = "/usr/bin/lua5.1";
 const STEPS = 1e9;
@@ -55,7 +53,10 @@ const SCRIPTS = {
 
 const globals = createGlobals({ redis: LuaTable.of({ call: (name) => name }) });
 
-/** The work returns the steps that it took. */
+/**
+ * The work returns the steps that it took.
+ * @param {string} source
+ */
 function ours(source) {
   const chunk = compile(source, "bench");
   return () => {
@@ -68,7 +69,9 @@ function ours(source) {
   };
 }
 
+/** @param {string[]} words */
 const list = (words) => `{"${words.join('","')}"}`;
+/** @param {string} source */
 const standalone = (source) => `redis, unpack = {call = assert}, unpack or table.unpack
   function script() KEYS, ARGV = ${list(KEYS)}, ${list(ARGV)} ${source} end`;
 
@@ -82,6 +85,7 @@ function loadFengari() {
   }
 }
 
+/** @type {(fengari: ReturnType<typeof loadFengari>, source: string) => () => void} */
 function onFengari({ lua, lauxlib, lualib, to_luastring: bytes }, source) {
   const state = lauxlib.luaL_newstate();
   lualib.luaL_openlibs(state);
@@ -93,6 +97,7 @@ function onFengari({ lua, lauxlib, lualib, to_luastring: bytes }, source) {
   };
 }
 
+/** @param {string} source */
 function microsecondsOnLua(source) {
   const input = `${standalone(source)} local runs = 0
     repeat for i = 1, 500 do script() end runs = runs + 500 until os.clock() > 0.3 print(os.clock() / runs * 1e6)`;

@@ -1,9 +1,8 @@
-// @ts-nocheck
 /**
  * The planner on a large catalog: 100 nodes of weights 1 to 3, and 10,000 shards of three replicas. Build first:
  * npm run build.
  *
- *   node bench/micro/planner.mjs          KVORUM_DIST=FOLDER: another build
+ *   node bench/micro/planner.mjs
  *
  * For each change of a cluster that was at rest:
  *   ms        processor time of one plan, the slowest of three
@@ -14,25 +13,38 @@
  * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */
 import process from "node:process";
-import { part } from "../lib/micro.mjs";
+import { groupId, nodeId } from "../../dist/core/ids.js";
+import { plan } from "../../dist/node/catalog/planner/planner.js";
 import { unlessSmoke } from "../lib/smoke.mjs";
 import { table } from "../lib/table.mjs";
 
-const { plan } = await part("node/catalog/planner/planner.js");
+/**
+ * @import { CatalogKeyspace, CatalogNode } from "../../dist/node/catalog/state.js"
+ * @typedef {Parameters<typeof plan>[0]} Catalog
+ * @typedef {(id: number) => { region?: string, zone?: string }} SiteOf
+ * @typedef {{ site: SiteOf, shardsEach: number, placement?: CatalogKeyspace["placement"] }} Setup
+ */
 
 const NODES = unlessSmoke(100, 20);
 const SHARDS = unlessSmoke(10_000, 200);
 
+/** @type {(id: number, site: SiteOf) => CatalogNode} */
 const nodeOf = (id, site) => ({
-  id,
+  id: nodeId(id),
   name: `n${id}`,
+  instance: "",
+  resp: "",
+  http: "",
+  leaving: false,
   peer: { host: `n${id}`, port: 7412 },
   peerVersion: 5,
   weight: 1 + (id % 3),
   ...site(id),
 });
+/** @type {(count: number, site: SiteOf) => CatalogNode[]} */
 const nodesOf = (count, site) => Array.from({ length: count }, (_, at) => nodeOf(at + 1, site));
 
+/** @param {Catalog} catalog */
 function placed(catalog, targets = plan(catalog)) {
   const groups = catalog.groups.map((group) => {
     const { replicas } = targets.get(group.id) ?? group;
@@ -41,10 +53,15 @@ function placed(catalog, targets = plan(catalog)) {
   return { ...catalog, groups };
 }
 
+/** @type {(count: number, setup: Setup) => Catalog} */
 function atRest(count, { site, shardsEach, placement = "spread" }) {
+  /** @param {number} at */
   const nameOf = (at) => `k${Math.floor(at / shardsEach)}`;
   const groups = Array.from({ length: SHARDS }, (_, at) => ({
-    id: at + 1,
+    id: groupId(at + 1),
+    shard: at % shardsEach,
+    founders: [],
+    departed: [],
     keyspace: nameOf(at),
     replicas: [],
     settled: [],
@@ -52,19 +69,25 @@ function atRest(count, { site, shardsEach, placement = "spread" }) {
   const names = new Set(groups.map(({ keyspace }) => keyspace));
   const keyspaces = [...names].map((name) => {
     const ids = groups.filter(({ keyspace }) => keyspace === name).map(({ id }) => id);
-    return { name, replication: "raft", replicas: 3, placement, shards: ids.length, groups: ids };
+    /** @type {Partial<CatalogKeyspace>} */
+    const keyspace = { name, replication: "raft", replicas: 3, placement, shards: ids.length, groups: ids };
+    // The planner reads no other field.
+    return /** @type {CatalogKeyspace} */ (keyspace);
   });
   return placed({ nodes: nodesOf(count, site), keyspaces, groups });
 }
 
+/** @type {(catalog: Catalog) => (node: number) => number} */
 function loadsOf({ groups }) {
   const loads = new Map();
   for (const { replicas } of groups) for (const node of replicas) loads.set(node, (loads.get(node) ?? 0) + 1);
   return (node) => loads.get(node) ?? 0;
 }
 
+/** @param {number[]} numbers */
 const sum = (numbers) => numbers.reduce((total, each) => total + each, 0);
 
+/** @param {Catalog} catalog */
 function measured(catalog) {
   let slowest = 0;
   let targets;
@@ -77,16 +100,18 @@ function measured(catalog) {
   const after = placed(catalog, targets);
   const [had, has] = [loadsOf(catalog), loadsOf(after)];
   const staying = catalog.nodes.filter(({ lost }) => !lost);
-  const share = (3 * SHARDS) / sum(staying.map(({ weight }) => weight));
+  const share = (3 * SHARDS) / sum(staying.map(({ weight = 1 }) => weight));
   const copied = after.groups.map(
     ({ replicas }, at) => replicas.filter((node) => !catalog.groups[at].replicas.includes(node)).length,
   );
-  const off = Math.max(...staying.map(({ id, weight }) => Math.abs(has(id) / weight / share - 1)));
+  const off = Math.max(...staying.map(({ id, weight = 1 }) => Math.abs(has(id) / weight / share - 1)));
   const least = sum(staying.map(({ id }) => Math.max(0, has(id) - had(id))));
   return [slowest.toFixed(0), String(sum(copied)), String(least), `${(100 * off).toFixed(1)}%`];
 }
 
+/** @type {SiteOf} */
 const FIVE_REGIONS = (id) => ({ region: `r${id % 5}`, zone: `z${id % 4}` });
+/** @type {Record<string, Setup>} */
 const SETUPS = {
   "keyspaces of 1,000 shards": { site: () => ({}), shardsEach: 1000 },
   "keyspaces of 8 shards": { site: () => ({}), shardsEach: 8 },
@@ -97,6 +122,7 @@ const SETUPS = {
 
 const rows = Object.entries(SETUPS).flatMap(([name, setup]) => {
   const full = atRest(NODES, setup);
+  /** @type {CatalogNode[]} */
   const lost = full.nodes.map((node) => (node.id === 2 ? { ...node, lost: true } : node));
   return Object.entries({
     "nothing changes": full,

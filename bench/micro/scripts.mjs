@@ -1,8 +1,7 @@
-// @ts-nocheck
 /**
  * What scripts cost a replica, with the state in memory. Build first: npm run build.
  *
- *   node bench/micro/scripts.mjs [--limits]          KVORUM_DIST=FOLDER: another build
+ *   node bench/micro/scripts.mjs [--limits]
  *
  * Processor time and log bytes of a call, beside those of only the records that it writes: what a follower would get if the leader alone ran scripts.
  * With `--limits`: scripts that never end. How long each holds the event loop at a time, and its shard in all.
@@ -11,15 +10,16 @@
  */
 import { createHash } from "node:crypto";
 import process from "node:process";
-import { measure, part, pool } from "../lib/micro.mjs";
+import { Failure } from "../../dist/core/reply.js";
+import { ShardMachine } from "../../dist/data/shard/apply.js";
+import { BatchBuilder, decodeBatch } from "../../dist/data/shard/batch-codec.js";
+import { findCommand } from "../../dist/data/shard/command-table.js";
+import { encodeScope } from "../../dist/data/engine/state/scope.js";
+import { measure, pool } from "../lib/micro.mjs";
+import { present } from "../lib/present.mjs";
 import { Records } from "../lib/records.mjs";
 import { unlessSmoke } from "../lib/smoke.mjs";
 import { table } from "../lib/table.mjs";
-
-const { ShardMachine } = await part("data/shard/apply.js");
-const { BatchBuilder, decodeBatch } = await part("data/shard/batch-codec.js");
-const { findCommand } = await part("data/shard/command-table.js");
-const { encodeScope } = await part("data/engine/state/scope.js");
 
 const BATCH = 30;
 const WARM_UP = unlessSmoke(2000, 1);
@@ -47,6 +47,7 @@ const USUAL = {
     return id`,
 };
 
+/** @param {string} body */
 const forEver = (body) => `local s, t = string.rep('x', 100000), {} for i = 1, math.huge do ${body} end`;
 const ENDLESS = {
   "empty loop": forEver(""),
@@ -67,36 +68,45 @@ const ENDLESS = {
   "long source": `${"if ARGV[1] then local a = {ARGV[2] .. 'x', #KEYS + 1} end\n".repeat(2200)}${forEver("")}`,
 };
 
+/** @param {string[][]} calls */
 function entry(calls) {
   const builder = new BatchBuilder();
   for (const words of calls) {
     const args = [words[3] ?? "", SCOPE, "", ...words].map((word) => Buffer.from(word));
-    builder.add({ kind: "command", spec: findCommand(".script"), args });
+    builder.add({ kind: "command", spec: present(findCommand(".script")), args });
   }
   return builder.finish({ time: 1e12, seed: 5, maxValueBytes: 1 << 20, clusterVersion: 5 });
 }
 
+/**
+ * @param {ShardMachine} machine
+ * @param {Uint8Array} bytes
+ * @param {() => void} [afterPiece]
+ */
 function apply(machine, bytes, afterPiece) {
   const run = machine.start(decodeBatch(bytes));
   for (;;) {
     const step = run.next();
     afterPiece?.();
-    if (step.type === "done") return step.replies[0][0];
+    if (step.type === "done") return /** @type {readonly unknown[]} */ (step.replies[0])[0];
   }
 }
 
+/** @param {[string, string]} row */
 function usual([name, script]) {
   const records = new Records();
   const machine = new ShardMachine(records);
+  /** @param {number} i */
   const args = (i) => ["1", `key:${i}`, script.includes("ARGV") ? "x".repeat(100) : ""];
-  const { message } = apply(machine, entry([["eval", script, ...args(0)]]));
-  if (message !== undefined) throw new Error(message);
+  const reply = apply(machine, entry([["eval", script, ...args(0)]]));
+  if (reply instanceof Failure) throw new Error(reply.message);
   const sha = createHash("sha1").update(script).digest("hex");
   const next = pool(30, (batch) =>
     entry(Array.from({ length: BATCH }, (_, i) => ["evalsha", sha, ...args(batch * BATCH + i)])),
   );
   for (let i = 0; i < WARM_UP; i++) apply(machine, next());
-  const [running] = measure([{ name, each: BATCH, work: () => apply(machine, next()) }]);
+  const [running] = measure([{ each: BATCH, work: () => apply(machine, next()) }]);
+  /** @type {Parameters<Records["put"]>[]} */
   const written = [];
   records.put = (...record) => {
     written.push(record);
@@ -105,7 +115,7 @@ function usual([name, script]) {
   for (let i = 0; i < 10; i++) apply(machine, next());
   const follower = new Records();
   const [copying] = measure([
-    { name, each: 10 * BATCH, work: () => written.forEach((record) => follower.put(...record)) },
+    { each: 10 * BATCH, work: () => written.forEach((record) => follower.put(...record)) },
   ]);
   const bytes = written.flat().reduce((sum, { length }) => sum + length, 0);
   return [
@@ -126,10 +136,12 @@ function stopwatch() {
   };
 }
 
+/** @param {[string, string]} row */
 function endless([name, script]) {
+  /** @type {number[]} */
   const pieces = [];
   let elapsed = stopwatch();
-  const { message } = apply(new ShardMachine(new Records()), entry([["eval", script, "0"]]), () => {
+  const reply = apply(new ShardMachine(new Records()), entry([["eval", script, "0"]]), () => {
     pieces.push(elapsed());
     elapsed = stopwatch();
   });
@@ -137,7 +149,7 @@ function endless([name, script]) {
     name,
     Math.max(...pieces).toFixed(0),
     pieces.reduce((a, b) => a + b).toFixed(0),
-    message.split(".")[0],
+    reply instanceof Failure ? reply.message.split(".")[0] : "not stopped",
   ];
 }
 

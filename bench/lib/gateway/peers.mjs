@@ -1,4 +1,3 @@
-// @ts-nocheck
 /** Where `scripts/install-peers.sh` puts Colyseus and RivetKit, and `install-runtimes.sh` their Node.js. */
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -13,7 +12,10 @@ export const NODE_22 =
 
 export const requirePeer = createRequire(join(PEERS, "package.json"));
 
-/** Null if the package is not installed. */
+/**
+ * Null if the package is not installed.
+ * @type {(name: string) => string | null}
+ */
 export function versionOf(name) {
   const file = join(PEERS, "node_modules", name, "package.json");
   return existsSync(file) ? JSON.parse(readFileSync(file, "utf8")).version : null;

@@ -1,22 +1,29 @@
-// @ts-nocheck
 /** An application's server with the same room in Kvorum, Colyseus or RivetKit. */
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { now, takeOrders } from "../objects/remote.mjs";
 import { requirePeer } from "./peers.mjs";
 
+/**
+ * @typedef {typeof orders} Orders
+ * @typedef {Awaited<ReturnType<typeof gatewayOf>>} App
+ */
+
 const HOST = "127.0.0.1";
 
 class Room {
   count = 0;
+  /** @type {{ id: number, votes: number, text: string }[]} */
   rows = [];
 
   add() {
     return ++this.count;
   }
+  /** @param {number} rows */
   fill(rows) {
     for (let id = 0; id < rows; id++) this.rows.push({ id, votes: 0, text: `row ${id}`.padEnd(80, ".") });
   }
+  /** @param {number} row */
   vote(row) {
     this.rows[row].votes++;
   }
@@ -25,31 +32,55 @@ class Room {
   }
 }
 
-let db;
+/** @type {() => Promise<unknown>} */
+let write;
 
-await takeOrders({
-  /** Without a port it has no gateway. */
+/**
+ * Kvorum is loaded only where it is measured.
+ * @param {string} url
+ * @param {string} kind
+ */
+async function connect(url, kind) {
+  const client = await import("../../../dist/entries/client.js");
+  const rooms = kind === "served" ? client.served(Room) : client.replicated(Room);
+  return client.connect(url, { keyspaces: { rooms, plain: client.counter() }, ensure: true });
+}
+
+/** @param {Awaited<ReturnType<typeof connect>>} db */
+async function gatewayOf(db) {
+  const { gateway } = await import("../../../dist/entries/gateway.js");
+  return gateway(db, {
+    authenticate: ({ token }) => ({ id: token }),
+    objects: { rooms: { expose: ["add", "fill", "vote"], allow: () => true, view: "view" } },
+  });
+}
+
+const orders = {
+  /**
+   * Without a port it has no gateway.
+   * @param {{ url: string, kind: string, port?: number, serves?: boolean }} options
+   */
   async kvorum({ url, kind, port, serves }) {
-    const client = await import("../../../dist/entries/client.js");
-    const { gateway } = await import("../../../dist/entries/gateway.js");
-    const keyspaces = { rooms: client[kind](Room), plain: client.counter() };
-    db = await client.connect(url, { keyspaces, ensure: true });
-    if (serves && kind === "served") await db.rooms.serve();
+    const db = await connect(url, kind);
+    write = () => db.plain.increment("key");
+    if (serves && "serve" in db.rooms) await db.rooms.serve();
     if (port === undefined) return;
     const server = createServer().listen({ port, host: HOST, backlog: 4096 });
-    const rooms = { expose: ["add", "fill", "vote"], allow: () => true, view: "view" };
-    gateway(db, { authenticate: ({ token }) => ({ id: token }), objects: { rooms } }).attach(server);
+    (await gatewayOf(db)).attach(server);
     await once(server, "listening");
   },
 
   /** The microseconds of one plain write. */
   async write() {
     const began = now();
-    await db.plain.increment("key");
+    await write();
     return now() - began;
   },
 
-  /** By default it sends patches every 50 ms. */
+  /**
+   * By default it sends patches every 50 ms.
+   * @param {{ port: number, atOnce: boolean | undefined }} options
+   */
   async colyseus({ port, atOnce }) {
     const core = requirePeer("@colyseus/core");
     const { schema, t } = requirePeer("@colyseus/schema");
@@ -69,7 +100,10 @@ await takeOrders({
     await server.listen(port, HOST);
   },
 
-  /** It starts its engine as a child process. */
+  /**
+   * It starts its engine as a child process.
+   * @param {{ port: number, folder: string }} options
+   */
   async rivet({ port, folder }) {
     Object.assign(process.env, {
       RIVETKIT_STORAGE_PATH: folder,
@@ -78,10 +112,10 @@ await takeOrders({
       RIVET_LOG_LEVEL: "silent",
     });
     const { actor, setup } = requirePeer("rivetkit");
-    const room = actor({
-      state: { count: 0 },
-      actions: { add: (c) => c.broadcast("count", ++c.state.count), count: (c) => c.state.count },
-    });
+    /** @typedef {{ state: { count: number }, broadcast(event: string, count: number): void }} Actor */
+    /** @type {Record<string, (c: Actor) => unknown>} */
+    const actions = { add: (c) => c.broadcast("count", ++c.state.count), count: (c) => c.state.count };
+    const room = actor({ state: { count: 0 }, actions });
     await setup({
       use: { room },
       startEngine: true,
@@ -90,5 +124,6 @@ await takeOrders({
       noWelcome: true,
     }).startAndWait();
   },
-});
+};
+await takeOrders(orders);
 process.exit();

@@ -1,32 +1,53 @@
-// @ts-nocheck
 /** Many visitors in one process, each with a connection of its own and its product's own client. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
 import { connectPage } from "../../../dist/entries/page.js";
 import { now, takeOrders } from "../objects/remote.mjs";
+import { present } from "../present.mjs";
 import { requirePeer } from "./peers.mjs";
+
+/**
+ * @import { Page } from "../../../dist/entries/page.js"
+ * @import { App } from "./server.mjs"
+ * @typedef {typeof orders} Orders
+ * @typedef {{ add(): unknown, object?: ReturnType<Page<App>["rooms"]["get"]>, livePort?: number | null }} Visitor
+ * @typedef {{ madeAt: number, unseen: number, seenAt?: number, answer?: unknown }} Call
+ * @typedef {{ name: string, visitors: Visitor[], calls: Call[] }} Room
+ */
 
 const JOINING_AT_ONCE = 50;
 const TIMEOUT_US = 60e6;
 
-/** Where the load balancer sends new connections. */
+/**
+ * Where the load balancer sends new connections.
+ * @type {number}
+ */
 let port;
 let visitors = 0;
+/** @type {(frame: Buffer) => void} */
 let onFrame = () => undefined;
+/** @type {Room[]} */
 const rooms = [];
 
+/** @type {NonNullable<import("../../../dist/entries/page.js").PageOptions["socket"]>} */
 function socket(_url, listener) {
   return new WebSocket(`ws://127.0.0.1:${port}/kvorum`, { perMessageDeflate: false })
     .on("open", listener.onOpen)
-    .on("message", (data) => (onFrame(data), listener.onMessage(String(data))))
+    .on("message", (data) => (onFrame(/** @type {Buffer} */ (data)), listener.onMessage(String(data))))
     .on("error", listener.onClose)
     .on("close", listener.onClose);
 }
 
-/** Each joins a room, reports every count that it sees, and returns with `add`. */
+/**
+ * Each joins a room, reports every count that it sees, and returns with `add`.
+ * @type {Record<string, (name: string, onCount: (count: number) => void) => Promise<Visitor>>}
+ */
 const JOIN = {
   async kvorum(name, onCount) {
-    const object = connectPage("/kvorum", { token: `visitor ${++visitors}`, socket }).rooms.get(name);
+    /** @type {Page<App>} */
+    const page = connectPage("/kvorum", { token: `visitor ${++visitors}`, socket });
+    const object = page.rooms.get(name);
+    /** @type {Visitor} */
     const visitor = { object, add: object.call.add, livePort: null };
     object.subscribe(({ view, status }) => {
       visitor.livePort = status === "live" ? (visitor.livePort ?? port) : null;
@@ -42,7 +63,7 @@ const JOIN = {
   async colyseus(title, onCount) {
     const { Client } = requirePeer("@colyseus/sdk");
     const room = await new Client(`http://127.0.0.1:${port}`).joinOrCreate("room", { title });
-    room.onStateChange(({ count }) => onCount(count));
+    room.onStateChange((/** @type {{ count: number }} */ { count }) => onCount(count));
     return { add: () => room.send("add") };
   },
   async rivet(name, onCount) {
@@ -58,13 +79,16 @@ const JOIN = {
   },
 };
 
+/** @type {(what: string, condition: () => boolean) => Promise<void>} */
 async function until(what, condition) {
   for (const began = now(); !condition(); await sleep(20))
     if (now() - began > TIMEOUT_US) throw new Error(`It takes over a minute until ${what}.`);
 }
 
+/** @type {(product: string, room: Room) => Promise<void>} */
 async function enter(product, room) {
   let seen = 0;
+  /** @param {number} count */
   const onCount = (count) => {
     if (count > room.calls.length) fail(`${room.name} counts ${count} after ${room.calls.length} calls.`);
     for (; seen < count; seen++) if (--room.calls[seen].unseen === 0) room.calls[seen].seenAt = now();
@@ -72,17 +96,22 @@ async function enter(product, room) {
   room.visitors.push(await JOIN[product](room.name, onCount));
 }
 
-/** Clients catch what their listeners throw. */
+/**
+ * Clients catch what their listeners throw.
+ * @param {string} problem
+ */
 function fail(problem) {
   console.error(problem);
   process.exit(1);
 }
 
-await takeOrders({
+const orders = {
+  /** @param {number} to */
   route(to) {
     port = to;
   },
 
+  /** @type {(product: string, prefix: string, count: number, size: number) => Promise<void>} */
   async join(product, prefix, count, size) {
     for (let at = 0; at < count; at++) rooms.push({ name: `${prefix}-${at}`, visitors: [], calls: [] });
     // The first visitor of each room comes alone, since matchmaking would open several.
@@ -99,13 +128,19 @@ await takeOrders({
       rooms.every((room) => room.visitors.every(({ livePort }) => livePort === port)),
     ),
 
-  /** An open loop in each room. Returns the microseconds from each call until the last visitor saw it. */
+  /**
+   * An open loop in each room. Returns the microseconds from each call until the last visitor saw it.
+   * @type {(seconds: number, pace: number) => Promise<number[]>}
+   */
   async play(seconds, pace) {
+    /** @type {Call[]} */
     const calls = [];
     const began = now();
+    /** @param {Room} room */
     const playIn = async (room) => {
       for (let turn = 0; turn < seconds * pace; turn++) {
         await sleep(Math.max(0, (began - now()) / 1000 + (1000 * (turn + Math.random())) / pace));
+        /** @type {Call} */
         const call = { madeAt: now(), unseen: room.visitors.length };
         calls.push(call);
         call.answer = room.visitors[room.calls.push(call) % room.visitors.length].add();
@@ -114,26 +149,34 @@ await takeOrders({
     await Promise.all(rooms.map(playIn));
     await Promise.all(calls.map(({ answer }) => answer));
     await until("every call is seen", () => calls.every(({ unseen }) => unseen === 0));
-    return calls.map(({ madeAt, seenAt }) => seenAt - madeAt);
+    return calls.map(({ madeAt, seenAt }) => present(seenAt) - madeAt);
   },
 
-  /** Returns the size of the view. */
+  /**
+   * Returns the size of the view.
+   * @param {number} rows
+   */
   async fill(rows) {
-    const { object } = rooms[0].visitors[0];
+    const object = present(rooms[0].visitors[0].object);
     await object.call.fill(rows);
     await until("the rows are seen", () =>
-      rooms[0].visitors.every((each) => each.object.view.rows.length === rows),
+      rooms[0].visitors.every((each) => each.object?.view?.rows.length === rows),
     );
     return JSON.stringify(object.view).length;
   },
 
-  /** Returns the size of the largest frame. */
+  /**
+   * Returns the size of the largest frame.
+   * @param {number} times
+   */
   async vote(times) {
-    const { object } = rooms[0].visitors[0];
+    const object = present(rooms[0].visitors[0].object);
     let largest = 0;
     onFrame = ({ length }) => (largest = Math.max(largest, length));
-    for (let vote = 0; vote < times; vote++) await object.call.vote((vote * 7919) % object.view.rows.length);
+    for (let vote = 0; vote < times; vote++)
+      await object.call.vote((vote * 7919) % present(object.view).rows.length);
     return largest;
   },
-});
+};
+await takeOrders(orders);
 process.exit();

@@ -1,9 +1,16 @@
-// @ts-nocheck
 /** A client of Kvorum in a process of its own. Its orders make it a copy, a server or a caller. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, register, replicated, served } from "../../../dist/entries/client.js";
 import { Acknowledged, callerOfMany, forEachBelow, randomBelow, repeatFor, TEXT } from "./load.mjs";
 import { now, takeOrders } from "./remote.mjs";
+
+/**
+ * @import { Database } from "../../../dist/entries/client.js"
+ * @import { Run } from "./load.mjs"
+ * @typedef {typeof orders} Orders
+ * @typedef {Database<ReturnType<typeof keyspacesOf>>} Db
+ * @typedef {{ object: number, owner: number | null, since: number }} Probe
+ */
 
 /** Between calls whose latency is measured, so that each meets an idle cluster. */
 const PAUSE_MS = 2;
@@ -14,6 +21,7 @@ class Tally {
   sum = 0;
   text = "";
 
+  /** @type {(amount: number, text: string) => void} */
   add(amount, text) {
     this.calls++;
     this.sum += amount;
@@ -22,7 +30,11 @@ class Tally {
 }
 
 class ServedTally extends Tally {
-  /** Returns the owner's process. */
+  /**
+   * Returns the owner's process.
+   * @override
+   * @type {(amount: number, text: string) => number}
+   */
   add(amount, text) {
     super.add(amount, text);
     return process.pid;
@@ -33,14 +45,28 @@ class ServedTally extends Tally {
   }
 }
 
+/** @param {number} shards */
+const keyspacesOf = (shards) => ({
+  plain: register({ shards }),
+  active: replicated(Tally, { shards }),
+  passive: served(ServedTally, { shards }),
+});
+
+/** @type {Db} */
 let db;
+/** @type {Awaited<ReturnType<Db["active"]["open"]>>} */
 let copy;
+/** @type {Awaited<ReturnType<Db["passive"]["serve"]>>} */
 let server;
+/** @type {{ stop: AbortController, probes: Probe[], ended: Promise<unknown> }} */
 let probing;
 const acknowledged = new Acknowledged();
+/** @type {number[]} */
 const delays = [];
 
-const onError = (error) => console.error(`a server: ${error.message}`);
+/** @param {unknown} error */
+const onError = (error) => console.error(`a server: ${String(error)}`);
+/** @param {number} keys */
 const write = (keys) => db.plain.set(`key:${randomBelow(keys)}`, TEXT);
 const callCopy = (text = TEXT) => acknowledged.add((amount) => copy.call.add(amount, text));
 const many = callerOfMany({
@@ -48,6 +74,7 @@ const many = callerOfMany({
   totals: (i) => db.passive.get(`object:${i}`).call.totals(),
 });
 
+/** @type {(count: number, call: (began: number) => Promise<unknown>) => Promise<number[]>} */
 async function oneAtATime(count, call) {
   const latencies = [];
   while (latencies.length < count) {
@@ -59,7 +86,10 @@ async function oneAtATime(count, call) {
   return latencies;
 }
 
-/** Keeps calling an object, and notes in `probe` who owns it and since when. */
+/**
+ * Keeps calling an object, and notes in `probe` who owns it and since when.
+ * @type {(probe: Probe, signal: AbortSignal) => Promise<void>}
+ */
 async function follow(probe, signal) {
   await sleep(Math.random() * PROBE_PAUSE_MS);
   while (!signal.aborted) {
@@ -69,24 +99,28 @@ async function follow(probe, signal) {
   }
 }
 
-await takeOrders({
-  async connect(url, way, shards) {
-    const keyspaces = { plain: register({ shards }) };
-    if (way === "active") keyspaces.active = replicated(Tally, { shards });
-    else keyspaces.passive = served(ServedTally, { shards });
-    db = await connect(url, { keyspaces, ensure: true, timeout: 60_000 });
+const orders = {
+  /** @type {(url: string, shards: number) => Promise<void>} */
+  async connect(url, shards) {
+    db = await connect(url, { keyspaces: keyspacesOf(shards), ensure: true, timeout: 60_000 });
   },
+  /** @type {(seconds: number, callers: number, keys: number) => Run} */
   write: (seconds, callers, keys) => repeatFor(seconds, callers, () => write(keys)),
+  /** @param {number} count */
   timeWrites: (count) => oneAtATime(count, () => write(1)),
 
+  /** @param {string} name */
   async open(name) {
     const began = now();
     copy = await db.active.open(name);
     return { microseconds: now() - began, calls: copy.state.calls, sum: copy.state.sum };
   },
+  /** @type {(seconds: number, callers: number) => Run} */
   callCopy: (seconds, callers) => repeatFor(seconds, callers, callCopy),
+  /** @type {(count: number, callers: number) => Run} */
   fill: (count, callers) => forEachBelow(count, callers, () => callCopy()),
   // The text of these calls is the time at which they were made.
+  /** @param {number} count */
   timeCalls: (count) => oneAtATime(count, (began) => callCopy(String(began).padEnd(TEXT.length))),
   listen() {
     let seen = copy.state.calls;
@@ -102,11 +136,16 @@ await takeOrders({
     return { calls: copy.state.calls, sum: copy.state.sum };
   },
 
+  /** @param {Parameters<Db["passive"]["serve"]>[0]} options */
   serve: async (options) => void (server = await db.passive.serve({ ...options, onError })),
   memory: () => ({ objects: server.objects().length, peakKiB: process.resourceUsage().maxRSS }),
+  /** @param {number} count */
   createEach: (count) => forEachBelow(count, 512, (i) => many.call(i)),
   ...many,
-  /** The probes are spread over the objects, since a directory reassigns the oldest keys first. */
+  /**
+   * The probes are spread over the objects, since a directory reassigns the oldest keys first.
+   * @type {(count: number, objects: number) => void}
+   */
   startProbes(count, objects) {
     const stop = new AbortController();
     const probes = Array.from({ length: count }, (_, i) => ({
@@ -121,6 +160,6 @@ await takeOrders({
     probing.stop.abort();
     await probing.ended;
   },
-});
-db.close();
+};
+await takeOrders(orders).then(() => db.close());
 process.exit();

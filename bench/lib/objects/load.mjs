@@ -1,11 +1,19 @@
-// @ts-nocheck
 /** Closed loops of calls, and the accounts by which a lost or repeated call shows. */
+
+/**
+ * @typedef {{ calls: number, sum: number }} Totals
+ * @typedef {Promise<{ calls: number, seconds: number }>} Run
+ */
 
 export const TEXT = "x".repeat(100);
 
+/** @param {number} limit */
 export const randomBelow = (limit) => Math.floor(Math.random() * limit);
 
-/** Runs `call` from `callers` loops until the time is over. */
+/**
+ * Runs `call` from `callers` loops until the time is over.
+ * @type {(seconds: number, callers: number, call: () => Promise<unknown>) => Run}
+ */
 export async function repeatFor(seconds, callers, call) {
   const began = performance.now();
   let calls = 0;
@@ -16,7 +24,10 @@ export async function repeatFor(seconds, callers, call) {
   return { calls, seconds: (performance.now() - began) / 1000 };
 }
 
-/** Runs `call` once for each number below `count`, from `callers` loops. */
+/**
+ * Runs `call` once for each number below `count`, from `callers` loops.
+ * @type {(count: number, callers: number, call: (i: number) => Promise<unknown>) => Run}
+ */
 export async function forEachBelow(count, callers, call) {
   const began = performance.now();
   let next = 0;
@@ -35,6 +46,7 @@ export class Acknowledged {
   calls = 0;
   sum = 0;
 
+  /** @type {<T>(call: (amount: number) => Promise<T>) => Promise<T>} */
   async add(call) {
     const amount = 1 + randomBelow(2 ** 20);
     const result = await call(amount);
@@ -44,6 +56,7 @@ export class Acknowledged {
   }
 }
 
+/** @type {(name: string, found: Totals, acknowledged: Totals) => void} */
 export function checkTotals(name, found, acknowledged) {
   if (found.calls === acknowledged.calls && found.sum === acknowledged.sum) return;
   throw new Error(
@@ -52,13 +65,21 @@ export function checkTotals(name, found, acknowledged) {
   );
 }
 
-/** The orders of a process that calls many objects, by their numbers, through `add` and `totals`. */
+/**
+ * The orders of a process that calls many objects, by their numbers, through `add` and `totals`.
+ * @template T
+ * @param {{ add: (i: number, amount: number) => Promise<T>, totals: (i: number) => Promise<Totals> }} calls
+ */
 export function callerOfMany({ add, totals }) {
+  /** @type {Acknowledged[]} */
   const objects = [];
+  /** @param {number} i */
   const call = (i) => (objects[i] ??= new Acknowledged()).add((amount) => add(i, amount));
   return {
     call,
+    /** @type {(count: number, callers: number) => Run} */
     callEach: (count, callers) => forEachBelow(count, callers, call),
+    /** @type {(seconds: number, callers: number) => Run} */
     callAny: (seconds, callers) => repeatFor(seconds, callers, () => call(randomBelow(objects.length))),
     async checkEach() {
       await forEachBelow(objects.length, 64, async (i) =>

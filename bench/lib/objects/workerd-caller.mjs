@@ -1,4 +1,3 @@
-// @ts-nocheck
 /** Calls the Durable Objects of workerd-worker.js, over a kept connection for each caller. */
 import { Agent, request } from "node:http";
 import { callerOfMany, TEXT } from "./load.mjs";
@@ -7,6 +6,7 @@ import { takeOrders } from "./remote.mjs";
 const port = Number(process.argv[2]);
 const agent = new Agent({ keepAlive: true, maxFreeSockets: Infinity, timeout: 2000 });
 
+/** @type {<T>(method: string, path: string, body?: string) => Promise<T>} */
 function ask(method, path, body) {
   return new Promise((resolve, reject) => {
     const sent = request({ host: "127.0.0.1", port, method, path, agent }, (response) => {

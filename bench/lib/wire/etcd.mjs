@@ -1,10 +1,15 @@
-// @ts-nocheck
 /**
  * etcd: gRPC in HTTP/2 (RFC 9113), written by hand, since Node's own HTTP/2 costs the generator more than all the rest. A request is
  * always the same header block, which uses no table that could change, and a message; an answer is good when it has a
  * message. Clients share connections, as gRPC makes them.
  */
+import { present } from "../present.mjs";
 import { Connection, PerKey, u32 } from "./connection.mjs";
+
+/**
+ * @import { Load } from "../generator.mjs"
+ * @import { Caller, Send } from "./connection.mjs"
+ */
 
 const FRAME = { data: 0, headers: 1, reset: 3, settings: 4, ping: 6, goAway: 7, windowUpdate: 8 };
 const END_STREAM = 1;
@@ -18,36 +23,46 @@ const DEFAULT_WINDOW = 65_535;
 const CREDIT = 1 << 20;
 
 const char = String.fromCharCode;
+/** @param {number} n */
 const u24 = (n) => u32(n).slice(1);
+/** @type {(type: number, flags: number, stream: number, body: string) => string} */
 const frame = (type, flags, stream, body) => u24(body.length) + char(type, flags) + u32(stream) + body;
 
 /** Header fields of HPACK (RFC 7541): by index, or literal and not remembered. Names and values are short. */
-const short = (text) => char(text.length) + text;
+const short = (/** @type {string} */ text) => char(text.length) + text;
 const METHOD_POST = char(0x83);
 const SCHEME_HTTP = char(0x86);
-const authority = (text) => char(0x01) + short(text);
-const path = (text) => char(0x04) + short(text);
-const contentType = (text) => char(0x0f, 0x10) + short(text);
+const authority = (/** @type {string} */ text) => char(0x01) + short(text);
+const path = (/** @type {string} */ text) => char(0x04) + short(text);
+const contentType = (/** @type {string} */ text) => char(0x0f, 0x10) + short(text);
+/** @type {(name: string, text: string) => string} */
 const field = (name, text) => char(0) + short(name) + short(text);
 
-/** A field of a protocol buffer that holds bytes; shorter than 16 KiB. */
+/**
+ * A field of a protocol buffer that holds bytes; shorter than 16 KiB.
+ * @type {(number: number, text: string) => string}
+ */
 function bytes(number, text) {
   const { length } = text;
   const size = length < 128 ? char(length) : char((length & 127) | 128, length >> 7);
   return char((number << 3) | 2) + size + text;
 }
 /** A message of gRPC: not compressed, its length, itself. */
-const message = (text) => `\0${u32(text.length)}${text}`;
+const message = (/** @type {string} */ text) => `\0${u32(text.length)}${text}`;
 
 export class EtcdConnection extends Connection {
   static sharesConnections = true;
   #stream = -1;
-  /** By stream. */
+  /**
+   * By stream.
+   * @type {Map<number, Caller>}
+   */
   #clients = new Map();
   #answered = new Set();
   /** Bytes that may still be sent, and that came since the last credit was given. */
   #window = DEFAULT_WINDOW;
   #received = 0;
+  /** @type {(() => void) | null} */
   #greeted = null;
   /** The shortest message that is an answer: a read is to give the value. */
   #least = 1;
@@ -56,7 +71,8 @@ export class EtcdConnection extends Connection {
   #puts;
   #ranges;
 
-  constructor({ value }) {
+  /** @param {Partial<Load>} options */
+  constructor({ value = "" }) {
     super();
     this.#size = value.length;
     const common = METHOD_POST + SCHEME_HTTP + authority("127.0.0.1");
@@ -67,6 +83,10 @@ export class EtcdConnection extends Connection {
     this.#ranges = new PerKey((key) => message(bytes(1, key)));
   }
 
+  /**
+   * @override
+   * @param {() => void} done
+   */
   greet(done) {
     this.put("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
     this.put(frame(FRAME.settings, 0, 0, char(0, INITIAL_WINDOW_SIZE) + u32(MAX_WINDOW)));
@@ -75,6 +95,7 @@ export class EtcdConnection extends Connection {
     this.#greeted = done;
   }
 
+  /** @type {Send} */
   request(client, kind, keys) {
     const reads = kind === "read";
     const headers = reads ? this.#headers.range : this.#headers.put;
@@ -90,6 +111,10 @@ export class EtcdConnection extends Connection {
     }
   }
 
+  /**
+   * @override
+   * @param {Buffer} data
+   */
   take(data) {
     let at = 0;
     while (data.length - at >= FRAME_HEADER_BYTES) {
@@ -102,6 +127,7 @@ export class EtcdConnection extends Connection {
     return at;
   }
 
+  /** @type {(type: number, flags: number, stream: number, data: Buffer, from: number, length: number) => void} */
   #frame(type, flags, stream, data, from, length) {
     switch (type) {
       case FRAME.data:
@@ -113,7 +139,7 @@ export class EtcdConnection extends Connection {
         }
         break;
       case FRAME.headers:
-        if ((flags & END_STREAM) !== 0) this.#end(stream, data.latin1Slice(from, from + length));
+        if ((flags & END_STREAM) !== 0) this.#end(stream, data.toString("latin1", from, from + length));
         break;
       case FRAME.reset:
         this.#end(stream, `the stream was reset (${data.readUInt32BE(from)})`);
@@ -124,21 +150,25 @@ export class EtcdConnection extends Connection {
         this.#greeted?.();
         break;
       case FRAME.ping:
-        if ((flags & ACK) === 0) this.put(frame(FRAME.ping, ACK, 0, data.latin1Slice(from, from + length)));
+        if ((flags & ACK) === 0)
+          this.put(frame(FRAME.ping, ACK, 0, data.toString("latin1", from, from + length)));
         break;
       case FRAME.windowUpdate:
         if (stream === 0) this.#window += data.readUInt32BE(from);
         break;
       case FRAME.goAway:
-        throw new Error(`the server hangs up: ${data.latin1Slice(from + 8, from + length)}`);
+        throw new Error(`the server hangs up: ${data.toString("latin1", from + 8, from + length)}`);
     }
   }
 
-  /** `why`, when it came without a message: its headers, most of which can be read. */
+  /**
+   * `why`, when it came without a message: its headers, most of which can be read.
+   * @type {(stream: number, why: string) => void}
+   */
   #end(stream, why) {
     const ok = this.#answered.delete(stream);
     if (!ok) this.fail(why);
-    const client = this.#clients.get(stream);
+    const client = present(this.#clients.get(stream));
     this.#clients.delete(stream);
     this.onAnswer(client, 1, ok ? 0 : 1);
   }

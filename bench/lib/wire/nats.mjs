@@ -1,10 +1,14 @@
-// @ts-nocheck
 /**
  * NATS JetStream: a message published to a subject of a stream, with a subject for the answer, is answered once a majority of
  * the stream's replicas has it. The stream keeps the last message of each subject, as a bucket of keys and values does.
  * Reads are direct gets, which any replica answers. Clients share connections, as NATS' client libraries make them.
  */
 import { Connection, PerKey } from "./connection.mjs";
+
+/**
+ * @import { Load } from "../generator.mjs"
+ * @import { Caller, Send } from "./connection.mjs"
+ */
 
 const STREAM = "bench";
 const CRLF = "\r\n";
@@ -27,9 +31,13 @@ const STREAM_OF_THREE = {
 
 export class NatsConnection extends Connection {
   static sharesConnections = true;
+  /** @type {Caller[]} */
   #clients = [];
+  /** @type {Map<Caller, number>} */
   #numbers = new Map();
+  /** @type {(() => void) | null} */
   #greeted = null;
+  /** @type {((text: string) => void) | null} */
   #reply = null;
   #payload;
   #size;
@@ -37,12 +45,17 @@ export class NatsConnection extends Connection {
   #gets = new PerKey((key) => `PUB $JS.API.DIRECT.GET.${STREAM}.${STREAM}.${key} `);
   #inbox = `_INBOX.${process.pid}x${Math.random().toString(36).slice(2)}`;
 
-  constructor({ value }) {
+  /** @param {Partial<Load>} options */
+  constructor({ value = "" }) {
     super();
     this.#size = value.length;
     this.#payload = ` ${value.length}${CRLF}${value}${CRLF}`;
   }
 
+  /**
+   * @override
+   * @param {() => void} done
+   */
   greet(done) {
     this.put(`CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true}${CRLF}`);
     this.put(`SUB ${this.#inbox}.* 1${CRLF}PING${CRLF}`);
@@ -50,23 +63,28 @@ export class NatsConnection extends Connection {
     this.#greeted = done;
   }
 
-  /** Creates the stream; it may be there already. */
-  static async setUp(connection) {
+  /**
+   * Creates the stream; it may be there already.
+   * @override
+   */
+  async setUp() {
     const config = JSON.stringify(STREAM_OF_THREE);
+    /** @type {Promise<string>} */
     const answer = new Promise((done) => {
-      connection.#reply = done;
+      this.#reply = done;
     });
-    connection.put(
-      `PUB $JS.API.STREAM.CREATE.${STREAM} ${connection.#inbox}.setup ${config.length}${CRLF}${config}${CRLF}`,
+    this.put(
+      `PUB $JS.API.STREAM.CREATE.${STREAM} ${this.#inbox}.setup ${config.length}${CRLF}${config}${CRLF}`,
     );
-    connection.flush();
+    this.flush();
     const text = await answer;
-    connection.#reply = null;
+    this.#reply = null;
     if (!text.startsWith("{")) throw new Error(text);
     const { error } = JSON.parse(text);
     if (error !== undefined) throw new Error(error.description);
   }
 
+  /** @type {Send} */
   request(client, kind, keys) {
     let number = this.#numbers.get(client);
     if (number === undefined) {
@@ -80,12 +98,16 @@ export class NatsConnection extends Connection {
     }
   }
 
+  /**
+   * @override
+   * @param {Buffer} data
+   */
   take(data) {
     let at = 0;
     while (at < data.length) {
       const end = data.indexOf(CR, at);
       if (end < 0 || end + 2 > data.length) break;
-      const line = data.latin1Slice(at, end);
+      const line = data.toString("latin1", at, end);
       if (line.startsWith("MSG ") || line.startsWith("HMSG ")) {
         const words = line.split(" ");
         const size = Number(words[words.length - 1]);
@@ -96,16 +118,17 @@ export class NatsConnection extends Connection {
         continue;
       }
       if (line === "PING") this.put(`PONG${CRLF}`);
-      else if (line === "PONG") this.#greeted();
+      else if (line === "PONG") this.#greeted?.();
       else if (line.startsWith("-ERR")) throw new Error(line);
       at = end + 2;
     }
     return at;
   }
 
+  /** @type {(subject: string, hasHeaders: boolean, data: Buffer, at: number, size: number) => void} */
   #message(subject, hasHeaders, data, at, size) {
     if (this.#reply !== null) {
-      this.#reply(data.latin1Slice(at, at + size));
+      this.#reply(data.toString("latin1", at, at + size));
       return;
     }
     const client = this.#clients[Number(subject.slice(subject.lastIndexOf(".") + 1))];
@@ -113,7 +136,7 @@ export class NatsConnection extends Connection {
     const ok = hasHeaders
       ? data[at + "NATS/1.0".length] !== SPACE && size > this.#size
       : data[at + FIRST_LETTER] === S;
-    if (!ok) this.fail(data.latin1Slice(at, at + Math.min(size, 200)));
+    if (!ok) this.fail(data.toString("latin1", at, at + Math.min(size, 200)));
     this.onAnswer(client, 1, ok ? 0 : 1);
   }
 }

@@ -1,4 +1,3 @@
-// @ts-nocheck
 /**
  * Redis and Kvorum. With `wait`, WAIT follows what is written at once, and nothing of that counts before it is
  * answered.
@@ -6,12 +5,23 @@
 import { randomBytes } from "node:crypto";
 import { ReplyParser } from "../../../dist/cli/shared/resp/reply-parser.js";
 import { Failure } from "../../../dist/core/reply.js";
+import { present } from "../present.mjs";
 import { Connection, keyName, PerKey } from "./connection.mjs";
 
+/**
+ * @import { Load } from "../generator.mjs"
+ * @import { Caller, Send } from "./connection.mjs"
+ */
+
+/** @param {string} text */
 const bulk = (text) => `$${text.length}\r\n${text}\r\n`;
+/** @param {string[]} words */
 const command = (...words) => `*${words.length}\r\n${words.map(bulk).join("")}`;
 
-/** What a write is. `SADD`: a member that is new as long as there are many keys, of one of a thousandth as many sets. */
+/**
+ * What a write is. `SADD`: a member that is new as long as there are many keys, of one of a thousandth as many sets.
+ * @type {Record<NonNullable<Load["write"]>, (key: string, value: string) => string>}
+ */
 const WRITES = {
   set: (key, value) => command("SET", key, value),
   ledgers: (key, value) => command("LEDGER.APPEND", key, value),
@@ -22,7 +32,10 @@ const WRITES = {
 
 let block = "";
 
-/** Values that differ, and do not compress to nothing: slices of one random block. */
+/**
+ * Values that differ, and do not compress to nothing: slices of one random block.
+ * @param {number} bytes
+ */
 function randomValue(bytes) {
   if (block.length < 2 * bytes) block = randomBytes(Math.max(1 << 20, 2 * bytes)).toString("base64");
   const at = Math.floor(Math.random() * (block.length - bytes));
@@ -33,32 +46,47 @@ export class RespConnection extends Connection {
   static sharesConnections = false;
   #replies = new ReplyParser();
   #failed = 0;
-  /** The clients that wait, in order, and how many replies each still needs. */
+  /**
+   * The clients that wait, in order, and how many replies each still needs.
+   * @type {{ client: Caller, asked: number, together: boolean, left: number }[]}
+   */
   #waiting = [];
   #wait;
   #sets;
   #gets;
 
-  /** `prefix`: of all keys, such as the name of a keyspace. With `valueBytes`, each write has a new value. */
+  /**
+   * `prefix`: of all keys, such as the name of a keyspace. With `valueBytes`, each write has a new value.
+   * @param {Partial<Load>} options
+   */
   constructor({ value, valueBytes, wait = 0, write = "set", prefix = "" }) {
     super();
     this.#wait = wait > 0 ? command("WAIT", String(wait), "0") : "";
-    const request = (key) => WRITES[write](prefix + key, value ?? randomValue(valueBytes));
-    this.#sets = value === undefined ? { get: (number) => request(keyName(number)) } : new PerKey(request);
+    /** @param {string} key */
+    const request = (key) => WRITES[write](prefix + key, value ?? randomValue(present(valueBytes)));
+    this.#sets =
+      value === undefined
+        ? { get: (/** @type {number} */ number) => request(keyName(number)) }
+        : new PerKey(request);
     this.#gets = new PerKey((key) => command("GET", prefix + key));
   }
 
-  /** Until so many replicas follow. */
-  static setUp(connection, { replicas = 0 }) {
+  /**
+   * Until so many replicas follow.
+   * @override
+   * @param {Partial<Load>} options
+   */
+  async setUp({ replicas = 0 }) {
     if (replicas === 0) return;
-    return new Promise((done) => {
-      connection.onAnswer = done;
-      connection.put(command("SET", "ready", "1") + command("WAIT", String(replicas), "0"));
-      connection.#expect(null, 1, true);
-      connection.flush();
+    await new Promise((done) => {
+      this.onAnswer = done;
+      this.put(command("SET", "ready", "1") + command("WAIT", String(replicas), "0"));
+      this.#expect({ left: 1, since: 0, done }, 1, true);
+      this.flush();
     });
   }
 
+  /** @type {Send} */
   request(client, kind, keys) {
     const made = kind === "read" ? this.#gets : this.#sets;
     for (const key of keys) this.put(made.get(key));
@@ -67,11 +95,18 @@ export class RespConnection extends Connection {
     this.#expect(client, keys.length, waits);
   }
 
-  /** `together`: one more reply follows, and nothing counts before it. */
+  /**
+   * `together`: one more reply follows, and nothing counts before it.
+   * @type {(client: Caller, asked: number, together: boolean) => void}
+   */
   #expect(client, asked, together) {
     this.#waiting.push({ client, asked, together, left: together ? asked + 1 : asked });
   }
 
+  /**
+   * @override
+   * @param {Buffer} data
+   */
   take(data) {
     let found = 0;
     this.#replies.push(data);

@@ -1,9 +1,13 @@
-// @ts-nocheck
 /**
  * ZooKeeper: every packet begins with its length; a request has a number (xid) and an operation, and replies come in the
  * order of the requests. Clients share connections, as ZooKeeper's own client library makes them.
  */
 import { Connection, PerKey, u32 } from "./connection.mjs";
+
+/**
+ * @import { Load } from "../generator.mjs"
+ * @import { Caller, Send } from "./connection.mjs"
+ */
 
 const CREATE = 1;
 const GET_DATA = 4;
@@ -15,20 +19,24 @@ const SESSION_MS = 30_000;
 /** Length, xid, zxid, error. */
 const REPLY_HEADER_BYTES = 20;
 
+/** @param {string} text */
 const string = (text) => u32(text.length) + text;
 const ZERO_64 = u32(0) + u32(0);
 
 export class ZooKeeperConnection extends Connection {
   static sharesConnections = true;
   #xid = 0;
+  /** @type {Caller[]} */
   #clients = [];
   #first = 0;
+  /** @type {(() => void) | null} */
   #greeted = null;
   #creates;
   #sets;
   #gets;
 
-  constructor({ value }) {
+  /** @param {Partial<Load>} options */
+  constructor({ value = "" }) {
     super();
     const acl = u32(1) + u32(ALL_PERMISSIONS) + string("world") + string("anyone");
     this.#creates = new PerKey((key) => u32(CREATE) + string(`/${key}`) + string(value) + acl + u32(0));
@@ -36,7 +44,11 @@ export class ZooKeeperConnection extends Connection {
     this.#gets = new PerKey((key) => `${u32(GET_DATA) + string(`/${key}`)}\0`);
   }
 
-  /** Opens a session: protocol version, last zxid seen, timeout, session id, password, not read-only. */
+  /**
+   * Opens a session: protocol version, last zxid seen, timeout, session id, password, not read-only.
+   * @override
+   * @param {() => void} done
+   */
   greet(done) {
     const greeting = `${u32(0) + ZERO_64 + u32(SESSION_MS) + ZERO_64 + string("\0".repeat(16))}\0`;
     this.put(string(greeting));
@@ -44,6 +56,7 @@ export class ZooKeeperConnection extends Connection {
     this.#greeted = done;
   }
 
+  /** @type {Send} */
   request(client, kind, keys) {
     const made = { fill: this.#creates, write: this.#sets, read: this.#gets }[kind];
     for (const key of keys) {
@@ -52,6 +65,10 @@ export class ZooKeeperConnection extends Connection {
     }
   }
 
+  /**
+   * @override
+   * @param {Buffer} data
+   */
   take(data) {
     let at = 0;
     while (data.length - at >= 4) {

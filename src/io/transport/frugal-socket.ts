@@ -2,7 +2,7 @@
  * Sockets that read into one shared buffer and emit copies of what has arrived.
  *
  * Node's stream allocates 64 KiB for every read, shrinks it, wraps it, and leaves it to the garbage
- * collector. For requests of a hundred bytes, that is much of a server's work (`bench/micro/sockets.mjs`).
+ * collector. For requests of a hundred bytes, that is much of a server's work.
  */
 import {
   connect,

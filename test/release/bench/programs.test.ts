@@ -1,5 +1,6 @@
-import { readdirSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { filesIn, ROOT } from "../../runner/imports.ts";
 import { programOf, type Run, RUNS } from "./programs.testkit.ts";
 
 test("every program in bench/ has a row", () => {
@@ -18,4 +19,9 @@ test("every program in bench/ has a row", () => {
 test("every group of rows has a test file", () => {
   const files = Object.keys(RUNS).map((group) => `${group}.test.ts`);
   expect(readdirSync(new URL(".", import.meta.url))).toEqual(expect.arrayContaining(files));
+});
+
+test("no benchmark opts out of type checks", () => {
+  const optsOut = (file: string): boolean => readFileSync(ROOT + file, "utf8").includes("@ts-nocheck");
+  expect(filesIn("bench").filter(optsOut)).toEqual([]);
 });

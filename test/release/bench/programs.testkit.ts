@@ -23,7 +23,6 @@ export const RUNS = {
     { command: "micro/planner.mjs --smoke", prints: /one node is lost( +\d+){3}/, inGate: true },
     { command: "micro/scripts.mjs --smoke", prints: /add a job, drop one( +[\d.]+){4}/ },
     { command: "micro/scripts.mjs --smoke --limits", prints: /long source +\d+ +\d+/ },
-    { command: "micro/sockets.mjs --smoke", prints: /frugal sockets +\d/ },
   ],
   features: [
     {

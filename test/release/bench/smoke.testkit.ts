@@ -1,4 +1,4 @@
-/** No compiler checks bench/, so its programs are run: each has to end well and print figures, whichever. */
+/** Runs the programs of bench/: each has to end well and print figures, whichever. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
