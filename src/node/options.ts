@@ -132,6 +132,8 @@ export interface NodeOptions {
   readonly name: string;
   readonly version: string;
   readonly listen: Address;
+  /** The system has just chosen the port of `listen`, so no earlier cluster can be looking for the node there. */
+  readonly hasEphemeralPort?: boolean;
   readonly addresses: NodeAddresses;
   readonly initial: readonly InitialMember[];
   readonly join: readonly Address[];

@@ -320,6 +320,7 @@ function nodeOptions(
     name: options.name,
     version,
     listen: { host: options.host, port: ports.peer },
+    hasEphemeralPort: options.peerPort === 0,
     addresses: {
       peer,
       resp: ports.resp === null ? "" : formatAddress({ host, port: ports.resp }),

@@ -49,6 +49,7 @@ export interface FormationOptions {
   readonly join: readonly Address[];
   readonly clusterId?: string | undefined;
   readonly holdUpgrade?: boolean;
+  readonly hasEphemeralPort?: boolean;
 }
 
 type Call =
@@ -368,7 +369,8 @@ export class Formation {
       this.#tryReturn(this.#sought, again);
       return;
     }
-    if (others.length === 0 && this.#context.clock.now() - this.#startedAt < LISTEN_MS) {
+    const mayBeSought = others.length === 0 && this.#options.hasEphemeralPort !== true;
+    if (mayBeSought && this.#context.clock.now() - this.#startedAt < LISTEN_MS) {
       this.#context.waitingFor("members of a cluster that may be looking for this node");
       again();
       return;
