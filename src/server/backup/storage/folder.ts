@@ -84,10 +84,10 @@ export class Folder implements Storage {
     const file = await open(this.placeOf(name), "a");
     return {
       append: (bytes) => file.appendFile(bytes),
-      async commit(bytes) {
-        await file.datasync();
+      commit: async (bytes) => {
+        if (this.#isDurable) await file.datasync();
         await file.appendFile(bytes);
-        await file.datasync();
+        if (this.#isDurable) await file.datasync();
       },
       close: () => file.close(),
     };
