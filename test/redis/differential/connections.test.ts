@@ -1,12 +1,12 @@
 /** What client libraries and tools learn from a server, and what one connection hears of another. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { publicCommands } from "../../../src/data/shard/command-table.ts";
 import { createNode, type EmbeddedNode } from "../../../src/entries/index.ts";
 import { TestClient, type Wire } from "../../../src/server/resp/client.testkit.ts";
 import { lacks } from "../../requirements.ts";
+import { dataFolder } from "./folder.testkit.ts";
 import { type RunningRedis, startRedis } from "./redis.testkit.ts";
 
 const send = (client: TestClient, ...lines: string[]): Promise<readonly Wire[]> =>
@@ -18,7 +18,7 @@ describe.skipIf(lacks("redis-server"))("compared with Redis", () => {
   let kvorum: EmbeddedNode;
 
   beforeAll(async () => {
-    directory = await mkdtemp(join(tmpdir(), "kvorum-connections-"));
+    directory = await dataFolder();
     redis = await startRedis();
     kvorum = await createNode({ dataDir: join(directory, "n1"), respPort: 0 });
     await kvorum.ready();

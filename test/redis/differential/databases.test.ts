@@ -1,11 +1,11 @@
 /** Numbered databases: a whole node answers as Redis does. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createNode, type EmbeddedNode, register } from "../../../src/entries/index.ts";
 import { TestClient, type Wire } from "../../../src/server/resp/client.testkit.ts";
 import { lacks } from "../../requirements.ts";
+import { dataFolder } from "./folder.testkit.ts";
 import { startRedis, type RunningRedis } from "./redis.testkit.ts";
 
 const STATE = [0, 1, 2]
@@ -52,7 +52,7 @@ describe.skipIf(lacks("redis-server")).each([1, 3])("databases of %i shards", (d
   }
 
   beforeAll(async () => {
-    directory = await mkdtemp(join(tmpdir(), "kvorum-databases-"));
+    directory = await dataFolder();
     redis = await startRedis();
     kvorum = await createNode({ dataDir: join(directory, "n1"), respPort: 0, defaultShards });
     await kvorum.ready();

@@ -1,6 +1,5 @@
 /** Compares a family of commands with Redis, on a whole node: in one shard and over several, in both protocols, alone and in transactions. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -20,6 +19,7 @@ import {
   word,
 } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
+import { dataFolder } from "./folder.testkit.ts";
 import { type RedisServer, startRedis, type RunningRedis } from "./redis.testkit.ts";
 import { inScript } from "./scripts.testkit.ts";
 
@@ -92,7 +92,7 @@ export function compareFamily(
 
   if (!lacks(server)) {
     beforeAll(async () => {
-      directory = await mkdtemp(join(tmpdir(), "kvorum-family-"));
+      directory = await dataFolder();
       redis = await startRedis({}, server);
       kvorum = await createNode({
         dataDir: join(directory, "n1"),

@@ -1,7 +1,6 @@
 /** Scripts and functions answer as in Redis. */
 import { createHash } from "node:crypto";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -12,6 +11,7 @@ import { tries } from "../../extent.ts";
 import { lacks } from "../../requirements.ts";
 import { type Command, KEYS, sequences, stateOf } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
+import { dataFolder } from "./folder.testkit.ts";
 import { type RunningRedis, startRedis } from "./redis.testkit.ts";
 import { CALLS, inScript, LIBRARIES, SCRIPTS } from "./scripts.testkit.ts";
 
@@ -25,7 +25,7 @@ describe.skipIf(lacks("redis-server")).each(["2", "3"])("scripts in RESP%s", (ve
   let both: readonly TestClient[];
 
   beforeAll(async () => {
-    directory = await mkdtemp(join(tmpdir(), "kvorum-scripts-"));
+    directory = await dataFolder();
     kvorum = await createNode({ dataDir: join(directory, "n1"), respPort: 0 });
     [redis] = await Promise.all([startRedis(), kvorum.ready()]);
     both = [await redis.connect(), await TestClient.connect(kvorum.addresses.resp!)];

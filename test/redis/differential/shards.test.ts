@@ -1,6 +1,5 @@
 /** A whole node whose default keyspace has several shards answers as a single Redis does. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -12,6 +11,7 @@ import { lacks } from "../../requirements.ts";
 import { CHANGES, entangled, KEYS, sequences, stateOf } from "./commands.testkit.ts";
 import { differences } from "./comparison.testkit.ts";
 import { eventsByKey, untagged } from "./family.testkit.ts";
+import { dataFolder } from "./folder.testkit.ts";
 import { startRedis, type RunningRedis } from "./redis.testkit.ts";
 
 const SHARDS = 4;
@@ -27,7 +27,7 @@ describe.skipIf(lacks("redis-server"))("over several shards as in Redis", () => 
   let kvorum: EmbeddedNode;
 
   beforeAll(async () => {
-    directory = await mkdtemp(join(tmpdir(), "kvorum-shards-"));
+    directory = await dataFolder();
     redis = await startRedis();
     kvorum = await createNode({
       dataDir: join(directory, "n1"),

@@ -1,12 +1,12 @@
 /** What makes EXEC refuse after WATCH, and what does not: the same as in Redis, from a whole node. */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createNode, type EmbeddedNode } from "../../../src/entries/index.ts";
 import { TestClient, type Wire } from "../../../src/server/resp/client.testkit.ts";
 import { lacks } from "../../requirements.ts";
+import { dataFolder } from "./folder.testkit.ts";
 import { startRedis, type RunningRedis } from "./redis.testkit.ts";
 
 /** In the shard of `x`, and so many that every class of removed keys has some. */
@@ -60,7 +60,7 @@ describe.skipIf(lacks("redis-server"))("WATCH as in Redis", () => {
   let kvorum: EmbeddedNode;
 
   beforeAll(async () => {
-    directory = await mkdtemp(join(tmpdir(), "kvorum-watch-"));
+    directory = await dataFolder();
     redis = await startRedis();
     kvorum = await createNode({ dataDir: join(directory, "n1"), respPort: 0 });
     await kvorum.ready();

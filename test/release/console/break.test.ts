@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
+import { SHORT_LIVED } from "../../cluster/cluster.testkit.ts";
 import { MAIN } from "../../runner/bundle.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
 import { accessibilityProblems, unlock, useBrowser } from "./browser.testkit.ts";
@@ -21,7 +22,7 @@ let gateway: string;
 
 beforeAll(async () => {
   const base = (await freePorts(24))[0]!;
-  const args = [MAIN, "dev", "--dir", join(directory, "cluster"), "--base-port", String(base)];
+  const args = [...SHORT_LIVED, MAIN, "dev", "--dir", join(directory, "cluster"), "--base-port", String(base)];
   // By the channel it notices when this process is killed.
   dev = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit", "ipc"] });
   ended = once(dev, "exit");

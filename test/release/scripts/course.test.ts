@@ -8,6 +8,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import type { NodeStatus } from "../../../src/api/status.ts";
 import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { CHAPTERS } from "../../../src/sim/playground/lessons/lessons.ts";
+import { SHORT_LIVED } from "../../cluster/cluster.testkit.ts";
 import { lacks } from "../../requirements.ts";
 import { MAIN } from "../../runner/bundle.ts";
 import { soakTest } from "../../soak.testkit.ts";
@@ -57,7 +58,7 @@ function stateOf(type: (line: string) => string, base: number): unknown {
 async function startCluster(): Promise<{ base: number; type: (line: string) => string }> {
   const cwd = mkdtempSync(join(tmpdir(), "kvorum-course-"));
   const base = (await freePorts(34))[0]!;
-  const cluster = spawn(process.execPath, [MAIN, "dev", "--base-port", String(base)], { cwd });
+  const cluster = spawn(process.execPath, [...SHORT_LIVED, MAIN, "dev", "--base-port", String(base)], { cwd });
   const exited = once(cluster, "exit");
   onTestFinished(async () => {
     cluster.kill("SIGTERM");

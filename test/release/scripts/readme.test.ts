@@ -12,6 +12,7 @@ import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { connectFirst } from "../../../src/cli/shared/remote/resp-client.ts";
 import { formatReply } from "../../../src/cli/shared/resp/format-reply.ts";
 import { splitLine } from "../../../src/core/text/split-line.ts";
+import { SHORT_LIVED } from "../../cluster/cluster.testkit.ts";
 import { MAIN } from "../../runner/bundle.ts";
 import {
   blocksOf,
@@ -61,7 +62,7 @@ let page = "";
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "kvorum-readme-"));
   base = (await freePorts(24))[0]!;
-  cluster = spawn(process.execPath, [MAIN, "dev", "--base-port", String(base)], { cwd: folder });
+  cluster = spawn(process.execPath, [...SHORT_LIVED, MAIN, "dev", "--base-port", String(base)], { cwd: folder });
   cluster.stdout!.on("data", (chunk) => (page += String(chunk)));
   cluster.stderr!.on("data", (chunk) => (page += String(chunk)));
   const gone = new Promise<never>((_, reject) =>
