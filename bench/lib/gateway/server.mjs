@@ -65,9 +65,9 @@ const orders = {
     write = () => db.plain.increment("key");
     if (serves && "serve" in db.rooms) await db.rooms.serve();
     if (port === undefined) return;
-    const server = createServer().listen({ port, host: HOST, backlog: 4096 });
+    const server = createServer();
     (await gatewayOf(db)).attach(server);
-    await once(server, "listening");
+    await once(server.listen({ port, host: HOST, backlog: 4096 }), "listening");
   },
 
   /** The microseconds of one plain write. */

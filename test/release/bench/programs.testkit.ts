@@ -71,7 +71,7 @@ export const RUNS = {
       command: "transactions.mjs --callers 2 --rounds 1 --seconds 0.05 --port PORT",
       prints: /hot key in a participant( +[\d,.]+){7}/,
     },
-    { command: "turns.mjs --smoke --elements 100 --port PORT", prints: /'FLUSHALL' +│ \d+ +│ \d+ +│ 2 / },
+    { command: "turns.mjs --smoke --elements 100 --port PORT", prints: /'FLUSHALL' +│ \d+ +│ \d+ +│ 'OK' / },
   ],
   replication: [
     { command: "failover.mjs 1 1 --shards 1 --port PORT", prints: /raft: shards that it led .*\d+ ms/ },
