@@ -68,12 +68,15 @@ test.each([
   expect(node.status().development).toBe(development);
 });
 
-test.each([false, true])("a new node waits for an earlier cluster only at a port that it could know: %s", async (isFixed) => {
-  const info = vi.fn();
-  const node = await start({ peerPort: isFixed ? (await freePorts(1))[0]! : 0, log: { ...SILENT, info } });
-  await node.ready();
-  expect(JSON.stringify(info.mock.calls).includes("may be looking for this node")).toBe(isFixed);
-});
+test.each([false, true])(
+  "a new node waits for an earlier cluster only at a port that it could know: %s",
+  async (isFixed) => {
+    const info = vi.fn();
+    const node = await start({ peerPort: isFixed ? (await freePorts(1))[0]! : 0, log: { ...SILENT, info } });
+    await node.ready();
+    expect(JSON.stringify(info.mock.calls).includes("may be looking for this node")).toBe(isFixed);
+  },
+);
 
 test("a node that is closed while it recovers leaves its directory free, and ends the wait for it", async () => {
   const first = await start();

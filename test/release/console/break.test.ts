@@ -22,7 +22,15 @@ let gateway: string;
 
 beforeAll(async () => {
   const base = (await freePorts(24))[0]!;
-  const args = [...SHORT_LIVED, MAIN, "dev", "--dir", join(directory, "cluster"), "--base-port", String(base)];
+  const args = [
+    ...SHORT_LIVED,
+    MAIN,
+    "dev",
+    "--dir",
+    join(directory, "cluster"),
+    "--base-port",
+    String(base),
+  ];
   // By the channel it notices when this process is killed.
   dev = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit", "ipc"] });
   ended = once(dev, "exit");

@@ -58,7 +58,9 @@ function stateOf(type: (line: string) => string, base: number): unknown {
 async function startCluster(): Promise<{ base: number; type: (line: string) => string }> {
   const cwd = mkdtempSync(join(tmpdir(), "kvorum-course-"));
   const base = (await freePorts(34))[0]!;
-  const cluster = spawn(process.execPath, [...SHORT_LIVED, MAIN, "dev", "--base-port", String(base)], { cwd });
+  const cluster = spawn(process.execPath, [...SHORT_LIVED, MAIN, "dev", "--base-port", String(base)], {
+    cwd,
+  });
   const exited = once(cluster, "exit");
   onTestFinished(async () => {
     cluster.kill("SIGTERM");

@@ -62,7 +62,9 @@ let page = "";
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "kvorum-readme-"));
   base = (await freePorts(24))[0]!;
-  cluster = spawn(process.execPath, [...SHORT_LIVED, MAIN, "dev", "--base-port", String(base)], { cwd: folder });
+  cluster = spawn(process.execPath, [...SHORT_LIVED, MAIN, "dev", "--base-port", String(base)], {
+    cwd: folder,
+  });
   cluster.stdout!.on("data", (chunk) => (page += String(chunk)));
   cluster.stderr!.on("data", (chunk) => (page += String(chunk)));
   const gone = new Promise<never>((_, reject) =>
