@@ -18,6 +18,17 @@ export function publishedOf([entry, times]: readonly [Uint8Array, Uint8Array]): 
 /** Whether a program that publishes it is likely to be up. */
 export const isRunning = ({ last }: Published, now: number): boolean => now - last < 1.5 * RENEW_MS;
 
+/** Begins a server's entry, which ends with its `ClassOutline` as JSON. */
+export const OUTLINE = "class=";
+
+/** What an import has to know of a served class. */
+export interface ClassOutline {
+  readonly version: number;
+  readonly maxStateBytes: number;
+  /** Null if the constructor needs the name of its object. */
+  readonly tables: readonly string[] | null;
+}
+
 /** Begins a gateway's entry, which ends with the method that its `allow` names, if any. */
 export const ALLOWS = "allow=";
 

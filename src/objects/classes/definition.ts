@@ -141,6 +141,8 @@ export class Definition<T extends object = object> {
   readonly comparison: Comparison;
   /** For each method and hook, the form in which its requests carry the release. */
   readonly signatures: ReadonlyMap<string, KnownSignature>;
+  /** The names of its tables. Null if no instance could be tried out. */
+  tables: readonly string[] | null = null;
   readonly #options: object;
   readonly #hooks: readonly string[];
   readonly #readOnly: readonly string[];
@@ -207,6 +209,7 @@ export class Definition<T extends object = object> {
     this.report = server?.report;
     let mayHaveTriggers = [...this.#functions.keys()].some((name) => name.startsWith("_"));
     const lack = tryOut(this, (graph) => {
+      this.tables = [...tablesIn(graph).keys()];
       mayHaveTriggers = [...tablesIn(graph).values()].some(({ onChange }) => onChange !== undefined);
     });
     this.mayHaveTriggers = mayHaveTriggers;

@@ -1,4 +1,5 @@
 /** Moves an object to a server whose release may answer a task (../../classes/releases/SPEC.md). */
+import { type ClassOutline, OUTLINE } from "../../../api/objects/published.ts";
 import { AGAIN, bytesOfText, textOf } from "../../../api/objects/messages.ts";
 import { METHODS_KEY, versionOf } from "../../../api/objects/served.ts";
 import type { Call } from "../../../api/types/call.ts";
@@ -93,7 +94,9 @@ export class Deploys {
     this.#report = report;
     this.#callable = new Set(backend.definition.methods);
     this.#entries = [SERVES + backend.definition.release.id, ...entriesOf(backend.definition)];
-    this.#publisher = new Publisher(backend, this.#entries, () => backend.time(), report);
+    const { version, maxStateBytes, tables } = backend.definition;
+    const outline = OUTLINE + JSON.stringify({ version, maxStateBytes, tables } satisfies ClassOutline);
+    this.#publisher = new Publisher(backend, [...this.#entries, outline], () => backend.time(), report);
   }
 
   stop(): void {

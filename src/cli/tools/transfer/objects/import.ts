@@ -15,14 +15,32 @@ import { objectsText } from "./export.ts";
 import { CHANGED, type Field, IncomingObject } from "./incoming.ts";
 import { type Line, parseLine } from "./lines.ts";
 import { ObjectReader } from "./reader.ts";
-import { inTheWay, publish, stage } from "./staging.ts";
+import { receiverOf } from "./served.ts";
+import { checkFits, serversOf, sourceOf } from "./servers.ts";
+import { type Blocked, inTheWay, type Obstacle, publish, stage } from "./staging.ts";
 
 /** Calls of the same shard wait while one is applied. */
 const BATCH = { fields: 1_000, bytes: 256 * 1024, objects: 100 };
 
-const TRIGGER_ADVICE =
-  "Their triggers would count the new rows on top of the old. Remove each with db.KEYSPACE.delete(name), and import " +
-  "when its messages are delivered; or skip them with --existing keep";
+const AS_NEW_ROWS =
+  'without "onChange", "backlog", and the fields and rows that the trigger derives, so that it gets each row anew';
+
+const OBSTACLES: Record<Obstacle, readonly [why: string, advice: string]> = {
+  exists: ["the object exists", EXISTING_ADVICE],
+  sending: [
+    "it has messages or changes under way",
+    "Import when the servers at both ends have delivered what is under way",
+  ],
+  triggered: [
+    "its trigger would miss the removal of its rows",
+    `Remove an object with a trigger by db.KEYSPACE.delete(name), and import its lines ${AS_NEW_ROWS}`,
+  ],
+  told: ["its trigger would miss the return of its rows", `Import the lines ${AS_NEW_ROWS}`],
+  sent: [
+    "it may have sent the messages of its line already",
+    'Remove "messages" from the line, or import into a new keyspace',
+  ],
+};
 
 interface Batch {
   readonly parts: Map<IncomingObject, Uint8Array[]>;
@@ -52,6 +70,8 @@ export class ObjectImport {
   readonly #existing: Findings;
   readonly #limits: SizeLimits;
   readonly #kept = new Set<IncomingObject>();
+  readonly #refused: Findings;
+  readonly #obstacles: Obstacle[] = [];
 
   constructor(file: LineFile, target: Server, choices: Choices, report: TransferReport) {
     if (target.db !== 0) throw usage("only database 0 has objects", "Leave out --kvorum-db.");
@@ -59,7 +79,8 @@ export class ObjectImport {
     this.#target = target;
     this.#choices = choices;
     this.#report = report;
-    this.#existing = new Findings(report, choices.existing === "keep" ? "keeping" : "in the way:");
+    this.#existing = new Findings(report, "keeping");
+    this.#refused = new Findings(report, "in the way:");
     this.#limits = new SizeLimits(target);
   }
 
@@ -71,18 +92,38 @@ export class ObjectImport {
 
   /** Writes nothing. */
   async check(): Promise<void> {
-    await this.#read();
+    await this.#read(false);
     const all = [...this.#objects.values()];
-    for (const prefix of new Set(all.map((object) => object.prefix)))
+    for (const prefix of new Set(all.map((object) => object.prefix))) {
       if (prefix !== "" && !this.#target.keyspaces.has(prefix.slice(0, -1)))
         this.#report.say(
           `note: default keeps the objects of ${prefix.slice(0, -1)} until that keyspace is created`,
         );
+      const servers = await serversOf(this.#target.link, prefix);
+      const own = all.filter((object) => object.prefix === prefix);
+      if (servers.classes.length === 0 && own.some(({ type }) => type === "served"))
+        this.#report.say(`note: no server of ${keyspaceIn(prefix)} has published a class to check the objects against`);
+      for (const object of own) {
+        this.#atLine(object.line, () => checkFits(object, servers));
+        const { source } = object.head!;
+ object.isAtSource = source !== undefined && source === sourceOf(servers, object);
+      }
+    }
     while (all.length > 0)
       this.#keep(await inTheWay(this.#target.link, all.splice(0, BATCH_KEYS), this.#choices.existing));
     this.#stopIfInTheWay("Nothing was written. ");
+    this.#chooseChannels();
     // An object that is replaced stays until its successor is complete.
     for (const note of await this.#limits.check(this.#kept.size === 0)) this.#report.say(note);
+  }
+
+  /** At its source, a channel has since delivered its messages. It is restored only if both of its ends are. */
+  #chooseChannels(): void {
+    const written = [...this.#objects.values()].filter((object) => !this.#kept.has(object));
+    const receivers = new Set(written.map(({ prefix, name }) => receiverOf({ keyspace: keyspaceIn(prefix), object: name })));
+    const channels = written.flatMap(({ head }) => head!.channels ?? []);
+    const origins = new Set(channels.flatMap((each) => (receivers.has(receiverOf(each)) ? each.origin : [])));
+    for (const object of written) if (object.isAtSource) object.origins = origins;
   }
 
   async copy(): Promise<void> {
@@ -108,11 +149,11 @@ export class ObjectImport {
 
   /** Compares versions, fields and rows. */
   async compare(): Promise<string> {
-    await this.#read();
+    await this.#read(true);
     const differences = new Findings(this.#report, "differs:");
     const reader = new ObjectReader(this.#target.link, this.#report);
     for (const object of this.#objects.values()) {
-      const found = new IncomingObject(object.prefix, object.name, 0, Infinity);
+      const found = new IncomingObject(object.prefix, object.name, 0, Infinity, true);
       try {
         for await (const lines of await reader.read(object))
           for (const line of lines) found.check(parseLine(line)!, 0);
@@ -126,18 +167,18 @@ export class ObjectImport {
     return `objects: ${verdict(this.#objects.size, differences)}`;
   }
 
-  async #read(): Promise<void> {
+  async #read(isCompared: boolean): Promise<void> {
     for await (const lines of this.#lines("checking objects"))
       for (const { id, prefix, line, number } of lines)
         this.#atLine(number, () => {
-          const object = this.#objects.get(id) ?? this.#begin(prefix, line.object, number);
+          const object = this.#objects.get(id) ?? this.#begin(prefix, line.object, number, isCompared);
           this.#objects.set(id, object);
           this.#limits.add(pieceOf(object, object.check(line, number).flatMap(wordsOf)));
         });
     for (const object of this.#objects.values()) this.#atLine(object.line, () => object.plan());
   }
 
-  #begin(prefix: string, name: string, number: number): IncomingObject {
+  #begin(prefix: string, name: string, number: number, isCompared: boolean): IncomingObject {
     check(prefixIn(prefix) === prefix, `${JSON.stringify(prefix)} is not the name of a keyspace and a colon`);
     const keyspace = keyspaceOf(this.#target, prefix);
     check(keyspace !== undefined, `this user has no keyspace for ${JSON.stringify(prefix + name)}`);
@@ -145,11 +186,13 @@ export class ObjectImport {
       promisesOf(keyspace.replication).ordered,
       `the ${keyspace.replication} keyspace ${keyspace.name} holds no objects`,
     );
-    return new IncomingObject(prefix, name, number, keyspace.limits.maxValueBytes);
+    return new IncomingObject(prefix, name, number, keyspace.limits.maxValueBytes, isCompared);
   }
 
   async *#batches(): AsyncGenerator<Batch> {
     let batch = newBatch();
+    // Senders come last, or a receiver could run a message and then be replaced.
+    const senders: IncomingObject[] = [];
     for await (const lines of this.#lines("writing objects"))
       for (const { id, line, number } of lines) {
         const object = this.#objects.get(id);
@@ -169,9 +212,10 @@ export class ObjectImport {
           batch.fields++;
           batch.bytes += field[0].length + field[1].length;
         }
-        if (object.linesLeft === 0) batch.complete.push(object);
+        if (object.linesLeft === 0) (object.head!.channels?.length ? senders : batch.complete).push(object);
       }
     yield batch;
+    yield { ...newBatch(), complete: senders };
   }
 
   /** Those of the objects that were chosen. */
@@ -198,21 +242,24 @@ export class ObjectImport {
     }
   }
 
-  #keep(objects: readonly IncomingObject[]): void {
-    for (const object of objects) {
-      this.#kept.add(object);
-      this.#existing.add(nameOf(object), "the object exists");
+  #keep(blocked: readonly Blocked[]): void {
+    for (const [object, obstacle] of blocked) {
+      const isKept = obstacle === "exists" && this.#choices.existing === "keep";
+      if (isKept) this.#kept.add(object);
+      else this.#obstacles.push(obstacle);
+      (isKept ? this.#existing : this.#refused).add(nameOf(object), OBSTACLES[obstacle][0]);
     }
   }
 
   #stopIfInTheWay(untouched: string): void {
-    const { existing } = this.#choices;
-    if (this.#kept.size > 0 && existing !== "keep")
+    if (this.#obstacles.length > 0)
       throw new CliError(
-        `Kvorum already has ${this.#kept.size} of the objects`,
-        `${untouched}${existing === "refuse" ? EXISTING_ADVICE : TRIGGER_ADVICE}.`,
+        `${this.#obstacles.length} of the objects cannot be written`,
+        untouched + Array.from(new Set(this.#obstacles), (each) => `${OBSTACLES[each][1]}.`).join(" "),
       );
   }
 }
+
+const keyspaceIn = (prefix: string): string => prefix.slice(0, -1) || "default";
 
 const nameOf = ({ prefix, name }: IncomingObject): string => prefix + binaryOf(name);

@@ -25,8 +25,8 @@ import { plural } from "../../../shared/text/units.ts";
 import { NameSet } from "../name-set.ts";
 import { type Address, titleOf } from "./address.ts";
 import type { BackloggedLine, Line, ObjectLine, RowLine, ServedLine } from "./lines.ts";
-import { backloggedIds, unfinishedOf } from "./served.ts";
-import { snapshotOf, storedValue, valueOf } from "./values.ts";
+import { backloggedIds, unfinishedOf, withChannels } from "./served.ts";
+import { comparable, exportedValue, snapshotOf, storedValue, valueOf } from "./values.ts";
 
 export type Field = readonly [field: string, value: Uint8Array];
 
@@ -72,6 +72,9 @@ interface Head {
   readonly fieldNames: readonly string[];
   readonly tables: ServedLine["tables"];
   readonly backlog?: ServedLine["backlog"];
+  readonly source?: string | undefined;
+  readonly channels?: ServedLine["channels"];
+  readonly hasMessages?: boolean;
   readonly alarm: Alarm | null;
   readonly erased: true | undefined;
   readonly hasWork: boolean;
@@ -90,8 +93,12 @@ export class IncomingObject {
   linesLeft = 0;
   /** Of the second pass. */
   fieldCount = 0;
-  /** Of its version, fields and rows. */
-  readonly data = new Sum();
+  /** Whether it returns to the keyspace from which it was exported. */
+  isAtSource = false;
+  /** The origins of the channels to write, unless those are all. */
+  origins: ReadonlySet<string> | undefined;
+  /** Of its version, fields and rows, if it is compared. */
+  readonly data: Sum | undefined;
   /** Of all that is stored, as each pass has found it. */
   readonly checked = new Sum();
   readonly written = new Sum();
@@ -100,7 +107,8 @@ export class IncomingObject {
   readonly #backlogged = new Map<number, NameSet>();
   readonly #maxBytes: number;
 
-  constructor(prefix: string, name: string, line: number, maxValueBytes: number) {
+  constructor(prefix: string, name: string, line: number, maxValueBytes: number, isCompared: boolean) {
+    this.data = isCompared ? new Sum() : undefined;
     this.prefix = prefix;
     this.name = name;
     this.line = line;
@@ -135,7 +143,7 @@ export class IncomingObject {
     ];
     check(bytes.length <= limit, `the row takes ${bytes.length} bytes, and the limit is ${limit}`);
     check(tally.keys.add(Buffer.from(key)), `the row ${JSON.stringify(key)} occurs twice`);
-    this.data.add(`${line.table}\0${key}\0${text}`);
+    this.data?.add(`${line.table}\0${key}\0${comparable(JSON.parse(exportedValue(text)))}`);
     this.rows++;
     tally.next = nextAfter(tally.next, key);
     tally.oldest = Math.min(tally.oldest, line.version ?? Infinity);
@@ -229,7 +237,7 @@ export class IncomingObject {
     (type === "served" ? checkServedName : checkReplicatedName)(this.name);
     const snapshot = snapshotOf(line.fields, line.deletedFields, version);
     sum.add(JSON.stringify(line));
-    data?.add(snapshot);
+    data?.add(comparable([version, line.fields, line.deletedFields.toSorted()], line.fields));
     const pieces = (text: string, prefix: string): Field[] =>
       piecesOf(bytesOfText(text), prefix, Math.min(MAX_ROW_BYTES, this.#maxBytes));
     const visits = line.visits.map(({ id, visitor, stamp }) =>
@@ -248,13 +256,16 @@ export class IncomingObject {
       // The first line lists the writers.
       return [...pieces(`[]\n${snapshot}`, ""), ...pieces(extras, EXTRAS)];
     }
-    const { fields, alarm } = unfinishedOf(line);
+    const { fields, alarm } = unfinishedOf(this.origins ? withChannels(line, this.origins) : line);
     for (const value of fields.values())
       check(value!.length <= this.#maxBytes, "a timer or a message is too large for the keyspace");
     this.head = {
       ...head,
       tables: line.tables,
       backlog: line.backlog,
+      source: line.source,
+      channels: line.channels,
+      hasMessages: line.messages.length > 0,
       alarm,
       erased: line.erased,
       hasWork: alarm !== null || fields.size > 0,

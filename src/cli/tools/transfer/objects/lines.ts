@@ -89,6 +89,8 @@ const served = z.strictObject({
   type: z.literal("served").default("served"),
   /** Only its messages and its backlog are left. */
   erased: z.literal(true).optional(),
+  /** Where its triggers have run and its channels were opened. */
+  source: name.optional(),
   tables: many(table),
   backlog: many(backlog),
   timers: many(timer),

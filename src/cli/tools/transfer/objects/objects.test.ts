@@ -183,13 +183,25 @@ describe("a served object", () => {
     expect(await run(`${INTO_COPIES} --compare-only`, text, 1)).toContain("other fields or rows");
   });
 
-  test("runs its timers and sends its waiting messages without a call", async () => {
+  test("runs its timers and sends its waiting messages without a call, each once", async () => {
     await db.channels.get("planner").call.plan("first");
     const text = await exported("planner");
     await run(INTO_COPIES, text.replace("2100-", "2001-").replaceAll('"first"', '"second"'));
     await expect.poll(() => exported("planner", "copies")).toContain('"topic":{"$bigint":"7"}');
+    await db.channels.delete("planner");
+    const back = "import - --prefix channels: --existing";
+    for (const how of ["keep", "replace"]) expect(await run(`${back} ${how}`, text, 1)).toContain("under way");
     await db.idle.serve();
     await expect.poll(() => db.idle.get("second").call.read()).toMatchObject({ texts: [new Date(5)] });
+    const delivered = () => expect.poll(() => redis.hexists("channels:served/{planner}", "k")).toBe(0);
+    await delivered();
+    const receiver = linesOf({ keyspace: "idle", object: "first" });
+    // Alone, and with its receiver as it was before the message.
+    for (const rest of ["", receiver]) {
+      await run("import - --existing replace", text.replace("{", '{"keyspace":"channels",') + rest);
+      await delivered();
+      expect(await db.idle.get("first").call.read()).toMatchObject({ size: 1 });
+    }
   });
 
   test("is read in one state while it changes, also if its snapshot is lost", async () => {
@@ -309,12 +321,16 @@ describe("a served object", () => {
     await own.sums.get("whole").call.add(1);
     expect(await settled("whole")).toEqual({ total: 601 });
     const replace = "import - --prefix sums: --existing replace";
-    expect(await run(replace, linesOf({ object: "whole" }), 1)).toContain("Their triggers");
-    await run(replace, await exported("whole", "sums"));
-    expect(await settled("whole")).toEqual({ total: 601 });
+    const whole = await exported("whole", "sums");
+    for (const text of [whole, linesOf({ object: "whole" })])
+      expect(await run(replace, text, 1)).toContain("miss the removal");
     await own.sums.delete("whole");
     await expect.poll(() => exported("whole", "sums")).toBe("");
-    await run(replace, linesOf({ object: "whole" }));
+    expect(await run(replace, whole.replace("sums:", "elsewhere:"), 1)).toContain("miss the return");
+    await redis.pexpire("sums:served/{whole}", 0);
+    expect(await run(replace, whole, 1)).toContain("miss the return");
+    await run(replace, whole.replace(',"onChange":"_changed"', "").replace('"total":601', ""));
+    await expect.poll(() => settled("whole")).toEqual({ total: 601 });
     fails = true;
     await own.sums.get("s").call.clear();
     const cleared = await exported("s", "sums");
@@ -387,6 +403,15 @@ describe("lines of another program", () => {
     expect(await redis.get("object")).toBe("1");
   });
 
+  test("are compared without regard to the order of members", async () => {
+    const lines = (fields: object, value: object) =>
+      linesOf({ object: "o", fields }, { object: "o", table: "messages", value });
+    await run(INTO_COPIES, lines({ topic: { a: 1, b: 2 }, total: { $ref: "/topic" } }, { a: [1, 2], b: 2 }));
+    const fields = { total: { b: 2, a: 1 }, topic: { $ref: "/total" } };
+    await run(`${INTO_COPIES} --compare-only`, lines(fields, { b: 2, a: [1, 2] }));
+    await run(`${INTO_COPIES} --compare-only`, lines(fields, { b: 2, a: [2, 1] }), 1);
+  });
+
   const row = '{"object":"d","table":"messages",';
   test.each([
     [`${row}"value":{"text":"cut`, "JSON"],
@@ -398,6 +423,10 @@ describe("lines of another program", () => {
     [`${row}"value":{"$date": "2031-01-31T12:00:00"}}`, "with its zone"],
     ['{"object":"e","fields":{"at":{"$date":"2031-02-31"}}}', "$date is malformed"],
     [`${row}"value":9007199254740993}`, "would be rounded"],
+    ['{"object":"e","version":2}', "the servers have 1"],
+    ['{"object":"e","type":"replicated"}', "is served"],
+    ['{"object":"e","fields":{"messages":[]}}', "is a table of the class"],
+    ['{"object":"e","tables":[{"name":"mesages"}]}', "no table mesages"],
     ['{"object":"d"}', "occurs twice"],
     ['{"object":"e","table":"messages","value":1}', "no line of its own"],
     ['{"object":"e","tables":[{"name":"messages","rows":2}]}', "the file has 0 rows"],

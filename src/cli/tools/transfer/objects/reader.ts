@@ -30,6 +30,7 @@ import { type Address, keysOf, titleOf } from "./address.ts";
 import { jsonText, Verbatim } from "./lines.ts";
 import { readReplicated } from "./replicated.ts";
 import { backloggedIds, readServed } from "./served.ts";
+import { type Servers, serversOf, sourceOf } from "./servers.ts";
 import { exportedValue, fieldsText, type ReadObject } from "./values.ts";
 
 /** Up to here, one command reads an object with its rows. */
@@ -64,6 +65,8 @@ export class ObjectReader {
   readonly #report: TransferReport;
   /** By origin. */
   readonly #visits = new Map<string, object>();
+  /** By prefix. */
+  readonly #servers = new Map<string, Servers>();
 
   constructor(link: PipelineSender, report: TransferReport) {
     this.#link = link;
@@ -203,9 +206,11 @@ export class ObjectReader {
   async #lineOf(
     address: Address,
     as: string,
-    { graph, version, members, joins }: ReadObject,
+    { graph, version, members, joins, needsSource }: ReadObject,
   ): Promise<string> {
     if (joins.some(({ origin }) => !this.#visits.has(origin))) await this.#readVisits(address);
+    const { prefix } = address;
+    if (needsSource && !this.#servers.has(prefix)) this.#servers.set(prefix, await serversOf(this.#link, prefix));
     const all = Object.entries({
       ...named(address, as),
       type: address.type,
@@ -213,6 +218,7 @@ export class ObjectReader {
       fields: new Verbatim(fieldsText(graph)),
       deletedFields: graph.fields.filter((field) => !graph.root.has(field)),
       ...members,
+      source: needsSource ? sourceOf(this.#servers.get(prefix)!, address) : undefined,
       visits: joins.flatMap(({ origin, digest }) =>
         this.#visits.has(origin) ? { ...this.#visits.get(origin), digest } : [],
       ),

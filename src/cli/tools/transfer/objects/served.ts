@@ -67,8 +67,27 @@ export function readServed(name: string, stored: StoredFields): ReadObject | nul
     sockets: sockets.ids().map((id) => ({ ...sockets.closed(id), send: undefined, close: undefined })),
   };
   const state = loadState(name, false, snapshot, patches.map(textOf));
-  return { ...state, members, joins: openJoins(stored), tables };
+  const needsSource = stored.has(KEPT_FIELD) || hasTriggered(tables);
+  return { ...state, members, joins: openJoins(stored), tables, needsSource };
 }
+
+/** Whether a trigger has got rows, and not their removal. */
+export const hasTriggered = (stored: StoredTables | undefined): boolean =>
+  stored !== undefined && (stored.backlog !== undefined || stored.tables.some(({ trigger, rows }) => trigger && rows > 0));
+
+/** Leaves out all other channels, and the messages that wait in them. */
+export function withChannels(line: ServedLine, origins: ReadonlySet<string>): ServedLine {
+  const channels = line.channels.filter(({ origin }) => origins.has(origin));
+  const receivers = new Set(channels.map(receiverOf));
+  return {
+    ...line,
+    channels,
+    messages: line.messages.filter((each) => each.error !== undefined || receivers.has(receiverOf(each))),
+    senders: line.senders.filter(({ origin }) => origins.has(origin)),
+  };
+}
+
+export const receiverOf = ({ keyspace, object }: Pick<Message, "keyspace" | "object">): string => `${keyspace} ${object}`;
 
 /** The ids under which only the backlog has fields. */
 export function backloggedIds(stored: StoredTables | undefined): number[] {
@@ -133,13 +152,13 @@ export function unfinishedOf(line: ServedLine): { readonly fields: Fields; reado
     else put("timer", id, { ...storedCall(timer), at, id });
   }
   for (const work of line.work) put("work", work.id, storedCall(work));
-  const receivers = new Set(line.channels.map(({ keyspace, object }) => `${keyspace} ${object}`));
+  const receivers = new Set(line.channels.map(receiverOf));
   for (const { error, ...message } of line.messages) {
     put("message", message.id, storedCall(message));
     if (error !== undefined) put("refusal", message.id, error);
     else
       check(
-        receivers.has(`${message.keyspace} ${message.object}`),
+        receivers.has(receiverOf(message)),
         `the message ${message.id} has no channel`,
       );
   }

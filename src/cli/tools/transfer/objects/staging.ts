@@ -25,6 +25,7 @@ import { stagingKey } from "../../../../api/objects/keys.ts";
 import { VISITS_KEY } from "../../../../api/objects/visitors.ts";
 import { BEGINNING } from "../../../../api/types/stream/linked.ts";
 import { MAX_TIMEOUT_MS } from "../../../../client/calls/caller.ts";
+import type { Reply } from "../../../../core/reply.ts";
 import { PAIRED_VISIT } from "../../../../objects/classes/visit-calls.ts";
 import { REPLY_PREFIX } from "../../../../objects/served/storage/replies.ts";
 import { CliError } from "../../../shared/failure.ts";
@@ -33,6 +34,7 @@ import { binaryOf } from "../items.ts";
 import { listOf, type PipelineSender, textOf } from "../link.ts";
 import { keysOf, titleOf } from "./address.ts";
 import type { IncomingObject } from "./incoming.ts";
+import { hasTriggered } from "./served.ts";
 
 /** For what an interrupted import leaves. A repeated one uses the same key, which is named after the contents. */
 const LIFETIME_MS = 24 * 3_600_000;
@@ -41,35 +43,51 @@ const MAX_SCANNED_BYTES = 2 * 1024 * 1024;
 const FIELD_BYTES = 512;
 const WRITER = "import";
 
-/** In the place of "replace", for lines that say nothing of triggers. */
-const UNLESS_TRIGGERED = "replace unless triggered";
-
 const hasTrigger = ({ tables }: IncomingObject): boolean =>
   tables !== undefined && (tables.backlog !== undefined || tables.tables.some(({ trigger }) => trigger));
 
-/** A trigger would get their rows as new ones, and never the removal of those that they replace. */
-const choiceFor = (object: IncomingObject, existing: string): string =>
-  existing === "replace" && !hasTrigger(object) && !object.head!.erased ? UNLESS_TRIGGERED : existing;
+/** Why an object is not written. */
+export type Obstacle = "exists" | "sending" | "triggered" | "told" | "sent";
+export type Blocked = readonly [IncomingObject, Obstacle];
+
+const termsOf = (object: IncomingObject, existing: string): string =>
+  JSON.stringify({
+    replaces: existing === "replace",
+    lines: String(object.checked),
+    isAtSource: object.isAtSource,
+    hasTriggered: hasTriggered(object.tables),
+    hasMessages: object.head!.hasMessages,
+  });
 
 /**
- * A served object that no call has changed does not exist, although it has a hash. The messages of an erased one may be
- * those of its triggers.
+ * An import neither takes back nor repeats what an object has told others by triggers and messages. An object that was
+ * erased, or that no call has changed, does not exist, although it has a hash. A claim keeps `lines` until a server loads it.
  */
-const IS_TAKEN = `
-local kind = redis.call('TYPE', KEYS[1]).ok
-local ok, old = pcall(cjson.decode, kind == 'hash' and redis.call('HGET', KEYS[1], '${PROGRESS_FIELD}') or '{}')
-if not ok or type(old) ~= 'table' then old = {} end
-local isVacant = kind == 'none' or old.isBlank or (old.isKept and not (old.tables or {}).backlog
-  and redis.call('HEXISTS', KEYS[1], '${KEPT_FIELD}') == 0)
-local isTriggered = old.tables and (old.tables.backlog or old.isKept)
-for _, each in ipairs(old.tables and old.tables.tables or {}) do isTriggered = isTriggered or each.trigger end
-local isTaken = not (isVacant or ARGV[1] == 'replace' or (ARGV[1] == '${UNLESS_TRIGGERED}' and not isTriggered))`;
+const OBSTACLE = `
+local kind, new = redis.call('TYPE', KEYS[1]).ok, cjson.decode(ARGV[1])
+local function read(field)
+  local ok, value = pcall(cjson.decode, kind == 'hash' and redis.call('HGET', KEYS[1], field) or '{}')
+  return ok and type(value) == 'table' and value or {}
+end
+local old = read('${PROGRESS_FIELD}')
+local function obstacle()
+  local exists, tables = not (kind == 'none' or old.isBlank or old.isKept), old.tables or {}
+  if exists and not new.replaces then return 'exists' end
+  if read('${CLAIM_FIELD}').lines == new.lines then return end
+  for _, each in ipairs(tables.tables or {}) do
+    if each.trigger and each.rows > 0 then return 'triggered' end
+  end
+  if tables.backlog or kind == 'hash' and redis.call('HEXISTS', KEYS[1], '${KEPT_FIELD}') == 1 then return 'sending' end
+  local hasLived = exists or old.tables
+  if new.hasTriggered and (hasLived or new.isAtSource) then return 'told' end
+  if new.hasMessages and hasLived and not new.isAtSource then return 'sent' end
+end`;
 
 /** Without the staged key, this is a repetition after a lost reply. */
-const BEGIN = `${IS_TAKEN}
+const BEGIN = `${OBSTACLE}
 local staged = KEYS[#KEYS]
 if redis.call('EXISTS', staged) == 0 then return 1 end
-if isTaken then return 0 end`;
+if obstacle() then return obstacle() end`;
 
 /**
  * As after an erasure, the count of calls and the replies stay, so that a call under way runs once. Visits come from
@@ -117,17 +135,20 @@ async function run(link: PipelineSender, commands: readonly Words[]) {
   return (await link.each(commands)).map((reply) => link.accepted(reply, "to import an object"));
 }
 
+const blockedOf = (objects: readonly IncomingObject[], replies: readonly Reply[]): Blocked[] =>
+  objects.flatMap((object, at) => (replies[at] === 1 ? [] : [[object, textOf(replies[at]) as Obstacle] as const]));
+
 export async function inTheWay(
   link: PipelineSender,
   objects: readonly IncomingObject[],
   existing: string,
-): Promise<IncomingObject[]> {
-  const script = `${IS_TAKEN} return isTaken and 1 or 0`;
+): Promise<Blocked[]> {
+  const script = `${OBSTACLE} return obstacle() or 1`;
   const replies = await run(
     link,
-    objects.map((object) => ["EVAL_RO", script, 1, keysOf(object)[0], choiceFor(object, existing)]),
+    objects.map((object) => ["EVAL_RO", script, 1, keysOf(object)[0], termsOf(object, existing)]),
   );
-  return objects.filter((_, at) => replies[at] === 1);
+  return blockedOf(objects, replies);
 }
 
 /** Each with fields and values in turn. */
@@ -142,12 +163,12 @@ export async function stage(
   await run(link, commands);
 }
 
-/** Returns those that were not written, since they exist. */
+/** Returns those that were not written. */
 export async function publish(
   link: PipelineSender,
   objects: readonly IncomingObject[],
   existing: string,
-): Promise<IncomingObject[]> {
+): Promise<Blocked[]> {
   if (objects.length === 0) return [];
   const [time, ...sizes] = await run(link, [
     ["TIME"],
@@ -167,17 +188,17 @@ export async function publish(
   );
   const outcomes = await run(
     link,
-    objects.map((object) => publication(object, choiceFor(object, existing))),
+    objects.map((object) => publication(object, termsOf(object, existing))),
   );
   const written = objects.filter((_, at) => outcomes[at] === 1);
   await run(
     link,
     written.flatMap((object) => [...wake(object, now), ...owedLeaves(object)]),
   );
-  const kept = objects.filter((_, at) => outcomes[at] !== 1);
+  const kept = blockedOf(objects, outcomes);
   await run(
     link,
-    kept.map((object) => ["UNLINK", stagedKeyOf(object)]),
+    kept.map(([object]) => ["UNLINK", stagedKeyOf(object)]),
   );
   return kept;
 }
@@ -191,16 +212,17 @@ const wake = ({ prefix, name, head, tables }: IncomingObject, at: number): Words
 const owedLeaves = ({ prefix, head }: IncomingObject): Words[] =>
   head!.visits.map((record) => ["ZADD", prefix + VISITS_KEY, "NX", 0, binaryOf(record)]);
 
-function publication(object: IncomingObject, existing: string): Words {
+function publication(object: IncomingObject, terms: string): Words {
   const { version, size, alarm, erased, visits } = object.head!;
   const keys = [...keysOf(object), stagedKeyOf(object)];
   const json = (value: object): string => binaryOf(JSON.stringify(value));
   if (object.type === "served") {
-    const claim: Claim = {
+    const claim: Claim & { lines: string } = {
       format: hasTrigger(object) ? TRIGGER_FORMAT : SERVED_FORMAT,
       version,
       token: 0,
       server: WRITER,
+      lines: String(object.checked),
     };
     const progress: Omit<Progress, "calls" | "horizon"> = {
       size,
@@ -214,7 +236,7 @@ function publication(object: IncomingObject, existing: string): Words {
       PUBLISH_SERVED,
       keys.length,
       ...keys,
-      existing,
+      terms,
       binaryOf(claimText(claim)),
       json(progress),
       visits.length,
@@ -236,5 +258,5 @@ function publication(object: IncomingObject, existing: string): Words {
     calls: 0,
     sinceKept,
   };
-  return ["EVAL", PUBLISH_REPLICATED, keys.length, ...keys, existing, marker, json(summary)];
+  return ["EVAL", PUBLISH_REPLICATED, keys.length, ...keys, terms, marker, json(summary)];
 }

@@ -43,6 +43,8 @@ export interface ReadObject {
   readonly members: object;
   /** The visits that have joined and not left. */
   readonly joins: readonly { readonly origin: string; readonly digest?: number }[];
+  /** Whether its triggers or messages tie it to something outside it. */
+  readonly needsSource?: boolean;
   readonly tables?: StoredTables | undefined;
 }
 
@@ -145,6 +147,19 @@ function targetOf(pointer: unknown, fields: unknown): object {
     `the $ref ${JSON.stringify(pointer)} leads to no object`,
   );
   return target;
+}
+
+/** The same text for the same value, in whatever order its members come, and whichever of them is the `$ref`. */
+export function comparable(json: unknown, fields?: object, known = new Map<object, string>()): string {
+  if (typeof json !== "object" || json === null) return scalarText(json);
+  const [tag, contents] = tagOf(json);
+  if (tag === "$ref" && fields) return comparable(targetOf(contents, fields), fields, known);
+  if (["$date", "$bytes", "$bigint", "$number", "$undefined"].includes(tag!)) return storedValue(valueOf(json));
+  if (!known.has(json)) {
+    const members = Object.entries(json).map(([name, each]) => JSON.stringify(name) + comparable(each, fields, known));
+    known.set(json, (Array.isArray(json) ? "[" : "{") + digestOf(members.sort().join()));
+  }
+  return known.get(json)!;
 }
 
 /** `deleted`: the fields that are absent, and are not to get their initial values again. */

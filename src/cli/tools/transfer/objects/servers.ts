@@ -1,0 +1,61 @@
+/** What the servers of a keyspace have published, and whether their class can load an imported object. */
+import { type ClassOutline, OUTLINE, publishedOf } from "../../../../api/objects/published.ts";
+import { SIGNATURES_KEY } from "../../../../api/objects/served.ts";
+import { check } from "../../../../data/commands/rdb/input.ts";
+import { isRecent, SERVES } from "../../../../objects/classes/releases/published.ts";
+import { listOf, pairsOf, type PipelineSender, textOf } from "../link.ts";
+import type { Address } from "./address.ts";
+import type { IncomingObject } from "./incoming.ts";
+
+export interface Servers {
+  /** When the keyspace was first served, which tells it from others of its name. Infinite if never. */
+  readonly since: number;
+  /** Those of the highest version that ran last. */
+  readonly classes: readonly ClassOutline[];
+}
+
+export async function serversOf(link: PipelineSender, prefix: string): Promise<Servers> {
+  const key = prefix + SIGNATURES_KEY;
+  const reply = textOf(await link.call("TYPE", key)) === "hash" ? await link.call("HGETALL", key) : [];
+  const all = pairsOf(listOf<Uint8Array>(reply)).map(publishedOf);
+  const releases = all.filter(({ entry }) => entry.startsWith(SERVES));
+  const latest = Math.max(...releases.map(({ last }) => last));
+  const classes = all
+    .filter((each) => each.entry.startsWith(OUTLINE) && isRecent(each, latest))
+    .map(({ entry }) => JSON.parse(entry.slice(OUTLINE.length)) as ClassOutline);
+  return {
+    since: Math.min(...releases.map(({ first }) => first)),
+    classes: classes.filter(({ version }) => classes.every((other) => other.version <= version)),
+  };
+}
+
+/** Identifies an object across clusters, also after it was deleted. */
+export const sourceOf = ({ since }: Servers, { prefix, name }: Address): string | undefined =>
+  since === Infinity ? undefined : `${prefix}${name}@${since}`;
+
+/** During a deploy, one of the classes is enough. */
+export function checkFits(object: IncomingObject, { classes }: Servers): void {
+  const problems = classes.map((outline) => misfit(object, outline));
+  check(problems.length === 0 || problems.includes(null), `${problems[0]}`);
+}
+
+function misfit(object: IncomingObject, { version, maxStateBytes, tables }: ClassOutline): string | null {
+  const head = object.head!;
+  if (head.type !== "served") return "the class of this keyspace is served, not replicated";
+  if (head.version > version)
+    return `it has version ${head.version}, and the servers have ${version}; deploy that version first`;
+  // What an earlier version has stored is for `migrate` to rename, move or drop.
+  const isCurrent = head.version === version;
+  if (isCurrent && head.size > maxStateBytes)
+    return `its fields take ${head.size} bytes, and the class has a maxStateBytes of ${maxStateBytes}`;
+  if (tables === null) return null;
+  const hiding = head.fieldNames.find((name) => isCurrent && tables.includes(name));
+  if (hiding !== undefined) return `${hiding} is a table of the class; give each of its rows a line`;
+  // An export counts the rows of its tables, among them those that an earlier deploy has left.
+  const counted = head.tables.flatMap(({ name, rows }) => (rows === undefined ? [] : name));
+  const unknown = object.tables?.tables.find(({ name }) => !tables.includes(name) && !counted.includes(name));
+  if (unknown === undefined) return null;
+  const listed = JSON.stringify([{ name: unknown.name, rows: unknown.rows }]);
+  const known = tables.join(", ") || "none";
+  return `the class has no table ${unknown.name} (it has ${known}); for that of another deploy, add "tables":${listed}`;
+}
