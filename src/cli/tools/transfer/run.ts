@@ -371,9 +371,11 @@ async function exportVisible(
       const [all, db] = [serverSource(server, flags), server === cluster ? first.db : server.db];
       const count = report.counter("exporting", (await all.expectedKeys?.()) ?? 0);
       const hasObjects = server.db === 0 && db === 0;
+      const lastLines = hasObjects ? await objects.begin(() => all.keys()) : null;
       for await (const keys of all.keys())
         yield* linesOf(server, hasObjects ? yield* objects.take(keys, count) : keys, db, count);
       if (hasObjects) yield* linesOf(server, await objects.rest(), db, count);
+      if (lastLines) yield* await lastLines();
     }
   }
   async function* linesOf(

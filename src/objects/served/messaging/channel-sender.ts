@@ -22,7 +22,7 @@ import type { Channel, Message, Refused, SentMessages } from "./sent.ts";
 const WINDOW = 64;
 const WINDOW_LENGTH = 256 * 1024;
 /** Messages that follow each other within this time share the cost of a channel. */
-const LINGER_MS = 500;
+export const LINGER_MS = 500;
 const RETRIES: Backoff = { base: 50, cap: 5000 };
 /** Failures that pass by themselves are reported once a message has waited this long. */
 const REPORT_AFTER_MS = 10_000;

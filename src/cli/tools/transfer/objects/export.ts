@@ -2,12 +2,16 @@
 import { isKeyOfServers, isSideKey } from "../../../../api/objects/keys.ts";
 import { ALARMS_KEY, SERVERS_KEY, SIGNATURES_KEY } from "../../../../api/objects/served.ts";
 import { CodecError } from "../../../../core/bytes.ts";
+import { printable } from "../../../shared/text/printable.ts";
 import { plural } from "../../../shared/text/units.ts";
+import { binaryOf } from "../items.ts";
 import { textOf } from "../link.ts";
 import { Findings, type TransferReport } from "../report.ts";
 import type { Server } from "../server.ts";
 import { type Address, addressOf, keysOf, prefixIn } from "./address.ts";
-import { ObjectReader } from "./reader.ts";
+import { type Scan, watchDeliveries } from "./deliveries.ts";
+import { jsonText, UNSETTLED } from "./lines.ts";
+import { named, ObjectReader } from "./reader.ts";
 
 const CONCURRENT_READS = 32;
 
@@ -21,16 +25,37 @@ export class ObjectExport {
   readonly #reader: ObjectReader;
   readonly #renamed: (key: string) => string;
   readonly #unread: Findings;
+  readonly #unsettled: Findings;
   /** The prefixes of the keyspaces that have objects. In others, a key such as `alarms` is a program's own. */
   readonly #prefixes = new Set<string>();
   readonly #undecided: string[] = [];
   readonly #kept = new Set<string>();
+  /** Of the last object that was written. */
+  #lastKey = "";
 
   constructor(server: Server, renamed: (key: string) => string, report: TransferReport) {
     this.#server = server;
     this.#reader = new ObjectReader(server.link, report);
     this.#renamed = renamed;
+    this.#unsettled = new Findings(report, "unsettled:");
     this.#unread = new Findings(report, "copying as stored, not as an object:");
+  }
+
+  /** Before the first key is taken. Returns what gives the last lines, on which an import stops. */
+  async begin(scan: Scan): Promise<() => Promise<string[]>> {
+    const receivers = await watchDeliveries(this.#server, this.#reader, scan);
+    const mayHaveSender = (address: Address): boolean =>
+      this.objects > Number(keysOf(address)[0] === this.#lastKey);
+    return async () =>
+      (await receivers()).filter(mayHaveSender).map((address) => {
+        this.#unsettled.add(address.prefix + binaryOf(address.name), UNSETTLED);
+        const line = {
+          ...named(address, this.#renamed(address.prefix)),
+          type: address.type,
+          unsettled: true,
+        };
+        return `${printable(jsonText(line))}\n`;
+      });
   }
 
   /** Yields the text of the objects among these keys, and returns the keys to copy as they are. */
@@ -58,6 +83,7 @@ export class ObjectExport {
             yield lines.map((line) => `${line}\n`).join("");
           }
           this.objects += Math.min(count, 1);
+          if (count > 0) [this.#lastKey] = keysOf(address);
           this.rows += Math.max(count - 1, 0);
           this.#prefixes.add(address.prefix);
         } catch (error) {

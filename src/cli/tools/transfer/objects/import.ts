@@ -13,7 +13,7 @@ import { type Choices, EXISTING_ADVICE, verdict } from "../transfer.ts";
 import { keysOf, prefixIn } from "./address.ts";
 import { objectsText } from "./export.ts";
 import { CHANGED, type Field, IncomingObject } from "./incoming.ts";
-import { type Line, parseLine } from "./lines.ts";
+import { type Line, parseLine, UNSETTLED } from "./lines.ts";
 import { ObjectReader } from "./reader.ts";
 import { receiverOf } from "./served.ts";
 import { checkFits, serversOf, sourceOf } from "./servers.ts";
@@ -72,6 +72,8 @@ export class ObjectImport {
   readonly #kept = new Set<IncomingObject>();
   readonly #refused: Findings;
   readonly #obstacles: Obstacle[] = [];
+  /** The numbers of such lines, by object. */
+  readonly #unsettled = new Map<string, number>();
 
   constructor(file: LineFile, target: Server, choices: Choices, report: TransferReport) {
     if (target.db !== 0) throw usage("only database 0 has objects", "Leave out --kvorum-db.");
@@ -94,6 +96,9 @@ export class ObjectImport {
   async check(): Promise<void> {
     await this.#read(false);
     const all = [...this.#objects.values()];
+    // Any other object may be the sender.
+    for (const [id, number] of this.#unsettled)
+      if (all.length > Number(this.#objects.has(id))) throw this.#file.refusal(number, UNSETTLED);
     for (const prefix of new Set(all.map((object) => object.prefix))) {
       if (prefix !== "" && !this.#target.keyspaces.has(prefix.slice(0, -1)))
         this.#report.say(
@@ -102,11 +107,13 @@ export class ObjectImport {
       const servers = await serversOf(this.#target.link, prefix);
       const own = all.filter((object) => object.prefix === prefix);
       if (servers.classes.length === 0 && own.some(({ type }) => type === "served"))
-        this.#report.say(`note: no server of ${keyspaceIn(prefix)} has published a class to check the objects against`);
+        this.#report.say(
+          `note: no server of ${keyspaceIn(prefix)} has published a class to check the objects against`,
+        );
       for (const object of own) {
         this.#atLine(object.line, () => checkFits(object, servers));
         const { source } = object.head!;
- object.isAtSource = source !== undefined && source === sourceOf(servers, object);
+        object.isAtSource = source !== undefined && source === sourceOf(servers, object);
       }
     }
     while (all.length > 0)
@@ -120,7 +127,9 @@ export class ObjectImport {
   /** At its source, a channel has since delivered its messages. It is restored only if both of its ends are. */
   #chooseChannels(): void {
     const written = [...this.#objects.values()].filter((object) => !this.#kept.has(object));
-    const receivers = new Set(written.map(({ prefix, name }) => receiverOf({ keyspace: keyspaceIn(prefix), object: name })));
+    const receivers = new Set(
+      written.map(({ prefix, name }) => receiverOf({ keyspace: keyspaceIn(prefix), object: name })),
+    );
     const channels = written.flatMap(({ head }) => head!.channels ?? []);
     const origins = new Set(channels.flatMap((each) => (receivers.has(receiverOf(each)) ? each.origin : [])));
     for (const object of written) if (object.isAtSource) object.origins = origins;
@@ -156,7 +165,7 @@ export class ObjectImport {
       const found = new IncomingObject(object.prefix, object.name, 0, Infinity, true);
       try {
         for await (const lines of await reader.read(object))
-          for (const line of lines) found.check(parseLine(line)!, 0);
+          for (const line of lines) found.check(parseLine(line) as Line, 0);
         check(found.head !== null, "it is missing");
         check(String(found.data) === String(object.data), "it has other fields or rows");
       } catch (error) {
@@ -228,7 +237,10 @@ export class ObjectImport {
         const keyspace = keyspaceNameOf(line.keyspace ?? "default");
         const own = keyspace === "default" ? "" : `${keyspace}:`;
         const [id] = keysOf({ prefix: own, name: line.object, type: "type" in line ? line.type : "served" });
-        return this.#choices.selects(id) ? { id, prefix: this.#choices.prefix + own, line, number } : [];
+        if (!this.#choices.selects(id)) return [];
+        if (!("unsettled" in line)) return { id, prefix: this.#choices.prefix + own, line, number };
+        this.#unsettled.set(id, number);
+        return [];
       });
     }
   }

@@ -29,6 +29,16 @@ const row = z.strictObject({
 /** What the backlog of a trigger keeps outside the tables, as it is stored: removed rows, and the old texts of changed ones. */
 const backlogged = z.strictObject({ ...address, backlogged: version, key: z.string(), text: z.string() });
 
+const unsettled = z.strictObject({
+  ...address,
+  type: z.enum(["served", "replicated"]),
+  unsettled: z.literal(true),
+});
+
+export const UNSETTLED =
+  "the object ran messages during the export, which an import could repeat or lose; export with the servers stopped, " +
+  'or accept that by removing the lines with "unsettled"';
+
 const common = {
   ...address,
   version: version.default(1),
@@ -132,6 +142,8 @@ export type ObjectLine = ServedLine | ReplicatedLine;
 export type BackloggedLine = z.output<typeof backlogged>;
 export type Line = ObjectLine | RowLine | BackloggedLine;
 
+export type UnsettledLine = z.output<typeof unsettled>;
+
 export function isOfObject(line: string): boolean {
   const json: unknown = line.includes('"object"') && JSON.parse(line);
   return isObject(json) && "object" in json;
@@ -145,7 +157,7 @@ const isExactDate = (text: string): boolean =>
   new Date(text).toJSON() === text || isZonedTime(text) || isZonedTime(`${text}T00:00Z`);
 
 /** Null for the line of a key. */
-export function parseLine(line: string): Line | null {
+export function parseLine(line: string): Line | UnsettledLine | null {
   if (!line.includes('"object"')) return null;
   const json: unknown = JSON.parse(line);
   if (!isObject(json) || !("object" in json)) return null;
@@ -156,7 +168,7 @@ export function parseLine(line: string): Line | null {
   );
   for (const [, text] of line.matchAll(DATE_TAG))
     check(isExactDate(text!), 'a $date is malformed; write a time with its zone, as "2031-01-31T12:00:00Z"');
-  const ofObject = json["type"] === "replicated" ? replicated : served;
+  const ofObject = "unsettled" in json ? unsettled : json["type"] === "replicated" ? replicated : served;
   const schema = "table" in json ? row : "backlogged" in json ? backlogged : ofObject;
   const { data, error: failure } = schema.safeParse(json);
   if (data !== undefined) return data;

@@ -59,6 +59,11 @@ class Channel {
     timers.set("later", { method: "rename", args: [7n], at: Date.UTC(2100, 0) });
     send(db.idle, to).post("ada", new Date(5));
   }
+  tell(to: "copies" | "boards"): void {
+    const { db, send, name } = servedContext<Db>();
+    if (to === "copies") send(db.copies, name).post("ada", "");
+    else send(db.boards, name).add(1);
+  }
   async read(author = "ada") {
     const rows = await this.messages.by("author", author).last(3);
     return {
@@ -190,10 +195,12 @@ describe("a served object", () => {
     await expect.poll(() => exported("planner", "copies")).toContain('"topic":{"$bigint":"7"}');
     await db.channels.delete("planner");
     const back = "import - --prefix channels: --existing";
-    for (const how of ["keep", "replace"]) expect(await run(`${back} ${how}`, text, 1)).toContain("under way");
+    for (const how of ["keep", "replace"])
+      expect(await run(`${back} ${how}`, text, 1)).toContain("under way");
     await db.idle.serve();
     await expect.poll(() => db.idle.get("second").call.read()).toMatchObject({ texts: [new Date(5)] });
-    const delivered = () => expect.poll(() => redis.hexists("channels:served/{planner}", "k")).toBe(0);
+    const delivered = async () =>
+      await expect.poll(() => redis.hexists("channels:served/{planner}", "k")).toBe(0);
     await delivered();
     const receiver = linesOf({ keyspace: "idle", object: "first" });
     // Alone, and with its receiver as it was before the message.
@@ -203,6 +210,26 @@ describe("a served object", () => {
       expect(await db.idle.get("first").call.read()).toMatchObject({ size: 1 });
     }
   });
+
+  test.each(["copies", "boards"] as const)(
+    "is not imported if one of %s ran its message during the export",
+    async (to) => {
+      const name = `to-${to}`;
+      const { call } = db.channels.get(name);
+      await call.rename("sender");
+      const all = () => run(`export - --match *{${name}}*`);
+      const tell = async () => {
+        await call.tell(to);
+        await expect.poll(() => redis.hexists(`channels:served/{${name}}`, "k")).toBe(0);
+      };
+      await tell();
+      expect(await all()).not.toContain("unsettled");
+      beforeCommands(
+        async ([command, key]) => command === "HLEN" && key === `channels:served/{${name}}` && tell(),
+      );
+      expect(await run("import - --existing replace", await all(), 1)).toContain("repeat or lose");
+    },
+  );
 
   test("is read in one state while it changes, also if its snapshot is lost", async () => {
     const { call } = db.channels.get("large");
@@ -409,7 +436,9 @@ describe("lines of another program", () => {
     await run(INTO_COPIES, lines({ topic: { a: 1, b: 2 }, total: { $ref: "/topic" } }, { a: [1, 2], b: 2 }));
     const fields = { total: { b: 2, a: 1 }, topic: { $ref: "/total" } };
     await run(`${INTO_COPIES} --compare-only`, lines(fields, { b: 2, a: [1, 2] }));
-    await run(`${INTO_COPIES} --compare-only`, lines(fields, { b: 2, a: [2, 1] }), 1);
+    expect(await run(`${INTO_COPIES} --compare-only`, lines(fields, { b: 2, a: [2, 1] }), 1)).toContain(
+      "other fields or rows",
+    );
   });
 
   const row = '{"object":"d","table":"messages",';

@@ -37,6 +37,8 @@ import { exportedValue, fieldsText, type ReadObject } from "./values.ts";
 const SMALL = { fields: 2_000, bytes: 512 * 1024 };
 const ENTRIES_PER_READ = 128;
 const MAX_ATTEMPTS = 10;
+/** The fields of a served object's senders. The first is the horizon, which a channel raises when it ends. */
+export const INBOX: Span = { from: "i", to: "j" };
 
 /** In batches, without their line breaks. */
 export type Lines = AsyncIterable<readonly string[]> | Iterable<readonly string[]>;
@@ -104,22 +106,41 @@ export class ObjectReader {
     return batches;
   }
 
+  /** A text that changes with each message that the object runs. Of a served one without senders, it is the horizon. */
+  async inbox(address: Address): Promise<string> {
+    if (address.type === "replicated") return (await this.#readReplicated(address))?.inbox ?? "";
+    let text = "";
+    await this.#inSnapshot(address, async (pages) => {
+      text = "";
+      for await (const page of pages(INBOX))
+        for (const [field, value] of page) text += field.slice(1) + utf8(value);
+    });
+    return text;
+  }
+
+  /** `read` begins again if the snapshot is lost. */
+  #inSnapshot(address: Address, read: (pages: Pages) => Promise<void>): Promise<void> {
+    const command = ["KVORUM", "HSNAPSHOT", keysOf(address)[0]];
+    return this.#attempts(address, async () => {
+      const token = textOf(this.#accepted(await this.#link.attempt(...command)));
+      if (token === "") return read(() => []);
+      try {
+        await read((span) => ahead(this.#pages([...command, token], span)));
+      } finally {
+        await this.#link.attempt(...command, token);
+      }
+    });
+  }
+
   /** Goes through a file, since the snapshot may be lost halfway, and should not wait for a slow pipe. */
   async *#large(address: Address, as: string): AsyncGenerator<string[]> {
     const folder = await mkdtemp(join(tmpdir(), "kvorum-export-"));
-    const [path, command] = [join(folder, "lines"), ["KVORUM", "HSNAPSHOT", keysOf(address)[0]]];
+    const path = join(folder, "lines");
     try {
-      await this.#attempts(address, async () => {
+      await this.#inSnapshot(address, async (pages) => {
         await writeFile(path, "");
-        const token = textOf(this.#accepted(await this.#link.attempt(...command)));
-        if (token === "") return;
-        try {
-          const pages: Pages = (span) => ahead(this.#pages([...command, token], span));
-          for await (const lines of this.#served(address, as, pages, true))
-            await appendFile(path, `${lines.join("\n")}\n`);
-        } finally {
-          await this.#link.attempt(...command, token);
-        }
+        for await (const lines of this.#served(address, as, pages, true))
+          await appendFile(path, `${lines.join("\n")}\n`);
       });
       for await (const lines of linesOf(path)) yield lines.filter((line) => line !== "");
     } finally {
@@ -174,8 +195,13 @@ export class ObjectReader {
   }
 
   async *#replicated(address: Address, as: string): AsyncGenerator<string[]> {
+    const object = await this.#readReplicated(address);
+    if (object !== null) yield [await this.#lineOf(address, as, object)];
+  }
+
+  #readReplicated(address: Address) {
     const [logKey, snapshotKey] = keysOf(address);
-    const object = await this.#attempts(address, async () => {
+    return this.#attempts(address, async () => {
       const both = [
         ["HGETALL", snapshotKey!],
         ["XREVRANGE", logKey, "+", "-", "COUNT", 1],
@@ -200,7 +226,6 @@ export class ObjectReader {
       }
       return decoded(() => readReplicated(address.name, snapshot, log));
     });
-    if (object !== null) yield [await this.#lineOf(address, as, object)];
   }
 
   async #lineOf(
@@ -210,7 +235,8 @@ export class ObjectReader {
   ): Promise<string> {
     if (joins.some(({ origin }) => !this.#visits.has(origin))) await this.#readVisits(address);
     const { prefix } = address;
-    if (needsSource && !this.#servers.has(prefix)) this.#servers.set(prefix, await serversOf(this.#link, prefix));
+    if (needsSource && !this.#servers.has(prefix))
+      this.#servers.set(prefix, await serversOf(this.#link, prefix));
     const all = Object.entries({
       ...named(address, as),
       type: address.type,
@@ -256,7 +282,7 @@ export class ObjectReader {
   }
 }
 
-const named = ({ name }: Address, prefix: string) => ({
+export const named = ({ name }: Address, prefix: string) => ({
   keyspace: prefix === "" ? undefined : prefix.slice(0, -1),
   object: name,
 });

@@ -16,7 +16,7 @@ export function readReplicated(
   name: string,
   snapshot: Snapshot | null,
   log: readonly LinkedEntry[],
-): ReadObject | null {
+): (ReadObject & { readonly inbox: string }) | null {
   let state = snapshot && loadState(name, true, snapshot.state);
   let calls = snapshot?.calls ?? 0;
   const replies = new Replies(snapshot?.extras?.replies);
@@ -43,7 +43,12 @@ export function readReplicated(
     .stored()
     .filter(([kind, , all]) => (kind === "message" || kind === "visit") && all.length > 0);
   const joins = receipts.find(([kind]) => kind === "visit")?.[2].map(([origin]) => ({ origin })) ?? [];
-  return state && { ...state, members: { receipts }, joins };
+  const ofMessages = replies
+    .stored()
+    .find(([kind, horizon, all]) => kind === "message" && (horizon > 0 || all.length > 0));
+  return (
+    state && { ...state, members: { receipts }, joins, inbox: ofMessages ? JSON.stringify(ofMessages) : "" }
+  );
 }
 
 /** The entries that copies take, by id, each with the effects that the log has for it. */

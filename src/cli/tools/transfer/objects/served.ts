@@ -73,7 +73,8 @@ export function readServed(name: string, stored: StoredFields): ReadObject | nul
 
 /** Whether a trigger has got rows, and not their removal. */
 export const hasTriggered = (stored: StoredTables | undefined): boolean =>
-  stored !== undefined && (stored.backlog !== undefined || stored.tables.some(({ trigger, rows }) => trigger && rows > 0));
+  stored !== undefined &&
+  (stored.backlog !== undefined || stored.tables.some(({ trigger, rows }) => trigger && rows > 0));
 
 /** Leaves out all other channels, and the messages that wait in them. */
 export function withChannels(line: ServedLine, origins: ReadonlySet<string>): ServedLine {
@@ -87,7 +88,8 @@ export function withChannels(line: ServedLine, origins: ReadonlySet<string>): Se
   };
 }
 
-export const receiverOf = ({ keyspace, object }: Pick<Message, "keyspace" | "object">): string => `${keyspace} ${object}`;
+export const receiverOf = ({ keyspace, object }: Pick<Message, "keyspace" | "object">): string =>
+  `${keyspace} ${object}`;
 
 /** The ids under which only the backlog has fields. */
 export function backloggedIds(stored: StoredTables | undefined): number[] {
@@ -156,11 +158,7 @@ export function unfinishedOf(line: ServedLine): { readonly fields: Fields; reado
   for (const { error, ...message } of line.messages) {
     put("message", message.id, storedCall(message));
     if (error !== undefined) put("refusal", message.id, error);
-    else
-      check(
-        receivers.has(receiverOf(message)),
-        `the message ${message.id} has no channel`,
-      );
+    else check(receivers.has(receiverOf(message)), `the message ${message.id} has no channel`);
   }
   for (const channel of line.channels) put("channel", channel.origin, channel);
   for (const { origin, ...sender } of line.senders) put("sender", origin, sender);

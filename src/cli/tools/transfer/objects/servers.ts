@@ -16,7 +16,8 @@ export interface Servers {
 
 export async function serversOf(link: PipelineSender, prefix: string): Promise<Servers> {
   const key = prefix + SIGNATURES_KEY;
-  const reply = textOf(await link.call("TYPE", key)) === "hash" ? await link.call("HGETALL", key) : [];
+  // A user who may not read the keyspace has none of its objects either.
+  const reply = textOf(await link.attempt("TYPE", key)) === "hash" ? await link.call("HGETALL", key) : [];
   const all = pairsOf(listOf<Uint8Array>(reply)).map(publishedOf);
   const releases = all.filter(({ entry }) => entry.startsWith(SERVES));
   const latest = Math.max(...releases.map(({ last }) => last));

@@ -136,7 +136,9 @@ async function run(link: PipelineSender, commands: readonly Words[]) {
 }
 
 const blockedOf = (objects: readonly IncomingObject[], replies: readonly Reply[]): Blocked[] =>
-  objects.flatMap((object, at) => (replies[at] === 1 ? [] : [[object, textOf(replies[at]) as Obstacle] as const]));
+  objects.flatMap((object, at) =>
+    replies[at] === 1 ? [] : [[object, textOf(replies[at]) as Obstacle] as const],
+  );
 
 export async function inTheWay(
   link: PipelineSender,

@@ -154,9 +154,12 @@ export function comparable(json: unknown, fields?: object, known = new Map<objec
   if (typeof json !== "object" || json === null) return scalarText(json);
   const [tag, contents] = tagOf(json);
   if (tag === "$ref" && fields) return comparable(targetOf(contents, fields), fields, known);
-  if (["$date", "$bytes", "$bigint", "$number", "$undefined"].includes(tag!)) return storedValue(valueOf(json));
+  if (["$date", "$bytes", "$bigint", "$number", "$undefined"].includes(tag!))
+    return storedValue(valueOf(json));
   if (!known.has(json)) {
-    const members = Object.entries(json).map(([name, each]) => JSON.stringify(name) + comparable(each, fields, known));
+    const members = Object.entries(json).map(
+      ([name, each]) => JSON.stringify(name) + comparable(each, fields, known),
+    );
     known.set(json, (Array.isArray(json) ? "[" : "{") + digestOf(members.sort().join()));
   }
   return known.get(json)!;
