@@ -429,3 +429,13 @@ test("a method that cannot decide is refused by the types, at the start or in th
     const { call } = unrelated.as(user("ada")).misfits.get("m");
     expect([await call.allow(), await call.allow()]).toEqual([true, false]);
   }));
+
+test.each(KINDS)("%s: a call with a key keeps its outcome after it has ended the visitor's right", (kind) =>
+  scene(async ({ app }) => {
+    const leave = async (idempotencyKey: string) =>
+      app.as(user("ada"))[kind].get("c", { idempotencyKey }).call.setRole("ada", null, "bye");
+    await leave("k");
+    await expect(leave("k")).resolves.toBeUndefined();
+    await expect(leave("l")).rejects.toMatchObject(FORBIDDEN);
+  }),
+);

@@ -55,3 +55,12 @@ test("errors have the HTTP status that a node gives to their code", () =>
     ] as const)
       await expect(act()).rejects.toMatchObject({ status: ERRORS[code].status });
   }));
+
+test("only the object refuses a call with a key for certain, since it may have run before", () =>
+  scene({ board: { callsPerMinute: { fail: 1 } } }, async ({ app }) => {
+    const fail = async (idempotencyKey: string | null) =>
+      app.as({ id: "ada" }).served.get("b", { idempotencyKey }).call.fail("public");
+    await expect(fail("k")).rejects.toMatchObject({ code: "turn", definite: true });
+    await expect(fail("l")).rejects.toMatchObject({ code: "throttled", definite: false });
+    await expect(fail(null)).rejects.toMatchObject({ code: "throttled", definite: true });
+  }));

@@ -189,7 +189,7 @@ export class IncomingCalls {
       this.#open.set(request.sequence, call);
       session.inOrder(call.key, () => this.#admit(exposed, call));
     } catch (error) {
-      session.link.send(this.#failed(request, error, request.repeated === true));
+      session.link.send(this.#failed(request, error, this.#mayBeRepeated(request)));
     }
   }
 
@@ -303,7 +303,7 @@ export class IncomingCalls {
     call.isQueued = false;
     const session = this.#session;
     const { core } = session;
-    const { name, method, sequence, acknowledged, stamp, repeated = false } = call.request;
+    const { name, method, sequence, acknowledged, stamp } = call.request;
     try {
       const lead = stamp - core.clusterClock.now();
       if (lead > MAX_STAMP_LEAD_MS) await core.driver.sleep(lead);
@@ -345,7 +345,7 @@ export class IncomingCalls {
     } catch (thrown) {
       call.creation?.();
       const error = this.#orOutdated(readable(thrown), stamp);
-      if (call.answer === null) this.#settle(call, this.#failed(call.request, error, repeated));
+      if (call.answer === null) this.#settle(call, this.#failed(call.request, error, this.#mayBeRepeated(call.request)));
       if (shownFailure(error)?.code === "forbidden") this.#views.onRefused(call.key);
     }
   }
@@ -370,7 +370,7 @@ export class IncomingCalls {
   async #run(exposed: Exposed, call: OpenCall, made: AccessCall): Promise<void> {
     const { request, stream } = call;
     // A stream may have committed changes before it fails.
-    let mayHaveRun = request.repeated === true || stream !== null;
+    let mayHaveRun = this.#mayBeRepeated(request) || stream !== null;
     try {
       const outcome = await (stream === null ? exposed.access.call(made) : this.#pump(exposed, call, made));
       if (outcome === null) return;
@@ -436,6 +436,11 @@ export class IncomingCalls {
     this.#predicted.delete(call.request.sequence);
     for (const view of this.#views.subscriptionsOf(call.key)) view.onAnswer(message.type === "result");
     session.link.wake();
+  }
+
+  /** Only the object knows whether such a call has run, so no other refusal of it is definite. */
+  #mayBeRepeated({ repeated }: Call): boolean {
+    return repeated === true || this.#session.idempotencyKey !== undefined;
   }
 
   #failed(request: Call, thrown: unknown, mayHaveRun: boolean): GatewayMessage {

@@ -162,7 +162,8 @@ export class TaskRunner {
       answer = task.key?.answerTo(task) ?? null;
       if (caller !== undefined && loaded.replies.hasLater(task.origin, task.sequence))
         throw new KvorumError("aborted", "A later call of the same visitor has run.");
-      const refused = refusalOf(definition, loaded.state, task.request);
+      // A call that has run keeps its outcome, even if it has taken the visitor's right away.
+      const refused = answer === null ? refusalOf(definition, loaded.state, task.request) : null;
       if (refused !== null) answer = threw(errorFor(task, refused, host));
       if (answer === null && kind === "call" && definition.isStream(method)) {
         definition.checkMethod(method);
