@@ -63,6 +63,9 @@ class Channel {
   async reversed(_visitor: Visitor, page: TablePage) {
     return (await this.messages.last(5, page)).reverse();
   }
+  async authors(_visitor: Visitor, page: TablePage) {
+    return (await this.messages.last(5, page)).map(({ value }) => ({ id: value.author }));
+  }
   unread(_visitor: Visitor, number: number) {
     runs++;
     const range = { after: keyOf(number) };
@@ -97,6 +100,7 @@ const site = sitesOf({
             written: paged(z.string()),
             popular: paged(),
             reversed: paged(),
+authors: paged(),
             unread: z.number(),
             before: z.number(),
           },
@@ -273,6 +277,12 @@ test("a paged view that reverses its rows is refused, since its pages would be i
     expect(errors[0]).toMatch(/in the order in which it has read them/);
   }));
 
+test("rows that refer to the keys of another table are not taken for reversed", () =>
+  site(async ({ db, visit }) => {
+    for (const number of [1, 2]) await db.channels.get("a").call.put([number], keyOf(3 - number));
+    expect(await visit("ada").page.channels.get("a", "authors").read()).toEqual([{ id: keyOf(2) }, { id: keyOf(1) }]);
+  }));
+
 test("counts of ranges stay live while rows enter and leave them, also at the next owner", () =>
   site(async ({ sim, db, visit, opened, server }) => {
     const { call } = db.channels.get("a");
@@ -329,6 +339,27 @@ test("a list has no gaps or doubles while the bound that it lies around comes, m
       await call.setMark(mark).then(() => sleep(200));
       expect(list.view).toEqual(numbers(list.view![0]!, list.view!.at(-1)!));
       expect(list.view).toContain(mark || 60);
+    }
+  }));
+
+test.each([false, true])("a list begins anew only when its bound leaves its rows (oldest first: %s)", (turns) =>
+  site(async ({ db, visit, opened }) => {
+    const { call } = db.channels.get("a");
+    await call.put(numbers(1, 300));
+    if (turns) await call.turn();
+    const list = await opened(visit("ada").page.channels.get("a", "near"));
+    for (const mark of [100, 200, 50, 150, 0]) {
+      const shown = mark || (turns ? 1 : 300);
+      await call.setMark(mark).then(() => sleep(500));
+      await call.put([shown], "bob").then(() => sleep(500));
+      const { length } = list.view!;
+      expect(list.view).toContain(shown);
+      expect(length).toBeLessThanOrEqual(20);
+      list.loadPrevious();
+      const rows = await extended(list);
+      expect(rows!.length).toBeGreaterThan(length);
+      await call.setMark(mark && mark + 2).then(() => sleep(500));
+      expect(list.view).toEqual(rows);
     }
   }));
 

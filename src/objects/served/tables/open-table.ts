@@ -168,11 +168,12 @@ export class OpenTable implements Table<unknown> {
           const [own, other] = isReverse
             ? [{ to: around }, { after: around }]
             : [{ from: around }, { before: around }];
+          const bound = around === undefined ? undefined : order.bound(0, around);
           return pager(
             count,
             isReverse,
             reader(isReverse, own),
-            around === undefined ? undefined : reader(!isReverse, other),
+            bound && { from: keyIn(bound.from), to: keyIn(bound.to), read: reader(!isReverse, other) },
           );
         },
         (found, source) => this.#values(source, found),

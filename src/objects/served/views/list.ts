@@ -2,7 +2,9 @@
  * A paged view. The keys of its table are divided into pages, each of which is computed by itself and ends where the next
  * begins, so no row is missed or shown twice. All its readers share the pages, and differ in how many they have.
  */
+import type { Span } from "../../../api/objects/tables.ts";
 import { PAGER, type Pager, type TablePage } from "../../classes/page.ts";
+import type { TableEntry } from "../../classes/table.ts";
 import { recordOf } from "../../state/errors.ts";
 import { Branch, isBranch, type Tree } from "../../views/tree.ts";
 import { badRequest, compare } from "../tables/order.ts";
@@ -45,8 +47,9 @@ class Range {
 const REVERSED =
   "A paged view has to return its rows in the order in which it has read them. Reverse the list in the page.";
 
-/** Notices only rows that have their keys as `key` or `id`. */
-function isReversed({ slots }: Branch, keys: readonly string[]): boolean {
+/** Notices only rows that have their keys as `key` or `id`. One that stands in another row may be a key of another table. */
+function isReversed({ slots }: Branch, read: readonly TableEntry<string>[]): boolean {
+  const keys = read.map(({ key }) => key);
   const [first, last] = [slots[0], slots.at(-1)].map((row) => {
     const fields = isBranch(row) && row.kind === "instance" ? row.slots[0] : row;
     const members = isBranch(fields) && fields.kind === "object" ? fields.slots : [];
@@ -54,7 +57,9 @@ function isReversed({ slots }: Branch, keys: readonly string[]): boolean {
       members.find((_, at) => at % 2 === 1 && ["key", "id"].includes(members[at - 1] as string)) as string,
     );
   });
-  return last! >= 0 && first! > last!;
+  const isReference = (at: number): boolean =>
+    read.some(({ key, value }) => key !== keys[at] && value.includes(JSON.stringify(keys[at])));
+  return last! >= 0 && first! > last! && !isReference(first!) && !isReference(last!);
 }
 
 type Compute = (snapshot: Snapshot, page: TablePage) => Promise<Computation>;
@@ -63,7 +68,8 @@ type Compute = (snapshot: Snapshot, page: TablePage) => Promise<Computation>;
 class Side implements Result {
   /** Whether its pages go towards the first key. */
   isBackwards = false;
-  hasOtherSide = false;
+  /** The positions of the bound at which the other side begins, if there is one. */
+  around: Span | undefined;
   readonly #isPrevious: boolean;
   readonly #compute: Compute;
   readonly #maxBytes: number;
@@ -92,7 +98,27 @@ class Side implements Result {
     return isTouched;
   }
 
+  /** The first page tells the direction and the bound. */
+  #begin(snapshot: Snapshot): Promise<Computation> {
+    return (this.#first.running ??= this.#run(this.#first, snapshot));
+  }
+
+  /** Whether the list now begins outside of the rows that a reader has, since the view names another bound. */
+  async hasLeft(snapshot: Snapshot, { far, previous }: Extent): Promise<boolean> {
+    if (far === undefined) return false;
+    await this.#begin(snapshot);
+    if (this.around === undefined) return typeof previous?.far === "string";
+    const [low, high] = this.isBackwards ? [far, previous?.far] : [previous?.far, far];
+    return (
+      (typeof low === "string" && compare(this.around.to, low) <= 0) ||
+      (typeof high === "string" && compare(this.around.from, high) > 0)
+    );
+  }
+
   async outcomeAt(snapshot: Snapshot, { rows, far, past }: Extent, unseen: Unseen): Promise<Outcome> {
+    await this.#begin(snapshot);
+    // The reader asked for those rows before the list began anew elsewhere.
+    if (typeof far === "string" && !this.#reaches(far, past)) past = undefined;
     const pages: Branch[] = [];
     const renewals = this.#renewals;
     const joined = (page: Range, limit?: string): Outcome => {
@@ -112,7 +138,7 @@ class Side implements Result {
       const tree = outcome.tree as Branch;
       size += tree.size;
       // Two sides share the limit, but each has its first page.
-      if (pages.length > 0 && size > this.#maxBytes / (this.hasOtherSide ? 2 : 1))
+      if (pages.length > 0 && size > this.#maxBytes / (this.around ? 2 : 1))
         return this.#join(pages, last, `limits.viewBytes (${this.#maxBytes})`);
       pages.push(tree);
       length += tree.slots.length;
@@ -140,11 +166,12 @@ class Side implements Result {
 
   /** A page that has been read keeps its keys until it has twice its rows. It then passes the further ones to a new page. */
   async #run(page: Range, snapshot: Snapshot): Promise<Computation> {
-    let [isRead, hasEnded, isAround] = [false, false, false];
-    let keys: readonly string[] = [];
-    const pager: Pager = async (count, isLast, readOwn, readPrevious) => {
-      const [read, isBackwards] = this.#isPrevious ? [readPrevious, !isLast] : [readOwn, isLast];
-      isAround = readPrevious !== undefined;
+    let [isRead, hasEnded] = [false, false];
+    let bound: Span | undefined;
+    let entries: readonly TableEntry<string>[] = [];
+    const pager: Pager = async (count, isLast, readOwn, around) => {
+      const [read, isBackwards] = this.#isPrevious ? [around?.read, !isLast] : [readOwn, isLast];
+      bound = around && { from: around.from, to: around.to };
       if (read === undefined) return [];
       if (isRead || !(count >= 1))
         throw badRequest("A paged view passes its page to one read of at least one row.");
@@ -159,7 +186,7 @@ class Side implements Result {
       );
       // The view has timed out, or has not awaited its read.
       if (hasEnded) return [];
-      keys = rows.map(({ key }) => key);
+      entries = rows;
       page.rows = rows.length > limit ? count : rows.length;
       page.far ??= rows.length > limit ? undefined : null;
       if (rows.length <= limit) return rows;
@@ -170,11 +197,11 @@ class Side implements Result {
     };
     const computation = await this.#compute(snapshot, { [PAGER]: pager });
     hasEnded = true;
-    if (page === this.#first) this.hasOtherSide = isAround;
+    if (page === this.#first) this.around = bound;
     // A view that has returned without reading would return the same for each page.
     if ((!isRead || page.far === undefined) && "tree" in computation.outcome)
       [page.far, page.next] = [undefined, null];
-    if ("tree" in computation.outcome && isReversed(computation.outcome.tree as Branch, keys))
+    if ("tree" in computation.outcome && isReversed(computation.outcome.tree as Branch, entries))
       computation.outcome = { error: recordOf(badRequest(REVERSED)) };
     return (page.computation = computation);
   }
@@ -198,8 +225,11 @@ export class PagedResult implements Result {
   async outcomeAt(snapshot: Snapshot, extent: Extent, unseen: Unseen): Promise<Outcome> {
     const read = (side: Side, wanted: Extent): Promise<Outcome> =>
       side.outcomeAt(snapshot, wanted, unseen === "more" && wanted.past === undefined ? "nothing" : unseen);
+    // To keep its rows, the reader would have to get all that lie between.
+    if (await this.#main.hasLeft(snapshot, extent))
+      [extent, unseen] = [{ rows: extent.rows, previous: { rows: extent.previous!.rows } }, "all"];
     const main = await read(this.#main, extent);
-    if ("error" in main || !this.#main.hasOtherSide) return main;
+    if ("error" in main || this.#main.around === undefined) return main;
     const previous = await read(this.#previous, extent.previous!);
     if ("error" in previous) return previous;
     const joined = this.#joined.get(main) ?? this.#joined.set(main, new WeakMap()).get(main)!;

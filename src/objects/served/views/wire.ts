@@ -53,7 +53,7 @@ export const reached = (extent: Extent, end: ListEnd | undefined): Extent => ({
   rows: extent.rows,
   far: end?.far === undefined ? extent.far : end.far,
   past: extent.past,
-  previous: extent.previous && reached(extent.previous, end?.previous),
+  previous: extent.previous && (end && !end.previous ? { rows: 1 } : reached(extent.previous, end?.previous)),
 });
 
 /** The news for watches that had the same, and now have the same. Without `delta` and `error`, the value stays. */
