@@ -18,7 +18,10 @@ export interface TableRange<Bound = string> extends TablePage {
   readonly before?: Bound | undefined;
   readonly from?: Bound | undefined;
   readonly to?: Bound | undefined;
-  /** Only with the `page` of a view: the list opens with a page on each side of this bound, and grows both ways. */
+  /**
+   * Only with the `page` of a view: the list opens with a page on each side of this bound, and grows both ways.
+   * If the bound later lies outside its rows, it opens anew there.
+   */
   readonly around?: Bound | undefined;
 }
 

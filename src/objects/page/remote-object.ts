@@ -27,8 +27,8 @@ export class RemoteObject {
   /** Under which it is open on this connection; 0 if it is not. */
   id = 0;
   list: ListState | undefined;
-  /** A page has one state at an object, so only one of its views holds it. */
-  announced: readonly [state: Wire, owner: Owner] | undefined;
+  /** A page has one state at an object, so its views hold that or none. */
+  announced: readonly [state: Wire, owner: Owner, by: RemoteObject] | undefined;
   readonly #runtime: Runtime;
   readonly #connection: GatewayLink;
   #view: unknown;
@@ -38,7 +38,7 @@ export class RemoteObject {
   /** Whether a view has arrived under `id`. */
   #hasView = false;
   #isCurrent = true;
-  #isAnnounceDue = false;
+  #isAnnounceDue = true;
   #announcedAt = 0;
   #failures = 0;
   /** The ends of the list at which it waits for rows. True: the previous one. */
@@ -55,9 +55,14 @@ export class RemoteObject {
   }
 
   announce(state: Wire): void {
-    this.announced = [state, this.#runtime.logins.owner(this.#connection.status)];
+    this.announced = [state, this.#runtime.logins.owner(this.#connection.status), this];
     this.#isAnnounceDue = true;
     this.#connection.flushSoon();
+  }
+
+  /** Takes over the state of a view that closes. Whether this one has presence shows only once it is open. */
+  inherit({ announced }: RemoteObject): void {
+    if (this.holders && (!this.#hasView || this.#present.length)) this.announced ??= announced;
   }
 
   emit(data: Wire): boolean {
@@ -71,7 +76,7 @@ export class RemoteObject {
   }
 
   extend(previous: boolean): void {
-    if (!this.list?.[previous ? "hasPrevious" : "hasMore"] || this.#wanted.has(previous)) return;
+    if (!this.store.value[previous ? "hasPrevious" : "hasMore"] || this.#wanted.has(previous)) return;
     this.#wanted.add(previous);
     this.#connection.send({ type: "extend", id: this.id, previous });
   }
@@ -96,6 +101,8 @@ export class RemoteObject {
       } else for (const previous of this.#wanted) frames.add({ type: "extend", id, previous });
     }
     if (!this.#hasView || !this.#isAnnounceDue || !this.announced) return;
+    const [state, owner, by] = this.announced;
+    if (by !== this && !this.#present.length) return;
     // An announcement gives way to passing messages, and to those of other objects that have waited longer.
     const { clock, logins, onError } = this.#runtime;
     const now = clock.now();
@@ -103,7 +110,6 @@ export class RemoteObject {
       return;
     this.#announcedAt = now;
     this.#isAnnounceDue = false;
-    const [state, owner] = this.announced;
     if (!logins.claim(owner)) {
       this.announced = undefined;
       onError(loginChanged());
@@ -114,17 +120,19 @@ export class RemoteObject {
   onMessage(message: Extract<GatewayMessage, { id: number }>): void {
     const { onError, retryLater } = this.#runtime;
     const { type } = message;
+    if (this.#isAnnounceDue && this.announced) this.#connection.flushSoon();
     if (type === "view") {
       this.#view = frozen(applyDelta(this.#view, message.delta, splitFrozen));
       this.#hasView = true;
       this.#failures = 0;
-      if (this.#isAnnounceDue) this.#connection.flushSoon();
     } else if (type === "present") {
       const present = applyDelta(this.#present, message.delta, splitFrozen) as Present[];
       this.#present = frozen(keepIdentity(present, this.#present));
     } else if (type === "current") this.#isCurrent = message.current;
-    else if (type === "list") this.#setList(message);
-    else if (type === "dropped") onError(new PageError(message.error));
+    else if (type === "list") {
+this.list = message;
+this.#wanted.clear();
+} else if (type === "dropped") onError(new PageError(message.error));
     else if (type === "event") {
       const from = this.#present.find(({ key }) => key === message.from);
       tell(this.eventListeners, onError, (): [unknown, typeof from] => [fromWire(message.data), from]);
@@ -150,13 +158,8 @@ export class RemoteObject {
     this.#retry = this.#view = undefined;
     if (status === "offline") return;
     this.#present = NOT_OPEN.present;
-    this.#setList(undefined);
+    this.list = undefined;
     this.predictions.confirm(undefined);
-  }
-
-  #setList(list: ListState | undefined): void {
-    this.list = list;
-    this.#wanted.clear();
   }
 
   /** Tells the subscribers, if anything has changed. */

@@ -84,8 +84,7 @@ export class PageSession implements ConnectionListener {
       if (--object.holders > 0) return;
       if (object.id) this.#connection.send({ type: "close", id: object.id });
       // The page may stay present through another view.
-      const other = this.viewsOf(address).find(({ holders, store }) => holders && store.value.present.length);
-      if (other) other.announced ??= object.announced;
+      for (const other of this.viewsOf(address)) other.inherit(object);
       object.reset("connecting");
       this.onChange();
     };

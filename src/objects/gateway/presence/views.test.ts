@@ -105,6 +105,26 @@ describe.each(["method", "function"])("with a %s as allow", (kind) => {
       }),
   );
 
+  test("the state outlasts a change of view while the page is offline", () =>
+    site(async ({ sim, visit, opened, apps, errors }) => {
+      const bob = await opened(visit("bob", apps.slice(1)).page.rooms.get("a", "seat"));
+      const { page, network } = visit("ada");
+      const first = page.rooms.get("a", "echo", "first");
+      const close = first.subscribe(() => undefined);
+      first.announce("away");
+      await opened(page.rooms.get("a", "seated"));
+      await sim.until("she has come", () => bob.present.length === 2);
+      for (const app of apps) network.silent.add(app);
+      await sim.until("she has left", () => bob.present.length === 1);
+      close();
+      page.rooms.get("a", "echo", "second").subscribe(() => undefined);
+      await sim.sleep(2_000);
+      network.silent.clear();
+      await sim.until("she is back", () => bob.present.length === 2);
+      await sim.sleep(2_000);
+      expect([bob.present[1]!.state, errors]).toEqual(["away", []]);
+    }));
+
   test.each(kind === "method" ? ["allow", "view"] : ["view"])(
     "a visitor whom %s refuses is absent, and hears nothing",
     (by) =>

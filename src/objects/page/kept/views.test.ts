@@ -141,8 +141,10 @@ test("a kept list knows its ends, and keeps its rows when the page connects", ()
     list().subscribe(() => undefined);
     await sim.sleep(1_000);
     expect(list().snapshot()).toMatchObject({ view: [..."cdef"], hasMore: true, hasPrevious: true });
+    list().loadMore();
     visitor.restore();
     expect(await list().read()).toEqual([..."cdef"]);
+    await sim.until("it has the row that was asked for offline", () => list().view!.join("") === "bcdef");
   }));
 
 const withoutOption: Story = async ({ visitor, options, reload }) => {
