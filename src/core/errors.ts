@@ -381,7 +381,7 @@ export const HTTP_ERRORS = {
   "method-threw": {
     status: 422,
     sentence: "The method of a served object threw, and left the object unchanged.",
-    hint: "The error comes from the object's class: see what the method requires.",
+    hint: "See what the method requires. For context().caller, call as a visitor.",
   },
   "console-read-only": {
     status: 403,

@@ -79,7 +79,7 @@ export function TableRows({ table: { name, rows, bytes, indexes }, params, query
         rowKey={({ place }) => place}
         empty={
           <Empty title="No rows">
-            {by !== "" && 'A value is JSON, or else text: 12, "12", ada or {"$date":"2026-01-31"}.'}
+            {by !== "" && 'A value is JSON, text or a date: 12, "12", ada or 2026-01-31.'}
           </Empty>
         }
       />

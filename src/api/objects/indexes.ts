@@ -43,6 +43,12 @@ export const entriesWith = (id: number, value: string): Span => ({
   to: tableField(id, `${value}\x01`),
 });
 
+/** The entries of all values that have the type of this sortable one. */
+export const entriesOfType = (id: number, value: string): Span => ({
+  from: tableField(id, value[0]!),
+  to: tableField(id, String.fromCharCode(value.charCodeAt(0) + 1)),
+});
+
 export const keyInEntry = (entry: string): string => keyIn(entry).slice(keyIn(entry).indexOf("\0") + 1);
 
 // Nodes do not decode values, but see them as JSON with tags.

@@ -345,7 +345,8 @@ export class IncomingCalls {
     } catch (thrown) {
       call.creation?.();
       const error = this.#orOutdated(readable(thrown), stamp);
-      if (call.answer === null) this.#settle(call, this.#failed(call.request, error, this.#mayBeRepeated(call.request)));
+      if (call.answer === null)
+        this.#settle(call, this.#failed(call.request, error, this.#mayBeRepeated(call.request)));
       if (shownFailure(error)?.code === "forbidden") this.#views.onRefused(call.key);
     }
   }

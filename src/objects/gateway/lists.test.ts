@@ -100,7 +100,7 @@ const site = sitesOf({
             written: paged(z.string()),
             popular: paged(),
             reversed: paged(),
-authors: paged(),
+            authors: paged(),
             unread: z.number(),
             before: z.number(),
           },
@@ -280,7 +280,10 @@ test("a paged view that reverses its rows is refused, since its pages would be i
 test("rows that refer to the keys of another table are not taken for reversed", () =>
   site(async ({ db, visit }) => {
     for (const number of [1, 2]) await db.channels.get("a").call.put([number], keyOf(3 - number));
-    expect(await visit("ada").page.channels.get("a", "authors").read()).toEqual([{ id: keyOf(2) }, { id: keyOf(1) }]);
+    expect(await visit("ada").page.channels.get("a", "authors").read()).toEqual([
+      { id: keyOf(2) },
+      { id: keyOf(1) },
+    ]);
   }));
 
 test("counts of ranges stay live while rows enter and leave them, also at the next owner", () =>
@@ -342,26 +345,29 @@ test("a list has no gaps or doubles while the bound that it lies around comes, m
     }
   }));
 
-test.each([false, true])("a list begins anew only when its bound leaves its rows (oldest first: %s)", (turns) =>
-  site(async ({ db, visit, opened }) => {
-    const { call } = db.channels.get("a");
-    await call.put(numbers(1, 300));
-    if (turns) await call.turn();
-    const list = await opened(visit("ada").page.channels.get("a", "near"));
-    for (const mark of [100, 200, 50, 150, 0]) {
-      const shown = mark || (turns ? 1 : 300);
-      await call.setMark(mark).then(() => sleep(500));
-      await call.put([shown], "bob").then(() => sleep(500));
-      const { length } = list.view!;
-      expect(list.view).toContain(shown);
-      expect(length).toBeLessThanOrEqual(20);
-      list.loadPrevious();
-      const rows = await extended(list);
-      expect(rows!.length).toBeGreaterThan(length);
-      await call.setMark(mark && mark + 2).then(() => sleep(500));
-      expect(list.view).toEqual(rows);
-    }
-  }));
+test.each([false, true])(
+  "a list begins anew only when its bound leaves its rows (oldest first: %s)",
+  (turns) =>
+    site(async ({ db, visit, opened }) => {
+      const { call } = db.channels.get("a");
+      await call.put(numbers(1, 300));
+      if (turns) await call.turn();
+      const list = await opened(visit("ada").page.channels.get("a", "near"));
+      for (const mark of [100, 200, 50, 150, 0]) {
+        const shown = mark || (turns ? 1 : 300);
+        await call.setMark(mark).then(() => sleep(500));
+        await call.put([shown], "bob").then(() => sleep(500));
+        const { length } = list.view!;
+        expect(list.view).toContain(shown);
+        expect(length).toBeLessThanOrEqual(20);
+        list.loadPrevious();
+        const rows = await extended(list);
+        expect(rows!.length).toBeGreaterThan(length);
+        await call.setMark(mark && mark + 2).then(() => sleep(500));
+        expect(list.view).toEqual(rows);
+      }
+    }),
+);
 
 test("a sorted list grows both ways from a value, within its range", () =>
   site(async ({ db, visit, opened }) => {

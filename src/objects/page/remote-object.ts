@@ -130,9 +130,9 @@ export class RemoteObject {
       this.#present = frozen(keepIdentity(present, this.#present));
     } else if (type === "current") this.#isCurrent = message.current;
     else if (type === "list") {
-this.list = message;
-this.#wanted.clear();
-} else if (type === "dropped") onError(new PageError(message.error));
+      this.list = message;
+      this.#wanted.clear();
+    } else if (type === "dropped") onError(new PageError(message.error));
     else if (type === "event") {
       const from = this.#present.find(({ key }) => key === message.from);
       tell(this.eventListeners, onError, (): [unknown, typeof from] => [fromWire(message.data), from]);

@@ -128,6 +128,20 @@ test.each([
   }
 });
 
+test("a word is read as the type that the index has", async () => {
+  await db.rooms.get("typed").call.put({
+    a: { author: new Date("2026-01-31T10:00Z"), tags: ["10115"] },
+    b: { author: new Date("2026-03-01"), tags: ["2026-02-01"] },
+  });
+  for (const search of [
+    "author --to 2026-02-01",
+    "author 2026-01-31T10:00",
+    "tags 10115",
+    "tags --to 2026-01-01",
+  ])
+    expect(await keysOf(`rooms:typed posts --by ${search}`)).toEqual(["a"]);
+});
+
 test("a cursor also leads back, and a wrong search or role is refused", async () => {
   const [, cursor] = /add (--cursor \S+)/.exec(await cli("object rows rooms:a/ü posts --limit 2"))!;
   expect(await keysOf(`rooms:a/ü posts --reverse ${cursor}`)).toEqual(["a", ""]);

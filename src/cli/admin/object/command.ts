@@ -80,7 +80,7 @@ export function defineObject(parent: Command, { env, stdout, stderr, style }: Cl
     },
   );
   subcommand("rows <object> <table> [key]", "List or find rows.")
-    .option("--by <field>", "use this index, whose keys are the field's values: JSON, or else text")
+    .option("--by <field>", "use this index, whose keys are the field's values: JSON, text or dates")
     .option("--from <key>", "the lowest")
     .option("--to <key>", "the highest")
     .option("--reverse", "in descending order")
@@ -101,7 +101,7 @@ export function defineObject(parent: Command, { env, stdout, stderr, style }: Cl
       if (flags.json) return;
       if (page.cursor !== null) stderr.write(`There are more: add --cursor ${page.cursor}\n`);
       else if (texts.length === 0 && by !== undefined)
-        stderr.write(`A value is JSON, or else text: 12, '"12"', ada or '{"$date":"2026-01-31"}'.\n`);
+        stderr.write(`A value is JSON, text or a date: 12, '"12"', ada or 2026-01-31.\n`);
     });
   subcommand("call <object> <method> [args...]", "Call a served object. Each argument is JSON, or else text.")
     .option("--as <visitor>", `call as this id, or as '{"id":"ada","team":1}'; needs the role write`)

@@ -1,6 +1,13 @@
 /** The route that reads a table of a served object, by key or by an index. It needs no server, and wakes no object. */
 import { z } from "zod";
-import { entriesInJson, entriesWith, keyInEntry, sortableJson } from "../../../../api/objects/indexes.ts";
+import {
+  entriesInJson,
+  entriesWith,
+  entriesOfType,
+  keyInEntry,
+  sortable,
+  sortableJson,
+} from "../../../../api/objects/indexes.ts";
 import { textOf } from "../../../../api/objects/messages.ts";
 import { servedKey, servedSummary } from "../../../../api/objects/served.ts";
 import {
@@ -39,7 +46,11 @@ const QUERY = {
   by: text
     .optional()
     .describe("An indexed field, in whose order the rows come. Default: the order of their keys."),
-  equals: text.optional().describe("Only this key, or with `by` this value. A value is JSON, or else text."),
+  equals: text
+    .optional()
+    .describe(
+      "Only this key, or with `by` this value. A value is JSON, or else text or a date, whichever the index has.",
+    ),
   from: text.optional().describe("The lowest key, or with `by` and without `equals` the lowest value."),
   to: text.optional().describe("The highest, likewise."),
   reverse: z.stringbool().default(false).describe("Descending. A cursor serves for both directions."),
@@ -73,24 +84,41 @@ const only = (field: string): Span => ({ from: field, to: `${field}\0` });
 
 const compare = (one: string, other: string): number => Buffer.from(one).compare(Buffer.from(other));
 
+/** What a word can stand for in an index, the likeliest first. A time without a zone is UTC. */
+function meaningsOf(name: string, word: string): string[] {
+  const json = parsed(word, z.unknown());
+  const first = sortableJson(json === undefined ? word : json);
+  if (first === undefined) throw malformed(name, "an index has strings, numbers, booleans, dates and null");
+  if (typeof json === "number") return [first, sortable(word)!];
+  const date = new Date(word.replace(/[T ]([\d:.]+)$/, "T$1Z"));
+  return /^\d{4}-\d\d/.test(word) && !Number.isNaN(date.getTime()) ? [first, sortable(date)!] : [first];
+}
+
+/** Goes by the types that the index has, since a bound of another type lies beyond all its rows. */
+async function entriesNamed(ask: Ask, id: number, meanings: readonly string[]): Promise<Span> {
+  for (const value of meanings)
+    if ((await ask(fieldRange(entriesOfType(id, value), 1, false))).fields.length > 0)
+      return entriesWith(id, value);
+  return entriesWith(id, meanings[0]!);
+}
+
 /** The fields that are left to read of the table or the index with this id. */
-function spanFor(id: number, { by, equals, from, to, reverse, cursor }: Query): Span {
-  const equalTo = (name: string, word: string): Span => {
-    if (by === undefined) return only(tableField(id, word));
-    const json = parsed(word, z.unknown());
-    const value = sortableJson(json === undefined ? word : json);
-    if (value === undefined) throw malformed(name, "an index has strings, numbers, booleans, dates and null");
-    return entriesWith(id, value);
-  };
-  const whole = equals === undefined ? spanOf(id) : equalTo("equals", equals);
-  const bound = (name: string, word: string | undefined): Span =>
+async function spanFor(
+  ask: Ask,
+  id: number,
+  { by, equals, from, to, reverse, cursor }: Query,
+): Promise<Span> {
+  const equalTo = async (name: string, word: string): Promise<Span> =>
+    by === undefined ? only(tableField(id, word)) : entriesNamed(ask, id, meaningsOf(name, word));
+  const whole = equals === undefined ? spanOf(id) : await equalTo("equals", equals);
+  const bound = async (name: string, word: string | undefined): Promise<Span> =>
     word === undefined
       ? whole
       : by !== undefined && equals !== undefined
         ? only(whole.from + word)
         : equalTo(name, word);
-  const starts = [whole.from, bound("from", from).from];
-  const ends = [whole.to, bound("to", to).to];
+  const starts = [whole.from, (await bound("from", from)).from];
+  const ends = [whole.to, (await bound("to", to)).to];
   if (cursor !== undefined) {
     const place = textOf(fromCursor(cursor));
     if (!place.startsWith(spanOf(id).from)) throw notACursor(cursor);
@@ -135,7 +163,7 @@ async function pageOf(ask: Ask, tables: readonly StoredTable[], query: Query) {
   }
   const index = query.by === undefined ? undefined : indexIn(table, query.by);
   const { fields, hasMore } = await ask(
-    fieldRange(spanFor((index ?? table).id, query), query.limit, query.reverse),
+    fieldRange(await spanFor(ask, (index ?? table).id, query), query.limit, query.reverse),
   );
   const names = fields.map(([field]) => field);
   const { rows, count } =
