@@ -17,7 +17,7 @@ import { type Line, parseLine, UNSETTLED } from "./lines.ts";
 import { ObjectReader } from "./reader.ts";
 import { receiverOf } from "./served.ts";
 import { checkFits, serversOf, sourceOf } from "./servers.ts";
-import { type Blocked, inTheWay, type Obstacle, publish, stage } from "./staging.ts";
+import { type Blocked, inTheWay, type Obstacle, publish, stage, wakeAll } from "./staging.ts";
 
 /** Calls of the same shard wait while one is applied. */
 const BATCH = { fields: 1_000, bytes: 256 * 1024, objects: 100 };
@@ -147,11 +147,13 @@ export class ObjectImport {
         this.#keep(await publish(link, complete, existing));
         this.#stopIfInTheWay("");
       }
-      for (const object of this.#objects.values())
+      const all = [...this.#objects.values()];
+      for (const object of all)
         if (object.linesLeft > 0 && !this.#kept.has(object)) throw this.#file.refusal(object.line, CHANGED);
+      while (all.length > 0) await wakeAll(link, all.splice(0, BATCH_KEYS), this.#kept);
     } catch (error) {
       const how = existing === "refuse" ? " with --existing keep" : "";
-      this.#report.say(`each object is whole or unchanged; to complete the copy, run it again${how}`);
+      this.#report.say(`each object is whole or unchanged; to complete the copy and start its timers and triggers, run it again${how}`);
       throw error;
     }
   }
@@ -256,7 +258,7 @@ export class ObjectImport {
 
   #keep(blocked: readonly Blocked[]): void {
     for (const [object, obstacle] of blocked) {
-      const isKept = obstacle === "exists" && this.#choices.existing === "keep";
+      const isKept = (obstacle === "exists" || object.head!.erased) && this.#choices.existing === "keep";
       if (isKept) this.#kept.add(object);
       else this.#obstacles.push(obstacle);
       (isKept ? this.#existing : this.#refused).add(nameOf(object), OBSTACLES[obstacle][0]);

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
+import { WAKE_OFFSET } from "../../../../api/objects/served.ts";
 import { fakeProcess } from "../../../shared/context.testkit.ts";
 import type { Words } from "../../../shared/remote/resp-connection.ts";
 import { PipelineSender } from "../link.ts";
@@ -211,6 +212,25 @@ describe("a served object", () => {
     }
   });
 
+  test("sends nothing to the later objects of its file until the import is complete", async () => {
+    const timers = [{ name: "t", method: "tell", args: ["copies"], at: "2001-01-01T00:00:00Z" }];
+    const receiver = { keyspace: "copies", object: "early" };
+    const text = linesOf(
+      { keyspace: "channels", object: "early", timers },
+      receiver,
+      ...Array.from({ length: 1_000 }, () => ({ ...receiver, table: "messages", value: {} })),
+    );
+    beforeCommands(async ([name, key]) => {
+      if (name === "HSET" && String(key).startsWith("copies:")) throw new Error("interrupted");
+    });
+    await run("import -", text, 1);
+    vi.restoreAllMocks();
+    const later = await redis.zrangebyscore("channels:alarms", WAKE_OFFSET + Date.now() + 3_600_000, "+inf");
+    expect(later).toContainEqual(expect.stringContaining(":early"));
+    expect(await run("import - --existing keep", text)).toContain("rows written, 1 existing kept");
+    await expect.poll(() => db.copies.get("early").call.read()).toMatchObject({ size: 1_001 });
+  });
+
   test.each(["copies", "boards"] as const)(
     "is not imported if one of %s ran its message during the export",
     async (to) => {
@@ -365,6 +385,10 @@ describe("a served object", () => {
     fails = false;
     await load(cleared, "cleared");
     await expect.poll(() => settled("cleared")).toEqual({ total: 0 });
+    fails = true;
+    await own.sums.delete("whole");
+    const erased = await exported("whole", "sums");
+    expect(await run("import - --prefix sums: --existing keep", erased)).toContain("1 existing kept");
     own.close();
   });
 

@@ -38,7 +38,6 @@ import { hasTriggered } from "./served.ts";
 
 /** For what an interrupted import leaves. A repeated one uses the same key, which is named after the contents. */
 const LIFETIME_MS = 24 * 3_600_000;
-const LATE_WAKE_MS = 60_000;
 const MAX_SCANNED_BYTES = 2 * 1024 * 1024;
 const FIELD_BYTES = 512;
 const WRITER = "import";
@@ -182,11 +181,10 @@ export async function publish(
       `a part of ${titleOf(broken)} was removed while it was written`,
       "That object is unchanged. Is another import running?",
     );
-  const now = 1000 * Number(textOf(listOf(time)[0]));
-  // A server that loads an object takes up its timers, messages and indexes. The late wake outlasts an interruption.
+  // For an import that is never completed.
   await run(
     link,
-    objects.flatMap((object) => wake(object, now + LATE_WAKE_MS)),
+    objects.flatMap((object) => wake(object, millisOf(time) + LIFETIME_MS)),
   );
   const outcomes = await run(
     link,
@@ -195,7 +193,7 @@ export async function publish(
   const written = objects.filter((_, at) => outcomes[at] === 1);
   await run(
     link,
-    written.flatMap((object) => [...wake(object, now), ...owedLeaves(object)]),
+    written.flatMap(owedLeaves),
   );
   const kept = blockedOf(objects, outcomes);
   await run(
@@ -205,10 +203,26 @@ export async function publish(
   return kept;
 }
 
-const wake = ({ prefix, name, head, tables }: IncomingObject, at: number): Words[] =>
-  head!.hasWork || tables !== undefined
-    ? [["ZADD", prefix + ALARMS_KEY, WAKE_OFFSET + at, binaryOf(dueMember(name, `${WRITER}.${at}`))]]
-    : [];
+/**
+ * Has servers take up their timers, messages, triggers and indexes. These may create other objects of the file, so all
+ * have to be written first. One that is `kept` is woken only if an interrupted import has written it.
+ */
+export async function wakeAll(
+  link: PipelineSender,
+  objects: readonly IncomingObject[],
+  kept: ReadonlySet<IncomingObject>,
+): Promise<void> {
+  const now = millisOf(await link.call("TIME"));
+  await run(link, objects.flatMap((object) => wake(object, now, kept.has(object) ? ["XX"] : [])));
+}
+
+const millisOf = (time: Reply | undefined): number => 1000 * Number(textOf(listOf(time)[0]));
+
+function wake({ prefix, name, head, tables, checked }: IncomingObject, at: number, flags: string[] = []): Words[] {
+  if (!head!.hasWork && tables === undefined) return [];
+  const member = binaryOf(dueMember(name, `${WRITER}.${String(checked)}`));
+  return [["ZADD", prefix + ALARMS_KEY, ...flags, WAKE_OFFSET + at, member]];
+}
 
 /** No gateway has the score 0, so any finishes these visits. */
 const owedLeaves = ({ prefix, head }: IncomingObject): Words[] =>
