@@ -19,6 +19,7 @@ import { type OnIndexWait, type UnbuiltIndexError, waitOfCall } from "./unbuilt-
 import { TableReads } from "./reads.ts";
 import type { Revision, Revisions, RowWrite } from "./revisions.ts";
 import { RowObjects } from "./row-objects.ts";
+import { reportUnlisted } from "./unlisted.ts";
 import { Written } from "./written.ts";
 
 export const MAX_ROWS = 10_000;
@@ -169,6 +170,7 @@ export class TableDraft {
     if (shared !== null) shared.#write(name, key, text, this.run);
     this.#write(name, key, text);
     if (this.isInTrigger && text !== null) objects.onReplacedByTrigger(name, key);
+    reportUnlisted(this.tables.backend.definition, name, this.tables.declared.get(name)!.by, row);
     objects.store(name, key, row, text, how === "add");
     shared?.objects.follow(objects, name, key);
   }

@@ -368,3 +368,21 @@ describe("what cannot work is refused, and changes nothing", () => {
     expect(() => served(blogWith(() => table().add(1)))).toThrow("not in the constructor");
   });
 });
+
+test(
+  "onError hears once of each indexed field whose value no index can list",
+  play(async ({ write, deploy, errors }) => {
+    class Scored {
+      get score(): number {
+        return 1;
+      }
+    }
+    await deploy(blogWith(indexed), { classes: { Scored } });
+    const rows = [{}, { tags: ["a"] }, new Scored(), new Scored(), { author: { id: 1 } as never }];
+    await write((posts) => rows.map((row) => posts.add(row)));
+    expect(errors.map(String)).toEqual([
+      expect.stringContaining("not listed by score"),
+      expect.stringContaining("not listed by author"),
+    ]);
+  }),
+);
