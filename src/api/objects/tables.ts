@@ -44,6 +44,8 @@ export interface Backlog {
   readonly rows: number;
   /** That table is no longer the object's. */
   isDropped?: true;
+  /** Old rows of a version before this one need the table's `migrate`, which shows what it has reshaped. */
+  migratesTo?: number | undefined;
   /** The key at which the work goes on. */
   from: string;
   /** The keys of `add` from this number on are not among the rows. */

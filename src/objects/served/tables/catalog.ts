@@ -91,7 +91,7 @@ export const idsInUse = ({ tables, backlog = [] }: StoredTables): number[] => [
 /** The rows of a table with a trigger become garbage only when that has got their removal. */
 export function dropTables(stored: StoredTables, dropped: readonly StoredTable[]): StoredTables {
   stored.tables = stored.tables.filter((table) => !dropped.includes(table));
-  for (const { name, id, indexes, trigger: method, next } of dropped) {
+  for (const { name, id, indexes, trigger: method, next, migratesTo } of dropped) {
     stored.garbage.push(...(method === undefined ? [id] : []), ...indexes.map((index) => index.id));
     if (method === undefined) continue;
     const added = stored.backlog?.find(({ rows, kind }) => rows === id && kind === "added");
@@ -104,7 +104,7 @@ export function dropTables(stored: StoredTables, dropped: readonly StoredTable[]
       !stored.backlog.some(({ rows }) => rows === id)
     )
       stored.garbage.push(id);
-    else stored.backlog.push({ kind: "removed", table: name, method, rows: id, from: "", next, unseen });
+    else stored.backlog.push({ kind: "removed", table: name, method, rows: id, from: "", next, unseen, migratesTo });
     for (const each of stored.backlog) if (each.rows === id) each.isDropped = true;
     if (stored.backlog.length === 0) stored.backlog = undefined;
   }

@@ -43,8 +43,11 @@ export async function migrated(
   const { version } = backend.definition;
   const pause = (): Promise<void> => backend.caller.driver.sleep(1);
   const tables = copyOf(stored);
-  const standIns = new Map<unknown, StoredTable>(tables.tables.map((table) => [newTable(), table]));
-  const fields = new Map([...standIns].map(([standIn, { name }]) => [name, standIn]));
+  // The backlog of an erased table has to follow a rename too.
+  const erased = tables.backlog?.flatMap(({ table, state }) => (state === undefined ? [] : table)) ?? [];
+  const names = [...tables.tables.map(({ name }) => name), ...erased];
+  const fields = new Map<string, unknown>(names.map((name) => [name, newTable()]));
+  const standIns = new Map([...fields].map(([name, standIn]) => [standIn, name]));
   const state = old.isCurrent ? old : await old.migratedInSlices(pause, fields);
   const declared = tablesIn(state.graph);
   const hidden = [...declared.keys()].find((name) => state.graph.root.has(name));
@@ -53,21 +56,23 @@ export async function migrated(
       `${hidden} is a table, but is stored as a field. Raise the version of the class to move it into the table.`,
     );
 
-  const kept = new Set<StoredTable>();
-  const backlogs = tables.backlog?.map((backlog) => [backlog, named(tables, backlog.table)] as const) ?? [];
+  const newNames = new Map<string, string>();
   for (const [name, value] of fields) {
-    const table = standIns.get(value);
-    if (table === undefined) continue;
-    if (kept.has(table))
-      throw badRequest(`migrate returns the table ${table.name} twice. To rename it, delete its old field.`);
-    kept.add(Object.assign(table, { name }));
+    const former = standIns.get(value);
+    if (former === undefined) continue;
+    if (newNames.has(former))
+      throw badRequest(`migrate returns the table ${former} twice. To rename it, delete its old field.`);
+    newNames.set(former, name);
   }
-  for (const [backlog, table] of backlogs) backlog.table = table?.name ?? backlog.table;
+  const isTaken = (name: string): boolean => standIns.has(fields.get(name));
   // Rows are not lost because migrate has left out a table that the class still has, or that a field has hidden.
-  const isLeftOut = (table: StoredTable): boolean =>
-    !kept.has(table) &&
-    (standIns.has(fields.get(table.name)) || !(declared.has(table.name) || old.graph.root.has(table.name)));
+  const isLeftOut = ({ name }: StoredTable): boolean =>
+    !newNames.has(name) && (isTaken(name) || !(declared.has(name) || old.graph.root.has(name)));
   dropTables(tables, tables.tables.filter(isLeftOut));
+  // The rows of a table whose name another has taken must not pass that one's trigger.
+  for (const each of tables.backlog ?? [])
+    each.table = newNames.get(each.table) ?? (isTaken(each.table) ? `${each.table} (dropped)` : each.table);
+  for (const table of tables.tables) table.name = newNames.get(table.name) ?? table.name;
 
   const imported: Fields[] = [];
   for (const [name, declaration] of declared) {

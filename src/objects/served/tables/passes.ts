@@ -63,6 +63,9 @@ export function endPass(table: StoredTable, hasMigrate: boolean): void {
   table.migratesTo = undefined;
 }
 
+/** Those that stand in for a `migrate` that was removed too early. */
+export const owedMigrations: WeakSet<object> = new WeakSet();
+
 /** Where a `migrate` was removed too early, puts one in its place that refuses the rows which still need it. */
 export function withOwedMigrations(
   declared: ReadonlyMap<string, TableDeclaration>,
@@ -70,14 +73,16 @@ export function withOwedMigrations(
 ): Map<string, TableDeclaration> {
   const all = new Map(declared);
   for (const [name, declaration] of declared) {
-    const to = named(stored, name)?.migratesTo;
-    if (to === undefined || declaration.migrate !== undefined) continue;
+    const owing = [named(stored, name), ...(stored?.backlog?.filter(({ table }) => table === name) ?? [])];
+    const to = Math.max(...owing.map((each) => each?.migratesTo ?? 0));
+    if (to === 0 || declaration.migrate !== undefined) continue;
     const migrate = (_row: unknown, from: number): void => {
       if (from < to)
         throw badRequest(
           `A row of ${name} still has version ${from}. Put the table's migrate to version ${to} back, until upgrade() has succeeded.`,
         );
     };
+    owedMigrations.add(migrate);
     all.set(name, { ...declaration, migrate });
   }
   return all;

@@ -51,8 +51,9 @@ export function attach(stored: StoredTables, table: StoredTable, method: string,
 /** For a change that the trigger does not get in its commit: the id under which to keep the old row, if it has seen that. */
 export function marksFor(stored: StoredTables, table: StoredTable, key: string): number | undefined {
   if (table.trigger === undefined || isUnseen(backlogOf(stored, table, "added"), key)) return undefined;
-  const changed = backlogOf(stored, table, "changed");
-  return (changed ?? begin(stored, table, { kind: "changed", marks: stored.nextId++ })).marks;
+  const changed = backlogOf(stored, table, "changed") ?? begin(stored, table, { kind: "changed", marks: stored.nextId++ });
+  changed.migratesTo = table.migratesTo ?? changed.migratesTo;
+  return changed.marks;
 }
 
 export function endBacklog(stored: StoredTables, ended: Backlog): void {
@@ -73,6 +74,7 @@ export function redeclareTriggers(
     const declaration = declared.get(backlog.table);
     backlog.method = declaration?.onChange ?? backlog.method;
     backlog.problem = undefined;
+    if (isNewVersion && declaration?.migrate !== undefined) backlog.migratesTo = backend.definition.version;
     if (isNewVersion && !canPass(backlog, declared, backend)) endBacklog(stored, backlog);
   }
   for (const table of stored.tables) {

@@ -6,6 +6,7 @@ import { dataGetters } from "../../state/patches/adoption.ts";
 import type { Backend } from "../storage/backend.ts";
 import { decodeRow } from "../tables/catalog.ts";
 import { badRequest } from "../tables/order.ts";
+import { owedMigrations } from "../tables/passes.ts";
 
 const typeOf = (value: unknown): unknown => (isObject(value) ? Object.getPrototypeOf(value) : typeof value);
 const isCollection = (value: unknown): value is Iterable<unknown> =>
@@ -38,7 +39,8 @@ export function oldRow(
   let migrated: unknown;
   try {
     migrated = decodeRow(backend, { migrate }, text);
-  } catch {
+  } catch (error) {
+    if (owedMigrations.has(migrate)) throw error;
     // A row that `migrate` rejects can still be replaced or deleted.
     return old;
   }

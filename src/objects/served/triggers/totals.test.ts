@@ -1,6 +1,6 @@
 /** A total that a trigger keeps, through migrations, refusals and generators that never yield. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { counter, served, servedContext, table, type TableOptions } from "../../../entries/client.ts";
+import { counter, served, servedContext, table, type Table, type TableOptions } from "../../../entries/client.ts";
 import { simulate } from "../../../entries/testing.ts";
 import { ObjectStore } from "../storage/store.ts";
 import { sleep } from "../tables/scene.testkit.ts";
@@ -103,6 +103,9 @@ test("a trigger that reads a renamed field of an old row fails until it takes th
     expect(await deploy({ onChange: "_units", migrate }, 2)).toEqual([
       [expect.stringContaining("old.units had another shape"), [{ table: "rows", key: "a" }]],
     ]);
+    expect(await deploy({ onChange: "_units" }, 2)).toEqual([
+      [expect.stringContaining("migrate to version 2 back"), [{ table: "rows", key: "a" }]],
+    ]);
     expect(await deploy({ onChange: "_either", migrate }, 2)).toEqual([]);
     expect(await call.read()).toBe(36);
   }));
@@ -113,6 +116,52 @@ test("an upgrade names the row whose writes are refused", () =>
       [expect.stringContaining("overflow"), [{ table: "rows", key: "b" }]],
     ]);
   }, {}));
+
+class Shelves {
+  fill(name: string): void {
+    (Reflect.get(this, name) as Table<number>).set("a", 1);
+  }
+  _first(_key: string, row = 0, old = 0): void {
+    tally("first", row - old);
+  }
+  _second(_key: string, row = 0, old = 0): void {
+    tally("second", row - old);
+  }
+}
+
+/** `triggers` are by table. Version 2 moves the table `b` to `a`. */
+function shelvesOf(version: number, triggers: Record<string, `_${string}` | null>) {
+  class Release extends Shelves {
+    constructor() {
+      super();
+      for (const [name, onChange] of Object.entries(triggers))
+        Reflect.set(this, name, table(onChange === null ? {} : { onChange }));
+    }
+  }
+  const migrate = ({ b }: { b: unknown }): object => ({ a: b });
+  return { shelves: served(Release, { shards: 1, version, ...(version > 1 && { migrate }) }), tally: counter() };
+}
+
+test.each([false, true])("removed rows reach their own trigger across a rename, when erased: %s", (erases) =>
+  simulate(
+    { keyspaces: shelvesOf(1, { a: "_first", b: "_second" }), nodes: 1, seed: 1, faults: [] },
+    async ({ db, connect }) => {
+      let server = await db.shelves.serve();
+      async function deploy(...release: Parameters<typeof shelvesOf>) {
+        await server.close();
+        const { shelves } = await connect({ keyspaces: shelvesOf(...release) });
+        server = await shelves.serve();
+        return shelves;
+      }
+      for (const name of "ab") await db.shelves.get("one").call.fill(name);
+      if (erases) await (await deploy(1, { a: null, b: null })).delete("one");
+      const shelves = await deploy(2, { a: "_second" });
+      await shelves.get("one").call.fill("a");
+      expect((await shelves.upgrade()).failed).toEqual([]);
+      expect([await db.tally.get("first"), await db.tally.get("second")]).toEqual([0, 1]);
+    },
+  ),
+);
 
 /** Has each read and each commit outlast several writes of the generator. */
 function slowDownStore(): void {

@@ -114,7 +114,8 @@ async function served(keys: Keys, name: string): Promise<Partial<Summary> | null
   if (stored === null && crashing.length === 0) return null;
   const { exists, version, calls, alarm } = stored ?? UNKNOWN;
   const placed = await keys(SERVERS_KEY)(directoryCalls.owners([name]));
-  const migrated = stored && Math.min(stored.version, ...stored.tables.map(migratedVersion));
+  const needsMigrate = stored?.backlog.some(({ migratesTo }) => migratesTo !== undefined);
+  const migrated = stored && Math.min(needsMigrate ? 1 : stored.version, ...stored.tables.map(migratedVersion));
   const upkeep =
     stored?.tables
       .flatMap(upkeepOf)
