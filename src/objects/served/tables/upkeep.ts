@@ -320,7 +320,7 @@ export class TableMaintenance {
     const fields: Fields = new Map();
     for (const write of writes)
       if (valueInRow(write.before!) !== valueInRow(write.after!))
-        write.marks = marksFor(stored, write.table, write.key);
+        write.marks = marksFor(stored, write.table, write.key, write.table.version);
     this.#revisions.append(stored, writes, fields, garbage);
     this.#triggers.resume();
     object.scheduler.save(loaded, fields);

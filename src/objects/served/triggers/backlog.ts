@@ -5,7 +5,7 @@ import { SINCE } from "../../../core/versions.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import { refusal } from "../../state/errors.ts";
 import type { Backend } from "../storage/backend.ts";
-import { nextAfter } from "../tables/catalog.ts";
+import { named, nextAfter } from "../tables/catalog.ts";
 import { compare } from "../tables/order.ts";
 
 export function checkCluster({ caller }: Backend): void {
@@ -49,10 +49,10 @@ export function attach(stored: StoredTables, table: StoredTable, method: string,
 }
 
 /** For a change that the trigger does not get in its commit: the id under which to keep the old row, if it has seen that. */
-export function marksFor(stored: StoredTables, table: StoredTable, key: string): number | undefined {
+export function marksFor(stored: StoredTables, table: StoredTable, key: string, migratesTo: number | undefined = table.migratesTo): number | undefined {
   if (table.trigger === undefined || isUnseen(backlogOf(stored, table, "added"), key)) return undefined;
   const changed = backlogOf(stored, table, "changed") ?? begin(stored, table, { kind: "changed", marks: stored.nextId++ });
-  changed.migratesTo = table.migratesTo ?? changed.migratesTo;
+  changed.migratesTo = migratesTo ?? changed.migratesTo;
   return changed.marks;
 }
 
@@ -75,9 +75,11 @@ export function redeclareTriggers(
     backlog.method = declaration?.onChange ?? backlog.method;
     backlog.problem = undefined;
     if (isNewVersion && declaration?.migrate !== undefined) backlog.migratesTo = backend.definition.version;
-    if (isNewVersion && !canPass(backlog, declared, backend)) endBacklog(stored, backlog);
+    const isUndeclared = declaration === undefined && named(stored, backlog.table) !== undefined;
+    if (isNewVersion && !isUndeclared && !canPass(backlog, declared, backend)) endBacklog(stored, backlog);
   }
-  for (const table of stored.tables) {
+  // A table that the class lacks keeps its trigger with its rows, which would otherwise pass it again on their return.
+  for (const table of stored.tables.filter(({ name }) => declared.has(name))) {
     const method = declared.get(table.name)?.onChange;
     if (method !== undefined && table.trigger === undefined) {
       checkCluster(backend);

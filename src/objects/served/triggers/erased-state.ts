@@ -3,6 +3,7 @@ import { type StoredTables, tableField } from "../../../api/objects/tables.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import type { Backend } from "../storage/backend.ts";
 import { addedKey, dropTables } from "../tables/catalog.ts";
+import { endBacklog } from "./backlog.ts";
 
 const MAX_PIECE_LENGTH = 32 * 1024;
 /** The pieces make one text: a snapshot, and each patch after this character, which no JSON has. */
@@ -26,7 +27,12 @@ export function eraseTables(
   stored: StoredTables,
   state: ObjectState | null,
 ): Pieces | undefined {
-  const waiting = dropTables(stored, stored.tables).backlog?.filter((each) => each.state === undefined) ?? [];
+  const { definition } = backend;
+  // No rollback brings back a trigger that an earlier version has left behind with its table.
+  const left = stored.tables.filter(({ version }) => state !== null && version < definition.version);
+  for (const each of dropTables(stored, stored.tables).backlog ?? [])
+    if (!definition.has(each.method) && left.some(({ name }) => name === each.table)) endBacklog(stored, each);
+  const waiting = stored.backlog?.filter((each) => each.state === undefined) ?? [];
   if (waiting.length === 0) return undefined;
   const id = stored.nextId++;
   for (const backlog of waiting) backlog.state = id;

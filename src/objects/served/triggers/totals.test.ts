@@ -1,6 +1,7 @@
 /** A total that a trigger keeps, through migrations, refusals and generators that never yield. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { counter, served, servedContext, table, type Table, type TableOptions } from "../../../entries/client.ts";
+import { PROGRESS_FIELD, progressOf, servedKey } from "../../../api/objects/served.ts";
+import { bytes, counter, map, served, servedContext, table, type Table, type TableOptions } from "../../../entries/client.ts";
 import { simulate } from "../../../entries/testing.ts";
 import { ObjectStore } from "../storage/store.ts";
 import { sleep } from "../tables/scene.testkit.ts";
@@ -162,6 +163,29 @@ test.each([false, true])("removed rows reach their own trigger across a rename, 
     },
   ),
 );
+
+test("a table that a version lacks keeps its trigger for its return, and is freed with its object", () =>
+  simulate({ keyspaces: keyspacesOf(BOXES), nodes: 1, seed: 1, faults: [] }, async ({ db, connect }) => {
+    const first = await db.stocks.serve();
+    for (const name of ["one", "erased"]) await db.stocks.get(name).call.fill(1);
+    await first.close();
+    class Bare {
+      total = 0;
+    }
+    const bare = await connect({ keyspaces: { stocks: served(Bare, { shards: 1, version: 2 }) } });
+    const second = await bare.stocks.serve();
+    await bare.stocks.upgrade();
+    await bare.stocks.delete("erased");
+    await sleep(1_000);
+    const raw = await connect({ keyspaces: { stocks: map({ codec: bytes(), shards: 1 }) } });
+    const progress = await raw.stocks.get(servedKey("erased"), PROGRESS_FIELD);
+    expect(progressOf(progress!)).toMatchObject({ isBlank: true, tables: { garbage: [] } });
+    await second.close();
+    const { stocks } = await connect({ keyspaces: keyspacesOf(BOXES, 3) });
+    await stocks.serve();
+    await stocks.upgrade();
+    expect(await stocks.get("one").call.read()).toBe(3);
+  }));
 
 /** Has each read and each commit outlast several writes of the generator. */
 function slowDownStore(): void {
