@@ -104,7 +104,17 @@ export function dropTables(stored: StoredTables, dropped: readonly StoredTable[]
       !stored.backlog.some(({ rows }) => rows === id)
     )
       stored.garbage.push(id);
-    else stored.backlog.push({ kind: "removed", table: name, method, rows: id, from: "", next, unseen, migratesTo });
+    else
+      stored.backlog.push({
+        kind: "removed",
+        table: name,
+        method,
+        rows: id,
+        from: "",
+        next,
+        unseen,
+        migratesTo,
+      });
     for (const each of stored.backlog) if (each.rows === id) each.isDropped = true;
     if (stored.backlog.length === 0) stored.backlog = undefined;
   }

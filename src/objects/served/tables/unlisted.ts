@@ -13,13 +13,20 @@ const isUnlisted = (row: object, field: string): boolean =>
     : field in row;
 
 /** Once for each field. */
-export function reportUnlisted(definition: Definition, name: string, by: readonly string[], row: unknown): void {
+export function reportUnlisted(
+  definition: Definition,
+  name: string,
+  by: readonly string[],
+  row: unknown,
+): void {
   for (const field of by) {
     if (!isObject(row) || !isUnlisted(row, field)) continue;
     const problem = `A row of ${name} is not listed by ${field}, which is a getter or holds an object.`;
     const known = reported.get(definition) ?? new Set();
     if (known.has(problem)) continue;
     reported.set(definition, known.add(problem));
-    definition.report?.(new KvorumError("bad-request", problem, "Store a string, number, boolean or date in it."));
+    definition.report?.(
+      new KvorumError("bad-request", problem, "Store a string, number, boolean or date in it."),
+    );
   }
 }

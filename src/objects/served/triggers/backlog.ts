@@ -49,9 +49,15 @@ export function attach(stored: StoredTables, table: StoredTable, method: string,
 }
 
 /** For a change that the trigger does not get in its commit: the id under which to keep the old row, if it has seen that. */
-export function marksFor(stored: StoredTables, table: StoredTable, key: string, migratesTo: number | undefined = table.migratesTo): number | undefined {
+export function marksFor(
+  stored: StoredTables,
+  table: StoredTable,
+  key: string,
+  migratesTo: number | undefined = table.migratesTo,
+): number | undefined {
   if (table.trigger === undefined || isUnseen(backlogOf(stored, table, "added"), key)) return undefined;
-  const changed = backlogOf(stored, table, "changed") ?? begin(stored, table, { kind: "changed", marks: stored.nextId++ });
+  const changed =
+    backlogOf(stored, table, "changed") ?? begin(stored, table, { kind: "changed", marks: stored.nextId++ });
   changed.migratesTo = migratesTo ?? changed.migratesTo;
   return changed.marks;
 }

@@ -31,7 +31,8 @@ export function eraseTables(
   // No rollback brings back a trigger that an earlier version has left behind with its table.
   const left = stored.tables.filter(({ version }) => state !== null && version < definition.version);
   for (const each of dropTables(stored, stored.tables).backlog ?? [])
-    if (!definition.has(each.method) && left.some(({ name }) => name === each.table)) endBacklog(stored, each);
+    if (!definition.has(each.method) && left.some(({ name }) => name === each.table))
+      endBacklog(stored, each);
   const waiting = stored.backlog?.filter((each) => each.state === undefined) ?? [];
   if (waiting.length === 0) return undefined;
   const id = stored.nextId++;

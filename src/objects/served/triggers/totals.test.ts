@@ -1,7 +1,16 @@
 /** A total that a trigger keeps, through migrations, refusals and generators that never yield. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { PROGRESS_FIELD, progressOf, servedKey } from "../../../api/objects/served.ts";
-import { bytes, counter, map, served, servedContext, table, type Table, type TableOptions } from "../../../entries/client.ts";
+import {
+  bytes,
+  counter,
+  map,
+  served,
+  servedContext,
+  table,
+  type Table,
+  type TableOptions,
+} from "../../../entries/client.ts";
 import { simulate } from "../../../entries/testing.ts";
 import { ObjectStore } from "../storage/store.ts";
 import { sleep } from "../tables/scene.testkit.ts";
@@ -140,7 +149,10 @@ function shelvesOf(version: number, triggers: Record<string, `_${string}` | null
     }
   }
   const migrate = ({ b }: { b: unknown }): object => ({ a: b });
-  return { shelves: served(Release, { shards: 1, version, ...(version > 1 && { migrate }) }), tally: counter() };
+  return {
+    shelves: served(Release, { shards: 1, version, ...(version > 1 && { migrate }) }),
+    tally: counter(),
+  };
 }
 
 test.each([false, true])("removed rows reach their own trigger across a rename, when erased: %s", (erases) =>

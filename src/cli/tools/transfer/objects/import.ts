@@ -153,7 +153,9 @@ export class ObjectImport {
       while (all.length > 0) await wakeAll(link, all.splice(0, BATCH_KEYS), this.#kept);
     } catch (error) {
       const how = existing === "refuse" ? " with --existing keep" : "";
-      this.#report.say(`each object is whole or unchanged; to complete the copy and start its timers and triggers, run it again${how}`);
+      this.#report.say(
+        `each object is whole or unchanged; to complete the copy and start its timers and triggers, run it again${how}`,
+      );
       throw error;
     }
   }

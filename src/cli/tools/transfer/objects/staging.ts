@@ -191,10 +191,7 @@ export async function publish(
     objects.map((object) => publication(object, termsOf(object, existing))),
   );
   const written = objects.filter((_, at) => outcomes[at] === 1);
-  await run(
-    link,
-    written.flatMap(owedLeaves),
-  );
+  await run(link, written.flatMap(owedLeaves));
   const kept = blockedOf(objects, outcomes);
   await run(
     link,
@@ -213,12 +210,19 @@ export async function wakeAll(
   kept: ReadonlySet<IncomingObject>,
 ): Promise<void> {
   const now = millisOf(await link.call("TIME"));
-  await run(link, objects.flatMap((object) => wake(object, now, kept.has(object) ? ["XX"] : [])));
+  await run(
+    link,
+    objects.flatMap((object) => wake(object, now, kept.has(object) ? ["XX"] : [])),
+  );
 }
 
 const millisOf = (time: Reply | undefined): number => 1000 * Number(textOf(listOf(time)[0]));
 
-function wake({ prefix, name, head, tables, checked }: IncomingObject, at: number, flags: string[] = []): Words[] {
+function wake(
+  { prefix, name, head, tables, checked }: IncomingObject,
+  at: number,
+  flags: string[] = [],
+): Words[] {
   if (!head!.hasWork && tables === undefined) return [];
   const member = binaryOf(dueMember(name, `${WRITER}.${String(checked)}`));
   return [["ZADD", prefix + ALARMS_KEY, ...flags, WAKE_OFFSET + at, member]];

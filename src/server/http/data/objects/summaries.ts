@@ -115,7 +115,8 @@ async function served(keys: Keys, name: string): Promise<Partial<Summary> | null
   const { exists, version, calls, alarm } = stored ?? UNKNOWN;
   const placed = await keys(SERVERS_KEY)(directoryCalls.owners([name]));
   const needsMigrate = stored?.backlog.some(({ migratesTo }) => migratesTo !== undefined);
-  const migrated = stored && Math.min(needsMigrate ? 1 : stored.version, ...stored.tables.map(migratedVersion));
+  const migrated =
+    stored && Math.min(needsMigrate ? 1 : stored.version, ...stored.tables.map(migratedVersion));
   const upkeep =
     stored?.tables
       .flatMap(upkeepOf)
