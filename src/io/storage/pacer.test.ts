@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { VirtualClock } from "../world/clocks.testkit.ts";
-import { Pacer, pieceOf } from "./pacer.ts";
+import { Pacer, weightOf } from "./pacer.ts";
 import type { Demand } from "./pacer.ts";
 
 /** Does five pieces of `took` ms each, and says when they began. */
@@ -67,12 +67,5 @@ test.each([
   [8 * 1024, 29],
   [1024 * 1024, 1],
 ])("of values of %i bytes, a piece has %i", (bytes, count) => {
-  const put = { type: "put", key: Uint8Array.of(1), value: new Uint8Array(bytes) } as const;
-  expect(
-    pieceOf(
-      Array.from({ length: 300 }, () => put),
-      10,
-      256,
-    ),
-  ).toHaveLength(count);
+  expect(Math.ceil(256 / weightOf(new Uint8Array(bytes)))).toBe(count);
 });

@@ -14,7 +14,7 @@
  * noticed; when they are long, the work needs its share to keep up.
  */
 import type { Millis } from "../../core/replication/machine.ts";
-import type { Clock, StoreOperation } from "../../core/world.ts";
+import type { Clock } from "../../core/world.ts";
 import { OperationQueue } from "./disk/operation-queue.ts";
 
 /** Counts foreground operations. */
@@ -39,19 +39,8 @@ export type Piece = (finish: () => void, records: number) => void;
 /** Copying or checksumming so many bytes takes about as long as handling a record. */
 const BYTES_PER_RECORD = 1024;
 
-/** The operations from `from` on that make a piece of `records`, where a large value counts as many. */
-export function pieceOf(
-  operations: readonly StoreOperation[],
-  from: number,
-  records: number,
-): readonly StoreOperation[] {
-  let end = from;
-  for (let left = records; left > 0 && end < operations.length; end++) {
-    const operation = operations[end]!;
-    left -= operation.type === "put" ? 1 + Math.floor(operation.value.length / BYTES_PER_RECORD) : 1;
-  }
-  return operations.slice(from, end);
-}
+/** How many of a piece's `records` one with this value counts as. */
+export const weightOf = (value: Uint8Array): number => 1 + Math.floor(value.length / BYTES_PER_RECORD);
 
 /** Runs the pieces of one kind of work sequentially, in order of arrival. */
 export class Pacer {

@@ -19,11 +19,11 @@ export class LevelReader {
   }
 
   u8(): number {
-    return this.take(1)[0]!;
+    return this.#bytes[this.#skip(1)]!;
   }
 
   u32(): number {
-    return this.take(4).readUInt32LE(0);
+    return this.#bytes.readUInt32LE(this.#skip(4));
   }
 
   /** Sequence and file numbers: they never come near 2^53. */
@@ -49,9 +49,14 @@ export class LevelReader {
 
   /** Returns a view, not a copy. */
   take(length: number): Buffer {
+    return this.#bytes.subarray(this.#skip(length), this.#at);
+  }
+
+  /** Returns where the skipped bytes begin. */
+  #skip(length: number): number {
     if (length > this.remaining)
       throw new CodecError(`${length} bytes are expected, ${this.remaining} are left`);
     this.#at += length;
-    return this.#bytes.subarray(this.#at - length, this.#at);
+    return this.#at - length;
   }
 }

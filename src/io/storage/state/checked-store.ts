@@ -25,7 +25,6 @@ import type {
   StoreSnapshot,
 } from "../../../core/world.ts";
 import { OperationQueue } from "../disk/operation-queue.ts";
-import { Pacer, pieceOf } from "../pacer.ts";
 import { CHECKED_KEY, RECORD_PREFIX_LENGTH, successor } from "./keys.ts";
 
 const CHECKSUM_BYTES = 4;
@@ -48,7 +47,7 @@ const boundaryAt = (below: Uint8Array): Boundary =>
   sameBytes(below, CHECKED_KEY) ? ALL : { below, pending: below };
 
 const isChecked = (key: Uint8Array, boundary: Boundary): boolean =>
-  boundary === ALL || isBefore(key, boundary.below);
+  boundary === ALL || (boundary !== NONE && isBefore(key, boundary.below));
 
 const checksumOf = (key: Uint8Array, value: Uint8Array, length: number): number =>
   crc32OfPart(value, 0, length, crc32OfPart(key, 0, key.length, 0));
@@ -76,11 +75,29 @@ function valueOf(key: Uint8Array, stored: Uint8Array, boundary: Boundary): Uint8
   return isBefore(key, boundary.pending) ? (withoutChecksum(key, stored) ?? stored) : stored;
 }
 
-const checkedPut = ({ key, value }: StoreEntry): StoreOperation => ({
-  type: "put",
-  key,
-  value: withChecksum(key, value),
-});
+/**
+ * A put whose value gets its checksum only as the store takes it. Copies that waited for the rest of their write
+ * would reach V8's old generation.
+ */
+class CheckedPut {
+  readonly type = "put";
+  readonly #entry: StoreEntry;
+  readonly #boundary: Boundary;
+
+  constructor(entry: StoreEntry, boundary: Boundary) {
+    this.#entry = entry;
+    this.#boundary = boundary;
+  }
+
+  get key(): Uint8Array {
+    return this.#entry.key;
+  }
+
+  get value(): Uint8Array {
+    const { key, value } = this.#entry;
+    return isChecked(key, this.#boundary) ? withChecksum(key, value) : value;
+  }
+}
 
 class CheckedSnapshot implements StoreSnapshot {
   readonly inner: StoreSnapshot;
@@ -101,8 +118,6 @@ export class CheckedStore implements Store {
   readonly #clock: Clock;
   /** A step of the conversion reads and rewrites records, so nothing else may change them meanwhile. */
   readonly #changes = new OperationQueue();
-  /** Spreads a large write over several turns. */
-  readonly #pacer: Pacer;
   #boundary = NONE;
   #clears = 0;
   #isConverting = false;
@@ -114,7 +129,6 @@ export class CheckedStore implements Store {
   constructor(store: Store, clock: Clock) {
     this.#store = store;
     this.#clock = clock;
-    this.#pacer = new Pacer(clock, { uses: 0 });
     const below = this.#get(CHECKED_KEY, ALL);
     if (below !== undefined) this.#boundary = boundaryAt(below);
   }
@@ -142,35 +156,12 @@ export class CheckedStore implements Store {
   }
 
   write(operations: readonly StoreOperation[], done: Done): void {
-    this.#changes.run((next) =>
-      this.#addChecksums(operations, [], (checked) =>
-        this.#store.write(checked, (error) => {
-          next();
-          done(error);
-        }),
-      ),
-    );
-  }
-
-  #addChecksums(
-    operations: readonly StoreOperation[],
-    made: StoreOperation[],
-    done: (checked: readonly StoreOperation[]) => void,
-  ): void {
-    if (this.#boundary === NONE) {
-      done(operations);
-      return;
-    }
-    this.#pacer.run((finish, records) => {
-      for (const operation of pieceOf(operations, made.length, records))
-        made.push(
-          operation.type === "put" && isChecked(operation.key, this.#boundary)
-            ? checkedPut(operation)
-            : operation,
-        );
-      finish();
-      if (made.length < operations.length) this.#addChecksums(operations, made, done);
-      else done(made);
+    this.#changes.run((next) => {
+      const checked = operations.map((each) => (each.type === "put" ? new CheckedPut(each, this.#boundary) : each));
+      this.#store.write(checked, (error) => {
+        next();
+        done(error);
+      });
     });
   }
 
@@ -252,7 +243,8 @@ export class CheckedStore implements Store {
       const { entries, more } = page!;
       const pending = more ? successor(entries.at(-1)!.key) : CHECKED_KEY;
       this.#boundary = { below, pending };
-      this.#store.write([...entries, { key: CHECKED_KEY, value: pending }].map(checkedPut), (error) => {
+      const puts = [...entries, { key: CHECKED_KEY, value: pending }].map((each) => new CheckedPut(each, ALL));
+      this.#store.write(puts, (error) => {
         if (error === null) this.#boundary = boundaryAt(pending);
         done(error);
       });

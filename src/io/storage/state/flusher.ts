@@ -378,7 +378,9 @@ function* operationsOf(
     const cached = indexed > 0 ? state.cache.admit(space) : state.cache.numberOf(space);
     const lastId = state.cache.known(space)?.lastId;
     const bound = lastId?.bound ?? null;
-    for (const [id, value] of changes) {
+    for (let at = 0; at < changes.size; at++) {
+      const id = changes.ids[at]!;
+      const value = changes.valueOfNth(at);
       if (value !== null) lastId?.note(id);
       else if (bound !== null && id > bound) continue;
       if (indexed > 0) index.prepare(sealed.indexChanges, indexed, id, value);

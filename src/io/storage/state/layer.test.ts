@@ -32,7 +32,8 @@ test("a layer answers as maps do, whichever record it was asked for last", () =>
     const copy = new Layer();
     copy.absorb(layer);
     for (const [space, records] of model) {
-      expect([...layer.spaces.get(space)!]).toEqual([...records]);
+      const changes = layer.spaces.get(space)!;
+      expect(changes.ids.map((id, at) => [id, changes.valueOfNth(at)])).toEqual([...records]);
       expect(layer.spaces.get(space)!.bytes).toBe(copy.spaces.get(space)!.bytes);
     }
   });

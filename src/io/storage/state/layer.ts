@@ -54,9 +54,13 @@ export class SpaceChanges {
   }
 
   /** In the order of their first changes. */
-  *[Symbol.iterator](): Iterator<readonly [id: string, value: Uint8Array | null]> {
-    const { ids } = this.#table;
-    for (let at = 0; at < ids.length; at++) yield [ids[at]!, this.#valueAt(at * CELLS)];
+  get ids(): readonly string[] {
+    return this.#table.ids;
+  }
+
+  /** The value of `ids[at]`. */
+  valueOfNth(at: number): Uint8Array | null {
+    return this.#valueAt(at * CELLS);
   }
 
   get(id: string): Uint8Array | null | undefined {
@@ -108,14 +112,14 @@ export class SpaceChanges {
     const overwritten = new Map<string, Uint8Array | null>();
     this.#views.add(overwritten);
     return {
-      ids: this.#ids(),
+      ids: this.#sortedIds(),
       valueOf: (id) => (overwritten.has(id) ? overwritten.get(id)! : this.get(id)!),
       release: () => this.#views.delete(overwritten),
     };
   }
 
   /** All ids in byte order. Sorting is paid for once; later only what is new is sorted and merged in. */
-  #ids(): readonly string[] {
+  #sortedIds(): readonly string[] {
     if (this.#sorted === null) {
       this.#sorted = this.#table.ids.toSorted(byteOrder);
     } else if (this.#fresh.length > 0) {
@@ -191,7 +195,7 @@ export class Layer {
   absorb(later: Layer): void {
     for (const space of later.dropped) this.drop(space);
     for (const [space, changes] of later.spaces)
-      for (const [id, value] of changes) this.set(space, id, value);
+      changes.ids.forEach((id, at) => this.set(space, id, changes.valueOfNth(at)));
   }
 }
 

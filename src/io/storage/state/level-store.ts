@@ -30,7 +30,7 @@ import { Scrubber } from "../leveldb/scrubber.ts";
 import { TableWatch } from "../leveldb/table-watch.ts";
 import { findDamage, findTornList, noteDamage, tablesInUse } from "../leveldb/verify.ts";
 import type { FileDamage } from "../leveldb/verify.ts";
-import { Pacer, pieceOf } from "../pacer.ts";
+import { Pacer, weightOf } from "../pacer.ts";
 import { NodeClock } from "../../world/node-clock.ts";
 import { LEVELDB_FLUSHES_DRIVE } from "../../world/platform/files.ts";
 import { volumeOf } from "../../world/platform/volume.ts";
@@ -331,17 +331,21 @@ class LevelStore implements Store {
    */
   async #feed(operations: readonly StoreOperation[]): Promise<void> {
     const batch = this.#db.batch();
-    for (let from = 0; from < operations.length;) {
+    for (let at = 0; at < operations.length;) {
       const { finish, records } = await this.#nextPiece();
-      const piece = pieceOf(operations, from, records);
-      for (const operation of piece) {
-        if (operation.type === "put") batch.put(operation.key, operation.value);
-        else {
+      for (let left = records; left > 0 && at < operations.length; at++) {
+        const operation = operations[at]!;
+        if (operation.type === "put") {
+          // Read once: a `CheckedPut` computes its value.
+          const { key, value } = operation;
+          batch.put(key, value);
+          left -= weightOf(value);
+        } else {
           batch.del(operation.key);
           this.#noteDeleted(operation.key);
+          left--;
         }
       }
-      from += piece.length;
       finish();
     }
     await batch.write({ sync: true });

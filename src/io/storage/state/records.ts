@@ -105,7 +105,7 @@ export class ShardRecords implements RecordWriter {
     const { overlay, flushing, prefix } = this.#state;
     const ids = new Set(storedKeys(spaceRange(prefix, space)).map(idOf));
     for (const layer of [overlay, flushing?.layer])
-      for (const [id] of layer?.spaces.get(space) ?? []) ids.add(id);
+      for (const id of layer?.spaces.get(space)?.ids ?? []) ids.add(id);
     return ids;
   }
 

@@ -157,5 +157,5 @@ export class ChangeJournal {
 
 function* changesIn(layers: readonly Layer[]): Generator<Change> {
   for (const { spaces } of layers)
-    for (const [space, records] of spaces) for (const [id, value] of records) yield [space, id, value];
+    for (const [space, records] of spaces) for (const [at, id] of records.ids.entries()) yield [space, id, records.valueOfNth(at)];
 }
