@@ -16,7 +16,7 @@ test("the heap may grow by a fixed number of bytes, within V8's own bounds", () 
 test("the growth flag is set at once, and updated as the heap changes, until stopped", () => {
   vi.useFakeTimers();
   const setFlag = vi.fn<(flag: string) => void>();
-  const room = keepGarbageRoom([], setFlag);
+  const room = keepGarbageRoom([], setFlag, Infinity, "20.20.0");
   expect(setFlag).toHaveBeenCalledTimes(1);
   expect(setFlag.mock.calls[0]![0]).toMatch(/^--heap-growing-percent=\d+$/);
   vi.advanceTimersByTime(10_000);
@@ -36,3 +36,13 @@ test.each(["--heap-growing-percent=50", "--heap_growing_percent=50", "--inspect 
     expect(setFlag).not.toHaveBeenCalled();
   },
 );
+
+test.each([
+  ["24.0.0", Infinity, true],
+  ["24.0.0", 128 * MIB, false],
+  ["22.12.0", Infinity, false],
+])("on Node %s with room for %d bytes, buffers count as heap: %s", (version, maxRoomBytes, counts) => {
+  const flags: string[] = [];
+  keepGarbageRoom([], (flag) => flags.push(flag), maxRoomBytes, version).stop();
+  expect(flags.includes("--external-memory-accounted-in-global-limit")).toBe(counts);
+});

@@ -19,6 +19,13 @@ const MAX_PERCENT = 400;
 /** The live heap changes slowly, as keyspaces are created and caches fill. */
 const PERIOD_MS = 10_000;
 const FLAG = "--heap-growing-percent";
+/**
+ * V8 also collects fully for every 64 MiB of new array buffers, whatever the headroom. With this flag of Node 24,
+ * buffers count as part of the heap instead, which saves a sixth of the CPU for values of 1 KiB.
+ */
+const COUNT_BUFFERS = "--external-memory-accounted-in-global-limit";
+/** The caches are buffers, so counting them needs room for `MIN_PERCENT` of their default sizes. */
+const ROOM_WITH_BUFFERS_BYTES = 3 * ROOM_BYTES;
 
 export function growthPercent(usedBytes: number, maxRoomBytes = Infinity): number {
   const percent = Math.round((100 * Math.min(ROOM_BYTES, maxRoomBytes)) / Math.max(1, usedBytes));
@@ -33,10 +40,15 @@ export function keepGarbageRoom(
   given: readonly string[] = [...process.execArgv, process.env["NODE_OPTIONS"] ?? ""],
   setFlag: (flag: string) => void = setFlagsFromString,
   maxRoomBytes = Infinity,
+  version = process.versions.node,
 ): { stop(): void } {
   if (given.some((option) => option.replaceAll("_", "-").includes(FLAG))) return { stop: () => undefined };
-  const adapt = (): void =>
-    setFlag(`${FLAG}=${growthPercent(getHeapStatistics().used_heap_size, maxRoomBytes)}`);
+  const countsBuffers = version.startsWith("24.") && maxRoomBytes >= ROOM_WITH_BUFFERS_BYTES;
+  if (countsBuffers) setFlag(COUNT_BUFFERS);
+  const adapt = (): void => {
+    const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();
+    setFlag(`${FLAG}=${growthPercent(countsBuffers ? heap + buffers : heap, maxRoomBytes)}`);
+  };
   adapt();
   const timer = setInterval(adapt, PERIOD_MS);
   timer.unref();

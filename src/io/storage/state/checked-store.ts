@@ -157,7 +157,9 @@ export class CheckedStore implements Store {
 
   write(operations: readonly StoreOperation[], done: Done): void {
     this.#changes.run((next) => {
-      const checked = operations.map((each) => (each.type === "put" ? new CheckedPut(each, this.#boundary) : each));
+      const checked = operations.map((each) =>
+        each.type === "put" ? new CheckedPut(each, this.#boundary) : each,
+      );
       this.#store.write(checked, (error) => {
         next();
         done(error);
@@ -243,7 +245,9 @@ export class CheckedStore implements Store {
       const { entries, more } = page!;
       const pending = more ? successor(entries.at(-1)!.key) : CHECKED_KEY;
       this.#boundary = { below, pending };
-      const puts = [...entries, { key: CHECKED_KEY, value: pending }].map((each) => new CheckedPut(each, ALL));
+      const puts = [...entries, { key: CHECKED_KEY, value: pending }].map(
+        (each) => new CheckedPut(each, ALL),
+      );
       this.#store.write(puts, (error) => {
         if (error === null) this.#boundary = boundaryAt(pending);
         done(error);

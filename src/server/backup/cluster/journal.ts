@@ -157,5 +157,6 @@ export class ChangeJournal {
 
 function* changesIn(layers: readonly Layer[]): Generator<Change> {
   for (const { spaces } of layers)
-    for (const [space, records] of spaces) for (const [at, id] of records.ids.entries()) yield [space, id, records.valueOfNth(at)];
+    for (const [space, records] of spaces)
+      for (const [at, id] of records.ids.entries()) yield [space, id, records.valueOfNth(at)];
 }
