@@ -13,7 +13,7 @@
  *   failover   the time from kill -9 of an owner until its objects answer again; --suspect sets suspectAfter
  *   loads      only by itself: 1,000 replicated objects, 1,000 served ones, reads of those, and the same in 8
  *              shards. Here one process is caller and server, as in a small application
- *   memory     only by itself: the peak memory of one server that holds --objects live objects
+ *   memory     only by itself: the memory of one server that holds --objects live objects
  *
  * `--callers 64,1024` measures the rates with each of these numbers of closed loops. `--profile` writes
  * processor profiles of the nodes, copies, servers and callers. `--smoke` only shows that the program works:
@@ -71,6 +71,8 @@ const APPLICATION = fileURLToPath(new URL("lib/objects/application-process.mjs",
 const APPLICATION_OBJECTS = unlessSmoke(1000, 20);
 /** Copies put off their snapshots, which belong to the cost of the calls. */
 const UPKEEP_MS = unlessSmoke(5000, 0);
+/** By then a server has compacted the objects that have no work. */
+const COMPACTION_MS = unlessSmoke(3000, 0);
 const PEER_PORT = flags.port + 40;
 const WARM_UP_SECONDS = unlessSmoke(1.5 * flags.seconds, 0.05);
 const SAMPLES = unlessSmoke(Math.ceil(200 * flags.seconds), 10);
@@ -100,7 +102,7 @@ const stopAll = (remotes) => Promise.all(remotes.map((remote) => remote.stop()))
 async function startClients(count) {
   const clients = Array.from(
     { length: count },
-    () => new Remote(process.execPath, [...profileFlags(flags.profile), PROCESS]),
+    () => new Remote(process.execPath, [...profileFlags(flags.profile), "--expose-gc", PROCESS]),
   );
   await askAll(clients, "connect", cluster.url, flags.shards);
   return clients;
@@ -381,10 +383,12 @@ async function loads() {
 async function memory() {
   const [server, caller] = await startClients(2);
   await server.ask("serve", { idle: 3_600_000 });
+  const empty = await server.ask("memory");
   await caller.ask("createEach", flags.objects);
-  const { objects, peakKiB } = await server.ask("memory");
+  await sleep(COMPACTION_MS);
+  const { objects, bytes, peakKiB } = await server.ask("memory");
   console.log(
-    `\na server with ${whole(objects)} live objects: ${whole(peakKiB / 1024)} MiB resident at most`,
+    `\na server with ${whole(objects)} live objects: ${whole((bytes - empty.bytes) / objects)} bytes each, ` + `${whole(peakKiB / 1024)} MiB resident at most`,
   );
   await stopAll([caller, server]);
 }

@@ -1,6 +1,7 @@
 /** A client of Kvorum in a process of its own. Its orders make it a copy, a server or a caller. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, register, replicated, served } from "../../../dist/entries/client.js";
+import { present } from "../present.mjs";
 import { Acknowledged, callerOfMany, forEachBelow, randomBelow, repeatFor, TEXT } from "./load.mjs";
 import { now, takeOrders } from "./remote.mjs";
 
@@ -138,7 +139,11 @@ const orders = {
 
   /** @param {Parameters<Db["passive"]["serve"]>[0]} options */
   serve: async (options) => void (server = await db.passive.serve({ ...options, onError })),
-  memory: () => ({ objects: server.objects().length, peakKiB: process.resourceUsage().maxRSS }),
+  memory() {
+    present(globalThis.gc)();
+    const { heapUsed, external } = process.memoryUsage();
+    return { objects: server.objects().length, bytes: heapUsed + external, peakKiB: process.resourceUsage().maxRSS };
+  },
   /** @param {number} count */
   createEach: (count) => forEachBelow(count, 512, (i) => many.call(i)),
   ...many,

@@ -53,6 +53,8 @@ import { Telemetry } from "./telemetry.ts";
 
 /** After a server's death, the objects that are called move first. The others have nobody waiting. */
 const SETTLE_DELAY_MS = 500;
+/** An object is compacted after one to two such periods without work. */
+const COMPACT_AFTER_MS = 1_000;
 
 const PERMITTED_KINDS: ReadonlySet<string> = new Set(["call", "pull"]);
 /** A stamp becomes the object's horizon in the end, so one from the future would refuse the calls of others. */
@@ -110,6 +112,9 @@ export class ServerHost implements HostServices {
   readonly methodTimeout: Millis;
   readonly server: string;
   readonly running = new Map<OwnedObject, Millis>();
+  active = new Set<OwnedObject>();
+  #activeBefore = new Set<OwnedObject>();
+  #compactedAt: Millis = 0;
   /** Set by `start`. */
   serving!: Serving;
   /** The sleeping objects that are loaded only to be read. Each read is confirmed as an owner's is. */
@@ -371,6 +376,11 @@ export class ServerHost implements HostServices {
     this.#network.check();
     if (this.#opening !== null) return;
     this.streams.tick();
+    if (clock.now() - this.#compactedAt >= COMPACT_AFTER_MS) {
+      this.#compactedAt = clock.now();
+      for (const live of this.#activeBefore) if (!this.active.has(live)) live.guard(() => live.compact());
+      [this.#activeBefore, this.active] = [this.active, new Set()];
+    }
     if (clock.now() - this.#unownedAgedAt >= this.#terms.idle / 2) {
       this.#unownedAgedAt = clock.now();
       this.#unowned.age();

@@ -6,6 +6,26 @@ import { simulate } from "../../../entries/testing.ts";
 import { ACCESS } from "../../classes/access.ts";
 import { codeOf, events, play, refuseNextCommit, Room } from "../room.testkit.ts";
 import { LoadedState } from "../storage/loaded-state.ts";
+import { ReplyTable } from "../storage/replies.ts";
+
+test(
+  "an object is compacted only while it has no task, and keeps its state and replies without a load",
+  play(async ({ db, serve, sleep }) => {
+    await serve();
+    const [loads, packs] = [vi.spyOn(LoadedState, "of"), vi.spyOn(ReplyTable.prototype, "pack")];
+    onTestFinished(() => [loads, packs].forEach((spy) => spy.mockRestore()));
+    const id = { origin: "page", sequence: 1, acknowledged: 0, stamp: Date.now() };
+    const say = () => db.rooms[ACCESS]().call({ name: "room", method: "say", args: '["a"]', id, timeout: 5000 });
+    const outcome = await say();
+    const { call } = db.rooms.get("room");
+    await call.saySlowly("b", 8000);
+    expect(packs).not.toHaveBeenCalled();
+    await sleep(3000);
+    expect(packs).toHaveBeenCalledOnce();
+    expect([await say(), await call.say("c"), events]).toEqual([outcome, 3, ["a", "b", "c"]]);
+    expect(loads).toHaveBeenCalledOnce();
+  }),
+);
 
 test(
   "reads of live, sleeping and missing objects write nothing, and see later calls",

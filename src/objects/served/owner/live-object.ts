@@ -46,12 +46,7 @@ const RELOAD_PAUSE_MS = 10_000;
 export class LiveObject implements OwnedObject, CommitListener {
   readonly name: string;
   readonly host: HostServices;
-  readonly queue: TaskQueue = new TaskQueue(this);
-  readonly runner: TaskRunner = new TaskRunner(this);
   readonly store: ObjectStore;
-  readonly commitQueue: CommitQueue;
-  readonly scheduler: ObjectScheduler;
-  readonly connections: ObjectSockets;
   readonly crashes: CrashGuard;
   loaded: LoadedState | null = null;
   /** Null without followers. */
@@ -65,6 +60,11 @@ export class LiveObject implements OwnedObject, CommitListener {
   #triggers: TriggerRunner | null = null;
   upkeepRefusedAt: Millis = -Infinity;
   readonly #token: number;
+  #queue: TaskQueue | null = null;
+  #runner: TaskRunner | null = null;
+  #commitQueue: CommitQueue | null = null;
+  #scheduler: ObjectScheduler | null = null;
+  #connections: ObjectSockets | null = null;
   #isLoading = false;
   #failedAt: Millis | null = null;
   /** The only task of a commit that was refused, and the version of the hash that the commit expected. */
@@ -75,11 +75,42 @@ export class LiveObject implements OwnedObject, CommitListener {
     this.name = name;
     this.host = host;
     this.#token = token;
-    this.scheduler = new ObjectScheduler(host, this);
-    this.connections = new ObjectSockets(host, name);
     this.crashes = new CrashGuard(this);
     this.store = new ObjectStore(host, name);
-    this.commitQueue = new CommitQueue(this.store, this);
+  }
+
+  // These parts are made on first use, and `compact` drops them. Only an open task may keep one across an await.
+
+  get queue(): TaskQueue {
+    return (this.#queue ??= new TaskQueue(this));
+  }
+
+  get runner(): TaskRunner {
+    return (this.#runner ??= new TaskRunner(this));
+  }
+
+  get commitQueue(): CommitQueue {
+    return (this.#commitQueue ??= new CommitQueue(this.store, this));
+  }
+
+  get scheduler(): ObjectScheduler {
+    return (this.#scheduler ??= new ObjectScheduler(this.host, this));
+  }
+
+  get connections(): ObjectSockets {
+    return (this.#connections ??= new ObjectSockets(this.host, this.name));
+  }
+
+  /** Without tasks, frees what the next one can make again with neither a read nor the class's code. */
+  compact(): void {
+    if (this.#isLoading || this.#triggers?.hasTurn === true) return;
+    if (this.#queue?.isIdle === false || this.#commitQueue?.isIdle === false) return;
+    this.#queue = this.#commitQueue = null;
+    if (this.#runner?.isIdle) this.#runner = null;
+    if (this.#scheduler?.isIdle) this.#scheduler = null;
+    if (this.#connections?.isIdle) this.#connections = null;
+    this.store.compact();
+    this.loaded?.compact();
   }
 
   /** The bulkhead, through which work for this object starts. `task` is blamed if the step throws or rejects. */
@@ -193,6 +224,7 @@ export class LiveObject implements OwnedObject, CommitListener {
 
   /** Does what can be done now. Whatever delays a task calls this when it no longer does. */
   resume(): void {
+    this.host.active.add(this);
     this.guard(() => this.#advance());
   }
 

@@ -21,6 +21,8 @@ import type { Telemetry } from "./telemetry.ts";
 export interface HostServices extends ObjectHost, StoreBackend {
   /** The objects whose method awaits, with the driver's time at its start. */
   readonly running: Map<OwnedObject, Millis>;
+  /** The objects that have had work lately. The others are compacted. */
+  readonly active: Set<OwnedObject>;
   readonly socketIndex: SocketIndex;
   readonly streams: OpenStreams;
   readonly deploys: Deploys;
@@ -56,4 +58,5 @@ export interface OwnedObject extends RunHost, QueueOwner {
   retry(reads: readonly CallTask[]): void;
   takeBack(tasks: readonly Task[]): void;
   abandon(): void;
+  compact(): void;
 }

@@ -43,6 +43,10 @@ export class TaskRunner {
     this.#object = object;
   }
 
+  get isIdle(): boolean {
+    return this.running === null && this.background === null;
+  }
+
   get method(): string | null {
     return this.running && methodOf(this.running.task);
   }

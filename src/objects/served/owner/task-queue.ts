@@ -42,6 +42,10 @@ export class TaskQueue {
     this.#object = object;
   }
 
+  get isIdle(): boolean {
+    return this.#open === null && this.waiting.length === 0;
+  }
+
   has(task: Task): boolean {
     return this.#open?.has(task.id) ?? false;
   }

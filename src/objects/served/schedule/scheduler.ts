@@ -43,6 +43,10 @@ export class ObjectScheduler implements SendingObject {
     return this.#object.name;
   }
 
+  get isIdle(): boolean {
+    return this.#schedule === null;
+  }
+
   // The steps of a task
 
   isObsolete(task: Task, { schedule }: LoadedState): boolean {

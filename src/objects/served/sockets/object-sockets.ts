@@ -66,6 +66,10 @@ export class ObjectSockets {
     this.#name = name;
   }
 
+  get isIdle(): boolean {
+    return this.#inUse === null;
+  }
+
   get open(): readonly ObjectSocket[] {
     return this.#connections.filter(({ isOpen }) => isOpen).map(({ socket }) => socket);
   }

@@ -98,6 +98,11 @@ export class CommitQueue {
     return this.#entries.length === 0;
   }
 
+  /** Whether a new queue could take its place. */
+  get isIdle(): boolean {
+    return this.isEmpty && this.#holds === 0 && !this.isClosed;
+  }
+
   /** A call waits for the writes of those before, which it may read, and which the cluster may refuse. */
   get admitsCall(): boolean {
     if (this.#holds > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;

@@ -57,7 +57,6 @@ export function storedClaim(stored: StoredFields): Claim | null {
 
 export class LoadedState {
   state: ObjectState;
-  readonly replies: ReplyTable;
   calls: number;
   schedule: Schedule | null;
   isBlank: boolean;
@@ -75,6 +74,7 @@ export class LoadedState {
   /** That of its claim. */
   format: number;
   readonly #backend: Backend;
+  #replies: ReplyTable | string;
   #token = 0;
   /** As of the last call that ended. */
   #size: number;
@@ -121,7 +121,7 @@ export class LoadedState {
     this.schedule = Schedule.of(stored, progress);
     this.isBlank = progress?.isKept ?? progress?.isBlank ?? true;
     this.sockets = stored.has(SOCKET_FIELD) ? new StoredSockets(stored) : null;
-    this.replies = new ReplyTable(
+    this.#replies = new ReplyTable(
       progress?.horizon ?? Math.max(0, backend.time() - MAX_TIMEOUT_MS),
       [...stored].filter(([field]) => field.startsWith(REPLY_PREFIX)),
     );
@@ -129,6 +129,17 @@ export class LoadedState {
     this.state = state;
     state.graph.writesAppends = this.format > 1;
     this.#size = this.#largestSize = state.size;
+  }
+
+  get replies(): ReplyTable {
+    if (typeof this.#replies === "string") this.#replies = ReplyTable.unpack(this.#replies);
+    return this.#replies;
+  }
+
+  /** Only while the object has no open call. */
+  compact(): void {
+    this.kept = null;
+    if (typeof this.#replies !== "string" && this.#replies.isSmall) this.#replies = this.#replies.pack();
   }
 
   get progress(): Progress {

@@ -7,14 +7,14 @@ import { type ReplyLimits, ReplyTable } from "./replies.ts";
 const LIMITS: ReplyLimits = { replies: 3, bytes: 100, age: 1000 };
 const answer = (text: string): Answer => ({ kind: "returned", body: bytesOfText(text) });
 
-/** Replies that are loaded anew from their fields before each step. */
+/** Replies that are loaded anew from their fields, packed and unpacked before each step. */
 class StoredFields {
   readonly fields = new Map<string, Uint8Array>();
   #horizon = 0;
   #calls = 0;
 
   get replies(): ReplyTable {
-    return new ReplyTable(this.#horizon, this.fields, LIMITS);
+    return ReplyTable.unpack(new ReplyTable(this.#horizon, this.fields).pack(), LIMITS);
   }
 
   add(origin: string, sequence: number, { acknowledged = 0, stamp = 1, time = 0, text = "" } = {}): Fields {

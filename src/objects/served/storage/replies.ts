@@ -10,7 +10,7 @@
 import { type Answer, bytesOfText, readAnswer, textOf, writeAnswer } from "../../../api/objects/messages.ts";
 import { MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
 import { search } from "../../../core/algorithms/search.ts";
-import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { isPairedJoin, isPairedLeave } from "../../classes/visit-calls.ts";
 import type { Fields } from "./fields.ts";
 
@@ -57,6 +57,9 @@ export interface ReplyLimits {
 
 /** No caller repeats a call for longer than the age. */
 const LIMITS: ReplyLimits = { replies: 32_768, bytes: 16 * 2 ** 20, age: MAX_TIMEOUT_MS };
+
+/** The next call has to unpack them all. */
+const MAX_PACKED = { replies: 16, bytes: 4096 };
 
 export interface CallIdentity {
   readonly origin: string;
@@ -111,6 +114,29 @@ export class ReplyTable {
     for (const reply of replies.sort((a, b) => a.call - b.call)) this.#insert(reply);
     const used = new Set(replies.map(({ slot }) => slot));
     for (; used.size > 0; this.#slots++) if (!used.delete(this.#slots)) this.#freeSlots.push(this.#slots);
+  }
+
+  static unpack(packed: string, limits = LIMITS): ReplyTable {
+    const reader = new ByteReader(binaryBytes(packed));
+    const stored = Array.from({ length: reader.varint() }, () => [REPLY_PREFIX + reader.varint(), reader.bytes()] as const);
+    return new ReplyTable(reader.f64(), stored, limits);
+  }
+
+  get isSmall(): boolean {
+    return this.#all.size + this.openVisits <= MAX_PACKED.replies && this.#bytes <= MAX_PACKED.bytes;
+  }
+
+  /** Its stored form as one string, which takes a tenth of the memory. */
+  pack(): string {
+    const replies = [...this.#origins.values()].flatMap((origin) => origin.replies);
+    const values = replies.map(encoded);
+    writer.varint(replies.length);
+    for (const [at, { slot }] of replies.entries()) {
+      writer.varint(slot);
+      writer.bytes(values[at]!);
+    }
+    writer.f64(this.horizon);
+    return binaryString(writer.finish());
   }
 
   find(origin: string, sequence: number): StoredReply | undefined {

@@ -76,7 +76,7 @@ export class ObjectStore {
   commitCount = 0;
   readonly #backend: StoreBackend;
   readonly #name: string;
-  readonly #key: Uint8Array;
+  #encodedKey: Uint8Array | null = null;
   /** As of `version`; null while there is no hash. */
   #progress: Progress | null = null;
   /** The fields of a claim that is yet to be written. */
@@ -86,7 +86,14 @@ export class ObjectStore {
   constructor(backend: StoreBackend, name: string) {
     this.#backend = backend;
     this.#name = name;
-    this.#key = backend.names.inside(servedKey(name));
+  }
+
+  get #key(): Uint8Array {
+    return (this.#encodedKey ??= this.#backend.names.inside(servedKey(this.#name)));
+  }
+
+  compact(): void {
+    this.#encodedKey = null;
   }
 
   /** The object's count of calls, as committed. */

@@ -188,7 +188,7 @@ export class TriggerRunner implements Triggers {
   }
 
   async #workOff(name: string): Promise<void> {
-    const { host, commitQueue } = this.#object;
+    const { host } = this.#object;
     const { driver } = host.caller;
     const unpin = host.pin(this.#object.name);
     try {
@@ -200,7 +200,7 @@ export class TriggerRunner implements Triggers {
         if (driver.clock.now() < pace.retryAt || this.#mustWait(name)) await driver.sleep(POLL_MS);
         else {
           await this.#inTurn(this.#next(name)!, isFirst, () => this.#step(name, pace));
-          await commitQueue.committed();
+          await this.#object.commitQueue.committed();
         }
     } catch (error) {
       if (!(error instanceof SupersededError) && !driver.closed) host.report(error);
