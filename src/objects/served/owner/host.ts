@@ -153,7 +153,7 @@ export class ServerHost implements HostServices {
     this.telemetry = new Telemetry(this, terms.trace);
     this.methodTimeout = terms.methodTimeout;
     this.#terms = terms;
-    this.commits = new Commits(caller, names.keyspace);
+    this.commits = new Commits(caller, names.keyspace, this.dueIndex);
     this.#dueSearch = new DueSearch(this, (error) => this.#reportOnce(error));
     this.#liveness = new Liveness(this, terms, {
       onServers: (others) => {

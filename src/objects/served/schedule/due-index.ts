@@ -7,6 +7,7 @@ import {
   type Progress,
   WAKE_OFFSET,
 } from "../../../api/objects/served.ts";
+import type { ClientCommand } from "../../../api/transport.ts";
 import type { Call } from "../../../api/types/call.ts";
 import { BATCH } from "../../../api/types/directory/limits.ts";
 import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
@@ -34,6 +35,12 @@ export interface DueEntry extends IndexEntry {
   readonly at: number;
 }
 
+/** What a commit changes in the index. */
+export interface DueChange {
+  readonly added: readonly sortedSetCalls.Scored<string>[];
+  readonly removed: readonly string[];
+}
+
 const NONE: readonly never[] = [];
 
 function entriesOnlyIn(
@@ -48,7 +55,15 @@ function entriesOnlyIn(
   });
 }
 
+/** Null if both need the same entries. */
+export function dueChange(object: string, former: Progress | null, next: Progress): DueChange | null {
+  const added = entriesOnlyIn(object, next, former);
+  const removed = entriesOnlyIn(object, former, next);
+  return added.length + removed.length === 0 ? null : { added, removed: removed.map(({ member }) => member) };
+}
+
 export class DueIndex {
+  readonly key: Uint8Array;
   readonly #caller: Caller;
   readonly #target: {
     readonly kind: "keys";
@@ -60,16 +75,25 @@ export class DueIndex {
 
   constructor(caller: Caller, names: Names) {
     this.#caller = caller;
-    this.#target = { kind: "keys", keyspace: names.keyspace, keys: [names.inside(ALARMS_KEY)] };
+    this.key = names.inside(ALARMS_KEY);
+    this.#target = { kind: "keys", keyspace: names.keyspace, keys: [this.key] };
     const write = (call: Call<unknown>) => caller.write(this.#target, this.#command(call), "harmless");
     this.#add = writeBatcher(caller.driver, PAGE, (entries) => write(sortedSetCalls.add(entries)));
     this.#remove = writeBatcher(caller.driver, PAGE, (members) => write(sortedSetCalls.remove(members)));
   }
 
-  /** Writes the entries that `next` has and `stored` lacks. Null if there are none. `frees`: as for the commit. */
-  add(object: string, stored: Progress | null, next: Progress, frees: boolean): Promise<unknown> | null {
-    const added = entriesOnlyIn(object, next, stored);
-    if (added.length === 0) return null;
+  /** For the transaction that has the commits of these changes. */
+  commandsOf(changes: readonly DueChange[]): ClientCommand[] {
+    const added = changes.flatMap((change) => change.added);
+    const removed = changes.flatMap((change) => change.removed);
+    return [
+      ...(added.length > 0 ? [this.#command(sortedSetCalls.add(added))] : []),
+      ...(removed.length > 0 ? [this.#command(sortedSetCalls.remove(removed))] : []),
+    ];
+  }
+
+  /** Before a commit. `frees`: as for that. */
+  add(added: DueChange["added"], frees: boolean): Promise<unknown> {
     return Promise.all(added.map((entry) => this.#add.ask(entry))).catch((error: unknown) => {
       const isFull = error instanceof KvorumError && error.code === "too-large";
       if (!isFull || !frees || !canMakeRoom(this.#caller.driver)) throw error;
@@ -85,15 +109,14 @@ export class DueIndex {
     });
   }
 
-  /** After `next` has replaced `former`. */
-  prune(object: string, former: Progress | null, next: Progress): void {
-    for (const { member } of entriesOnlyIn(object, former, next))
+  /** After a commit. An entry that stays is found again when it is due. */
+  prune(removed: DueChange["removed"]): void {
+    for (const member of removed)
       this.#remove.ask(member).catch(() => undefined);
   }
 
   remove(entry: IndexEntry): void {
-    // An entry that stays is found again when it is due.
-    this.#remove.ask(dueMember(entry.object, entry.id)).catch(() => undefined);
+    this.prune([dueMember(entry.object, entry.id)]);
   }
 
   /** The entries that are due at this time. Some are missed if others are removed meanwhile. */

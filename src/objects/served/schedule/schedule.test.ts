@@ -13,6 +13,7 @@ import {
   type TimerOptions,
 } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
+import { ObjectStore } from "../storage/store.ts";
 import { DueIndex } from "./due-index.ts";
 
 const seen = { errors: [] as string[], times: [] as number[] };
@@ -338,6 +339,24 @@ describe("timers", () => {
       server.kill();
       await sleep(3000);
       expect(seen.times).toHaveLength(1);
+    }),
+  );
+
+  test(
+    "keep their index entry if the commit that would remove it meets a changed hash",
+    play(async ({ connect, shop, server, sleep }) => {
+      const { shops } = await connect({ keyspaces: { shops: map({ codec: bytes() }) } });
+      await shop.set("_tick", { after: 100 });
+      await shops.setMany(servedKey("s"), Object.fromEntries(await shops.getAll(servedKey("s"))));
+      // A load would write the entry again.
+      const loads = vi.spyOn(ObjectStore.prototype, "load").mockReturnValueOnce(new Promise(() => undefined));
+      onTestFinished(() => loads.mockRestore());
+      await sleep(500);
+      expect(seen.times).toHaveLength(1);
+      server.kill();
+      server.restore();
+      await sleep(5000);
+      expect(seen.times).toHaveLength(2);
     }),
   );
 

@@ -18,6 +18,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { sharedTrace } from "../../classes/telemetry/traceparent.ts";
 import { canMakeRoom, commitAllOrNone, hasHashCommit } from "../../compat/served/old-nodes.ts";
 import { KEPT_REPLY_LIFETIME_MS } from "../options.ts";
+import type { DueChange, DueIndex } from "../schedule/due-index.ts";
 import { CommitBatches } from "./commit-batches.ts";
 import type { Fields } from "./fields.ts";
 import { USUAL_FIELDS } from "./loaded-state.ts";
@@ -47,6 +48,7 @@ export interface Change {
   readonly freed: number;
   /** Its hash takes long to move to another shard. */
   readonly isLarge: boolean;
+  readonly due: DueChange | null;
   readonly extras: Extras;
 }
 
@@ -91,23 +93,46 @@ export class Reserve {
 export class Commits {
   readonly #caller: Caller;
   readonly #keyspace: string;
+  readonly #dueIndex: DueIndex;
   readonly #batches: CommitBatches<Commit>;
   readonly #reserve = new Reserve();
 
-  constructor(caller: Caller, keyspace: string) {
+  constructor(caller: Caller, keyspace: string, dueIndex: DueIndex) {
     this.#caller = caller;
     this.#keyspace = keyspace;
+    this.#dueIndex = dueIndex;
     this.#batches = new CommitBatches(caller.driver, (commits) => this.#send(commits));
   }
 
   /** Never calls back before it returns. */
   commit(hash: WatchedKey, change: Change, done: Committed): void {
-    const commit = commitOf(hash, change, done);
-    const { writes, kept, drops } = change.extras;
-    if (writes.length + kept.length > 0 || drops !== undefined) return void this.#sendAlone(commit);
+    this.#route(commitOf(hash, change, done));
+  }
+
+  #route(commit: Commit): void {
+    const { due, isLarge, extras } = commit.change;
+    const isAlone = extras.writes.length + extras.kept.length > 0 || extras.drops !== undefined;
+    if (due !== null && (isAlone || isLarge || !this.#isBesideIndex(commit))) return this.#indexApart(commit, due);
+    if (isAlone) return void this.#sendAlone(commit);
     // While a hash moves, its commit would hold up those that share its write, and in the end its whole session.
-    if (change.isLarge) void this.#send([commit]);
+    if (isLarge) void this.#send([commit]);
     else this.#batches.add(commit);
+  }
+
+  #isBesideIndex({ key }: Commit): boolean {
+    const { driver } = this.#caller;
+    return hasHashCommit(driver) && driver.groupOfKey(key) === driver.groupOfKey(this.#dueIndex.key);
+  }
+
+  /** Adds the index entries before the commit, and removes the former ones after it (../SPEC.md, S7). */
+  #indexApart(commit: Commit, { added, removed }: DueChange): void {
+    const done: Committed = (outcome) => {
+      if (typeof outcome === "number") this.#dueIndex.prune(removed);
+      commit.done(outcome);
+    };
+    this.#dueIndex
+      .add(added, commit.change.freed >= 0)
+      .then(() => this.#route({ ...commit, change: { ...commit.change, due: null }, done }), done);
   }
 
   async #send(commits: readonly Commit[]): Promise<void> {
@@ -115,19 +140,35 @@ export class Commits {
     let replies: readonly Reply[];
     try {
       replies = await (hasHashCommit(this.#caller.driver)
-        ? write({ kind: "transaction", watched: [], calls: commits.map(commandOf) })
+        ? write(this.#transactionOf(commits))
         : commitAllOrNone(commits, commits.flatMap(plainCommandsOf), write));
     } catch (error) {
-      // The refusal may concern only one of them.
-      if (commits.length > 1 && !isTransient(error)) for (const commit of commits) void this.#send([commit]);
-      else for (const { done } of commits) done(error as Error);
+      // A refusal may concern only one of them, or only the index.
+      for (const commit of commits) {
+        const { due } = commit.change;
+        if (isTransient(error) || (commits.length === 1 && due === null)) commit.done(error as Error);
+        else if (due === null) void this.#send([commit]);
+        else this.#indexApart(commit, due);
+      }
       return;
     }
-    for (const [at, reply] of replies.entries()) commits[at]!.done(outcomeOf(reply));
+    for (const [at, { done }] of commits.entries()) done(outcomeOf(replies[at]!));
+  }
+
+  /** With changes of the index it is atomic, so that a former owner removes no entry, and no commit lacks its own. */
+  #transactionOf(commits: readonly Commit[]): ClientOperation {
+    const calls = commits.map(commandOf);
+    const indexed = commits.filter(changesIndex);
+    if (indexed.length === 0) return { kind: "transaction", watched: [], calls };
+    calls.push(...this.#dueIndex.commandsOf(indexed.map(({ change }) => change.due!)));
+    const watched = indexed.map(({ key, version }) => ({ key, version }));
+    return { kind: "transaction", mode: "atomic", watched, calls };
   }
 
   #write(commits: readonly Commit[], operation: ClientOperation): Promise<readonly Reply[]> {
-    const target = { kind: "keys", keyspace: this.#keyspace, keys: commits.map(({ key }) => key) } as const;
+    const keys = commits.map(({ key }) => key);
+    if (commits.some(changesIndex)) keys.push(this.#dueIndex.key);
+    const target = { kind: "keys", keyspace: this.#keyspace, keys } as const;
     const traceparent = commits.map(({ change }) => change.extras.traceparent).reduce(sharedTrace);
     const options = optionsOf(this.#caller, commits[0]!.change, traceparent);
     return this.#caller.write(target, operation, "conditional", options).then(arrayOf);
@@ -167,6 +208,8 @@ export class Commits {
     }
   }
 }
+
+const changesIndex = ({ change }: Commit): boolean => change.due !== null;
 
 /** Nothing resends a lost commit outside the session. Its object stands still until it times out, and then reloads. */
 const MAX_UNREPEATED_MS = 10_000;

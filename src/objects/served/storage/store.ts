@@ -4,6 +4,7 @@ import { textOf } from "../../../api/objects/messages.ts";
 import {
   type Claim,
   CLAIM_FIELD,
+  dueEntriesOf,
   type Progress,
   PROGRESS_FIELD,
   progressOf,
@@ -30,7 +31,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import { UNOWNED } from "../caller/read-targets.ts";
 import { returned } from "../network/answers.ts";
 import type { CallTask } from "../owner/tasks.ts";
-import type { DueIndex } from "../schedule/due-index.ts";
+import { dueChange, type DueIndex } from "../schedule/due-index.ts";
 import { whileImporting } from "../tables/migration.ts";
 import { uniqueId } from "../unique-id.ts";
 import type { Backend } from "./backend.ts";
@@ -176,10 +177,10 @@ export class ObjectStore {
     if (isLater) return result;
     if (loaded.imported.length > 0) await this.#import(loaded, stored, { ...claim, token }, fields);
     // A hash that was restored by itself has come without its index entries.
-    await dueIndex.add(this.#name, null, loaded.progress, true);
+    await dueIndex.add(dueEntriesOf(this.#name, loaded.progress), true);
     await this.#write(fields, loaded.progress);
     // An entry that stayed would load the object again, and so run its constructor.
-    if (undeleted !== null) dueIndex.prune(this.#name, undeleted, loaded.progress);
+    if (undeleted !== null) dueIndex.prune(dueChange(this.#name, undeleted, loaded.progress)?.removed ?? []);
     return result;
   }
 
@@ -277,7 +278,7 @@ export class ObjectStore {
 
   /** One at a time. Never calls back before it returns. */
   commit(fields: Fields, progress: Progress, extras: Extras, done: (error: Error | null) => void): void {
-    const { commits, dueIndex } = this.#backend;
+    const { commits } = this.#backend;
     const stored = this.#progress;
     const expiry = progress.isBlank
       ? BLANK_LIFETIME_MS
@@ -287,12 +288,12 @@ export class ObjectStore {
     const all = this.#claim === null ? fields : new Map([...this.#claim, ...fields]);
     const freed =
       (stored?.size ?? 0) + bytesOfTables(stored?.tables) - progress.size - bytesOfTables(progress.tables);
-    const frees = freed >= 0;
     const isLarge =
       bytesOfTables(progress.tables) > LARGE_TABLES_BYTES ||
       Boolean(progress.tables?.garbage.length || progress.tables?.backlog) ||
       extras.drops !== undefined;
-    const change = { fields: withProgress(all, progress), expiry, freed, isLarge, extras };
+    const due = dueChange(this.#name, stored, progress);
+    const change = { fields: withProgress(all, progress), expiry, freed, isLarge, due, extras };
     this.#claim = null;
     const write = (): void =>
       commits.commit({ key: this.#key, version: this.version }, change, (outcome) => {
@@ -301,13 +302,9 @@ export class ObjectStore {
         this.commitCount++;
         this.#progress = progress;
         if (progress.isBlank) this.#writtenAt = this.#backend.time();
-        dueIndex.prune(this.#name, stored, progress);
         done(null);
       });
-    const indexed = dueIndex.add(this.#name, stored, progress, frees);
-    if (extras.drops !== undefined)
-      Promise.all([indexed, this.#complete(change.fields, extras.drops)]).then(write, done);
-    else if (indexed === null) write();
-    else indexed.then(write, done);
+    if (extras.drops === undefined) write();
+    else this.#complete(change.fields, extras.drops).then(write, done);
   }
 }

@@ -126,8 +126,8 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     name: "alarm-has-no-hint",
     breaks: "Only the owner that set an alarm knows of it.",
     file: "storage/store.ts",
-    find: `const indexed = dueIndex.add(this.#name, stored, progress, frees);`,
-    replace: `const indexed = dueIndex.add(this.#name, progress, progress, frees);`,
+    find: `const due = dueChange(this.#name, stored, progress);`,
+    replace: `const due = dueChange(this.#name, progress, progress);`,
     scenarios: ["served-objects"],
   },
 ];
