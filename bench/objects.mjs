@@ -388,7 +388,8 @@ async function memory() {
   await sleep(COMPACTION_MS);
   const { objects, bytes, peakKiB } = await server.ask("memory");
   console.log(
-    `\na server with ${whole(objects)} live objects: ${whole((bytes - empty.bytes) / objects)} bytes each, ` + `${whole(peakKiB / 1024)} MiB resident at most`,
+    `\na server with ${whole(objects)} live objects: ${whole((bytes - empty.bytes) / objects)} bytes each, ` +
+      `${whole(peakKiB / 1024)} MiB resident at most`,
   );
   await stopAll([caller, server]);
 }

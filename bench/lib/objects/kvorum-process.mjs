@@ -142,7 +142,11 @@ const orders = {
   memory() {
     present(globalThis.gc)();
     const { heapUsed, external } = process.memoryUsage();
-    return { objects: server.objects().length, bytes: heapUsed + external, peakKiB: process.resourceUsage().maxRSS };
+    return {
+      objects: server.objects().length,
+      bytes: heapUsed + external,
+      peakKiB: process.resourceUsage().maxRSS,
+    };
   },
   /** @param {number} count */
   createEach: (count) => forEachBelow(count, 512, (i) => many.call(i)),

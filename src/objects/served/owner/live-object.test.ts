@@ -15,7 +15,15 @@ test(
     const [loads, packs] = [vi.spyOn(LoadedState, "of"), vi.spyOn(ReplyTable.prototype, "pack")];
     onTestFinished(() => [loads, packs].forEach((spy) => spy.mockRestore()));
     const id = { origin: "page", sequence: 1, acknowledged: 0, stamp: Date.now() };
-    const say = () => db.rooms[ACCESS]().call({ name: "room", method: "say", args: '["a"]', id, timeout: 5000 });
+    const say = () =>
+      db.rooms[ACCESS]().call({
+        name: "room",
+        method: "say",
+        args: '["a"]',
+        caller: '{"id":"ada"}',
+        id,
+        timeout: 5000,
+      });
     const outcome = await say();
     const { call } = db.rooms.get("room");
     await call.saySlowly("b", 8000);

@@ -111,8 +111,7 @@ export class DueIndex {
 
   /** After a commit. An entry that stays is found again when it is due. */
   prune(removed: DueChange["removed"]): void {
-    for (const member of removed)
-      this.#remove.ask(member).catch(() => undefined);
+    for (const member of removed) this.#remove.ask(member).catch(() => undefined);
   }
 
   remove(entry: IndexEntry): void {

@@ -112,7 +112,8 @@ export class Commits {
   #route(commit: Commit): void {
     const { due, isLarge, extras } = commit.change;
     const isAlone = extras.writes.length + extras.kept.length > 0 || extras.drops !== undefined;
-    if (due !== null && (isAlone || isLarge || !this.#isBesideIndex(commit))) return this.#indexApart(commit, due);
+    if (due !== null && (isAlone || isLarge || !this.#isBesideIndex(commit)))
+      return this.#indexApart(commit, due);
     if (isAlone) return void this.#sendAlone(commit);
     // While a hash moves, its commit would hold up those that share its write, and in the end its whole session.
     if (isLarge) void this.#send([commit]);

@@ -118,7 +118,10 @@ export class ReplyTable {
 
   static unpack(packed: string, limits = LIMITS): ReplyTable {
     const reader = new ByteReader(binaryBytes(packed));
-    const stored = Array.from({ length: reader.varint() }, () => [REPLY_PREFIX + reader.varint(), reader.bytes()] as const);
+    const stored = Array.from(
+      { length: reader.varint() },
+      () => [REPLY_PREFIX + reader.varint(), reader.bytes()] as const,
+    );
     return new ReplyTable(reader.f64(), stored, limits);
   }
 
