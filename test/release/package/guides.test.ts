@@ -155,7 +155,7 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
   },
   async tables(guide) {
     const use = `import { connect } from "kvorum-client";
-      const db = await connect(process.env.KVORUM_URL!, { keyspaces, ensure: true });
+      const db = await connect("kvorum://127.0.0.1:${base}", { keyspaces, ensure: true });
       await db.channels.serve();
       const { call } = db.channels.get("general");
       await call.edit(await call.post("ada", "a #typo"), "mended");
