@@ -6,7 +6,7 @@
 import { logError } from "../user-code.ts";
 
 const own = /* @__PURE__ */ new WeakSet<object>();
-let hasWarned = false;
+const reported = /* @__PURE__ */ new WeakSet<object>();
 
 export function ofThisBuild<Part extends object>(part: Part): Part {
   own.add(part);
@@ -15,8 +15,8 @@ export function ofThisBuild<Part extends object>(part: Part): Part {
 
 /** `part` is a client's `Caller`, or a declaration's `open`. */
 export function warnOfOtherBuild(part: object): void {
-  if (own.has(part) || hasWarned) return;
-  hasWarned = true;
+  if (own.has(part) || reported.has(part)) return;
+  reported.add(part);
   logError(
     "kvorum: this program mixes two builds, which can fail. Install kvorum and kvorum-client of one version.",
   );
