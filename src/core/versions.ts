@@ -203,6 +203,8 @@ export const SINCE = {
   keptStates: 8,
   /** Nodes hold snapshots of hashes for each other, from which objects are exported. */
   hashSnapshots: 8,
+  /** Values in the state store may share files. */
+  sharedValueFiles: 8,
   /** The catalog records failed backups. */
   backupFailures: 8,
   /** The catalog marks nodes that do not answer. */

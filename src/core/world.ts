@@ -100,8 +100,8 @@ export interface Disk {
   replace(path: string, bytes: Uint8Array, done: Done): void;
   /** The whole content; `missing` when there is no such file. */
   readAll(path: string, done: Done<Uint8Array>): void;
-  /** Synchronous `readAll`, for reads within a command. Throws `DiskError`. */
-  readNow(path: string): Uint8Array;
+  /** Synchronous `readAll`, for reads within a command; or what the file has of `part`. Throws `DiskError`. */
+  readNow(path: string, part?: FilePart): Uint8Array;
   /** Names (not paths) in a folder, sorted; an empty list when it does not exist. */
   list(folder: string, done: Done<readonly string[]>): void;
   /** Durable when done. Removing what is not there is no error. */
@@ -121,6 +121,11 @@ export interface Disk {
   capacity(done: Done<number>): void;
   /** The ordered store in this folder, opened and recovered. */
   openStore(folder: string, done: Done<Store>): void;
+}
+
+export interface FilePart {
+  readonly offset: number;
+  readonly length: number;
 }
 
 export type StoreOperation =

@@ -8,7 +8,7 @@ const WORSE_THAN_DEFLATE = 2;
 const BEST_RATIO = 1 / 8;
 
 export class DiskEstimate {
-  /** Large values have files of their own, which are not compressed. */
+  /** Large values have files of their own, which are not compressed. Shared files only take spare room. */
   #inFiles = 0;
   #inTables = 0;
   readonly #sample: Uint8Array[] = [];

@@ -158,6 +158,6 @@ export const storage = z.strictObject({
   valueFileBytes: byteCount(
     DEFAULT_NODE_LIMITS.valueFileBytes,
     4 * KIB,
-    "Size from which on a value is stored in a file of its own.",
+    "Larger values get uncompressed files; under load, from 1/64 of it.",
   ),
 });

@@ -32,7 +32,7 @@ export const KNOBS = {
     }),
   },
   "values-in-files": {
-    meaning: "most records are in files of their own, beside the state store",
+    meaning: "most records are in value files, beside the state store",
     turn: (random) => ({ limits: { valueFileBytes: random.integer(40, 200) } }),
   },
   "small-overlay": {

@@ -33,7 +33,7 @@ export function gateDisk(disk: Disk, clock: SimulatedClock, effect: Effect, writ
     open: (path, done) => effect() && disk.open(path, gated(clock, done, file)),
     replace: (path, bytes, done) => effect() && disk.replace(path, bytes, gated(clock, done)),
     readAll: (path, done) => disk.readAll(path, gated(clock, done)),
-    readNow: (path) => disk.readNow(path),
+    readNow: (path, part) => disk.readNow(path, part),
     list: (folder, done) => disk.list(folder, gated(clock, done)),
     remove: (path, done) => effect() && disk.remove(path, gated(clock, done)),
     discard: (path, done) => effect() && disk.discard(path, gated(clock, done)),

@@ -4,7 +4,7 @@
  * completes pending operations or calls on open handles, and the node's next incarnation finds what survived.
  */
 import { DiskError } from "../../core/world.ts";
-import type { Clock, Disk, DiskFile, Done, NewFile, Random, Store } from "../../core/world.ts";
+import type { Clock, Disk, DiskFile, Done, FilePart, NewFile, Random, Store } from "../../core/world.ts";
 import { NO_DISK_FAULTS } from "./disk-faults.ts";
 import type { DiskFaults } from "./disk-faults.ts";
 import { checkPath } from "../../io/storage/disk/paths.ts";
@@ -140,11 +140,11 @@ export class SimulatedDisk implements Disk {
     });
   }
 
-  readNow(path: string): Uint8Array {
+  readNow(path: string, part?: FilePart): Uint8Array {
     checkPath(path);
     const fault = this.#device.readFault(path);
     if (fault !== null) throw fault;
-    return this.peek(path);
+    return part === undefined ? this.peek(path) : this.#content(path).read(part.offset, part.length);
   }
 
   list(folder: string, done: Done<readonly string[]>): void {

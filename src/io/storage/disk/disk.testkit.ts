@@ -136,6 +136,8 @@ export function describeDisk(name: string, makeWorld: () => TestWorld): void {
           expect(Buffer.compare(disk.readNow(`folder/${file.name}`), file.bytes)).toBe(0);
         }
         expect(await call((done) => disk.readAll("folder/f", done))).toHaveLength(0);
+        expect([...disk.readNow("folder/a", { offset: 252, length: 2 })]).toEqual([1, 2]);
+        expect(disk.readNow("folder/a", { offset: bytes.length - 1, length: 5 })).toHaveLength(1);
         expect(() => disk.readNow("folder/g")).toThrow("ENOENT");
       });
 

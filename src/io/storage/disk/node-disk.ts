@@ -6,7 +6,7 @@ import * as fs from "node:fs";
 import { dirname, join, sep } from "node:path";
 import { callbackify } from "node:util";
 import { DiskError } from "../../../core/world.ts";
-import type { Disk, DiskFile, Done, NewFile, Store } from "../../../core/world.ts";
+import type { Disk, DiskFile, Done, FilePart, NewFile, Store } from "../../../core/world.ts";
 import { renameThen } from "../../world/platform/rename.ts";
 import { type Volume, volumeOf } from "../../world/platform/volume.ts";
 import { PRIVATE_FOLDER } from "../private.ts";
@@ -26,6 +26,21 @@ export interface NodeDiskOptions {
 const TEMPORARY = ".tmp";
 
 const measureVolume = callbackify(volumeOf);
+
+function readPart(full: string, { offset, length }: FilePart): Uint8Array {
+  const bytes = Buffer.allocUnsafeSlow(length);
+  const descriptor = fs.openSync(full, "r");
+  try {
+    for (let at = 0; at < length;) {
+      const read = fs.readSync(descriptor, bytes, at, length - at, offset + at);
+      if (read === 0) return bytes.subarray(0, at);
+      at += read;
+    }
+    return bytes;
+  } finally {
+    fs.closeSync(descriptor);
+  }
+}
 
 export class NodeDisk implements Disk {
   readonly #syncedPace = new WritePace();
@@ -121,10 +136,10 @@ export class NodeDisk implements Disk {
     });
   }
 
-  readNow(path: string): Uint8Array {
+  readNow(path: string, part?: FilePart): Uint8Array {
     const full = this.#resolve(path);
     try {
-      return fs.readFileSync(full);
+      return part === undefined ? fs.readFileSync(full) : readPart(full, part);
     } catch (cause) {
       throw diskError(full, cause as NodeJS.ErrnoException);
     }

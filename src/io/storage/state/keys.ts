@@ -10,7 +10,8 @@
  *     01 group:u32 04 generation:u32         -> (empty)   a generation that is not fully purged yet
  *     01 group:u32 05 generation:u32 space   -> (empty)   a dropped space that is not fully purged yet
  *     02 group:u32 generation:u32 length:u8 space id -> the value, or a reference to its file (`values/`)
- *     03 record's key                        -> the same reference: the list of files
+ *     03 record's key                        -> the same reference, if it is a sample: the list of files
+ *     03 "s" file in decimal                 -> a reference to all of a shared file
  *     04                                     -> the key below which values end with a checksum
  *
  * A generation is one incarnation of a group's records: a snapshot is received into a new one, which then
@@ -95,6 +96,10 @@ export function valueFileKey(key: Uint8Array): Uint8Array {
   listed.set(key, 1);
   return listed;
 }
+
+/** Stands for a shared file in the list of files, in place of a record's key. */
+export const sharedFileKey = (file: number): Uint8Array => binaryBytes(`s${file}`);
+export const isSharedFileId = (id: string): boolean => id.startsWith("s");
 
 export function purgeGroupKey(group: GroupId): Uint8Array {
   const key = new Uint8Array(1 + PURGE.length + 4);

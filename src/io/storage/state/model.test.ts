@@ -55,7 +55,7 @@ class Mortal {
     return {
       write: (folder, files, done) => disk.write(folder, files, this.#still(done)),
       readAll: (path, done) => disk.readAll(path, this.#still(done)),
-      readNow: (path) => disk.readNow(path),
+      readNow: (path, part) => disk.readNow(path, part),
       list: (folder, done) => disk.list(folder, this.#still(done)),
       discard: (path, done) => disk.discard(path, this.#still(done)),
     };

@@ -73,6 +73,11 @@ export class ReservedStore implements Store {
     });
   }
 
+  /** Checks a write that is made below this wrapper, and that frees space as a deletion does. */
+  admit(operations: readonly StoreOperation[], done: Done): void {
+    this.#check(operations, true, done);
+  }
+
   snapshot(): StoreSnapshot {
     return this.#store.snapshot();
   }
@@ -92,19 +97,25 @@ export class ReservedStore implements Store {
       if (closing !== null) this.#store.close(closing);
       return;
     }
-    this.#free((error, available = 0) => {
-      const needed = this.#needs(write.operations);
-      if (error !== null) write.done(error);
-      else if (available >= needed) this.#store.write(write.operations, write.done);
-      else write.done(new DiskError("full", "state", `${available} bytes free, ${needed} needed`));
+    this.#check(write.operations, false, (error) => {
+      if (error === null) this.#store.write(write.operations, write.done);
+      else write.done(error);
       this.#checkNext();
     });
   }
 
-  #needs(operations: readonly StoreOperation[]): number {
+  #check(operations: readonly StoreOperation[], freesSpace: boolean, done: Done): void {
+    this.#free((error, available = 0) => {
+      const needed = this.#needs(operations, freesSpace);
+      if (error !== null || available >= needed) done(error);
+      else done(new DiskError("full", "state", `${available} bytes free, ${needed} needed`));
+    });
+  }
+
+  #needs(operations: readonly StoreOperation[], freesSpace: boolean): number {
     let bytes = 0;
     let put = 0;
-    let deletes = false;
+    let deletes = freesSpace;
     for (const operation of operations) {
       bytes += operation.key.length * COPIES;
       if (operation.type === "delete") deletes = true;

@@ -29,6 +29,7 @@ import type { SnapshotHandle } from "./snapshot-export.ts";
 import { SnapshotImport } from "./snapshot-import.ts";
 import type { ImportResult } from "./snapshot-import.ts";
 import { TimedStore } from "./timed-store.ts";
+import type { Volume } from "./values/collector.ts";
 import type { FiledStore } from "./values/filed-store.ts";
 import { openFiledStore } from "./values/open-filed-store.ts";
 import type { ValueDisk } from "./values/value-folder.ts";
@@ -53,7 +54,7 @@ export interface StateLimits {
   readonly reserveBytes: number;
   /** A loaded range ends once it exceeds this. */
   readonly loadBytes: number;
-  /** Values from this size on are stored in files of their own. At least 64 bytes. */
+  /** Values from this size on are stored in files, and those from 1/64 of it may share one. At least 64 bytes. */
   readonly fileBytes: number;
 }
 
@@ -120,6 +121,7 @@ const LAST_FLUSH_MS: Millis = 1000;
 export class StateStore {
   readonly #store: TimedStore;
   readonly #filed: FiledStore;
+  readonly #reserved: ReservedStore | null;
   readonly #checked: CheckedStore;
   readonly #probing = new Set<"writes" | "scans">();
   readonly #clock: Clock;
@@ -182,11 +184,11 @@ export class StateStore {
     this.#clock = options.clock;
     this.#pages = new Pacer(options.clock, this.#demand);
     this.#limits = { ...STATE_LIMITS, ...options.limits };
-    const reserved =
+    this.#reserved =
       options.free === undefined
-        ? store
+        ? null
         : new ReservedStore(store, options.free, this.#limits.reserveBytes, this.#limits.fileBytes);
-    this.#store = new TimedStore(reserved, options.clock);
+    this.#store = new TimedStore(this.#reserved ?? store, options.clock);
     this.#cache = new RecordCache(this.#limits.cacheBytes);
     const { isIndexed = () => false } = options;
     this.#index = new RecordIndex(this.#limits.indexBytes, options.random.bytes(16), isIndexed);
@@ -213,6 +215,13 @@ export class StateStore {
   /** See `CheckedStore.convert`. Versions before `SINCE.recordChecksums` cannot read the store afterwards. */
   addChecksums(hasRoom: () => boolean): void {
     if (this.#failed === null) this.#checked.convert(hasRoom);
+  }
+
+  /** See `FiledStore.share`. Versions before `SINCE.sharedValueFiles` cannot read the store afterwards. */
+  shareFiles(room: Volume["room"]): void {
+    const admit: Volume["admit"] = (operations, done) =>
+      this.#reserved === null ? done(null) : this.#reserved.admit(operations, done);
+    if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand);
   }
 
   latencyOf(kind: "writes" | "scans"): Latency {

@@ -482,7 +482,7 @@ export class Running {
     this.#peers.update();
     this.#marks.onCatalog();
     // Before a new node gets snapshots, or it would read and write all their records again.
-    this.#addChecksums();
+    this.#upgradeStore();
     this.quarantine.follow(catalog);
     this.#controller.hurry();
   }
@@ -545,15 +545,16 @@ export class Running {
     this.space.sweep();
     this.disks.sweep();
     this.#sizes.sweep();
-    this.#addChecksums();
+    this.#upgradeStore();
     this.#host.requests.deadlines.findStalls();
     this.quarantine.sweep();
   }
 
-  #addChecksums(): void {
+  #upgradeStore(): void {
     // A member's version is in the catalog only after older versions refuse its directory.
-    if (this.context.table().clusterVersion >= SINCE.recordChecksums)
-      this.storage.state.addChecksums(() => !this.space.isFull);
+    const { clusterVersion } = this.context.table();
+    if (clusterVersion >= SINCE.recordChecksums) this.storage.state.addChecksums(() => !this.space.isFull);
+    if (clusterVersion >= SINCE.sharedValueFiles) this.storage.state.shareFiles(() => this.space.room);
   }
 
   #measureRoundTrips(): void {

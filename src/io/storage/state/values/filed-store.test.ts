@@ -17,6 +17,7 @@ import type { ExportedChunk, SnapshotHandle } from "../snapshot-export.ts";
 import { apply, applyDrop, everything, G1, G2, shown, TestNode } from "../state.testkit.ts";
 import { describeStore } from "../store.testkit.ts";
 import { call, text } from "../world.testkit.ts";
+import type { FiledStore } from "./filed-store.ts";
 import { openFiledStore } from "./open-filed-store.ts";
 import type { ValueDisk } from "./value-folder.ts";
 
@@ -61,9 +62,10 @@ function asRecords(store: Store): Store {
 async function openFiled(disk: ValueDisk, store: Store): Promise<Store> {
   const random = new SeededRandom(1);
   try {
-    const filed = await call<Store>((done) =>
+    const filed = await call<FiledStore>((done) =>
       openFiledStore({ store, disk, clock: realClock, random, minBytes: 33 }, done),
     );
+    filed.share({ room: () => Infinity, admit: (_, done) => done(null) }, { uses: 0 });
     return asRecords(filed);
   } catch (error) {
     await call<void>((done) => store.close(done));

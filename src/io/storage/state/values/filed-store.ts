@@ -7,7 +7,7 @@
  *             -> last reader ends -> file removed
  *
  * So a record never refers to an incomplete file. Files left by a crash are not listed, and are removed at
- * the next start.
+ * the next start. A file that several values share is unlisted by the collector instead.
  */
 import { binaryString } from "../../../../core/bytes.ts";
 import { DiskError, type StorePage } from "../../../../core/world.ts";
@@ -15,19 +15,20 @@ import type {
   Clock,
   Done,
   Store,
-  StoreEntry,
   StoreOperation,
   StoreRange,
   StoreSnapshot,
 } from "../../../../core/world.ts";
-import { OperationQueue } from "../../disk/operation-queue.ts";
-import { Pacer } from "../../pacer.ts";
-import { isRecordKey, RECORD_PREFIX_LENGTH, valueFileKey } from "../keys.ts";
-
-import type { Reference, References } from "./reference.ts";
+import { type Operation, OperationQueue } from "../../disk/operation-queue.ts";
+import { type Demand, Pacer } from "../../pacer.ts";
+import { isRecordKey, sharedFileKey, valueFileKey } from "../keys.ts";
+import { Collector, type Volume } from "./collector.ts";
+import type { FileList } from "./file-list.ts";
+import { PageReader } from "./page-reader.ts";
+import { isWhole, type Reference, type References } from "./reference.ts";
+import { intoFiles } from "./shared-file.ts";
 import { UnneededFiles } from "./unneeded-files.ts";
-import type { Moment } from "./unneeded-files.ts";
-import type { ValueFolder } from "./value-folder.ts";
+import type { ValueFolder, WrittenFiles } from "./value-folder.ts";
 import { ValueScrubber } from "./value-scrubber.ts";
 
 export interface FiledStoreOptions {
@@ -37,8 +38,7 @@ export interface FiledStoreOptions {
   readonly references: References;
   /** Values from this size on are in files. */
   readonly minBytes: number;
-  /** The files in use, by the keys of their records as binary strings. */
-  readonly files: Map<string, Reference>;
+  readonly list: FileList;
   /** Operations that must accompany the first write of a reference. */
   readonly announcement: readonly StoreOperation[];
   /** Files that nothing refers to. */
@@ -47,33 +47,42 @@ export interface FiledStoreOptions {
 
 type StorePut = Extract<StoreOperation, { type: "put" }>;
 
-/** Records with files that are deleted by one step of `clear`. */
-const CLEAR_FILES = 64;
+/** Listed records that are deleted by one step of `clear`. */
+const CLEAR_FILES = 1024;
+/** Values from this fraction of `minBytes` on may share a file. */
+const SHARED_FROM = 1 / 64;
 
 /** A write, rewritten so that its large values are references to files. */
 class Placement {
   readonly operations: StoreOperation[] = [];
   /** Changes to the list of files; null removes an entry. */
   readonly changes = new Map<string, Reference | null>();
-  /** Files of records that it changes. */
+  /** Files that it unlists. */
   readonly replaced: number[] = [];
 }
 
 class FiledSnapshot implements StoreSnapshot {
   readonly inner: StoreSnapshot;
-  readonly moment: Moment;
   readonly #ended: () => void;
   #released = false;
+  /** Its owner, and the reads that are under way. */
+  #users = 1;
 
-  constructor(inner: StoreSnapshot, moment: Moment, ended: () => void) {
+  constructor(inner: StoreSnapshot, ended: () => void) {
     this.inner = inner;
-    this.moment = moment;
     this.#ended = ended;
   }
 
   release(): void {
     if (this.#released) return;
     this.#released = true;
+    this.use(-1);
+  }
+
+  use(by: 1 | -1): void {
+    if (this.#users === 0) return;
+    this.#users += by;
+    if (this.#users > 0) return;
     this.inner.release();
     this.#ended();
   }
@@ -85,11 +94,14 @@ export class FiledStore implements Store {
   readonly #folder: ValueFolder;
   readonly #references: References;
   readonly #minBytes: number;
-  readonly #files: Map<string, Reference>;
-  /** The bytes of those files, by the prefix of their generation. */
-  readonly #fileBytes = new Map<string, number>();
+  readonly #list: FileList;
+  /** Null until values may share files. */
+  #collector: Collector | null = null;
+  /** The ranges that `clear` has begun and not finished: their starts by their ends. */
+  readonly #clearing = new Map<string, string>();
   #announcement: readonly StoreOperation[];
   readonly #unneeded: UnneededFiles;
+  readonly #pages: PageReader;
   readonly #scrubber: ValueScrubber;
   readonly #leftOver: readonly number[];
   /** One at a time: which files a write replaces depends on the ones before. */
@@ -110,15 +122,14 @@ export class FiledStore implements Store {
     this.#folder = options.folder;
     this.#references = options.references;
     this.#minBytes = options.minBytes;
-    this.#files = options.files;
-    for (const [id, { length }] of this.#files) this.#count(id, length);
+    this.#list = options.list;
     this.#announcement = options.announcement;
-    const fail = (error: DiskError): void => {
-      this.#failed ??= error;
-      this.#onDamaged(error);
-    };
+    const fail = (error: DiskError): void => this.#fail(error);
     this.#unneeded = new UnneededFiles(this.#clock, (file, done) => this.#folder.remove(file, done), fail);
-    this.#scrubber = new ValueScrubber(this.#clock, this.#folder, this.#files, this.#unneeded, fail);
+    this.#scrubber = new ValueScrubber(this.#clock, this.#folder, this.#list.files, this.#unneeded, fail);
+    const { store, clock, folder, references } = options;
+    const refusal = (): DiskError | null => (this.#closing === null ? null : closedError());
+    this.#pages = new PageReader({ store, clock, folder, references, refusal });
     this.#leftOver = options.leftOver;
   }
 
@@ -130,15 +141,34 @@ export class FiledStore implements Store {
 
   /** The bytes in the files of the generation with this prefix; null: of all. */
   fileBytes(prefix: Uint8Array | null): number {
-    if (prefix !== null) return this.#fileBytes.get(binaryString(prefix)) ?? 0;
-    return [...this.#fileBytes.values()].reduce((sum, bytes) => sum + bytes, 0);
+    return this.#list.bytesOf(prefix);
   }
 
-  #count(id: string, added: number): void {
-    const prefix = id.slice(0, RECORD_PREFIX_LENGTH);
-    const bytes = (this.#fileBytes.get(prefix) ?? 0) + added;
-    if (bytes === 0) this.#fileBytes.delete(prefix);
-    else this.#fileBytes.set(prefix, bytes);
+  /** Lets values share files from now on. Call it periodically, so that collecting follows the volume's room. */
+  share(volume: Volume, demand: Readonly<Demand>): void {
+    this.#collector ??= new Collector(
+      {
+        store: this.#store,
+        clock: this.#clock,
+        folder: this.#folder,
+        references: this.#references,
+        list: this.#list,
+        unneeded: this.#unneeded,
+        exclusively: (operation) => this.#exclusively(operation),
+        write: ({ operations, unlisted }, shares, done) => this.#write(operations, unlisted, shares, done),
+        isBeingCleared: (id) => [...this.#clearing].some(([to, from]) => from <= id && id < to),
+        isStopped: () => this.#closing !== null || this.#failed !== null || this.isStuck,
+        fail: (error) => this.#fail(error),
+      },
+      volume,
+      demand,
+    );
+    this.#collector.wake();
+  }
+
+  #fail(error: DiskError): void {
+    this.#failed ??= error;
+    this.#onDamaged(error);
   }
 
   get isStuck(): boolean {
@@ -163,15 +193,23 @@ export class FiledStore implements Store {
       return;
     }
     this.#writes.run((next) => {
-      const finish: Done = (error) => {
+      const { sharedBytes } = this.#list;
+      this.#write(operations, [], this.#collector?.hasRoomToShare === true, (error) => {
+        if (error === null) this.#collector?.onWritten(this.#list.sharedBytes - sharedBytes);
         next();
         done(error);
         this.#closeIfIdle();
-      };
-      const large = operations.filter((operation) => this.#isLarge(operation)) as readonly StorePut[];
-      if (large.length > 0) this.#writeLarge(operations, large, finish);
-      else this.#writeRecords(operations, [], finish);
+      });
     });
+  }
+
+  #exclusively(operation: Operation): void {
+    this.#writes.run((next) =>
+      operation(() => {
+        next();
+        this.#closeIfIdle();
+      }),
+    );
   }
 
   range(range: StoreRange, done: Done<StorePage>): void {
@@ -179,28 +217,37 @@ export class FiledStore implements Store {
       this.#clock.defer(() => done(closedError()));
       return;
     }
-    const { snapshot } = range;
-    const moment = this.#unneeded.began(snapshot instanceof FiledSnapshot ? snapshot.moment : undefined);
-    const inner = snapshot instanceof FiledSnapshot ? { ...range, snapshot: snapshot.inner } : range;
+    const snapshot = range.snapshot instanceof FiledSnapshot ? range.snapshot : null;
+    const moment = snapshot === null ? this.#unneeded.began() : null;
+    snapshot?.use(1);
+    const inner = snapshot === null ? range : { ...range, snapshot: snapshot.inner };
     this.#ranges++;
     const finish: Done<StorePage> = (error, page) => {
       this.#ranges--;
-      this.#unneeded.ended(moment);
+      snapshot?.use(-1);
+      if (moment !== null) this.#unneeded.ended(moment);
       if (error === null) done(null, page!);
       else done(error);
       this.#closeIfIdle();
     };
-    this.#store.range(inner, (error, page) => {
-      if (error !== null || range.valueless === true) finish(error, page);
-      else this.#fill(range, page!, finish);
+    this.#pages.read(inner, finish);
+  }
+
+  /** Until it answers null or fails, the collector may also delete records of the range. */
+  clear(from: Uint8Array, to: Uint8Array, done: Done<Uint8Array | null>): void {
+    this.#exclusively((next) => {
+      this.#clearing.set(binaryString(to), binaryString(from));
+      this.#clear(from, to, (error, rest) => {
+        if (error !== null || rest === null) this.#clearing.delete(binaryString(to));
+        done(error, rest);
+      });
+      next();
     });
   }
 
-  /**
-   * Deletes records with files through ordinary writes, which release the files, and then all other records.
-   */
-  clear(from: Uint8Array, to: Uint8Array, done: Done<Uint8Array | null>): void {
-    if (this.#files.size === 0) {
+  /** Deletes listed records through ordinary writes, which unlist them, and then all other records. */
+  #clear(from: Uint8Array, to: Uint8Array, done: Done<Uint8Array | null>): void {
+    if (this.#list.files.size === 0) {
       this.#store.clear(from, to, done);
       return;
     }
@@ -231,7 +278,7 @@ export class FiledStore implements Store {
 
   snapshot(): StoreSnapshot {
     const moment = this.#unneeded.began();
-    return new FiledSnapshot(this.#store.snapshot(), moment, () => this.#unneeded.ended(moment));
+    return new FiledSnapshot(this.#store.snapshot(), () => this.#unneeded.ended(moment));
   }
 
   close(done: Done): void {
@@ -247,14 +294,23 @@ export class FiledStore implements Store {
     this.#unneeded.stop(() => this.#store.close(closing));
   }
 
-  #isLarge(operation: StoreOperation): boolean {
-    return operation.type === "put" && operation.value.length >= this.#minBytes && isRecordKey(operation.key);
+  #isLarge(operation: StoreOperation): operation is StorePut {
+    return (
+      operation.type === "put" &&
+      operation.value.length >= SHARED_FROM * this.#minBytes &&
+      isRecordKey(operation.key)
+    );
   }
 
-  #writeLarge(operations: readonly StoreOperation[], large: readonly StorePut[], done: Done): void {
-    const values = large.map(({ value }) => value);
-    this.#folder.write(values, (error, references) => {
-      if (error === null) this.#writeRecords(operations, references!, done);
+  #write(
+    operations: readonly StoreOperation[],
+    unlisted: readonly Uint8Array[],
+    shares: boolean,
+    done: Done,
+  ): void {
+    const large = operations.filter((operation) => this.#isLarge(operation));
+    this.#folder.write(intoFiles(large, this.#minBytes, shares), this.#minBytes, (error, made) => {
+      if (error === null) this.#writeRecords(operations, unlisted, made!, done);
       else {
         if (error.kind !== "full") this.#failed ??= error;
         done(error);
@@ -262,22 +318,33 @@ export class FiledStore implements Store {
     });
   }
 
-  /** `made`: the files of the large values, in their order. */
-  #writeRecords(operations: readonly StoreOperation[], made: readonly Reference[], done: Done): void {
-    if (this.#files.size === 0 && made.length === 0) {
+  #writeRecords(
+    operations: readonly StoreOperation[],
+    unlisted: readonly Uint8Array[],
+    made: WrittenFiles,
+    done: Done,
+  ): void {
+    if (this.#list.files.size === 0 && made.files.length === 0) {
       this.#store.write(operations, done);
       return;
     }
     const placement = new Placement();
+    if (made.files.length > 0) placement.operations.push(...this.#announcement);
+    for (const key of unlisted) this.#relist(placement, key, null);
+    for (const whole of made.shared) this.#relist(placement, sharedFileKey(whole.file), whole);
     let at = 0;
-    let large = 0;
     const go = (): void =>
       this.#placing.run((finish, records) => {
         for (const end = Math.min(at + records, operations.length); at < end; at++) {
           const operation = operations[at]!;
-          const reference = this.#isLarge(operation) ? made[large++]! : null;
-          if (reference === null) placement.operations.push(operation);
-          this.#refer(placement, operation.key, reference);
+          const { key } = operation;
+          const reference = this.#isLarge(operation) ? made.references.get(operation) : undefined;
+          placement.operations.push(
+            reference === undefined
+              ? operation
+              : { type: "put", key, value: this.#references.encode(reference) },
+          );
+          this.#relist(placement, key, reference !== undefined && reference.weight > 0 ? reference : null);
         }
         finish();
         if (at < operations.length) {
@@ -292,83 +359,32 @@ export class FiledStore implements Store {
     go();
   }
 
-  /** The record has its value in that file from now on, or (null) in none. */
-  #refer({ operations, changes, replaced }: Placement, key: Uint8Array, reference: Reference | null): void {
+  /** Sets an entry of the list of files, or (null) removes it. */
+  #relist({ operations, changes, replaced }: Placement, key: Uint8Array, reference: Reference | null): void {
     const id = binaryString(key);
     const changed = changes.get(id);
-    const before = changed === undefined ? this.#files.get(id) : changed;
-    if (before !== undefined && before !== null) replaced.push(before.file);
-    else if (reference === null) return;
+    const before = changed === undefined ? this.#list.get(id) : changed;
+    if (before === undefined || before === null) {
+      if (reference === null) return;
+    } else if (isWhole(before)) replaced.push(before.file);
     changes.set(id, reference);
     const listed = valueFileKey(key);
     if (reference === null) {
       operations.push({ type: "delete", key: listed });
       return;
     }
-    const value = this.#references.encode(reference);
-    operations.push(...this.#announcement, { type: "put", key, value }, { type: "put", key: listed, value });
+    operations.push({ type: "put", key: listed, value: this.#references.encode(reference) });
   }
 
-  #written({ changes, replaced }: Placement, made: readonly Reference[], error: DiskError | null): void {
+  #written({ changes, replaced }: Placement, made: WrittenFiles, error: DiskError | null): void {
     if (error !== null) {
       // After any other error it is unknown whether records refer to the files; the next start decides.
-      if (error.kind === "full" && !this.isStuck) this.#unneeded.add(made.map(({ file }) => file));
+      if (error.kind === "full" && !this.isStuck) this.#unneeded.add(made.files);
       return;
     }
-    if (made.length > 0) this.#announcement = [];
-    for (const [id, reference] of changes) {
-      this.#count(id, (reference?.length ?? 0) - (this.#files.get(id)?.length ?? 0));
-      if (reference === null) this.#files.delete(id);
-      else this.#files.set(id, reference);
-    }
+    if (made.files.length > 0) this.#announcement = [];
+    for (const [id, reference] of changes) this.#list.set(id, reference);
     this.#unneeded.add(replaced);
-  }
-
-  /**
-   * Replaces references by their values. The page is cut short if the values make it exceed the byte limit.
-   */
-  #fill({ limitBytes }: StoreRange, page: StorePage, done: Done<StorePage>): void {
-    const { entries, more } = page;
-    if (!entries.some(({ value }) => this.#references.decode(value) !== null)) {
-      done(null, page);
-      return;
-    }
-    const filled: StoreEntry[] = [];
-    let bytes = 0;
-    const add = (key: Uint8Array, value: Uint8Array): void => {
-      filled.push({ key, value });
-      bytes += key.length + value.length;
-    };
-    const go = (): void => {
-      for (const { key, value } of entries.slice(filled.length)) {
-        if (bytes > limitBytes) {
-          done(null, { entries: filled, more: true });
-          return;
-        }
-        const reference = this.#references.decode(value);
-        if (reference !== null) {
-          this.#readInto(reference, done, (content) => {
-            add(key, content);
-            go();
-          });
-          return;
-        }
-        add(key, value);
-      }
-      done(null, { entries: filled, more });
-    };
-    go();
-  }
-
-  #readInto(reference: Reference, failed: Done<StorePage>, then: (value: Uint8Array) => void): void {
-    if (this.#closing !== null) {
-      failed(closedError());
-      return;
-    }
-    this.#folder.read(reference, (error, value) => {
-      if (error === null) then(value!);
-      else failed(error);
-    });
   }
 }
 

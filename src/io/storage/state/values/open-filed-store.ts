@@ -5,6 +5,7 @@ import { DiskError } from "../../../../core/world.ts";
 import type { Clock, Done, Random, Store, StoreOperation } from "../../../../core/world.ts";
 import { decodeFormat, encodeFormat, FORMAT_VERSION } from "../control.ts";
 import { FORMAT_KEY, successor, VALUE_FILES_RANGE, VALUE_MARK_KEY } from "../keys.ts";
+import { FileList } from "./file-list.ts";
 import { FiledStore } from "./filed-store.ts";
 import { MARK_BYTES, References } from "./reference.ts";
 import type { Reference } from "./reference.ts";
@@ -49,20 +50,20 @@ export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): vo
       ]
     : [];
   const references = new References(mark);
-  const folder = new ValueFolder(disk, clock);
-  const files = new Map<string, Reference>();
-  loadFiles(store, references, VALUE_FILES_RANGE.from, files, (loadError) => {
+  const folder = new ValueFolder(disk, clock, random);
+  const list = new FileList();
+  loadFiles(store, references, VALUE_FILES_RANGE.from, list, (loadError) => {
     if (loadError !== null) {
       done(loadError);
       return;
     }
-    const used = new Set([...files.values()].map(({ file }) => file));
-    folder.list(used, (listError, found = []) => {
+    const used = list.files;
+    folder.list(used.keys(), (listError, found = []) => {
       if (listError !== null) {
         done(listError);
         return;
       }
-      verify(folder, [...files.values()], (damage) => {
+      verify(folder, [...used.values()], (damage) => {
         if (damage !== null) {
           done(damage);
           return;
@@ -70,7 +71,7 @@ export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): vo
         const leftOver = found.filter((file) => !used.has(file));
         done(
           null,
-          new FiledStore({ store, clock, folder, references, minBytes, files, announcement, leftOver }),
+          new FiledStore({ store, clock, folder, references, minBytes, list, announcement, leftOver }),
         );
       });
     });
@@ -101,13 +102,7 @@ function markOf(store: Store): Uint8Array | null {
   throw new DiskError("corrupt", "state", "what marks references to files is missing");
 }
 
-function loadFiles(
-  store: Store,
-  references: References,
-  from: Uint8Array,
-  files: Map<string, Reference>,
-  done: Done,
-): void {
+function loadFiles(store: Store, references: References, from: Uint8Array, list: FileList, done: Done): void {
   const range = { from, to: VALUE_FILES_RANGE.to, limit: PAGE, limitBytes: Number.MAX_SAFE_INTEGER };
   store.range(range, (error, page) => {
     if (error !== null) {
@@ -121,10 +116,10 @@ function loadFiles(
         done(new DiskError("corrupt", "state", "the list of files has an entry that is none"));
         return;
       }
-      files.set(binaryString(key.subarray(1)), reference);
+      list.set(binaryString(key.subarray(1)), reference);
     }
-    if (more) loadFiles(store, references, successor(entries.at(-1)!.key), files, done);
-    else done(null);
+    if (more) loadFiles(store, references, successor(entries.at(-1)!.key), list, done);
+    else done(list.isComplete ? null : new DiskError("corrupt", "state", "the list of files lacks one"));
   });
 }
 

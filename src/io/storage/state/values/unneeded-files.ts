@@ -9,7 +9,7 @@ import type { Clock, DiskError, Done, TimerHandle } from "../../../../core/world
 const RETRY: Millis = 1000;
 
 /** The logical time at which a reader began. */
-export type Moment = number;
+type Moment = number;
 
 interface Unneeded {
   readonly file: number;
@@ -36,8 +36,9 @@ export class UnneededFiles {
     this.#fail = fail;
   }
 
-  /** Registers a reader of the current state, or of an active reader's `moment`, until `ended` is called. */
-  began(moment: Moment = this.#now): Moment {
+  /** Registers a reader of the current state, until `ended` is called. */
+  began(): Moment {
+    const moment = this.#now;
     this.#readers.set(moment, (this.#readers.get(moment) ?? 0) + 1);
     return moment;
   }
@@ -49,6 +50,12 @@ export class UnneededFiles {
       this.#readers.delete(moment);
       this.#next();
     }
+  }
+
+  /** A reader keeps the next file from being removed. */
+  get isHeldUp(): boolean {
+    const [earliest = this.#now] = this.#readers.keys();
+    return earliest < (this.#files[0]?.since ?? 0);
   }
 
   add(files: readonly number[]): void {
@@ -68,9 +75,7 @@ export class UnneededFiles {
   #next(): void {
     if (this.#busy || this.#retry !== null || this.#stopped !== null) return;
     const first = this.#files[0];
-    if (first === undefined) return;
-    const [earliest = this.#now] = this.#readers.keys();
-    if (earliest < first.since) return;
+    if (first === undefined || this.isHeldUp) return;
     this.#busy = true;
     this.#remove(first.file, (error) => {
       this.#busy = false;

@@ -1,11 +1,12 @@
 /**
- * The files that hold large values, as raw bytes. Length and checksum are in the record, and are verified on
- * every read.
+ * The files that hold large values: one as raw bytes, or several (`shared-file.ts`).
+ * Length and checksum are in the record, and are verified on every read.
  */
 import { crc32 } from "../../../../api/socket/platform.ts";
 import { DiskError } from "../../../../core/world.ts";
-import type { Clock, Disk, Done } from "../../../../core/world.ts";
-import type { Reference } from "./reference.ts";
+import type { Clock, Disk, Done, FilePart, NewFile, Random, StoreEntry } from "../../../../core/world.ts";
+import { isWhole, type Reference } from "./reference.ts";
+import { encodeShared } from "./shared-file.ts";
 
 export type ValueDisk = Pick<Disk, "write" | "readAll" | "readNow" | "list" | "discard">;
 
@@ -20,12 +21,21 @@ const PIECE_BYTES = 1024 * 1024;
 const nameOf = (file: number): string => `${String(file).padStart(6, "0")}.value`;
 const pathOf = (file: number): string => `${FOLDER}/${nameOf(file)}`;
 
+export interface WrittenFiles {
+  readonly files: number[];
+  /** Those with several values, each as a whole. */
+  readonly shared: Reference[];
+  readonly references: Map<StoreEntry, Reference>;
+}
+
 export class ValueFolder {
   readonly #disk: ValueDisk;
   readonly #clock: Clock;
+  readonly #random: Random;
   #last = 0;
 
-  constructor(disk: ValueDisk, clock: Clock) {
+  constructor(disk: ValueDisk, clock: Clock, random: Random) {
+    this.#random = random;
     this.#disk = disk;
     this.#clock = clock;
   }
@@ -46,28 +56,38 @@ export class ValueFolder {
     });
   }
 
-  /** One file for each, durable when done; where that fails, none is left. */
-  write(values: readonly Uint8Array[], done: Done<readonly Reference[]>): void {
-    const references: Reference[] = [];
+  /** One file for each of `contents`, durable when done; where that fails, none is left. */
+  write(contents: Iterator<StoreEntry[], void>, sampleBytes: number, done: Done<WrittenFiles>): void {
+    const made: WrittenFiles = { files: [], shared: [], references: new Map() };
+    const files: NewFile[] = [];
+    let next = contents.next();
+    if (next.done === true) return done(null, made);
     const go = (): void => {
-      for (let left = PIECE_BYTES; left > 0 && references.length < values.length;) {
-        const value = values[references.length]!;
-        references.push({ file: ++this.#last, length: value.length, checksum: crc32(value) });
-        left -= value.length;
+      for (let left = PIECE_BYTES; left > 0 && next.done !== true; next = contents.next()) {
+        const entries = next.value;
+        const file = ++this.#last;
+        const shared = entries.length > 1 ? encodeShared(file, entries, sampleBytes, this.#random) : null;
+        const bytes = shared?.bytes ?? entries[0]!.value;
+        const whole = { file, length: bytes.length, checksum: crc32(bytes), offset: 0, weight: bytes.length };
+        entries.forEach((entry, i) => made.references.set(entry, shared?.references[i] ?? whole));
+        if (shared !== null) made.shared.push(whole);
+        made.files.push(file);
+        files.push({ name: nameOf(file), bytes });
+        left -= bytes.length;
       }
-      if (references.length < values.length) {
+      if (next.done !== true) {
         this.#clock.defer(go);
         return;
       }
-      const files = references.map(({ file }, i) => ({ name: nameOf(file), bytes: values[i]! }));
       this.#disk.write(FOLDER, files, (error) => {
-        if (error === null) done(null, references);
+        if (error === null) done(null, made);
         else done(error);
       });
     };
     go();
   }
 
+  /** Reads a whole file. */
   read(reference: Reference, done: Done<Uint8Array>): void {
     this.#disk.readAll(pathOf(reference.file), (error, value) => {
       const damage = error === null ? damageOf(reference, value!) : asDamage(error);
@@ -78,15 +98,25 @@ export class ValueFolder {
 
   /** Throws `DiskError`. */
   readNow(reference: Reference): Uint8Array {
-    let value: Uint8Array;
+    return verified(reference, this.#readNow(reference.file, isWhole(reference) ? undefined : reference));
+  }
+
+  /** Values of one shared file, in the order of their offsets, by a single read. Throws `DiskError`. */
+  readTogether(parts: readonly Reference[]): Uint8Array[] {
+    const { file, offset } = parts[0]!;
+    const last = parts.at(-1)!;
+    const bytes = this.#readNow(file, { offset, length: last.offset + last.length - offset });
+    return parts.map((part) =>
+      verified(part, bytes.subarray(part.offset - offset, part.offset - offset + part.length)),
+    );
+  }
+
+  #readNow(file: number, part: FilePart | undefined): Uint8Array {
     try {
-      value = this.#disk.readNow(pathOf(reference.file));
+      return this.#disk.readNow(pathOf(file), part);
     } catch (error) {
       throw error instanceof DiskError ? asDamage(error) : error;
     }
-    const damage = damageOf(reference, value);
-    if (damage !== null) throw damage;
-    return value;
   }
 
   /** Need not be durable: a file that is not on the list goes at the next start. */
@@ -95,10 +125,16 @@ export class ValueFolder {
   }
 }
 
+function verified(reference: Reference, value: Uint8Array): Uint8Array {
+  const damage = damageOf(reference, value);
+  if (damage !== null) throw damage;
+  return value;
+}
+
 function damageOf({ file, length, checksum }: Reference, value: Uint8Array): DiskError | null {
   const why =
     value.length !== length
-      ? `the file has ${value.length} bytes, and had ${length}`
+      ? `the file has ${value.length} bytes where it had ${length}`
       : crc32(value) === checksum
         ? null
         : "checksum mismatch";

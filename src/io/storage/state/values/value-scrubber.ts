@@ -16,11 +16,11 @@ const BYTES = 2 * 1024 * 1024;
 export class ValueScrubber {
   readonly #clock: Clock;
   readonly #folder: ValueFolder;
-  readonly #files: ReadonlyMap<string, Reference>;
+  readonly #files: ReadonlyMap<number, Reference>;
   readonly #unneeded: UnneededFiles;
   readonly #report: (error: DiskError) => void;
-  /** Records whose files come next in this round. */
-  #left: string[] = [];
+  /** Files that come next in this round. */
+  #left: number[] = [];
   #timer: TimerHandle | null = null;
   #stopped = false;
 
@@ -28,7 +28,7 @@ export class ValueScrubber {
   constructor(
     clock: Clock,
     folder: ValueFolder,
-    files: ReadonlyMap<string, Reference>,
+    files: ReadonlyMap<number, Reference>,
     unneeded: UnneededFiles,
     report: (error: DiskError) => void,
   ) {
@@ -53,12 +53,12 @@ export class ValueScrubber {
 
   #look(bytes: number): void {
     if (this.#stopped) return;
-    const record = bytes > 0 ? this.#left.pop() : undefined;
-    if (record === undefined) {
+    const file = bytes > 0 ? this.#left.pop() : undefined;
+    if (file === undefined) {
       this.start();
       return;
     }
-    const reference = this.#files.get(record);
+    const reference = this.#files.get(file);
     if (reference === undefined) {
       this.#look(bytes);
       return;

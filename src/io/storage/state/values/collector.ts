@@ -1,0 +1,173 @@
+/**
+ * Gives back the space of overwritten and deleted values in shared files. A step reads the emptiest files, looks up
+ * each of their keys, and writes the values that are still in use anew, in one batch that also unlists the files. No
+ * other write runs meanwhile.
+ *
+ * Files are not compressed, so they may only take room that is to spare:
+ *
+ *     room above the reserve         new values   collected
+ *     over twice the shared files    share files  down to `MAX_GROWTH`
+ *     less                           do not       the same
+ *     less than the shared files     do not       any file, and its values return to LevelDB
+ *     none                           do not       any file with unused space
+ */
+import { binaryString } from "../../../../core/bytes.ts";
+import { DiskError } from "../../../../core/world.ts";
+import type { Clock, Done, Store, StoreOperation } from "../../../../core/world.ts";
+import type { Operation } from "../../disk/operation-queue.ts";
+import { type Demand, Pacer } from "../../pacer.ts";
+import { sharedFileKey } from "../keys.ts";
+import type { FileList } from "./file-list.ts";
+import type { Reference, References } from "./reference.ts";
+import { decodeShared, type SharedEntry } from "./shared-file.ts";
+import type { UnneededFiles } from "./unneeded-files.ts";
+import type { ValueFolder } from "./value-folder.ts";
+
+/** Shared files may take this many times what is in use. The rest up to 2 allows for the error of the estimate. */
+const MAX_GROWTH = 1.65;
+const FILES_PER_STEP = 4;
+/** Writes wait until so many bytes are collected for each that they have added, so they cannot outrun it. */
+const COLLECTED_PER_WRITTEN = 2.5;
+
+export interface Volume {
+  /** Free bytes above the node's reserve; negative below it. */
+  room(): number;
+  /** Fails with `full` unless the collector may write these. */
+  admit(operations: readonly StoreOperation[], done: Done): void;
+}
+
+export interface Move {
+  readonly operations: StoreOperation[];
+  /** Entries that leave the list of files. */
+  readonly unlisted: Uint8Array[];
+}
+
+export interface CollectorHost {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly folder: ValueFolder;
+  readonly references: References;
+  readonly list: FileList;
+  readonly unneeded: UnneededFiles;
+  /** Runs between two writes. */
+  exclusively(operation: Operation): void;
+  write(move: Move, shares: boolean, done: Done): void;
+  isBeingCleared(id: string): boolean;
+  isStopped(): boolean;
+  fail(error: DiskError): void;
+}
+
+export class Collector {
+  readonly #host: CollectorHost;
+  readonly #volume: Volume;
+  readonly #steps: Pacer;
+  readonly #lookups: Pacer;
+  #isBusy = false;
+
+  constructor(host: CollectorHost, volume: Volume, demand: Readonly<Demand>) {
+    this.#host = host;
+    this.#volume = volume;
+    this.#steps = new Pacer(host.clock, demand);
+    this.#lookups = new Pacer(host.clock, { uses: 0 });
+  }
+
+  get hasRoomToShare(): boolean {
+    return this.#volume.room() > 2 * this.#host.list.sharedBytes;
+  }
+
+  /** Collects in the background, if that is due. */
+  wake(): void {
+    if (this.#isBusy || this.#dueBelow() === 0) return;
+    this.#isBusy = true;
+    this.#steps.run((finish) =>
+      this.#run(0, () => {
+        this.#isBusy = false;
+        finish();
+      }),
+    );
+  }
+
+  /** A write has ended, and added so much to the shared files. */
+  onWritten(bytes: number): void {
+    if (bytes === 0) this.wake();
+    else if (this.#dueBelow() > 0) this.#run(COLLECTED_PER_WRITTEN * bytes, () => undefined);
+  }
+
+  #run(bytes: number, ended: () => void): void {
+    this.#host.exclusively((next) =>
+      this.#collect(bytes, (error) => {
+        // After a shortage, the next `wake` tries again.
+        if (error !== null && error.kind !== "full" && error.kind !== "descriptors") this.#host.fail(error);
+        ended();
+        next();
+        if (error === null) this.wake();
+      }),
+    );
+  }
+
+  /** Files are due if less than this share of them is in use. */
+  #dueBelow(): number {
+    const { sharedBytes, usedBytes } = this.#host.list;
+    if (sharedBytes === 0 || this.#host.isStopped()) return 0;
+    const room = this.#volume.room();
+    if (room >= sharedBytes) return usedBytes / sharedBytes < 1 / MAX_GROWTH ? 1 / MAX_GROWTH : 0;
+    // While a reader keeps the old files, moving their values only takes more room.
+    if (this.#host.unneeded.isHeldUp) return 0;
+    if (room > 0) return Infinity;
+    return usedBytes < sharedBytes ? 1 : 0;
+  }
+
+  /** Takes one step, and more until files of `bytes` are collected. */
+  #collect(bytes: number, done: Done): void {
+    const below = this.#dueBelow();
+    const files = this.#host.list.emptiest(this.#volume.room() > 0 ? FILES_PER_STEP : 1, below);
+    if (files.length === 0) return done(null);
+    const left = files.reduce((rest, { length }) => rest - length, bytes);
+    const move: Move = { operations: [], unlisted: [] };
+    this.#gather(files, move, (readError) => {
+      if (readError !== null || this.#host.isStopped()) return done(readError);
+      this.#volume.admit(move.operations, (refusal) => {
+        if (refusal !== null) return done(refusal);
+        this.#host.write(move, below !== Infinity, (error) =>
+          error === null && left > 0 ? this.#collect(left, done) : done(error),
+        );
+      });
+    });
+  }
+
+  #gather([whole, ...others]: readonly Reference[], move: Move, done: Done): void {
+    if (whole === undefined) return done(null);
+    move.unlisted.push(sharedFileKey(whole.file));
+    this.#host.folder.read(whole, (readError, bytes) => {
+      if (readError !== null) return done(readError);
+      const entries = decodeShared(bytes!);
+      const go = (): void =>
+        this.#lookups.run((finish, records) => {
+          try {
+            for (const entry of entries.splice(0, records)) this.#keepIfUsed(whole.file, entry, move);
+          } catch (error) {
+            if (!(error instanceof DiskError)) throw error;
+            return done(error);
+          } finally {
+            finish();
+          }
+          if (entries.length > 0) go();
+          else this.#gather(others, move, done);
+        });
+      go();
+    });
+  }
+
+  #keepIfUsed(file: number, { key, value, offset }: SharedEntry, move: Move): void {
+    const { store, references, list } = this.#host;
+    const id = binaryString(key);
+    if (list.get(id)?.file === file) move.unlisted.push(key);
+    const stored = store.get(key);
+    const current = stored === undefined ? null : references.decode(stored);
+    if (current?.file !== file || current.offset !== offset) return;
+    // Clearing runs beside writes, so a put could bring back a record that it has just deleted.
+    move.operations.push(
+      this.#host.isBeingCleared(id) ? { type: "delete", key } : { type: "put", key, value },
+    );
+  }
+}

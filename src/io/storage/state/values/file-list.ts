@@ -1,0 +1,85 @@
+/**
+ * The store's list of value files, in memory. It has an entry for each shared file, and one for each *sample*: a
+ * record whose value stands for a part of a shared file, or for all of a file of its own.
+ *
+ * Samples estimate how much of a shared file is in use, without a look-up for each write or memory for each value.
+ * They only choose what is collected, and never decide whether a value is kept.
+ */
+import { binaryString } from "../../../../core/bytes.ts";
+import { isSharedFileId, RECORD_PREFIX_LENGTH } from "../keys.ts";
+import { isWhole, type Reference } from "./reference.ts";
+
+function add<K>(sums: Map<K, number>, key: K, added: number): void {
+  const sum = (sums.get(key) ?? 0) + added;
+  if (sum === 0) sums.delete(key);
+  else sums.set(key, sum);
+}
+
+export class FileList {
+  /** All files, by number. */
+  readonly files = new Map<number, Reference>();
+  /** The size of all shared files, and the estimate of how much of it is in use. */
+  sharedBytes = 0;
+  usedBytes = 0;
+  /** By the sample's key or by `sharedFileKey`, as binary strings. */
+  readonly #entries = new Map<string, Reference>();
+  readonly #shared = new Set<Reference>();
+  readonly #usedByFile = new Map<number, number>();
+  readonly #usedByGeneration = new Map<string, number>();
+
+  get(id: string): Reference | undefined {
+    return this.#entries.get(id);
+  }
+
+  /** Null removes the entry. */
+  set(id: string, reference: Reference | null): void {
+    const before = this.#entries.get(id);
+    if (before !== undefined) this.#count(id, before, -1);
+    if (reference === null) this.#entries.delete(id);
+    else {
+      this.#entries.set(id, reference);
+      this.#count(id, reference, 1);
+    }
+  }
+
+  /** No sample refers to a file that the list lacks. */
+  get isComplete(): boolean {
+    return [...this.#usedByFile.keys()].every((file) => this.files.has(file));
+  }
+
+  /** The bytes that the generation with this prefix uses; null: the size of all files. */
+  bytesOf(prefix: Uint8Array | null): number {
+    if (prefix !== null) return this.#usedByGeneration.get(binaryString(prefix)) ?? 0;
+    return [...this.#usedByGeneration.values()].reduce(
+      (sum, bytes) => sum + bytes,
+      this.sharedBytes - this.usedBytes,
+    );
+  }
+
+  /** Up to `count` shared files of which the least is in use, and less than the share `below`. */
+  emptiest(count: number, below: number): Reference[] {
+    const shareOf = ({ file, length }: Reference): number => (this.#usedByFile.get(file) ?? 0) / length;
+    let found: Reference[] = [];
+    let bound = below;
+    for (const file of this.#shared) {
+      if (shareOf(file) >= bound) continue;
+      found = [...found, file].sort((a, b) => shareOf(a) - shareOf(b)).slice(0, count);
+      if (found.length === count) bound = shareOf(found.at(-1)!);
+    }
+    return found;
+  }
+
+  #count(id: string, reference: Reference, sign: 1 | -1): void {
+    const bytes = sign * reference.weight;
+    if (!isWhole(reference)) {
+      this.usedBytes += bytes;
+      add(this.#usedByFile, reference.file, bytes);
+    } else if (sign > 0) this.files.set(reference.file, reference);
+    else this.files.delete(reference.file);
+    if (isSharedFileId(id)) {
+      this.sharedBytes += bytes;
+      if (sign > 0) this.#shared.add(reference);
+      else this.#shared.delete(reference);
+    } else add(this.#usedByGeneration, id.slice(0, RECORD_PREFIX_LENGTH), bytes);
+  }
+}

@@ -1,0 +1,118 @@
+/** Reads pages of records, and replaces their references by the values. */
+import type { Millis } from "../../../../core/replication/machine.ts";
+import { DiskError } from "../../../../core/world.ts";
+import type { Clock, Done, Store, StoreEntry, StorePage, StoreRange } from "../../../../core/world.ts";
+import { isWhole, type Reference, type References } from "./reference.ts";
+import type { ValueFolder } from "./value-folder.ts";
+
+/** Parts of files are read synchronously, for so long in a turn: the thread pool costs more than such a read. */
+const TURN_MS: Millis = 2;
+
+/** So many times the records that are expected to fit are asked for. */
+const SURPLUS = 1.2;
+
+interface Source {
+  readonly store: Store;
+  readonly clock: Clock;
+  readonly folder: ValueFolder;
+  readonly references: References;
+  /** Why reading must end, if it must. */
+  refusal(): DiskError | null;
+}
+
+interface Wanted {
+  /** The record's place in the page. */
+  readonly at: number;
+  readonly reference: Reference;
+}
+
+/** Groups the values that one read can fetch. A value keeps the whole read in memory, so gaps are kept small. */
+function intoReads(wanted: Wanted[]): Wanted[][] {
+  const reads: Wanted[][] = [];
+  let last: Reference | null = null;
+  for (const each of wanted.sort(
+    ({ reference: a }, { reference: b }) => a.file - b.file || a.offset - b.offset,
+  )) {
+    const { file, offset, length } = each.reference;
+    if (last?.file === file && offset - (last.offset + last.length) <= length) reads.at(-1)!.push(each);
+    else reads.push([each]);
+    last = each.reference;
+  }
+  return reads;
+}
+
+export class PageReader {
+  readonly #source: Source;
+  /** In the last page that its values cut short. The store sees only references, and would return far too many. */
+  #recordsPerByte: number | null = null;
+
+  constructor(source: Source) {
+    this.#source = source;
+  }
+
+  read(range: StoreRange, done: Done<StorePage>): void {
+    const { store, references } = this.#source;
+    if (range.valueless === true) return store.range(range, done);
+    // A page that turns out too short is read again, which shows the same state only in a snapshot.
+    const perByte = range.snapshot === undefined ? null : this.#recordsPerByte;
+    const expected = perByte === null ? Infinity : perByte * range.limitBytes;
+    const limit = Math.min(range.limit, Math.ceil(SURPLUS * expected) + 1);
+    store.range(limit < range.limit ? { ...range, limit } : range, (error, page) => {
+      if (error !== null) return done(error);
+      const { entries, more } = page!;
+      const wanted: Wanted[] = [];
+      let at = 0;
+      let bytes = 0;
+      for (; at < entries.length && bytes <= range.limitBytes; at++) {
+        const { key, value } = entries[at]!;
+        const reference = references.decode(value);
+        if (reference !== null) wanted.push({ at, reference });
+        bytes += key.length + (reference ?? value).length;
+      }
+      if (more && limit < range.limit && bytes <= range.limitBytes) {
+        this.#recordsPerByte = null;
+        return this.read(range, done);
+      }
+      if (wanted.length === 0) return done(null, page!);
+      const isCut = at < entries.length;
+      if (isCut) this.#recordsPerByte = at / bytes;
+      const filled = entries.slice(0, at);
+      readValues(this.#source, wanted, filled, (failure) =>
+        failure === null ? done(null, { entries: filled, more: more || isCut }) : done(failure),
+      );
+    });
+  }
+}
+
+function readValues(source: Source, wanted: Wanted[], entries: StoreEntry[], done: Done): void {
+  const { clock, folder } = source;
+  const fill = (read: readonly Wanted[], values: readonly Uint8Array[]): void =>
+    read.forEach(({ at }, i) => (entries[at] = { key: entries[at]!.key, value: values[i]! }));
+  const reads = intoReads(wanted);
+  let next = 0;
+  const go = (): void => {
+    const refused = source.refusal();
+    if (refused !== null) return done(refused);
+    const until = clock.now() + TURN_MS;
+    while (next < reads.length) {
+      const read = reads[next++]!;
+      const parts = read.map(({ reference }) => reference);
+      if (isWhole(parts[0]!)) {
+        return folder.read(parts[0]!, (error, value) => {
+          if (error !== null) return done(error);
+          fill(read, [value!]);
+          go();
+        });
+      }
+      try {
+        fill(read, folder.readTogether(parts));
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error;
+        return done(error);
+      }
+      if (clock.now() > until) return clock.defer(go);
+    }
+    done(null);
+  };
+  go();
+}

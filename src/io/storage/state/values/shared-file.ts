@@ -1,0 +1,121 @@
+/**
+ * A file that several values share. It is written once, and has their keys, by which the collector finds the records:
+ *
+ *     (keyLength:u32 valueLength:u32 key value)*
+ *
+ * The entries are in key order, so a scan reads each file from front to back, and the system can read ahead.
+ */
+import { crc32, uninitialized } from "../../../../api/socket/platform.ts";
+import { binaryString } from "../../../../core/bytes.ts";
+import { readU32, writeU32 } from "../../../../core/encoding/big-endian.ts";
+import type { Random, StoreEntry } from "../../../../core/world.ts";
+import type { Reference } from "./reference.ts";
+
+const HEADER_BYTES = 8;
+/** A file is assembled in one turn of the event loop. */
+const MAX_BYTES = 2 * 1024 * 1024;
+/** Fewer samples would say too little about a file. */
+const MIN_SAMPLES = 8;
+const MAX_SAMPLES = 32;
+/** The more files are sorted together, the more neighbours a scan finds in each, and the longer that turn takes. */
+const SORTED_FILES = 4;
+
+const sizeOf = ({ key, value }: StoreEntry): number => HEADER_BYTES + key.length + value.length;
+const bytesOf = (entries: readonly StoreEntry[]): number =>
+  entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
+
+const inKeyOrder = (entries: readonly StoreEntry[]): StoreEntry[] =>
+  entries
+    .map((entry) => ({ id: binaryString(entry.key), entry }))
+    .sort((a, b) => (a.id < b.id ? -1 : Number(a.id > b.id)))
+    .map(({ entry }) => entry);
+
+/** Splits entries into runs of at least `bytes`, and a shorter last one. */
+function runsOf(entries: readonly StoreEntry[], bytes: number): StoreEntry[][] {
+  const runs: StoreEntry[][] = [];
+  let left = 0;
+  for (const entry of entries) {
+    if (left <= 0) {
+      runs.push([]);
+      left = bytes;
+    }
+    runs.at(-1)!.push(entry);
+    left -= sizeOf(entry);
+  }
+  return runs;
+}
+
+function evenRunsOf(entries: readonly StoreEntry[], maxBytes: number): StoreEntry[][] {
+  const bytes = bytesOf(entries);
+  return runsOf(entries, bytes / Math.ceil(bytes / maxBytes));
+}
+
+/** Divides entries into files. Values that are left out stay in their records; a file may have a single one. */
+export function* intoFiles(
+  entries: readonly StoreEntry[],
+  fileBytes: number,
+  shares: boolean,
+): Generator<StoreEntry[], void> {
+  const minBytes = MIN_SAMPLES * fileBytes;
+  const alone = (from: number): StoreEntry[][] =>
+    entries.filter(({ value }) => value.length >= from).map((entry) => [entry]);
+  const sharing =
+    shares && minBytes <= MAX_BYTES ? entries.filter(({ value }) => value.length < minBytes) : [];
+  const bytes = bytesOf(sharing);
+  if (bytes < minBytes) return yield* alone(fileBytes);
+  yield* alone(minBytes);
+  const maxBytes = Math.min(MAX_BYTES, MAX_SAMPLES * fileBytes);
+  for (const run of evenRunsOf(sharing, SORTED_FILES * maxBytes))
+    yield* evenRunsOf(inKeyOrder(run), maxBytes);
+}
+
+/**
+ * The content of a file, and the references to its values. Of each `sampleBytes` one byte is drawn, and its value
+ * becomes the sample. So no pattern of sizes or deletions can bias the estimate of what is in use.
+ */
+export function encodeShared(
+  file: number,
+  entries: readonly StoreEntry[],
+  sampleBytes: number,
+  random: Random,
+): { readonly bytes: Uint8Array; readonly references: readonly Reference[] } {
+  const bytes = uninitialized(bytesOf(entries));
+  const references: Reference[] = [];
+  let at = 0;
+  for (const run of runsOf(entries, sampleBytes)) {
+    const runBytes = bytesOf(run);
+    const drawn = at + Math.floor(random.next() * runBytes);
+    for (const { key, value } of run) {
+      const { length } = value;
+      const offset = at + HEADER_BYTES + key.length;
+      writeU32(bytes, at, key.length);
+      writeU32(bytes, at + 4, length);
+      bytes.set(key, at + HEADER_BYTES);
+      bytes.set(value, offset);
+      const weight = at <= drawn && drawn < offset + length ? runBytes : 0;
+      references.push({ file, length, checksum: crc32(value), offset, weight });
+      at = offset + length;
+    }
+  }
+  return { bytes, references };
+}
+
+export interface SharedEntry extends StoreEntry {
+  readonly offset: number;
+}
+
+/** `bytes` have been verified. */
+export function decodeShared(bytes: Uint8Array): SharedEntry[] {
+  const entries: SharedEntry[] = [];
+  for (let at = 0; at < bytes.length;) {
+    const offset = at + HEADER_BYTES + readU32(bytes, at);
+    const end = offset + readU32(bytes, at + 4);
+    entries.push({
+      key: bytes.subarray(at + HEADER_BYTES, offset),
+      value: bytes.subarray(offset, end),
+      offset,
+    });
+    at = end;
+  }
+  return entries;
+}

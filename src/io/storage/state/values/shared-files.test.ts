@@ -1,0 +1,303 @@
+/** Values that share files: their space, crashes, damage, snapshots and full disks, in virtual time. */
+import { expect, test } from "vitest";
+import { extent, seeds } from "../../../../../test/extent.ts";
+import { RECORDS_RANGE, sharedFileKey, VALUE_FILES_RANGE, valueFileKey } from "../keys.ts";
+import { readChunk } from "../snapshot-chunk.ts";
+import type { ExportedChunk, SnapshotHandle } from "../snapshot-export.ts";
+import { apply, applyDrop, everything, G1, TestNode } from "../state.testkit.ts";
+import { text } from "../world.testkit.ts";
+
+const VALUE_BYTES = 200;
+/** With its key and lengths. */
+const ENTRY_BYTES = VALUE_BYTES + 24;
+const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
+const idOf = (key: number): string => String(key).padStart(5, "0");
+
+/** A node without a cache, and what it should hold. */
+class Sharing {
+  readonly node: TestNode;
+  readonly expected = new Map<string, string>();
+  room = Infinity;
+  #writes = 0;
+
+  constructor(keys: number, seed = 1, fileBytes = 512) {
+    this.node = new TestNode(seed, { fileBytes, cacheBytes: 0, reserveBytes: 40_000 });
+    this.node.free = 1e9;
+    this.restart();
+    this.change(upTo(keys));
+    this.settle();
+  }
+
+  restart(): void {
+    this.node.restart();
+    this.node.state.shareFiles(() => this.room);
+  }
+
+  /** A size of 0 deletes. */
+  change(keys: readonly number[], size = VALUE_BYTES): void {
+    const changes = keys.map(
+      (key) => ["s", idOf(key), size === 0 ? null : String(++this.#writes).padEnd(size)] as const,
+    );
+    apply(this.node.state.openGroup(G1), ...changes);
+    for (const [, id, value] of changes)
+      if (value === null) this.expected.delete(id);
+      else this.expected.set(id, value);
+  }
+
+  some(keys: number, share: number): number[] {
+    return upTo(keys).filter(() => this.node.random.next() < share);
+  }
+
+  settle(): void {
+    this.node.flush();
+    this.node.state.shareFiles(() => this.room);
+    this.node.clock.run(4000);
+  }
+
+  /** The keys that a scan or a look-up gets wrong. */
+  wrong(expected: ReadonlyMap<string, string> = this.expected): string[] {
+    const records = this.node.state.openGroup(G1);
+    const found = new Map(
+      this.node.load(records, everything("s"))[0]!.entries.map(({ id, value }) => [id, text(value)]),
+    );
+    if (this.node.failure !== null) throw this.node.failure;
+    return [...new Set([...found.keys(), ...expected.keys()])].filter(
+      (id) => found.get(id) !== expected.get(id) || text(records.get("s", id)) !== expected.get(id),
+    );
+  }
+
+  get growth(): number {
+    return this.node.files.used() / (this.expected.size * ENTRY_BYTES);
+  }
+}
+
+test("the values of a flush share files, unless they are few or huge", () => {
+  const story = new Sharing(10);
+  const { files } = story.node;
+  expect(files.paths()).toEqual([]);
+  story.change(upTo(100));
+  story.change([100], 5000);
+  story.settle();
+  expect(files.paths().map((path) => files.sizeOf(path))).toEqual([5000, 50 * ENTRY_BYTES, 50 * ENTRY_BYTES]);
+  story.restart();
+  expect(story.wrong()).toEqual([]);
+});
+
+test.each([
+  ["overwritten", VALUE_BYTES],
+  ["deleted", 0],
+])("files stay below twice the live size while values are %s, and go with the last one", (_, size) => {
+  const story = new Sharing(6000, 1, 2048);
+  for (let round = 0; round < 16; round++) {
+    story.change(story.some(6000, 0.12), size);
+    story.settle();
+    expect(story.growth).toBeLessThan(2);
+    if (round === 8) story.restart();
+  }
+  expect(story.wrong()).toEqual([]);
+  story.change(upTo(6000), 0);
+  story.settle();
+  expect([story.node.files.paths(), story.node.disk.keysIn(VALUE_FILES_RANGE)]).toEqual([[], []]);
+});
+
+test("writes without a pause do not outrun the collector", () => {
+  const story = new Sharing(4000);
+  for (let round = 0; round < 30; round++) {
+    story.change(story.some(4000, 0.1));
+    story.node.flush();
+    expect(story.growth).toBeLessThan(2);
+  }
+  expect(story.wrong()).toEqual([]);
+});
+
+test.each(seeds(extent({ gate: 2, soak: 30 })))(
+  "a crash at any point of writing or collecting loses nothing (seed %i)",
+  (seed) => {
+    for (let steps = 0, isOver = false; !isOver; steps++) {
+      const story = new Sharing(140, seed);
+      const { node } = story;
+      const [before, oldFiles] = [new Map(story.expected), node.files.paths()];
+      story.change(story.some(140, 0.5));
+      story.change(story.some(140, 0.6), 0);
+      node.state.flush(() => undefined);
+      for (let i = 0; i < steps; i++) node.clock.step();
+      isOver = oldFiles.every((path) => !node.files.paths().includes(path));
+      story.restart();
+      const { appliedIndex } = node.state.openGroup(G1);
+      expect(appliedIndex).toBeGreaterThanOrEqual(node.flushed.get(G1)!);
+      expect(story.wrong(appliedIndex === 1 ? before : story.expected)).toEqual([]);
+      story.change(upTo(140), 0);
+      story.settle();
+      expect(node.files.paths()).toEqual([]);
+      expect(steps).toBeLessThan(200);
+    }
+  },
+);
+
+test.each(seeds(extent({ gate: 4, soak: 200 })))(
+  "writes, failures and collecting in any order agree with a map (seed %i)",
+  (seed) => {
+    const story = new Sharing(200, seed);
+    const { node } = story;
+    const any = (...values: number[]): number => values[Math.floor(node.random.next() * values.length)]!;
+    for (let round = 0; round < 40; round++) {
+      story.room = any(Infinity, Infinity, Infinity, 20_000, -1);
+      story.change(story.some(200, any(0.05, 0.6)), any(0, 5, 40, 200, 200, 600));
+      story.change(story.some(200, 0.01), 5000);
+      node.flush();
+      node.disk.setFull(any(0, 0, 1) === 1);
+      node.clock.run(any(0, 2, 5, 30));
+      node.disk.setFull(false);
+      if (round % 7 === 0) story.restart();
+      if (round % 3 > 0) continue;
+      expect(story.wrong()).toEqual([]);
+    }
+  },
+);
+
+test.each(seeds(extent({ gate: 8, soak: 100 })))(
+  "collecting brings back nothing that a purge deletes (seed %i)",
+  (seed) => {
+    const story = new Sharing(600, seed, 2048);
+    const { node } = story;
+    story.change(story.some(600, 0.5), 0);
+    node.flush();
+    node.clock.run(seed % 8);
+    applyDrop(node.state.openGroup(G1), "s");
+    story.settle();
+    expect([
+      node.files.paths(),
+      node.disk.keysIn(RECORDS_RANGE),
+      node.disk.keysIn(VALUE_FILES_RANGE),
+    ]).toEqual([[], [], []]);
+  },
+);
+
+test("a snapshot keeps its values while their files are collected, and its chunks do not depend on other reads", () => {
+  const story = new Sharing(300);
+  const { node } = story;
+  story.change(upTo(400).slice(300), 5);
+  const [before, oldFiles] = [[...story.expected.values()], node.files.paths()];
+  const handle = node.wait<SnapshotHandle>((done) => node.state.exportSnapshot(G1, done));
+  story.change(story.some(400, 0.8), 0);
+  story.settle();
+  expect(node.files.paths().length).toBeGreaterThan(oldFiles.length);
+  const read = (cursor: Uint8Array): ExportedChunk => node.wait((done) => handle.read(cursor, 1000, done));
+  const found: unknown[] = [];
+  for (let cursor: Uint8Array | null = new Uint8Array(0); cursor !== null;) {
+    const chunk = read(cursor);
+    expect(read(cursor).next).toEqual(chunk.next);
+    found.push(...readChunk(chunk.data)!.entries.map(({ value }) => text(value)));
+    cursor = chunk.next;
+  }
+  expect(found).toEqual(before);
+  handle.release();
+  story.settle();
+  expect(story.growth).toBeLessThan(2);
+  expect(story.wrong()).toEqual([]);
+});
+
+const PATH = "state/values/000001.value";
+const CORRUPT = expect.objectContaining({ kind: "corrupt" });
+
+test.each<[string, (node: TestNode) => void]>([
+  ["a flipped bit", (node) => node.files.flipBit(PATH, 100, 3)],
+  [
+    "a missing byte",
+    (node) => node.wait<void>((done) => node.files.replace(PATH, node.files.peek(PATH).slice(0, -1), done)),
+  ],
+  ["a missing file", (node) => node.wait<void>((done) => node.files.remove(PATH, done))],
+])("%s is found at the start, and by a look-up, a scan, the scrubber and the collector", (_, damage) => {
+  const damaged = (): Sharing => {
+    const story = new Sharing(40);
+    damage(story.node);
+    return story;
+  };
+  expect(() => damaged().restart()).toThrow(CORRUPT);
+  const records = damaged().node.state.openGroup(G1);
+  expect(() => upTo(40).map((key) => records.get("s", idOf(key)))).toThrow(CORRUPT);
+  const { node } = damaged();
+  expect(() => node.load(node.state.openGroup(G1), everything("s"))).toThrow(CORRUPT);
+  const idle = damaged().node;
+  idle.clock.run(10_000);
+  const collected = damaged();
+  collected.change(upTo(35), 0);
+  collected.node.flush();
+  collected.node.clock.run(50);
+  expect([idle.failure, collected.node.failure]).toEqual([CORRUPT, CORRUPT]);
+});
+
+test("a flip in a length or a key is found, and so is a file that the list has lost", () => {
+  const story = new Sharing(40);
+  const { node } = story;
+  for (const offset of upTo(ENTRY_BYTES - VALUE_BYTES)) {
+    node.files.flipBit(PATH, offset, 0);
+    expect(() => story.restart()).toThrow(CORRUPT);
+    node.files.flipBit(PATH, offset, 0);
+  }
+  story.restart();
+  node.wait<void>((done) =>
+    node.store.write([{ type: "delete", key: valueFileKey(sharedFileKey(1)) }], done),
+  );
+  expect(() => story.restart()).toThrow(CORRUPT);
+});
+
+test("a full disk takes deletions, and gets the space of even a few back as soon as a file fits", () => {
+  const story = new Sharing(1000);
+  const { node } = story;
+  const used = node.files.used();
+  [story.room, node.free] = [-1, 20_000];
+  story.change(story.some(1000, 0.2), 0);
+  story.settle();
+  expect([node.state.problem, node.files.used()]).toEqual([null, used]);
+  node.free = 45_000;
+  node.files.setCapacity(used);
+  story.settle();
+  expect(story.wrong()).toEqual([]);
+  node.files.setCapacity(used + 45_000);
+  story.settle();
+  expect(story.growth).toBeLessThan(1.05);
+  expect(story.wrong()).toEqual([]);
+});
+
+test("as room gets short, values return to the store, which compresses them; but not under a snapshot", () => {
+  const story = new Sharing(1000);
+  const { node } = story;
+  const used = node.files.used();
+  story.room = 1.5 * used;
+  story.change(upTo(100));
+  story.settle();
+  expect(node.files.used()).toBe(used);
+  const handle = node.wait<SnapshotHandle>((done) => node.state.exportSnapshot(G1, done));
+  story.room = 1;
+  story.settle();
+  expect(node.disk.values().filter(({ length }) => length === VALUE_BYTES).length).toBeLessThan(400);
+  handle.release();
+  story.settle();
+  expect([node.files.paths(), story.wrong()]).toEqual([[], []]);
+});
+
+test("the store closes at any point of collecting", () => {
+  for (const steps of upTo(20)) {
+    const story = new Sharing(140);
+    const { node } = story;
+    story.change(story.some(140, 0.7), 0);
+    node.flush();
+    for (let i = 0; i < steps; i++) node.clock.step();
+    node.wait<void>((done) => node.state.close(done));
+    node.clock.drain();
+    expect(node.failure).toBeNull();
+    node.start();
+    expect(story.wrong()).toEqual([]);
+  }
+});
+
+test("the collector writes no record of a range that is being purged", () => {
+  const story = new Sharing(600, 1, 2048);
+  const { node } = story;
+  applyDrop(node.state.openGroup(G1), "s");
+  node.flush();
+  const { puts } = node.disk.counts;
+  story.settle();
+  expect([node.disk.counts.puts, node.files.paths()]).toEqual([puts, []]);
+});

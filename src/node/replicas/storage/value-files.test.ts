@@ -1,0 +1,52 @@
+/** Shared value files in a cluster, in virtual time. */
+import { expect, test } from "vitest";
+import { SINCE } from "../../../core/versions.ts";
+import { PEER_VERSION } from "../../../core/world.ts";
+import { Story } from "../../../sim/stories.testkit.ts";
+
+const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`);
+/** No value is large enough for a file of its own. */
+const OPTIONS = { defaultShards: 1, limits: { valueFileBytes: 4096 } };
+const valueOf = (key: string): string => key.padEnd(1000, "x");
+
+function write(story: Story): void {
+  expect(story.do("n1", `mset ${KEYS.map((key) => `${key} ${valueOf(key)}`).join(" ")}`)).toBe("OK");
+  story.pass(3000);
+}
+
+const filesOf = (story: Story): string[] =>
+  story
+    .host("n1")
+    .disk.paths()
+    .filter((path) => path.startsWith("state/values/"));
+const read = (story: Story): unknown[] => KEYS.map((key) => story.do("n1", `get ${key}`));
+
+test("values share no file while an upgrade can go back", () => {
+  const old = SINCE.sharedValueFiles - 1;
+  const story = new Story({ ...OPTIONS, nodes: 1, peerVersion: old });
+  const host = story.host("n1");
+  story.admin("n1", { type: "upgrade-hold" });
+  for (const version of [PEER_VERSION, old, PEER_VERSION]) {
+    host.crash("process");
+    host.peerVersion = version;
+    host.start();
+    story.ready();
+    write(story);
+    expect(filesOf(story)).toEqual([]);
+  }
+  story.admin("n1", { type: "upgrade-finish" });
+  story.pass(3000);
+  write(story);
+  expect(filesOf(story)).toHaveLength(1);
+  expect(read(story)).toEqual(KEYS.map(valueOf));
+});
+
+test("a running node finds a flipped bit in a shared file, and is repaired from the others", () => {
+  const story = new Story({ ...OPTIONS, peerVersion: PEER_VERSION });
+  write(story);
+  const { id } = story.statusOf("n1");
+  const host = story.host("n1");
+  host.disk.flipBit(filesOf(story)[0]!, 5000, 1);
+  story.until("the repair", () => host.node?.ready === true && host.node.status().id !== id);
+  expect(read(story)).toEqual(KEYS.map(valueOf));
+});
