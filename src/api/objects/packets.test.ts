@@ -40,7 +40,7 @@ test.each([1, Infinity])(
     sender.send("slow", SMALL);
     flying.splice(1, lost);
     clock.time += 1000;
-    sender.tend();
+    sender.tick();
     deliver();
     expect(received.map(({ length }) => length)).toEqual([1]);
   },
@@ -51,6 +51,6 @@ test("what waits for a silent recipient is bounded, and dropped in the end", () 
   for (let batch = 0; batch < 100; batch++) sender.send("slow", LARGE);
   expect(sender.waitingBytes).toBeLessThan(67 * 2 ** 20);
   clock.time += 31_000;
-  sender.tend();
+  sender.tick();
   expect(sender.waitingBytes).toBe(0);
 });

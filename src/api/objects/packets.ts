@@ -64,7 +64,7 @@ export class Packets {
   #highestOffset = 0;
   #waitingBytes = 0;
   #partialBytes = 0;
-  #tendedAt: Millis = -Infinity;
+  #checkedAt: Millis = -Infinity;
 
   constructor(clock: { now(): Millis }, transmit: (to: string, packet: Uint8Array) => void) {
     this.#clock = clock;
@@ -129,10 +129,10 @@ export class Packets {
   }
 
   /** Called regularly. Asks again for receipts that may be lost, and gives up on silent peers. */
-  tend(): void {
+  tick(): void {
     const now = this.#clock.now();
-    if (now - this.#tendedAt < STALLED_MS) return;
-    this.#tendedAt = now;
+    if (now - this.#checkedAt < STALLED_MS) return;
+    this.#checkedAt = now;
     for (const [to, { waitingBytes, sent, activeAt }] of this.#outflows) {
       if (now - activeAt > GIVE_UP_MS) this.forget(to);
       else if (waitingBytes > 0) this.#emit(to, FLAG.asksReceipt, sent, NO_BYTES);

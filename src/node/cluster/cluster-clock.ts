@@ -32,7 +32,7 @@ const MAX_PREPARATION_MS = 2000;
  * top, but no more than twice this: a reading is off by at most half of its round trip.
  */
 const MAX_ROUND_TRIP_MS = 500;
-/** While all clocks agree, they are compared this often; otherwise at every `tend`. */
+/** While all clocks agree, they are compared this often; otherwise at every `tick`. */
 const CALM_PERIOD_MS = 5000;
 const READING_LIFETIME_MS = 3 * CALM_PERIOD_MS;
 
@@ -211,7 +211,7 @@ export class ClusterClock implements Clock {
   }
 
   get isPreparingStep(): boolean {
-    // The step is made at the first `tend` after its deadline.
+    // The step is made at the first `tick` after its deadline.
     return this.now() < (this.#step?.preparedBy ?? -Infinity) + MAX_PREPARATION_MS;
   }
 
@@ -220,11 +220,11 @@ export class ClusterClock implements Clock {
     this.#peers = peers;
     this.#joinedAt = this.now();
     this.#readings.clear();
-    this.tend();
+    this.tick();
   }
 
   /** To be called about once a second. */
-  tend(): void {
+  tick(): void {
     const peers = this.#peers;
     if (peers === null) return;
     const now = this.now();

@@ -153,7 +153,7 @@ export class Comparisons {
   readonly #aborts = new Set<() => void>();
   /** Groups to compare without delay. Every replica notes them, as the leader may change first. */
   readonly #urgent = new Set<GroupId>();
-  #tending = false;
+  #isComparing = false;
   /** Nothing was due when all were looked at. */
   #restUntil: Millis = 0;
   #closed = false;
@@ -191,10 +191,10 @@ export class Comparisons {
   }
 
   /** Called periodically. Compares, one at a time, the shards that this node leads or is the first holder of. */
-  tend(replicas: Iterable<Replica>, every: Millis, share: number): void {
+  tick(replicas: Iterable<Replica>, every: Millis, share: number): void {
     const { clock, self } = this.#node;
     const now = clock.now();
-    if (every === 0 || this.#tending || (now < this.#restUntil && this.#urgent.size === 0)) return;
+    if (every === 0 || this.#isComparing || (now < this.#restUntil && this.#urgent.size === 0)) return;
     for (const replica of replicas) {
       const decides = replica.kind === "ordered" ? replica.isReady : replica.members.holders[0] === self;
       if (!decides || replica.failure !== null || !this.canCompare(replica.group)) {
@@ -206,9 +206,9 @@ export class Comparisons {
       const periods = (now - last.at) / every;
       const isDue = periods >= UNCHANGED_PERIODS || (periods >= 1 && last.state !== stateOf(replica));
       if (!this.#urgent.delete(replica.group) && !isDue) continue;
-      this.#tending = true;
+      this.#isComparing = true;
       this.verify(replica.group, self, share, ({ equal }) => {
-        this.#tending = false;
+        this.#isComparing = false;
         // What was written meanwhile is compared next time; the entry that the comparison itself ordered
         // changes nothing.
         this.#compared.set(replica.group, { at: clock.now(), state: equal ? stateOf(replica) : null });

@@ -108,8 +108,8 @@ export class Controller {
   run(): void {
     const catalog = this.#node.table().catalog;
     this.#leaderships.begin();
-    this.#rebalancer.tend();
-    this.#splitter.tend();
+    this.#rebalancer.reconcile();
+    this.#splitter.tick();
     for (const replica of this.#due(catalog)) {
       if (replica.membersBy === "acceptors") {
         this.#reportNumber(catalog, replica.group, replica.commandNumber);
@@ -284,7 +284,7 @@ export class Controller {
 
   #reconcileLeadership(replica: OrderedReplica): void {
     const preferred = this.#node.table().group(replica.group)?.replicas[0] ?? null;
-    this.#leaderships.tend(replica, preferred, !this.#changing.has(replica.group));
+    this.#leaderships.reconcile(replica, preferred, !this.#changing.has(replica.group));
   }
 
   #reconcileCatalog(catalog: Catalog, system: OrderedReplica): void {

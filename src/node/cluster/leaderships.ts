@@ -101,7 +101,7 @@ export class Leaderships {
    * Once in each round, while this node leads the group and can serve. `mayMove`: nothing else changes in the
    * group just now.
    */
-  tend(replica: OrderedReplica, preferred: NodeId | null, mayMove: boolean): void {
+  reconcile(replica: OrderedReplica, preferred: NodeId | null, mayMove: boolean): void {
     const { clock, self, options } = this.#node;
     const { rules } = options.placement;
     const follow = settingAt(this.#node, "placement.leadersFollowWrites");

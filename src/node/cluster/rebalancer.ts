@@ -69,12 +69,12 @@ export class Rebalancer {
     this.#node = node;
     this.#signs = signs;
     this.#surveys = new SizeSurvey(node, () => {
-      if (!node.isStopped()) this.tend();
+      if (!node.isStopped()) this.reconcile();
     });
   }
 
   /** Called periodically on every node. */
-  tend(): void {
+  reconcile(): void {
     const { table, isUp, leadsSystemGroup, replicas } = this.#node;
     const { catalog } = table();
     // Not the desired voters, of which some may have died before they got their vote.
@@ -93,13 +93,13 @@ export class Rebalancer {
       return;
     }
     const misjudged = catalog.nodes.filter((node) => this.#isLost(node) !== (node.lost === true));
-    this.#tendDownMarks(catalog);
+    this.#reconcileDownMarks(catalog);
     if (this.#isProposing) return;
     if (misjudged[0] === undefined) this.#advance(catalog);
     else this.#report(misjudged[0]);
   }
 
-  #tendDownMarks({ nodes }: Catalog): void {
+  #reconcileDownMarks({ nodes }: Catalog): void {
     const { clock, isUp } = this.#node;
     const isOutdated = ({ id, down }: CatalogNode): boolean =>
       down ? isUp(id) : !isUp(id) && clock.now() - (this.#absences.get(id)?.since ?? Infinity) >= RESTART_MS;

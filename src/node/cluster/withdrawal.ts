@@ -20,7 +20,7 @@ export class Withdrawal {
   readonly #disks: SlowDisks;
   readonly #onChange: () => void;
   readonly #transferring = new Set<GroupId>();
-  /** The nodes that gave way to any other at the last call of `tend`. */
+  /** The nodes that gave way to any other at the last call of `reconcile`. */
   #yielding: readonly NodeId[] = [];
 
   /** `onChange`: a node has begun or ceased to give way. */
@@ -60,21 +60,21 @@ export class Withdrawal {
     return group !== SYSTEM_GROUP && this.#disks.of(node).isBackedUp && this.givesWay(node, group);
   }
 
-  tend(): void {
+  reconcile(): void {
     const { self, table, replicas, isUp } = this.#node;
     const before = this.#yielding;
     const yielding = table().catalog.nodes.flatMap(({ id }) =>
       this.#disks.of(id).faster.length > 0 ? id : [],
     );
     this.#yielding = yielding;
-    if (yielding.includes(self) || before.includes(self)) this.#tendReplicas();
+    if (yielding.includes(self) || before.includes(self)) this.#reconcileReplicas();
     const returned = before.filter((node) => !yielding.includes(node));
     for (const node of returned)
       if (node !== self && isUp(node)) for (const replica of replicas.all()) replica.onReachable(node);
     if (returned.length > 0 || yielding.length !== before.length) this.#onChange();
   }
 
-  #tendReplicas(): void {
+  #reconcileReplicas(): void {
     const { self, replicas } = this.#node;
     const { isBackedUp } = this.#disks.of(self);
     const leaders: OrderedReplica[] = [];
@@ -99,7 +99,7 @@ export class Withdrawal {
     if (to === null) return;
     logger.info({ group, to }, "handing a leadership over: the disk is slow");
     this.#transferring.add(group);
-    // If it fails, the replica still leads at the next call of `tend`.
+    // If it fails, the replica still leads at the next call of `reconcile`.
     replica.administer({ type: "transfer", to }, () => this.#transferring.delete(group));
   }
 }

@@ -183,7 +183,8 @@ export class ShardApplier implements Applier {
         if (step.type === "done") {
           this.#host.onChanges();
           this.#reportOpenTransactions();
-          if (this.bound !== null && (this.bound.excess > 0 || this.bound.loans?.copied)) this.evictor.tend();
+          if (this.bound !== null && (this.bound.excess > 0 || this.bound.loans?.copied))
+            this.evictor.advance();
           if (this.logTime > this.#plausibleUpTo) this.#checkLeap();
         }
         return step;

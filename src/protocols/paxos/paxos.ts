@@ -117,7 +117,7 @@ export class Paxos<Command, Result> {
       case "start":
         for (const sweep of Object.values(this.#sweeps)) sweep.look();
         this.#walks.fellBehind();
-        return this.#walks.tend();
+        return this.#walks.advance();
       case "flush":
         return this.#flush(input.wall);
       case "message":
@@ -151,12 +151,12 @@ export class Paxos<Command, Result> {
       case "reachable":
         site.unreachable.delete(input.peer);
         this.#polls.onReachable(input.peer);
-        return this.#walks.tend();
+        return this.#walks.advance();
       case "unreachable":
         site.unreachable.add(input.peer);
         if (!site.isQuorum(site.isUp)) this.#walks.fellBehind();
         this.#review();
-        return this.#walks.tend();
+        return this.#walks.advance();
       default:
         unreachable(input);
     }
@@ -196,7 +196,7 @@ export class Paxos<Command, Result> {
     if (wasLeftOut) this.#walks.fellBehind();
     this.#proposer.dropReservations();
     this.#polls.failAll();
-    this.#walks.tend();
+    this.#walks.advance();
   }
 
   #list(input: Extract<Input<Command>, { readonly type: "list" }>): void {
@@ -208,7 +208,7 @@ export class Paxos<Command, Result> {
   }
 
   #onTimer(timer: Timer): void {
-    if (timer === "walk") this.#walks.tend();
+    if (timer === "walk") this.#walks.advance();
     else if (timer === "page") this.#walks.onRested();
     else if (timer !== "tick") this.#sweeps[timer].look();
     else {

@@ -80,7 +80,7 @@ export class Walks {
   }
 
   /** Starts the next pending walk, if possible. */
-  tend(): void {
+  advance(): void {
     const site = this.#site;
     if (this.#isWalking || !site.isQuorum(site.isUp)) return;
     const { epoch } = site.journal.acceptors;
@@ -121,7 +121,7 @@ export class Walks {
   #ended(ok: boolean): void {
     this.#isWalking = false;
     this.#isBehind ||= !ok;
-    if (ok) this.tend();
+    if (ok) this.advance();
     else this.#site.setTimer("walk", RETRY_MS);
   }
 

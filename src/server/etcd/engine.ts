@@ -32,7 +32,7 @@ interface EtcdSettings extends EtcdClientSettings {
 
 type WholeCommand = (store: EtcdStore, keyspace: string, args: Args, request: Request) => Promise<Reply>;
 
-const TEND_MS = 500;
+const MAINTENANCE_INTERVAL_MS = 500;
 const IDLE_FEED_MS = 10_000;
 const CATCH_UP_MS = 30_000;
 /** The limit on concurrent whole-keyspace commands, each of which uses its own connection. */
@@ -138,7 +138,7 @@ export class EtcdEngine implements ExternalEngine {
   /** Removes expired rows, which also detects when etcd becomes unavailable or recovers. */
   async #maintain(): Promise<void> {
     for (let isBehind = false; ;) {
-      if (!isBehind) await sleep(TEND_MS, undefined, { ref: false });
+      if (!isBehind) await sleep(MAINTENANCE_INTERVAL_MS, undefined, { ref: false });
       if (this.#isClosed) return;
       this.#forgetUnused();
       isBehind = false;

@@ -206,7 +206,7 @@ export class Running {
       }) ?? NO_ENGINE;
     this.disks = new SlowDisks(node, storage, {
       isBackedUp: () => persister.isStalled || state.overloaded,
-      onTick: () => loop.turn(() => this.#withdrawal.tend()),
+      onTick: () => loop.turn(() => this.#withdrawal.reconcile()),
     });
     this.#withdrawal = new Withdrawal(node, this.disks, () => this.#views.renewNow());
     this.#views = openViews(node, {
@@ -293,8 +293,8 @@ export class Running {
         this.router.onLeaderChange(group);
         if (group === SYSTEM_GROUP) {
           this.#views.onSystemLeader();
-          this.#ranges.tend();
-          this.#handovers.tend();
+          this.#ranges.reconcile();
+          this.#handovers.reconcile();
         }
         this.#migrations.hurry();
       },
@@ -495,10 +495,10 @@ export class Running {
     this.router.retryParked();
     this.#host.requests.ranges.retry();
     this.#host.prefixes.retry();
-    this.#ranges.tend();
+    this.#ranges.reconcile();
     // This catalog may have completed the upgrade that allows setting log times back, or changed a size limit.
-    this.#tendShards();
-    this.#handovers.tend();
+    this.#maintainShards();
+    this.#handovers.reconcile();
     this.#migrations.follow();
   }
 
@@ -536,12 +536,12 @@ export class Running {
   sweep(): void {
     for (const replica of this.replicas.all()) replica.sweep();
     this.router.sweep();
-    this.#host.clusterClock.tend();
+    this.#host.clusterClock.tick();
     this.lifetimes.sweep();
     // So that an earlier step back of the wall clock hides no suspension.
     this.#host.clusterClock.suspensions.resumedAt();
     this.#measureRoundTrips();
-    this.#tendShards();
+    this.#maintainShards();
     this.space.sweep();
     this.disks.sweep();
     this.#sizes.sweep();
@@ -562,7 +562,7 @@ export class Running {
     const nodes = this.#nodes();
     const reachable = nodes.filter((node) => transport.versionOf(node) >= SINCE.clusterClock);
     // The comparison of clocks measures the round trips to the voters.
-    roundTrips.tend(nodes, reachable, this.#systemVoters());
+    roundTrips.tick(nodes, reachable, this.#systemVoters());
     // The members of groups change too.
     if (roundTrips.farthest > 0) this.#followRoundTrips();
     // Leases also follow the lag of event loops.
@@ -581,7 +581,7 @@ export class Running {
   compareReplicas(): void {
     const compareEvery = settingAt(this.context, "integrity.compareEvery");
     const compareLoad = settingAt(this.context, "integrity.compareLoad");
-    this.#comparisons.tend(this.replicas.all(), compareEvery, compareLoad / 100);
+    this.#comparisons.tick(this.replicas.all(), compareEvery, compareLoad / 100);
   }
 
   /** The system group has no leader, perhaps because members have moved to other addresses. */
@@ -610,11 +610,11 @@ export class Running {
       tell(SATURATED_FRAME);
   }
 
-  #tendShards(): void {
+  #maintainShards(): void {
     for (const replica of this.replicas.all()) {
       const shard = shardStateOf(replica);
       shard?.followClock();
-      shard?.evictor.tend();
+      shard?.evictor.advance();
     }
   }
 

@@ -50,12 +50,12 @@ export class ShadowCopier {
     return this.#scans.length > 0;
   }
 
-  /** As of the last `tend`: little enough is left to copy it within the pause. */
+  /** As of the last `advance`: little enough is left to copy it within the pause. */
   get isNear(): boolean {
     return !this.isScanning && this.#changed.size <= PAGE;
   }
 
-  /** As of the last `tend`: nothing is left to copy. */
+  /** As of the last `advance`: nothing is left to copy. */
   get isExact(): boolean {
     return !this.#isBusy && this.#scans.length + this.#changed.size === 0;
   }
@@ -64,7 +64,7 @@ export class ShadowCopier {
     return (this.source.applier as ShardApplier).history;
   }
 
-  tend(): void {
+  advance(): void {
     this.#readHistory();
     if (this.#isBusy || this.isExact || this.problem !== null) return;
     if (this.#target.appliedIndex < this.#unknownUpTo || !this.#context.space.takesWrites) return;
@@ -134,7 +134,7 @@ export class ShadowCopier {
     const step = job.next(answered);
     if (step.done === true) {
       this.#isBusy = false;
-      this.tend();
+      this.advance();
       return;
     }
     this.#readHistory();

@@ -37,26 +37,26 @@ export class Migrations {
     for (const { name, migration } of this.#context.table().catalog.keyspaces)
       if (isUnderWay(migration) && !this.#participants.has(name))
         this.#participants.set(name, new MigrationParticipant(this.#context, name));
-    this.#tend();
+    this.#tick();
   }
 
   /** A replica has reached a seal, or has another leader. */
   hurry(): void {
     if (this.#isDue || this.#participants.size === 0) return;
     this.#isDue = true;
-    this.#context.clock.defer(() => this.#tend());
+    this.#context.clock.defer(() => this.#tick());
   }
 
-  #tend(): void {
+  #tick(): void {
     this.#isDue = false;
     this.#timer?.cancel();
     this.#timer = null;
     if (this.#context.isStopped()) return;
     for (const [name, participant] of this.#participants)
-      if (!participant.tend()) this.#participants.delete(name);
+      if (!participant.advance()) this.#participants.delete(name);
     if (this.#participants.size === 0) return;
     const { clock, table } = this.#context;
     const seals = table().catalog.keyspaces.some(({ migration }) => migration?.phase === "sealing");
-    this.#timer = clock.setTimer(seals ? SEALING_TICK_MS : TICK_MS, () => this.#tend());
+    this.#timer = clock.setTimer(seals ? SEALING_TICK_MS : TICK_MS, () => this.#tick());
   }
 }

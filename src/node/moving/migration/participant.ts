@@ -43,7 +43,7 @@ export class MigrationParticipant {
   }
 
   /** False: there is nothing more to do. */
-  tend(): boolean {
+  advance(): boolean {
     this.#shadows.prune();
     const table = this.#context.table();
     const keyspace = table.keyspace(this.#name);

@@ -53,7 +53,7 @@ export class Shadows {
         copier = new ShadowCopier(this.#context, group.keyspace, source, target);
         this.#copiers.set(target.group, copier);
       }
-      copier.tend();
+      copier.advance();
       if (copier.isScanning) scanning++;
       if (copier.problem !== null) return { is: "impossible", reason: copier.problem };
       // The other holders rely on the copier's report, and would seal.

@@ -29,7 +29,7 @@ export class HandoverKeeper {
   }
 
   /** The catalog, or the leader of the system group, may have changed. */
-  tend(): void {
+  reconcile(): void {
     const node = this.#node;
     const all = openHandovers(node.table().catalog);
     this.#knownSince = new Map(all.map(({ id }) => [id, this.#knownSince.get(id) ?? node.clock.now()]));
@@ -45,7 +45,7 @@ export class HandoverKeeper {
         () => {
           this.#keys.delete(id);
           this.#busy.delete(id);
-          this.tend();
+          this.reconcile();
         },
       );
     }

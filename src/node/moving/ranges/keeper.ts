@@ -32,7 +32,7 @@ export class RangeKeeper {
   }
 
   /** The catalog, or the leader of the system group, may have changed. */
-  tend(): void {
+  reconcile(): void {
     const node = this.#node;
     const table = node.table();
     for (const known of [this.#balancers, this.#rooms])
@@ -46,7 +46,7 @@ export class RangeKeeper {
     node.clock.setTimer(TICK_MS, () => {
       this.#isTicking = false;
       this.#reportTraffic();
-      this.tend();
+      this.reconcile();
     });
   }
 
@@ -82,7 +82,7 @@ export class RangeKeeper {
     this.#busy.add(id);
     runBackgroundTask(node, task, isWanted, () => {
       this.#busy.delete(id);
-      this.tend();
+      this.reconcile();
     });
   }
 }

@@ -68,7 +68,7 @@ export class Splitter {
   }
 
   /** Called periodically on every node. */
-  tend(): void {
+  tick(): void {
     const { clock, options, table, replicas } = this.#node;
     if (clock.now() - this.#checkedAt < options.placement.splitting.interval) return;
     this.#checkedAt = clock.now();

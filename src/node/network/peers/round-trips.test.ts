@@ -26,7 +26,7 @@ function meter() {
 test("a near node counts as 0, also when two answers are late, and is not probed while others sample it", () => {
   const { state, roundTrips, answer } = meter();
   expect(answer(n2, 2, 1)).toEqual([0, 0]);
-  roundTrips.tend([n2], [n2], [n2]);
+  roundTrips.tick([n2], [n2], [n2]);
   expect(state.pinged).toEqual([]);
   expect(answer(n2, 900, 400, 3)).toEqual([0, 0, 0]);
   expect(roundTrips.measured(n2)).toBe(3);
@@ -49,7 +49,7 @@ test.each(["ownLag", "peerLag"] as const)(
     expect(answer(n3, 360)).toEqual([360]);
     state.now += 1000;
     state.pinged = [];
-    roundTrips.tend([n2], [n2], [n2]);
+    roundTrips.tick([n2], [n2], [n2]);
     expect(state.pinged).toEqual([n2]);
     state[lag] = 0;
     expect(answer(n2, 80)).toEqual([80]);
@@ -78,15 +78,15 @@ test("a node that is down keeps its round trip until it is removed, and no round
   const { roundTrips, answer } = meter();
   answer(n2, 80);
   answer(n3, 9000);
-  roundTrips.tend([n2, n3], [], []);
+  roundTrips.tick([n2, n3], [], []);
   expect([roundTrips.farthest, roundTrips.to([n2])]).toEqual([2000, 80]);
-  roundTrips.tend([n2], [], []);
+  roundTrips.tick([n2], [], []);
   expect(roundTrips.farthest).toBe(80);
 });
 
 test("a large cluster is probed a few nodes at a time, each in its turn", () => {
   const { state, roundTrips } = meter();
   const nodes = Array.from({ length: 12 }, (_, i) => nodeId(i + 2));
-  for (; state.now < 3000; state.now += 1000) roundTrips.tend(nodes, nodes, []);
+  for (; state.now < 3000; state.now += 1000) roundTrips.tick(nodes, nodes, []);
   expect(state.pinged).toEqual(nodes);
 });

@@ -51,7 +51,7 @@ const TURNS_OF_ANSWER = 2;
 const STEP_MS = 10;
 const CLEARLY_LESS = 0.8;
 
-/** A little less than the interval of `tend`. */
+/** A little less than the interval of `tick`. */
 const PROBE_FAR_MS = 900;
 const PROBE_NEAR_MS = 60_000;
 const MAX_PROBES_AT_ONCE = 4;
@@ -138,7 +138,7 @@ export class PeerRoundTrips {
    * To be called about once a second. `reachable`: those of `members` that can answer a ping. `sampled`: those
    * whose answers to other messages are passed to `onAnswer`, which suffices while they are near.
    */
-  tend(members: readonly NodeId[], reachable: readonly NodeId[], sampled: readonly NodeId[]): void {
+  tick(members: readonly NodeId[], reachable: readonly NodeId[], sampled: readonly NodeId[]): void {
     const before = this.#peers.size;
     const known = new Set(members);
     for (const node of this.#peers.keys()) if (!known.has(node)) this.#peers.delete(node);

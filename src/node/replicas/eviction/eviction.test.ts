@@ -135,7 +135,7 @@ test("a shard that found only held keys evicts them later, also if it had room m
   shard.run(".evict-none", shard.machine.commandNumber);
   evictor.onLead();
   shard.run("set", "lasting", VALUE);
-  evictor.tend();
+  evictor.advance();
   scheduler.run(10);
   expect(shard.run("exists", "volatile")).toBe(0);
 });

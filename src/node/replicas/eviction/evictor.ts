@@ -62,11 +62,11 @@ export class Evictor implements RoomMaker {
   onLead(): void {
     this.#victims = null;
     this.#searchesAgain = true;
-    this.tend();
+    this.advance();
   }
 
   /** Starts the next step, unless one is under way. */
-  tend(): void {
+  advance(): void {
     if (this.#isWorking || this.#isClosed || !this.#host.isLeader()) return;
     const { bound } = this.#machine();
     const wanted = this.#host.wantedBound();
@@ -88,7 +88,7 @@ export class Evictor implements RoomMaker {
 
   onWritesHeld(areHeld: boolean): void {
     this.#holdsWrites = areHeld;
-    if (areHeld) this.#host.clock.defer(() => this.tend());
+    if (areHeld) this.#host.clock.defer(() => this.advance());
   }
 
   onServed(key: string): void {
@@ -195,7 +195,7 @@ export class Evictor implements RoomMaker {
     this.#victims = null;
     this.#searchesAgain = false;
     if (this.#machine().bound!.evicts) this.#order(".evict-none", [since]);
-    else this.tend();
+    else this.advance();
     if (looksAgain) this.#host.clock.setTimer(RETRY_MS, () => this.onLead());
   }
 
@@ -216,7 +216,7 @@ export class Evictor implements RoomMaker {
   #goOn(hasSucceeded: boolean, delay = RETRY_MS): void {
     const next = (): void => {
       this.#isWorking = false;
-      this.tend();
+      this.advance();
     };
     if (hasSucceeded) this.#host.clock.defer(next);
     else this.#host.clock.setTimer(delay, next);

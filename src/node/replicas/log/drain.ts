@@ -23,7 +23,7 @@ export class Drain {
   }
 
   /** Called after any progress. `isDone`: whether all requests have been answered. */
-  tend(isDone: () => boolean): void {
+  onProgress(isDone: () => boolean): void {
     if (this.#drained !== null && isDone()) this.#drained();
   }
 }

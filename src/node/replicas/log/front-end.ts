@@ -92,7 +92,7 @@ export class FrontEnd {
   }
 
   /** Called after any progress, to wake the requests that can be placed now. */
-  tend(): void {
+  onProgress(): void {
     const { host } = this.#replica;
     const isCurrent = this.#isCurrent;
     const isNews = (isCurrent && !this.#wasCurrent) || (this.#isAwaited && this.#proposals.areAnswered);

@@ -217,7 +217,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
 
   /** The peer may have restarted, and would otherwise discover the leader by asking for votes. */
   onReachable(peer: NodeId): void {
-    this.#readers.tend();
+    this.#readers.reconcile();
     if (!this.isLeader) return;
     if (this.hasViews) this.wake();
     else this.step({ type: "wake", reachable: peer });
@@ -329,7 +329,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   }
 
   onUnreachable(peer: NodeId): void {
-    this.#readers.tend();
+    this.#readers.reconcile();
     this.step({ type: "unreachable", peer });
     // An active leader would step down. A quiesced one would let the followers on its side of a partition
     // believe that all is well.
@@ -516,7 +516,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   sweep(): void {
     this.#writes.sweep();
     this.#reads.sweep();
-    this.#readers.tend();
+    this.#readers.reconcile();
   }
 
   protected dismiss(): void {
@@ -551,8 +551,8 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     this.#pumping = true;
     this.guard(() => this.#pumpQueue());
     this.#pumping = false;
-    this.#drain.tend(() => this.#writes.areDrained);
-    this.#writes.frontEnd?.tend();
+    this.#drain.onProgress(() => this.#writes.areDrained);
+    this.#writes.frontEnd?.onProgress();
   }
 
   #pumpQueue(): void {

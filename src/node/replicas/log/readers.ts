@@ -51,7 +51,7 @@ export class Readers {
   }
 
   /** Called when a node connects or disconnects, and periodically. */
-  tend(): void {
+  reconcile(): void {
     if (this.#listed.size > 0) this.#update();
   }
 

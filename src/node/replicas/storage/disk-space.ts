@@ -89,13 +89,13 @@ export class DiskSpace {
       const isFar = error !== null || free > 10 * reserve;
       if (!isFar || (this.#wasNear && error === null)) this.#host.onNear();
       this.#wasNear = !isFar;
-      if (error === null) this.#tendBallast(free, reserve, isFar);
+      if (error === null) this.#adjustBallast(free, reserve, isFar);
       const delay = isFar ? untilNextPeriod(FAR_POLL_MS, this.#clock.wall()) : NEAR_POLL_MS;
       this.#clock.setTimer(delay, () => this.#poll());
     });
   }
 
-  #tendBallast(free: number, reserve: number, isFar: boolean): void {
+  #adjustBallast(free: number, reserve: number, isFar: boolean): void {
     const { ballast } = this.#host;
     // The ballast is given up only when writes are refused and hardly any space is left.
     if (free < 2 * ballast.bytes && this.#host.isBlocked()) ballast.release();

@@ -21,7 +21,7 @@ const KEEP_DECISION_MS = 5 * COORDINATOR_TIMEOUT_MS;
 
 interface Sighting {
   readonly since: Millis;
-  isTended: boolean;
+  isRecovering: boolean;
 }
 
 export class Recovery {
@@ -58,7 +58,7 @@ export class Recovery {
       this.watch(group);
       for (const [id, prepared] of open.prepared) {
         const timeoutMs = this.#node.isUp(coordinatorOf(id)) ? prepared.timeoutMs : 0;
-        this.#tend(prepared, timeoutMs, (done) =>
+        this.#recoverAfter(prepared, timeoutMs, (done) =>
           this.#resolve(group, id, prepared.decider, (finished) => {
             if (!finished) replica!.stuckParts.add(prepared);
             done();
@@ -66,20 +66,20 @@ export class Recovery {
         );
       }
       for (const [id, committed] of open.committed)
-        this.#tend(committed, KEEP_DECISION_MS, (done) =>
+        this.#recoverAfter(committed, KEEP_DECISION_MS, (done) =>
           this.#complete(group, id, committed.participants, done),
         );
     }
   }
 
   /** Starts `work` once the record has been seen for `after`. If it fails, a later tick starts it again. */
-  #tend(record: object, after: Millis, work: (done: () => void) => void): void {
+  #recoverAfter(record: object, after: Millis, work: (done: () => void) => void): void {
     const now = this.#shards.clock.now();
-    const sighting = this.#sightings.get(record) ?? { since: now, isTended: false };
+    const sighting = this.#sightings.get(record) ?? { since: now, isRecovering: false };
     this.#sightings.set(record, sighting);
-    if (sighting.isTended || now - sighting.since < after) return;
-    sighting.isTended = true;
-    work(() => void (sighting.isTended = false));
+    if (sighting.isRecovering || now - sighting.since < after) return;
+    sighting.isRecovering = true;
+    work(() => void (sighting.isRecovering = false));
   }
 
   #resolve(group: GroupId, id: AttemptId, decider: GroupId, done: (finished: boolean) => void): void {

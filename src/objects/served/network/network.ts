@@ -119,7 +119,7 @@ export class PeerNetwork {
     if (this.#isClosed) return;
     if (hasRelay(this.#caller.driver)) this.#link.check();
     this.mailbox.check();
-    this.#packets.tend();
+    this.#packets.tick();
   }
 
   /** Whether a caller would get this server's answer. If not, `onOpen` follows. */

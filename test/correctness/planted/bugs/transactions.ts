@@ -70,8 +70,8 @@ export const TRANSACTION_BUGS: readonly PlantedBug[] = [
     name: "decision-kept-for-ever",
     breaks: "T4: nobody forgets the decisions of a coordinator that has died.",
     file: "recovery.ts",
-    find: `this.#tend(committed, KEEP_DECISION_MS,`,
-    replace: `this.#tend(committed, Infinity,`,
+    find: `this.#recoverAfter(committed, KEEP_DECISION_MS,`,
+    replace: `this.#recoverAfter(committed, Infinity,`,
     scenarios: ["bank"],
   },
   {
