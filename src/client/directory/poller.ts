@@ -39,7 +39,7 @@ export class Poller {
   }
 
   /** Called when a change is known to be waiting. */
-  hurry(): void {
+  pollNow(): void {
     this.#readAt(-Infinity);
   }
 

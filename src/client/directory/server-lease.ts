@@ -106,8 +106,8 @@ export class ServerLease {
     return this.#pauses > 0;
   }
 
-  hurry(): void {
-    this.#poller.hurry();
+  pollNow(): void {
+    this.#poller.pollNow();
   }
 
   renew(heartbeat: Heartbeat, then?: (sentAt: Millis) => void): void {
@@ -177,7 +177,7 @@ export class ServerLease {
     this.#holdFor(Math.min(ttl, Math.ceil(this.#times.ttl)), sentAt);
     if (ttl > 2 * this.#times.ttl) this.#needsNoRenewalUntil = sentAt + ttl / 2 - this.#times.ttl;
     // A watch can fall silent without an error.
-    if (latest > this.#cursor) this.#poller.hurry();
+    if (latest > this.#cursor) this.#poller.pollNow();
   }
 
   #holdFor(ttl: Millis, sentAt: Millis): void {
@@ -203,7 +203,7 @@ export class ServerLease {
         this.#renewalTimeout,
         ({ cursor }, sentAt) => {
           this.#holdFor(this.#times.ttl, sentAt);
-          if (cursor > this.#cursor) this.#poller.hurry();
+          if (cursor > this.#cursor) this.#poller.pollNow();
           this.#beatAfter(sentAt);
         },
       );

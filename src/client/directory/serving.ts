@@ -243,7 +243,7 @@ export class Serving {
     // back.
     const isHere = owners.some(({ name, url }) => name === this.name && url === this.url);
     if (!isHere || this.status === "closed") throw new NotMineError(key, owners[0]);
-    this.#member.lease?.hurry();
+    this.#member.lease?.pollNow();
   }
 
   #wake(key: string, failure?: Parameters<Waiter>[0]): void {

@@ -84,7 +84,7 @@ export class Controller {
   }
 
   /** Called when the catalog changes, so that an idle node does not wait for its next pass. */
-  hurry(): void {
+  wake(): void {
     if (!this.#isIdle) return;
     this.#isIdle = false;
     this.#timer?.cancel();

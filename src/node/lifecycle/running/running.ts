@@ -296,10 +296,10 @@ export class Running {
           this.#ranges.reconcile();
           this.#handovers.reconcile();
         }
-        this.#migrations.hurry();
+        this.#migrations.wake();
       },
       onReady: () => this.router.retryParked(),
-      onSeal: () => this.#migrations.hurry(),
+      onSeal: () => this.#migrations.wake(),
       onOpenTransactions: (group) => this.#recovery.watch(group),
       onMoved: (group, epoch) => this.#controller.reportMoved(group, epoch),
       onRetired: (group) => this.#controller.reportLeft(group),
@@ -484,7 +484,7 @@ export class Running {
     // Before a new node gets snapshots, or it would read and write all their records again.
     this.#upgradeStore();
     this.quarantine.follow(catalog);
-    this.#controller.hurry();
+    this.#controller.wake();
   }
 
   /** Opens and deletes replicas, and retries what waited. Only once the catalog is known to be current. */

@@ -41,7 +41,7 @@ export class Migrations {
   }
 
   /** A replica has reached a seal, or has another leader. */
-  hurry(): void {
+  wake(): void {
     if (this.#isDue || this.#participants.size === 0) return;
     this.#isDue = true;
     this.#context.clock.defer(() => this.#tick());

@@ -54,7 +54,7 @@ export class Bridges {
   readonly #dependents = new Map<NodeId, Set<NodeId>>();
   readonly #startedAt: Millis;
   #timer: TimerHandle | null = null;
-  #isHurried = false;
+  #isSeekingSoon = false;
   #rounds = 0;
   #closed = false;
 
@@ -73,8 +73,8 @@ export class Bridges {
 
   /** Call when the peers or the links have changed. */
   seekSoon(): void {
-    if (this.#isHurried || this.#closed) return;
-    this.#isHurried = true;
+    if (this.#isSeekingSoon || this.#closed) return;
+    this.#isSeekingSoon = true;
     this.#seekAfter(FIRST_ROUND_MS);
   }
 
@@ -180,8 +180,8 @@ export class Bridges {
   }
 
   #seek(): void {
-    const isRegular = !this.#isHurried;
-    this.#isHurried = false;
+    const isRegular = !this.#isSeekingSoon;
+    this.#isSeekingSoon = false;
     const missing = this.#host.missing();
     const neighbours = this.#host.neighbours();
     if (missing.length > 0 && neighbours.length > 0) this.#seekAfter(ROUND_MS);
