@@ -29,5 +29,5 @@ export const shippedLogFrom = (base: LogIndex | undefined): readonly ShippingRec
     ? []
     : [
         { type: "term", term: 1 },
-        { type: "log-start", index: base, runs: [{ term: 1, last: base }], isVoid: false },
+        { type: "log-start", index: base, runs: [{ term: 1, last: base }], needsSnapshot: false },
       ];

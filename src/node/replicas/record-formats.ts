@@ -70,7 +70,7 @@ const shippingRecords = (first: number, codec: ShippingRecordCodec): RecordForma
     try {
       const log = records.map((bytes) => codec.decodeRecord(bytes));
       const { start } = recoverShippedLog(log, reached);
-      return start.index > reached && !start.isVoid
+      return start.index > reached && !start.needsSnapshot
         ? { lost: "writes", why: `the log begins after entry ${start.index}` }
         : null;
     } catch (error) {

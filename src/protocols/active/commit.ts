@@ -19,7 +19,7 @@ export function announceProgress(r: ActiveReplica, start: LogIndex): void {
   // Each member knows its own log and the sequencer's, which are a majority of three.
   const isImplied = options.order === "sequencer" && (majorityIn(r.view!) <= 2 || r.primaryState !== null);
   const isForAll = (hasSynced && present.announced.match < present.lastUniform) || (hasLogged && !isImplied);
-  const have = { type: "have", term, round: 0, match, last, commit, isVoid: false } as const;
+  const have = { type: "have", term, round: 0, match, last, commit, needsSnapshot: false } as const;
   present.announced = have;
   for (const member of isForAll ? members : members.slice(0, 1))
     if (member !== r.id) r.out.sendAfterState(member, have);

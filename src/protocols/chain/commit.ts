@@ -75,7 +75,7 @@ function reportCommit(r: ChainReplica): void {
   r.reportedCommit = commit;
   const { durableIndex: match } = r.out;
   const { lastIndex: last } = r.log;
-  r.out.sendAfterState(source, { type: "have", term, round: 0, match, last, commit, isVoid: false });
+  r.out.sendAfterState(source, { type: "have", term, round: 0, match, last, commit, needsSnapshot: false });
 }
 
 /** Handles a receiver's report of its log position. */

@@ -9,7 +9,7 @@ import type { ChainReplica } from "./replica.ts";
  * entry, a no-op, marks where other logs diverge from it.
  */
 export function beginTerm(r: ChainReplica): void {
-  invariant(!r.isVoid, "who has no state cannot be the head");
+  invariant(!r.needsSnapshot, "who has no state cannot be the head");
   r.enterTerm(nextTerm(r.term, r.view!.epoch));
   r.leader = r.id;
   r.headState = { start: r.log.lastIndex + 1 };

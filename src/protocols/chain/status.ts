@@ -39,7 +39,7 @@ export function linkStatus(r: ChainReplica): PlainData {
 export function checkLink(r: ChainReplica): void {
   checkShipping(r);
   invariant(
-    !r.isVoid || r.view?.promotedIn !== undefined,
+    !r.needsSnapshot || r.view?.promotedIn !== undefined,
     "C1: a member of a chain has applied what the group does not have",
   );
   invariant((r.headState !== null) === (r.leader === r.id), "C2: a head knows itself, and only a head does");

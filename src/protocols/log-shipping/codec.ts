@@ -77,7 +77,7 @@ export function writeShippingMessage(w: ByteWriter, m: ShippingMessage): void {
       w.varint(m.match);
       w.varint(m.last);
       w.varint(m.commit);
-      writeFlag(w, m.isVoid);
+      writeFlag(w, m.needsSnapshot);
       return;
     case "snapshot":
       writeSnapshotId(w, m.snapshot);
@@ -110,7 +110,7 @@ export function readShippingMessage(r: ByteReader, kind: number, term: number): 
     case SHIPPING_MESSAGES.have: {
       const [round, match, last, commit] = [r.varint(), r.varint(), r.varint(), r.varint()];
       if (match > last) throw new CodecError(`durable up to ${match} in a log that ends at ${last}`);
-      return { type: "have", term, round, match, last, commit, isVoid: readFlag(r) };
+      return { type: "have", term, round, match, last, commit, needsSnapshot: readFlag(r) };
     }
     case SHIPPING_MESSAGES.lost:
       return { type: "lost", term };
@@ -145,7 +145,7 @@ function writeRecord(w: ByteWriter, record: ShippingRecord): void {
     case "log-start":
       w.varint(record.index);
       writeRuns(w, record.runs);
-      writeFlag(w, record.isVoid);
+      writeFlag(w, record.needsSnapshot);
       return;
     case "installing":
       w.varint(record.index);
@@ -170,7 +170,7 @@ function readRecord(r: ByteReader, kind: number, first: number): ShippingRecord 
     }
     case RECORDS["log-start"]: {
       const { index, runs } = readStart(r);
-      return { type: "log-start", index, runs, isVoid: readFlag(r) };
+      return { type: "log-start", index, runs, needsSnapshot: readFlag(r) };
     }
     case RECORDS.installing:
       return { type: "installing", ...readStart(r) };

@@ -23,7 +23,7 @@ export function describeRecord(record: ShippingRecord): string {
     case "entries":
       return `log ${record.start}.. ${entriesWord(record.entries)}`;
     case "log-start":
-      return `start ${record.index} ${runsWord(record.runs)}${record.isVoid ? " void" : ""}`;
+      return `start ${record.index} ${runsWord(record.runs)}${record.needsSnapshot ? " needs-snapshot" : ""}`;
     case "life":
       return `life ${record.life}`;
     default:
@@ -41,7 +41,9 @@ export function describeMessage(m: ShippingMessage): string {
       words.push(`after ${m.prevIndex}/${termWord(m.prevTerm)} commit ${m.commit} ${entriesWord(m.entries)}`);
       break;
     case "have":
-      words.push(`r${m.round} durable ${m.match} of ${m.last} commit ${m.commit}${m.isVoid ? " void" : ""}`);
+      words.push(
+        `r${m.round} durable ${m.match} of ${m.last} commit ${m.commit}${m.needsSnapshot ? " needs-snapshot" : ""}`,
+      );
       break;
     case "snapshot":
       words.push(`${snapshotWord(m.snapshot)} ${runsWord(m.runs)}`);

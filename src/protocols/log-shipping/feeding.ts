@@ -97,7 +97,7 @@ function mayLack({ view, ownLearners }: ShippingReplica, peer: NodeId, progress:
 function resume(r: ShippingReplica, peer: NodeId, progress: ReceiverProgress, m: MessageOf<"have">): void {
   if (progress.state === "probe") progress.stalls = 0;
   if (progress.state === "snapshot") progress.transfer!.drive(0);
-  else if (m.isVoid) startSnapshot(r, peer, progress);
+  else if (m.needsSnapshot) startSnapshot(r, peer, progress);
   else if (progress.state === "probe" || m.last < progress.sentBefore) {
     progress.state = "replicate";
     // The peer may have acknowledged more since it sent this.

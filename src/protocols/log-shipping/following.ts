@@ -9,7 +9,7 @@ import type { ShippingReplica } from "./shipping-replica.ts";
 export function onFollow(r: ShippingReplica, from: NodeId, m: MessageOf<"follow">): void {
   // The log position is unknown while a snapshot is being installed. The sender will retry.
   if (!r.acceptsSource(from) || r.installing) return;
-  let gaveUp = r.isVoid;
+  let gaveUp = r.needsSnapshot;
   if (!r.follows) {
     dismissPeers(r);
     const common = agreement(r.history.runs, m.runs, m.term);
@@ -17,19 +17,19 @@ export function onFollow(r: ShippingReplica, from: NodeId, m: MessageOf<"follow"
     if (common < r.log.lastIndex) r.discardAfter(common);
     r.follows = true;
   }
-  const { isVoid, commitIndex: commit } = r;
+  const { needsSnapshot, commitIndex: commit } = r;
   const { lastIndex: last } = r.log;
   const match = r.out.durableIndex;
-  const have = { type: "have", term: r.term, round: m.round, match, last, commit, isVoid } as const;
+  const have = { type: "have", term: r.term, round: m.round, match, last, commit, needsSnapshot } as const;
   // Persist the truncation first: discarded entries must not return after a crash, and a snapshot must not
-  // replace the state before it is durably marked void.
+  // replace the state before it is durably marked invalid.
   if (gaveUp) r.out.sendAfterLog(from, have);
   else r.out.sendAfterState(from, have);
 }
 
 export function onAppend(r: ShippingReplica, from: NodeId, m: MessageOf<"append">): void {
   if (!r.acceptsSource(from) || r.installing) return;
-  if (!r.follows || r.isVoid || r.history.termAt(m.prevIndex) !== m.prevTerm) {
+  if (!r.follows || r.needsSnapshot || r.history.termAt(m.prevIndex) !== m.prevTerm) {
     r.out.sendAfterState(from, { type: "lost", term: r.term });
     return;
   }
@@ -50,5 +50,5 @@ export function learnCommit(r: ShippingReplica, commit: LogIndex): void {
 export function confirm(r: ShippingReplica, to: NodeId): void {
   const { lastIndex: last } = r.log;
   const { term, commitIndex: commit } = r;
-  r.out.sendAfterLog(to, { type: "have", term, round: 0, match: last, last, commit, isVoid: false });
+  r.out.sendAfterLog(to, { type: "have", term, round: 0, match: last, last, commit, needsSnapshot: false });
 }

@@ -37,14 +37,14 @@ export abstract class ShippingMachine<
 
   /** The inverse of recovery.ts. */
   checkpoint(): readonly ShippingRecord[] {
-    const { term, log, history, isVoid, incoming, questions } = this.replica;
+    const { term, log, history, needsSnapshot, incoming, questions } = this.replica;
     const { startIndex: index, entries } = log;
     const records: ShippingRecord[] = [
       { type: "term", term },
-      { type: "log-start", index, runs: history.upTo(index), isVoid },
+      { type: "log-start", index, runs: history.upTo(index), needsSnapshot },
     ];
     if (entries.length > 0) records.push({ type: "entries", start: index + 1, entries: [...entries] });
-    if (incoming?.installing === true && !isVoid) {
+    if (incoming?.installing === true && !needsSnapshot) {
       records.push({ type: "installing", index: incoming.snapshot.index, runs: incoming.runs });
     }
     if (questions.life > 0) records.push({ type: "life", life: questions.life });

@@ -35,7 +35,7 @@ interface Have {
   readonly last: LogIndex;
   readonly commit: LogIndex;
   /** The sender has no state: it needs a snapshot, whatever the log has. */
-  readonly isVoid: boolean;
+  readonly needsSnapshot: boolean;
 }
 
 /** Asks for a `follow`: the sender has seen a gap, or has received none in this term. */
@@ -105,13 +105,13 @@ export type ShippingRecord =
   | { readonly type: "entries"; readonly start: LogIndex; readonly entries: readonly LogEntry[] }
   /**
    * The log starts after `index`, and consists of `runs` up to there. Entries after it stay if the log has
-   * that entry; otherwise a snapshot has replaced the whole. `isVoid`: there is no state.
+   * that entry; otherwise a snapshot has replaced the whole. `needsSnapshot`: there is no state.
    */
   | {
       readonly type: "log-start";
       readonly index: LogIndex;
       readonly runs: readonly Run[];
-      readonly isVoid: boolean;
+      readonly needsSnapshot: boolean;
     }
   /**
    * A snapshot of `index` is about to replace the state. On recovery, the state's index shows whether it did.

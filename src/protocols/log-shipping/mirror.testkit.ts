@@ -17,12 +17,12 @@ export class Mirror {
       if (record.type === "entries") {
         this.terms.length = record.start - 1;
         this.terms.push(...record.entries.map((entry) => entry.term));
-      } else this.#start(record.index, record.runs, record.isVoid);
+      } else this.#start(record.index, record.runs, record.needsSnapshot);
     }
   }
 
-  #start(index: LogIndex, runs: readonly Run[], isVoid: boolean): void {
-    const keeps = !isVoid && this.termAt(index) === (runs.at(-1)?.term ?? 0);
+  #start(index: LogIndex, runs: readonly Run[], needsSnapshot: boolean): void {
+    const keeps = !needsSnapshot && this.termAt(index) === (runs.at(-1)?.term ?? 0);
     const rest = keeps ? this.terms.slice(index) : [];
     this.terms = runs.flatMap(({ term, last }, at) =>
       Array.from({ length: last - (runs[at - 1]?.last ?? 0) }, () => term),

@@ -22,7 +22,7 @@ test("records of a log that starts midway are ignored until a checkpoint follows
     type: "log-start",
     index: 7,
     runs: [{ term: 2, last: 7 }],
-    isVoid: false,
+    needsSnapshot: false,
   };
   const recovered = recover([entries(9, 2, 2), { type: "term", term: 3 }, start, entries(8, 3)], 7);
   expect(recovered).toMatchObject({ term: 3, start: { index: 7 }, applied: 7 });
@@ -44,11 +44,16 @@ test("a snapshot that was about to be installed counts if the state has it", () 
 });
 
 test("a replica without a state keeps nothing, and begins anew with a snapshot", () => {
-  const gone: ShippingRecord = { type: "log-start", index: 0, runs: [], isVoid: true };
-  expect(recover([entries(1, 1, 1), gone], 2)).toMatchObject({ start: { isVoid: true }, entries: [] });
-  const start: ShippingRecord = { type: "log-start", index: 1, runs: [{ term: 3, last: 1 }], isVoid: false };
+  const gone: ShippingRecord = { type: "log-start", index: 0, runs: [], needsSnapshot: true };
+  expect(recover([entries(1, 1, 1), gone], 2)).toMatchObject({ start: { needsSnapshot: true }, entries: [] });
+  const start: ShippingRecord = {
+    type: "log-start",
+    index: 1,
+    runs: [{ term: 3, last: 1 }],
+    needsSnapshot: false,
+  };
   expect(recover([entries(1, 1, 1), gone, start, entries(2, 3)], 1)).toMatchObject({
-    start: { index: 1, isVoid: false },
+    start: { index: 1, needsSnapshot: false },
     entries: [{ term: 3 }],
   });
 });

@@ -7,8 +7,12 @@ import type { ShippingRecord } from "./messages.ts";
 
 export interface ShippingRecovered {
   readonly term: number;
-  /** The last compacted index, and the term history up to it. `isVoid`: the replica has no state. */
-  readonly start: { readonly index: LogIndex; readonly runs: readonly Run[]; readonly isVoid: boolean };
+  /** The last compacted index, and the term history up to it. `needsSnapshot`: the replica has no state. */
+  readonly start: {
+    readonly index: LogIndex;
+    readonly runs: readonly Run[];
+    readonly needsSnapshot: boolean;
+  };
   /** The log after `start`. */
   readonly entries: readonly LogEntry[];
   /** A snapshot has replaced the state, and its `log-start` record is still to be written. */
@@ -26,7 +30,7 @@ export interface ShippingRecovered {
  */
 export function recover(records: readonly ShippingRecord[], applied: LogIndex): ShippingRecovered {
   let term = 0;
-  let start: ShippingRecovered["start"] = { index: 0, runs: [], isVoid: false };
+  let start: ShippingRecovered["start"] = { index: 0, runs: [], needsSnapshot: false };
   let entries: LogEntry[] = [];
   let announced: { readonly index: LogIndex; readonly runs: readonly Run[] } | null = null;
   let gap: string | null = null;
@@ -53,10 +57,11 @@ export function recover(records: readonly ShippingRecord[], applied: LogIndex): 
       case "log-start": {
         const drop = record.index - start.index;
         const last = drop === 0 ? start.runs.at(-1)?.term : entries[drop - 1]?.term;
-        const keeps = !record.isVoid && !start.isVoid && gap === null && last === record.runs.at(-1)?.term;
+        const keeps =
+          !record.needsSnapshot && !start.needsSnapshot && gap === null && last === record.runs.at(-1)?.term;
         entries = keeps && drop >= 0 ? entries.slice(drop) : [];
         gap = null;
-        start = { index: record.index, runs: record.runs, isVoid: record.isVoid };
+        start = { index: record.index, runs: record.runs, needsSnapshot: record.needsSnapshot };
         announced = null;
         break;
       }
@@ -73,7 +78,7 @@ export function recover(records: readonly ShippingRecord[], applied: LogIndex): 
   invariant(gap === null, `gap in the log: ${gap}`);
   const isInstalled = announced !== null && applied >= announced.index;
   if (isInstalled) {
-    start = { index: announced!.index, runs: announced!.runs, isVoid: false };
+    start = { index: announced!.index, runs: announced!.runs, needsSnapshot: false };
     entries = [];
   }
   return { term, start, entries, isInstalled, applied, life };

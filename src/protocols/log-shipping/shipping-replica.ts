@@ -58,7 +58,7 @@ export abstract class ShippingReplica<
   // Durable, besides term and log.
   readonly history: TermHistory;
   /** The replica has no valid state: its previous state diverged from the group's. */
-  isVoid: boolean;
+  needsSnapshot: boolean;
 
   // Volatile.
   /** The latest view from the host. The term may already belong to a later one. */
@@ -80,12 +80,12 @@ export abstract class ShippingReplica<
     const { term, start, entries, isInstalled, applied } = recovered;
     const history = new TermHistory(start.runs);
     super(options, out, term, new Log(start.index, history.lastTerm, entries));
-    this.isVoid = start.isVoid;
+    this.needsSnapshot = start.needsSnapshot;
     this.history = history;
     entries.forEach((entry, at) => history.extend(entry.term, start.index + 1 + at));
     this.#stateIndex = applied;
     this.questions = new Questions(recovered.life);
-    if (start.isVoid) out.emitBeforeWrite({ type: "diverged", count: 0, entries: [], applied: true });
+    if (start.needsSnapshot) out.emitBeforeWrite({ type: "diverged", count: 0, entries: [], applied: true });
     if (isInstalled) out.recordLog({ type: "log-start", ...start }, start.index);
   }
 
@@ -122,7 +122,7 @@ export abstract class ShippingReplica<
 
   /** The last index that the host's state includes. */
   get shownIndex(): LogIndex {
-    return this.isVoid ? 0 : Math.max(this.appliedIndex, this.#stateIndex);
+    return this.needsSnapshot ? 0 : Math.max(this.appliedIndex, this.#stateIndex);
   }
 
   isReader(node: NodeId): boolean {
@@ -183,7 +183,7 @@ export abstract class ShippingReplica<
     }
     this.out.emitBeforeWrite({ type: "diverged", count: log.lastIndex - index, entries, applied });
     if (applied) {
-      this.isVoid = true;
+      this.needsSnapshot = true;
       this.#restart(0, []);
       return;
     }
@@ -201,12 +201,12 @@ export abstract class ShippingReplica<
     if (index <= this.log.startIndex || this.installing) return;
     invariant(index <= this.appliedIndex, `compaction to ${index}, applied up to ${this.appliedIndex}`);
     this.log.compactTo(index);
-    this.out.record({ type: "log-start", index, runs: this.history.upTo(index), isVoid: false });
+    this.out.record({ type: "log-start", index, runs: this.history.upTo(index), needsSnapshot: false });
   }
 
   /** The state has been replaced by that of a snapshot. */
   installSnapshot(index: LogIndex, runs: readonly Run[]): void {
-    this.isVoid = false;
+    this.needsSnapshot = false;
     this.#restart(index, runs);
     this.pending.covered(index, (id) => this.reply(id, { ok: false, error: "unknown" }));
   }
@@ -220,7 +220,7 @@ export abstract class ShippingReplica<
     this.#stateIndex = index;
     this.recountUncommitted();
     this.out.truncateTo(0);
-    this.out.recordLog({ type: "log-start", index, runs, isVoid: this.isVoid }, index);
+    this.out.recordLog({ type: "log-start", index, runs, needsSnapshot: this.needsSnapshot }, index);
   }
 }
 
@@ -232,5 +232,5 @@ export function checkShipping(r: ShippingReplica): void {
     history.lastIndex === log.lastIndex && history.lastTerm === log.lastTerm,
     "H1: the history does not end as the log does",
   );
-  invariant(!r.isVoid || log.lastIndex === 0, "H2: a log without a state");
+  invariant(!r.needsSnapshot || log.lastIndex === 0, "H2: a log without a state");
 }

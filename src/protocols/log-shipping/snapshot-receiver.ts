@@ -18,7 +18,7 @@ export function onSnapshot(r: ShippingReplica, from: NodeId, m: MessageOf<"snaps
     r.out.sendAfterState(from, { type: "lost", term: r.term });
     return;
   }
-  if (!r.isVoid && r.log.lastIndex >= m.snapshot.index) {
+  if (!r.needsSnapshot && r.log.lastIndex >= m.snapshot.index) {
     // No longer needed.
     confirm(r, from);
     return;
@@ -56,7 +56,7 @@ function expect(r: ShippingReplica, to: NodeId, snapshot: SnapshotId, cursor: Ui
 function install(r: ShippingReplica, incoming: IncomingSnapshot, chunk: SnapshotChunk): void {
   const { snapshot, runs } = incoming;
   incoming.installing = true;
-  if (r.isVoid) r.out.emit({ type: "snapshot-store", snapshot, chunk });
+  if (r.needsSnapshot) r.out.emit({ type: "snapshot-store", snapshot, chunk });
   else {
     incoming.announced = {
       write: r.out.record({ type: "installing", index: snapshot.index, runs }),

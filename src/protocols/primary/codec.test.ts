@@ -57,7 +57,7 @@ const message: fc.Arbitrary<PrimaryMessage> = fc.oneof(
       match: fc.nat(50),
       last: number,
       commit: number,
-      isVoid: flag,
+      needsSnapshot: flag,
     })
     .map((have) => ({ ...have, last: Math.max(have.last, have.match) })),
   fc.tuple(snapshotId, runs, fc.option(chunk)).map(([id, made, piece]): PrimaryMessage => {
@@ -77,7 +77,14 @@ const record: fc.Arbitrary<ShippingRecord> = fc.oneof(
   fc.record({ type: type("entries"), start: fc.integer({ min: 1, max: 1e9 }), entries }),
   fc
     .tuple(runs, flag)
-    .map(([made, isVoid]): ShippingRecord => ({ type: "log-start", index: endOf(made), runs: made, isVoid })),
+    .map(
+      ([made, needsSnapshot]): ShippingRecord => ({
+        type: "log-start",
+        index: endOf(made),
+        runs: made,
+        needsSnapshot,
+      }),
+    ),
   runs.map((made): ShippingRecord => ({ type: "installing", index: endOf(made), runs: made })),
 );
 
@@ -111,7 +118,7 @@ test("damaged bytes are refused, or read as something else that could have been 
 
 test("what contradicts itself is refused", () => {
   const contradictions: readonly PrimaryMessage[] = [
-    { type: "have", term: 1, round: 0, match: 5, last: 4, commit: 0, isVoid: false },
+    { type: "have", term: 1, round: 0, match: 5, last: 4, commit: 0, needsSnapshot: false },
     { type: "follow", term: 1, round: 1, runs: [{ term: 2, last: 3 }] },
     {
       type: "follow",

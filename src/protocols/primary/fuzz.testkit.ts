@@ -150,7 +150,11 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
 
   #renew(host: TestHost): void {
     // It has told others by now what it has from a snapshot.
-    if (host.primary !== null && !(host.primary.status() as { readonly isVoid: boolean }).isVoid) return;
+    if (
+      host.primary !== null &&
+      !(host.primary.status() as { readonly needsSnapshot: boolean }).needsSnapshot
+    )
+      return;
     const node = this.nodes.get(host.id)!;
     const view = this.viewOf(host.id);
     this.crash(node);

@@ -9,7 +9,7 @@ import { type PrimaryBackupReplica, PrimaryState } from "./replica.ts";
 import { RequiredAcks, type Durable } from "./required-acks.ts";
 
 export function becomePrimary(r: PrimaryBackupReplica): void {
-  invariant(!r.isVoid, "a replica without state cannot lead");
+  invariant(!r.needsSnapshot, "a replica without state cannot lead");
   r.takeover = null;
   r.leader = r.id;
   // A continuing primary keeps the acknowledgement levels of its entries.

@@ -27,7 +27,7 @@ export function replicaStatus(r: PrimaryBackupReplica): Readonly<Record<string, 
     term: r.term,
     leader: r.leader,
     ready: r.ready,
-    isVoid: r.isVoid,
+    needsSnapshot: r.needsSnapshot,
     logStart: r.log.startIndex,
     lastIndex: r.log.lastIndex,
     durableIndex: r.out.durableIndex,
@@ -62,7 +62,7 @@ export function checkReplica(r: PrimaryBackupReplica): void {
     "R4: a primary knows itself, and only a primary does",
   );
   if (primaryState === null) return;
-  invariant(!r.isVoid && r.incoming === null, "R5: a primary has its state");
+  invariant(!r.needsSnapshot && r.incoming === null, "R5: a primary has its state");
   invariant(log.lastIndex >= primaryState.start && log.lastTerm === r.term, "R6: its last entry is its own");
   for (const [peer, progress] of r.peers) {
     invariant(progress.match < progress.next, `P1: peer ${peer} is sent what it has`);

@@ -99,5 +99,5 @@ function chooseSource(r: PrimaryBackupReplica, takeover: Takeover): void {
 
 function hasEverything(r: PrimaryBackupReplica, { answers, source }: Takeover): boolean {
   if (source === null || source === r.id) return source !== null;
-  return r.follows && !r.isVoid && !r.installing && r.log.lastIndex >= answers.get(source)!.lastIndex;
+  return r.follows && !r.needsSnapshot && !r.installing && r.log.lastIndex >= answers.get(source)!.lastIndex;
 }

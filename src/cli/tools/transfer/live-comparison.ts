@@ -42,16 +42,16 @@ export class LiveComparison {
   }
 
   /** Changes may have been missed, so what was compared counts for nothing. */
-  get isVoid(): boolean {
+  get isInvalid(): boolean {
     return this.#hasGap || !this.#changed.isComplete;
   }
 
   /** True: the caller has to pass all keys to `compare`. */
-  async restartIfVoid(): Promise<boolean> {
+  async restartIfInvalid(): Promise<boolean> {
     if (this.#isRefused) return false;
     // Finds a broken connection.
     await this.#tracker.call("PING");
-    if (!this.isVoid) return false;
+    if (!this.isInvalid) return false;
     this.#hasGap = false;
     this.#changed.clear();
     this.#undecided.clear();
@@ -121,7 +121,7 @@ export class LiveComparison {
   async finish(differences: Findings): Promise<number> {
     await this.stopTracking();
     for (const key of this.#undecided.take(Infinity)) this.#changed.add(key);
-    if (this.isVoid || !this.#undecided.isComplete) return this.#transfer.compareAll(differences);
+    if (this.isInvalid || !this.#undecided.isComplete) return this.#transfer.compareAll(differences);
     const count = this.#transfer.report.counter("comparing", this.#changed.size);
     for (const keys of this.#changed.batches(BATCH_KEYS)) {
       await this.compare(keys, differences);

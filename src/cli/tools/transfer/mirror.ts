@@ -131,11 +131,11 @@ export class Mirror {
   /** Returns whether it was due. */
   async #compareAllIfDue(): Promise<boolean> {
     const comparison = this.#comparison;
-    if (comparison === null || !this.#changes.isConfirmed || !(await comparison.restartIfVoid()))
+    if (comparison === null || !this.#changes.isConfirmed || !(await comparison.restartIfInvalid()))
       return false;
     const count = await this.#counter("comparing");
     for await (const keys of this.#rounds()) {
-      if (comparison.isVoid) break;
+      if (comparison.isInvalid) break;
       await comparison.compare(keys);
       count(keys.length);
       await this.#catchUp();

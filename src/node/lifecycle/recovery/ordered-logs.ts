@@ -60,7 +60,7 @@ const underViews = (codec: {
       applied,
     );
     // A deposed primary may have applied what the group went on without.
-    return start.isVoid
+    return start.needsSnapshot
       ? null
       : { start: start.index, startTerm: start.runs.at(-1)?.term ?? 0, entries, committed: 0 };
   },
@@ -68,7 +68,12 @@ const underViews = (codec: {
     const term = nextTerm(0, 1);
     return [
       codec.encodeRecord({ type: "term", term }),
-      codec.encodeRecord({ type: "log-start", index: floor, runs: [{ term, last: floor }], isVoid: false }),
+      codec.encodeRecord({
+        type: "log-start",
+        index: floor,
+        runs: [{ term, last: floor }],
+        needsSnapshot: false,
+      }),
     ];
   },
 });

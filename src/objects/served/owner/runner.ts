@@ -33,7 +33,7 @@ interface Extras {
 }
 
 export class TaskRunner {
-  running: { readonly task: Task; readonly run: Run; readonly loaded: LoadedState; isVoid: boolean } | null =
+  running: { readonly task: Task; readonly run: Run; readonly loaded: LoadedState; isStale: boolean } | null =
     null;
   /** Null until the object has background work. */
   background: BackgroundRunner | null = null;
@@ -64,14 +64,14 @@ export class TaskRunner {
     const plan = this.#plan(task, run, loaded);
     if ("ok" in plan) return void this.finish(task, run, loaded, plan);
     const startedAt = host.caller.driver.clock.now();
-    const running = (this.running = { task, run, loaded, isVoid: false });
+    const running = (this.running = { task, run, loaded, isStale: false });
     if (tables !== null) this.#putOffForIndexes(task, run);
     // Not a promise: neither a read nor a generator may find the state ahead of the commit queue.
     const onEnded = (outcome: Applied): void => {
       run.hasEnded = true;
       this.running = null;
       const hasAwaited = host.running.delete(this.#object);
-      if (!running.isVoid) {
+      if (!running.isStale) {
         if (!outcome.ok && task.measurement !== undefined) task.measurement.error = outcome.error;
         host.recentCalls.add(run, plan.method, startedAt, outcome);
         if (this.background === null) this.finish(task, run, loaded, outcome);
@@ -130,14 +130,14 @@ export class TaskRunner {
 
   /** Has the running task run again, and ignores how its present run ends. */
   requeue(): void {
-    if (this.running === null || this.running.isVoid) return;
-    this.running.isVoid = true;
+    if (this.running === null || this.running.isStale) return;
+    this.running.isStale = true;
     this.#object.queue.waiting.unshift(this.running.task);
   }
 
   keepTime(run: Run): void {
     const { running } = this;
-    if (running?.run === run && !running.isVoid)
+    if (running?.run === run && !running.isStale)
       this.#end(this.#object.scheduler.keepTime(run, running.loaded), running.loaded, AGAIN);
   }
 
@@ -146,7 +146,7 @@ export class TaskRunner {
     const { running } = this;
     const { name, queue } = this.#object;
     const { waiters, method } = task.request;
-    if (running === null || running.isVoid || waiters.length === 0) return;
+    if (running === null || running.isStale || waiters.length === 0) return;
     const at = waiters.includes(running.run.origin) ? queue.waiting.indexOf(task) : -1;
     if (at < 0) return;
     queue.waiting.splice(at, 1);

@@ -10,7 +10,7 @@ export const PRIMARY_BUGS: readonly PlantedBug[] = [
     file: "primary.ts",
     find: `  if (epochOf(m.term) < r.epoch) {`,
     replace: `  if (m.type === "append" && m.term < r.term) {
-    r.out.sendAfterLog(from, { type: "have", term: m.term, round: 0, match: m.prevIndex + m.entries.length, last: m.prevIndex + m.entries.length, commit: 0, isVoid: false });
+    r.out.sendAfterLog(from, { type: "have", term: m.term, round: 0, match: m.prevIndex + m.entries.length, last: m.prevIndex + m.entries.length, commit: 0, needsSnapshot: false });
     return;
   }
   if (epochOf(m.term) < r.epoch) {`,
