@@ -22,8 +22,8 @@ test("the latest crash note survives a kill, but not a reboot or a clean stop", 
 });
 
 test("a corrupt quarantine file fails its checksum, and is ignored by a new node instance", () => {
-  expect(open().keep("a", "pledge")).toBe(true);
-  expect(open().kept("a")).toBe("pledge");
+  expect(open().keep("a", "promise")).toBe(true);
+  expect(open().kept("a")).toBe("promise");
   const path = join(directory, "quarantine-a");
   writeFileSync(path, readFileSync(path, "utf8").replace("pl", "sl"));
   expect(() => open().kept("a")).toThrow("checksum");

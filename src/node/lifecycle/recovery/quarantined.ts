@@ -37,7 +37,7 @@ export class QuarantineFilter {
   readonly #holds: readonly Hold[];
   readonly #cases: WatchList<Case>;
 
-  /** A replica that merges skips only what it has pledged to: others may have the effect of anything else. */
+  /** A replica that merges skips only what it has promised to: others may have the effect of anything else. */
   constructor({ quarantine = EMPTY_QUARANTINE }: Catalog, group: GroupId, isOrdered: boolean) {
     this.#holds = quarantine.holds.filter((hold) => hold.group === group);
     const cases = quarantine.cases.filter(

@@ -31,7 +31,7 @@ export class Readers {
     return [...this.#leftOutAt].flatMap(([node, end]) => (end < index && this.isLeftOut(node) ? node : []));
   }
 
-  /** Nothing may be sent to such a reader, which the machine may still try: a pledge relies on that. */
+  /** Nothing may be sent to such a reader, which the machine may still try: a promise relies on that. */
   isLeftOut(node: NodeId): boolean {
     if (!this.#leftOutAt.has(node)) return false;
     const { voters, outgoing, learners } = this.#replica.configuration;

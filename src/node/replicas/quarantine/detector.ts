@@ -19,7 +19,7 @@ import type { QuarantineParts } from "./store.ts";
 export interface Site {
   readonly group: GroupId;
   readonly index: LogIndex;
-  /** As in `Pledge`. */
+  /** As in `HoldPromise`. */
   readonly untouched: boolean;
   /** How often the catalog had ruled to run it. */
   readonly runs: number;
@@ -27,8 +27,8 @@ export interface Site {
 
 export interface Applying {
   site(): Site;
-  /** Returns the pledges for a write of this entry that this process will never complete. */
-  lastPledges(fingerprint: Fingerprint): readonly QuarantineReport[];
+  /** Returns the promises for a write of this entry that this process will never complete. */
+  lastPromises(fingerprint: Fingerprint): readonly QuarantineReport[];
 }
 
 interface Note {
@@ -258,8 +258,8 @@ export class Detector implements Interrupts {
       until: Math.floor(clock.wall()) + options.releaseAfter,
     };
     this.#note(tracking);
-    const pledges = isFinal ? (this.#applying?.lastPledges(fingerprint) ?? []) : [];
-    this.#parts.report([{ type: "quarantine-accuse", accusation: tracking.accusation }, ...pledges]);
+    const promises = isFinal ? (this.#applying?.lastPromises(fingerprint) ?? []) : [];
+    this.#parts.report([{ type: "quarantine-accuse", accusation: tracking.accusation }, ...promises]);
     logger.error(
       { fingerprint, request, harm, ...(error !== undefined && { error }) },
       "a request is quarantined",

@@ -202,12 +202,12 @@ export class Quarantine {
       if (replica !== undefined) this.#parts.schedule(replica);
     }
     this.#reportApplied();
-    this.#pledgeLate();
+    this.#promiseLate();
     this.#store.submit();
   }
 
   /** Tells the replicas that this node knows of a write that they skipped without it, and may be fed. */
-  #pledgeLate(): void {
+  #promiseLate(): void {
     const { self: node } = this.#parts;
     for (const hold of this.#store.committed.holds) {
       if (hold.ruling !== "skip" || !unfedOf(hold).includes(node)) continue;

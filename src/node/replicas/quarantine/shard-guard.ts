@@ -81,7 +81,7 @@ export class ShardGuard implements QuarantineGuard {
       }
     }
     if (open.size > 0) {
-      this.#parts.report([...open].map((fingerprint) => this.#pledge(index, batch, fingerprint)));
+      this.#parts.report([...open].map((fingerprint) => this.#promise(index, batch, fingerprint)));
       return false;
     }
     // A restart must find the ruling that was followed.
@@ -97,7 +97,7 @@ export class ShardGuard implements QuarantineGuard {
         untouched: this.#isUntouched(index, batch),
         runs: this.#runsOf(index, batch),
       }),
-      lastPledges: (fingerprint) => (this.#mayHold() ? [this.#pledge(index, batch, fingerprint)] : []),
+      lastPromises: (fingerprint) => (this.#mayHold() ? [this.#promise(index, batch, fingerprint)] : []),
     };
     const start = (rest: Batch): Stepped<Step> => new WatchedBatch(this.#detector, applying, rest, state);
     if (this.#holdsAt(index) === undefined) return start(batch);
@@ -120,7 +120,7 @@ export class ShardGuard implements QuarantineGuard {
     return Math.max(this.#parts.committedVersion, this.#parts.clusterVersion()) >= SINCE.quarantine;
   }
 
-  #pledge(index: LogIndex, batch: Batch, fingerprint: Fingerprint): QuarantineReport {
+  #promise(index: LogIndex, batch: Batch, fingerprint: Fingerprint): QuarantineReport {
     const write: LoggedWrite = {
       group: this.#group,
       index,

@@ -1,16 +1,16 @@
 /**
  * The catalog's part in quarantine: the cases, and the fate of a quarantined write that is already in a log.
  *
- * A *hold* stops the replicas of a shard before such a write. Each replica *pledges* not to apply it, until
+ * A *hold* stops the replicas of a shard before such a write. Each replica *promises* not to apply it, until
  * the catalog records a *ruling*: `skip` or `run`.
  *
- * - Q1. A replica that has pledged for a hold does not apply its entry before the ruling, even after a
+ * - Q1. A replica that has promised does not apply the held entry before the ruling, even after a
  *   restart.
- * - Q2. `skip` is ruled only when every replica has pledged, and is final. So either no state shows the
+ * - Q2. `skip` is ruled only when every replica has promised, and is final. So either no state shows the
  *   write, or all do. That includes read replicas, which show their state and may be promoted.
- * - Q3. Unless an operator asks, every pledge must be `untouched`. So no acknowledged write is dropped.
- * - Q4. A read replica need not pledge if every pledge says that it was never sent the entry. No replica feeds
- *   it then until it has pledged late, which it does once it has saved the ruling `skip`.
+ * - Q3. Unless an operator asks, every promise must be `untouched`. So no acknowledged write is dropped.
+ * - Q4. A read replica need not promise if every promise says that it was never sent the entry. No replica feeds
+ *   it then until it has promised late, which it does once it has saved the ruling `skip`.
  */
 import type { Case, Finding, Fingerprint, QuarantineOrder } from "../../../api/quarantine.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
@@ -44,7 +44,7 @@ export interface LoggedWrite {
   readonly fingerprint: Fingerprint;
 }
 
-export interface Pledge {
+export interface HoldPromise {
   readonly node: NodeId;
   /** The replica knows that none of its processes has ever completed the entry. */
   readonly untouched: boolean;
@@ -57,7 +57,8 @@ export interface Hold extends LoggedWrite {
   readonly round: number;
   /** The replicas when it was opened: one that has left since may have acknowledged the write. */
   readonly replicas: readonly NodeId[];
-  readonly pledges: readonly Pledge[];
+  /** The promises so far. This key and the next are stored in the catalog, so their names are fixed. */
+  readonly pledges: readonly HoldPromise[];
   readonly ruling: "skip" | "run" | null;
 }
 
@@ -81,7 +82,7 @@ export type QuarantineReport =
       readonly type: "quarantine-pledge";
       readonly write: LoggedWrite;
       readonly round: number;
-      readonly pledge: Pledge;
+      readonly pledge: HoldPromise;
     }
   /** A replica has applied it. */
   | { readonly type: "quarantine-applied"; readonly write: LoggedWrite };
@@ -113,7 +114,7 @@ export function unfedOf({ pledges, ruling }: Hold): readonly NodeId[] {
 export const unfedIn = ({ holds }: QuarantineState, group: GroupId): readonly NodeId[] =>
   holds.flatMap((hold) => (hold.group === group ? unfedOf(hold) : []));
 
-/** Those of the nodes whose pledge is needed. A reader that is being promoted is fed in any case. */
+/** Those of the nodes whose promise is needed. A reader that is being promoted is fed in any case. */
 function neededAmong({ groups }: CatalogView, hold: Hold, nodes: readonly NodeId[]): readonly NodeId[] {
   const { replicas = [], settled = [] } = groups.find(({ id }) => id === hold.group) ?? {};
   const unfed = unfedOf(hold);
@@ -128,7 +129,7 @@ export const isObsolete = (
   (group < nextGroup && !groups.some(({ id }) => id === group)) ||
   (owner !== null && owner < nextNode && !nodes.some(({ id }) => id === owner));
 
-/** The names of the replicas that have not pledged. */
+/** The names of the replicas that have not promised. */
 export const awaitedBy = (catalog: CatalogView, hold: Hold): readonly string[] =>
   neededAmong(catalog, hold, replicasOf(catalog, hold))
     .filter((id) => !hold.pledges.some(({ node }) => node === id))
@@ -148,7 +149,7 @@ export function withReport(
   const known = holdOf(state, report.write);
   let hold = known;
   if (report.type === "quarantine-pledge")
-    hold = pledged(catalog, known, report, state.holds.length < MAX_HOLDS);
+    hold = withPromise(catalog, known, report, state.holds.length < MAX_HOLDS);
   // In later rounds, running it has been tried.
   else if (known?.ruling === null && known.round === 0) hold = { ...known, ruling: "run" };
   if (hold === known || hold === undefined) return state;
@@ -158,7 +159,7 @@ export function withReport(
   };
 }
 
-function pledged(
+function withPromise(
   catalog: CatalogView,
   known: Hold | undefined,
   { write, round, pledge }: Extract<QuarantineReport, { readonly type: "quarantine-pledge" }>,

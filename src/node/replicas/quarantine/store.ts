@@ -78,7 +78,7 @@ export class QuarantineStore {
   }
 
   /**
-   * Adds reports, which take effect locally at once. Returns those that may be sent to peers: never a pledge
+   * Adds reports, which take effect locally at once. Returns those that may be sent to peers: never a promise
    * that a restart would forget.
    */
   add(reports: readonly QuarantineReport[]): readonly QuarantineReport[] {
@@ -151,7 +151,7 @@ export class QuarantineStore {
       if ("accusation" in report && report.accusation.until <= now) continue;
       const next = withReport(catalog, this.expected, report);
       if (next !== this.expected) pending.push(report);
-      // Take rulings only from the catalog: a ruling that is merely expected must not make a later pledge
+      // Take rulings only from the catalog: a ruling that is merely expected must not make a later promise
       // look redundant.
       this.expected = {
         ...next,
