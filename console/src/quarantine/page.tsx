@@ -112,7 +112,7 @@ export function QuarantinePage(): ReactNode {
         <DetailPage
           subject={QUARANTINE}
           title={found?.request ?? fingerprint}
-          actions={found && held?.length === 0 && <Ruling verb="release" fingerprint={fingerprint} />}
+          actions={found && held?.length === 0 && <Decision verb="release" fingerprint={fingerprint} />}
         >
           {held}
           <Loaded query={query}>
@@ -144,8 +144,8 @@ function Evidence(found: Case): ReactNode {
 function Held({ keyspace, shard, index, fingerprint, awaited }: HeldWrite): ReactNode {
   const actions = (
     <>
-      {awaited.length === 0 && <Ruling verb="skip" fingerprint={fingerprint} />}
-      <Ruling verb="release" fingerprint={fingerprint} />
+      {awaited.length === 0 && <Decision verb="skip" fingerprint={fingerprint} />}
+      <Decision verb="release" fingerprint={fingerprint} />
     </>
   );
   return (
@@ -162,7 +162,7 @@ function Held({ keyspace, shard, index, fingerprint, awaited }: HeldWrite): Reac
   );
 }
 
-const RULINGS = {
+const DECISIONS = {
   release: {
     title: "Let this request run again?",
     body: "Unless its cause is fixed, it may again end or stall every process that runs it. A write that a shard has stopped before runs at once, on all replicas.",
@@ -177,14 +177,14 @@ const RULINGS = {
   },
 };
 
-function Ruling({
+function Decision({
   verb,
   fingerprint,
 }: {
-  readonly verb: keyof typeof RULINGS;
+  readonly verb: keyof typeof DECISIONS;
   readonly fingerprint: string;
 }): ReactNode {
-  const { done, ...question } = RULINGS[verb];
+  const { done, ...question } = DECISIONS[verb];
   return (
     <ActionButton
       need={{ role: "admin" }}

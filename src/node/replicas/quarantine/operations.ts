@@ -29,7 +29,7 @@ export const partsOf = (operation: Operation): readonly Uint8Array[] =>
         at === 0 ? args : [Uint8Array.of(0xff, id >> 8, id), ...args],
       );
 
-/** Rulings on log entries identify writes by this fingerprint, so it is part of the on-disk format. */
+/** Decisions on log entries identify writes by this fingerprint, so it is part of the on-disk format. */
 export const identify = (operation: Operation): Fingerprint =>
   fingerprintOf(kindOf(operation), partsOf(operation));
 

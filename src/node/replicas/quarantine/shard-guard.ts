@@ -70,21 +70,21 @@ export class ShardGuard implements QuarantineGuard {
     const open = new Set(holds.flatMap(({ ruling, fingerprint }) => (ruling === null ? fingerprint : [])));
     const crash = this.#crashSite();
     const crashedHere = crash?.index === index;
-    const crashedAfterRuling = crashedHere && crash.runs === this.#runsOf(index, batch);
+    const crashedAfterDecision = crashedHere && crash.runs === this.#runsOf(index, batch);
     // A replay may contain harmless copies from before the request became harmful.
     if (this.#mayHold() && (crashedHere || this.#isUntouched(index, batch))) {
       for (const operation of batch.operations) {
         const fingerprint = store.quarantined.find(operation)?.fingerprint;
         if (fingerprint === undefined) continue;
-        const ruling = holds.find((hold) => hold.fingerprint === fingerprint)?.ruling;
-        if (ruling === undefined || (ruling === "run" && crashedAfterRuling)) open.add(fingerprint);
+        const decision = holds.find((hold) => hold.fingerprint === fingerprint)?.ruling;
+        if (decision === undefined || (decision === "run" && crashedAfterDecision)) open.add(fingerprint);
       }
     }
     if (open.size > 0) {
       this.#parts.report([...open].map((fingerprint) => this.#promise(index, batch, fingerprint)));
       return false;
     }
-    // A restart must find the ruling that was followed.
+    // A restart must find the decision that was followed.
     if (holds.length > 0 && !store.isSaved) return false;
     return batch.operations.every((operation) => suspicions.onTrial.find(operation) === undefined);
   }

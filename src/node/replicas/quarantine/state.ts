@@ -2,15 +2,15 @@
  * The catalog's part in quarantine: the cases, and the fate of a quarantined write that is already in a log.
  *
  * A *hold* stops the replicas of a shard before such a write. Each replica *promises* not to apply it, until
- * the catalog records a *ruling*: `skip` or `run`.
+ * the catalog records a *decision*: `skip` or `run`.
  *
- * - Q1. A replica that has promised does not apply the held entry before the ruling, even after a
+ * - Q1. A replica that has promised does not apply the held entry before the decision, even after a
  *   restart.
- * - Q2. `skip` is ruled only when every replica has promised, and is final. So either no state shows the
+ * - Q2. `skip` is decided only when every replica has promised, and is final. So either no state shows the
  *   write, or all do. That includes read replicas, which show their state and may be promoted.
  * - Q3. Unless an operator asks, every promise must be `untouched`. So no acknowledged write is dropped.
  * - Q4. A read replica need not promise if every promise says that it was never sent the entry. No replica feeds
- *   it then until it has promised late, which it does once it has saved the ruling `skip`.
+ *   it then until it has promised late, which it does once it has saved the decision `skip`.
  */
 import type { Case, Finding, Fingerprint, QuarantineOrder } from "../../../api/quarantine.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
@@ -53,12 +53,13 @@ export interface HoldPromise {
 }
 
 export interface Hold extends LoggedWrite {
-  /** Incremented when the write crashes a process again after the ruling `run`. */
+  /** Incremented when the write crashes a process again after the decision `run`. */
   readonly round: number;
   /** The replicas when it was opened: one that has left since may have acknowledged the write. */
   readonly replicas: readonly NodeId[];
   /** The promises so far. This key and the next are stored in the catalog, so their names are fixed. */
   readonly pledges: readonly HoldPromise[];
+  /** The decision; null while the shard waits. */
   readonly ruling: "skip" | "run" | null;
 }
 
@@ -189,7 +190,7 @@ export function changeQuarantineState(catalog: CatalogView, command: QuarantineC
   const open = state.holds.filter(
     (hold) => hold.fingerprint === fingerprint && hold.ruling === null && !isObsolete(catalog, hold),
   );
-  const ruled = (ruling: Hold["ruling"]): readonly Hold[] =>
+  const decided = (ruling: Hold["ruling"]): readonly Hold[] =>
     state.holds.map((hold) => (open.includes(hold) ? { ...hold, ruling } : hold));
   if (command.type === "quarantine-release") {
     const cases = release(state.cases, fingerprint);
@@ -198,13 +199,13 @@ export function changeQuarantineState(catalog: CatalogView, command: QuarantineC
         code: "bad-request",
         message: `Nothing is quarantined as ${fingerprint} (kvorum quarantine list).`,
       };
-    return { state: { ...state, cases, holds: ruled("run") }, detail: `${fingerprint} is released` };
+    return { state: { ...state, cases, holds: decided("run") }, detail: `${fingerprint} is released` };
   }
   if (open.length === 0)
     return { code: "bad-request", message: `No shard waits at ${fingerprint} (kvorum quarantine list).` };
   const [message] = open.flatMap((hold) => whyNotSkip(catalog, hold) ?? []);
   if (message !== undefined) return { code: "contradiction", message };
-  return { state: { ...state, holds: ruled("skip") }, detail: `${fingerprint} is skipped by all replicas` };
+  return { state: { ...state, holds: decided("skip") }, detail: `${fingerprint} is skipped by all replicas` };
 }
 
 function whyNotSkip(catalog: CatalogView, hold: Hold): string | null {

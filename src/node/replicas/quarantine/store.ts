@@ -46,7 +46,7 @@ export function readSaved(box: Pick<BlackBox, "kept">, instance: string): SavedQ
 export class QuarantineStore {
   readonly #context: QuarantineContext;
   readonly #onChange: () => void;
-  /** The state as committed in the catalog. Only its rulings count. */
+  /** The state as committed in the catalog. Only its decisions count. */
   committed = EMPTY_QUARANTINE;
   /** The reports that the catalog does not have yet. */
   pending: readonly QuarantineReport[] = [];
@@ -151,7 +151,7 @@ export class QuarantineStore {
       if ("accusation" in report && report.accusation.until <= now) continue;
       const next = withReport(catalog, this.expected, report);
       if (next !== this.expected) pending.push(report);
-      // Take rulings only from the catalog: a ruling that is merely expected must not make a later promise
+      // Take decisions only from the catalog: a decision that is merely expected must not make a later promise
       // look redundant.
       this.expected = {
         ...next,

@@ -28,7 +28,7 @@ test("fingerprints tell apart content, order and where arguments end", () => {
   ];
   expect(new Set(prints).size).toBe(prints.length);
   for (const each of prints) expect(each).toMatch(FINGERPRINT);
-  // Rulings on log entries name writes so: it must never change.
+  // Decisions on log entries name writes so: it must never change.
   expect(fingerprintOf(17, [binaryBytes("key"), binaryBytes("value")])).toMatchInlineSnapshot(
     `"1d81834d95106021a4a3"`,
   );
