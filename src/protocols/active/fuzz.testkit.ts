@@ -55,7 +55,7 @@ export class FuzzCluster
   /** `before`: so many writes were acknowledged when it began. */
   readonly #reads = new Map<
     RequestId,
-    { readonly node: Node; readonly life: number; readonly before: number }
+    { readonly node: Node; readonly incarnation: number; readonly before: number }
   >();
   /** Acknowledged, and not shown by a later read. */
   readonly #missed = new Set<Executed>();
@@ -105,14 +105,14 @@ export class FuzzCluster
   // ---- clients
 
   #write(node: Node): string {
-    const { host, life } = node;
+    const { host, incarnation } = node;
     const id = this.nextRequest();
     const line = String(id);
     if (!host.alive || this.now < node.pausedUntil) return line;
     const ack = this.random() < 0.15 ? "majority" : "primary";
     const barrier = !this.healed && this.random() < 0.08;
     if (ack === "majority" || this.#answer === "uniform") this.invariants.uniform.add(line);
-    this.proposals.add(id, line, { node: host.id, life });
+    this.proposals.add(id, line, { node: host.id, incarnation });
     this.#proposed.set(line, { node: host.id, barrier, knew: host.machine!.frontEndFrom ?? 0 });
     this.step(node, { type: "propose", id, command: bytes(line), ack, barrier });
     return line;
@@ -127,7 +127,7 @@ export class FuzzCluster
   #read(node: Node): void {
     if (!node.host.alive) return;
     const id = this.nextRequest();
-    this.#reads.set(id, { node, life: node.life, before: this.#acknowledged.size });
+    this.#reads.set(id, { node, incarnation: node.incarnation, before: this.#acknowledged.size });
     this.onNode(node, 0, () => this.step(node, { type: "read", id, lease: true }));
   }
 
@@ -206,9 +206,9 @@ export class FuzzCluster
       }
     }
     this.#checkOrder(state);
-    this.proposals.checkAnswered((node) => this.nodes.get(node)!.life);
-    for (const { node, life } of this.#reads.values())
-      invariant(node.life !== life, `I10: a read was never answered at ${node.host.id}`);
+    this.proposals.checkAnswered((node) => this.nodes.get(node)!.incarnation);
+    for (const { node, incarnation } of this.#reads.values())
+      invariant(node.incarnation !== incarnation, `I10: a read was never answered at ${node.host.id}`);
   }
 
   #checkOrder(state: readonly string[]): void {

@@ -23,7 +23,7 @@ export interface Weather {
 export const FAIR: Weather = { lost: 0, doubled: 0, delayMin: 1, delayMax: 1 };
 export const STORM: Weather = { lost: 0.2, doubled: 0.1, delayMin: 1, delayMax: 80 };
 
-interface Life {
+interface Incarnation {
   readonly member: Member;
   readonly isLate: boolean;
   readonly events: LogEvent[];
@@ -32,7 +32,7 @@ interface Life {
 class Process {
   readonly machine: Broadcast;
   /** Null while it is in no view. */
-  life: Life | null = null;
+  incarnation: Incarnation | null = null;
   /** Drawn anew whenever the timer is set: an earlier one does not count. */
   timer = 0;
   /** When the last view reaches it that is under way: views come in their order. */
@@ -54,7 +54,7 @@ export class Group {
   sent = 0;
   readonly #options: GroupOptions;
   readonly #processes = new Map<number, Process>();
-  readonly #lives: Life[] = [];
+  readonly #incarnations: Incarnation[] = [];
   #islands: readonly (readonly number[])[] = [];
   /** Sorted by time; those of one time in the order in which they came. */
   #agenda: { readonly at: number; readonly run: () => void }[] = [];
@@ -154,20 +154,22 @@ export class Group {
 
   /** Of all memberships that ever were. */
   get logs(): readonly DeliveryLog[] {
-    return this.#lives;
+    return this.#incarnations;
   }
 
   /** Of the processes that run, are in the last view and know it. */
   get correct(): readonly DeliveryLog[] {
     return this.view.members.flatMap(({ node, since }) => {
-      const life = this.#processes.get(node)?.life;
-      return life !== undefined && life !== null && life.member.since === since ? [life] : [];
+      const incarnation = this.#processes.get(node)?.incarnation;
+      return incarnation !== undefined && incarnation !== null && incarnation.member.since === since
+        ? [incarnation]
+        : [];
     });
   }
 
   /** What a member has delivered, as `node#number`. */
   delivered(node: number): readonly string[] {
-    const events = this.#processes.get(node)?.life?.events ?? [];
+    const events = this.#processes.get(node)?.incarnation?.events ?? [];
     return events.flatMap((it) => (it.type === "delivered" ? `${it.from.node}#${it.number}` : []));
   }
 
@@ -182,11 +184,11 @@ export class Group {
   #enter(node: number, process: Process, view: View): void {
     if (this.#processes.get(node) !== process) return;
     const member = view.members.find((it) => it.node === node) ?? null;
-    // What the machine says while it enters belongs to the life that ends.
+    // What the machine says while it enters belongs to the incarnation that ends.
     this.step(node, { type: "members", view });
     const now = process.machine.status() as { readonly epoch: number };
-    if (now.epoch !== view.epoch || member?.since === process.life?.member.since) return;
-    process.life =
+    if (now.epoch !== view.epoch || member?.since === process.incarnation?.member.since) return;
+    process.incarnation =
       member === null
         ? null
         : {
@@ -194,11 +196,11 @@ export class Group {
             isLate: view.members.some(({ since }) => since < member.since),
             events: [],
           };
-    if (process.life !== null) this.#lives.push(process.life);
+    if (process.incarnation !== null) this.#incarnations.push(process.incarnation);
   }
 
   #carryOut(node: NodeId, process: Process, effect: BroadcastEffect, content: string): void {
-    const events = process.life?.events;
+    const events = process.incarnation?.events;
     switch (effect.type) {
       case "send":
         this.sent += 1;

@@ -15,13 +15,13 @@ const type = <T extends string>(name: T): fc.Arbitrary<T> => fc.constant(name);
 const message: fc.Arbitrary<ChainMessage> = fc.oneof(
   fc.record({ type: type("lost"), term: number }),
   fc.record({ type: type("held"), term: number, upTo: number }),
-  fc.record({ type: type("question"), term: number, life: number, question: number }),
-  fc.record({ type: type("answer"), term: number, life: number, question: number, commit: number }),
+  fc.record({ type: type("question"), term: number, incarnation: number, question: number }),
+  fc.record({ type: type("answer"), term: number, incarnation: number, question: number, commit: number }),
 );
 
 const record: fc.Arbitrary<ShippingRecord> = fc.oneof(
   fc.record({ type: type("term"), term: number }),
-  fc.record({ type: type("life"), life: number }),
+  fc.record({ type: type("incarnation"), incarnation: number }),
 );
 
 describeCodec("messages", message, chainCodec.encodeMessage, chainCodec.decodeMessage);

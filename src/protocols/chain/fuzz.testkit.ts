@@ -19,7 +19,7 @@ type Node = FuzzNode<ChainVocabulary, TestHost>;
 
 interface Read {
   readonly node: NodeId;
-  readonly life: number;
+  readonly incarnation: number;
   /** What anybody had seen of what is read when it began. */
   readonly floor: LogIndex;
 }
@@ -79,26 +79,26 @@ export class FuzzCluster extends FuzzViews<ChainVocabulary, TestHost> implements
   // ---- clients
 
   #write(node: Node, line?: string): void {
-    const { host, life } = node;
+    const { host, incarnation } = node;
     if (!host.alive) return;
     const id = this.nextRequest();
     const command = line ?? `w${id}${"x".repeat(Math.floor(this.random() * 40))}`;
-    this.proposals.add(id, command, { node: host.id, life });
+    this.proposals.add(id, command, { node: host.id, incarnation });
     this.onNode(node, 0, () => this.step(node, { type: "propose", id, command: bytes(command) }));
   }
 
   #read(node: Node): void {
-    const { host, life } = node;
+    const { host, incarnation } = node;
     if (!host.alive) return;
     const id = this.nextRequest();
     this.onNode(node, this.random() * 2, () => {
       const thing = Math.floor(this.random() * 2 * THINGS);
       const { lastIndex: clean } = host.chain!;
       if (thing < THINGS && this.#isClean(host, thing)) {
-        this.#reads.set(id, { node: host.id, life, floor: this.#shownOf(thing) });
+        this.#reads.set(id, { node: host.id, incarnation, floor: this.#shownOf(thing) });
         this.step(node, { type: "read", id, lease: true, clean });
       } else {
-        this.#reads.set(id, { node: host.id, life, floor: this.invariants.shown });
+        this.#reads.set(id, { node: host.id, incarnation, floor: this.invariants.shown });
         this.step(node, { type: "read", id, lease: true });
       }
     });

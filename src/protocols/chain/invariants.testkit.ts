@@ -16,7 +16,7 @@ interface Seen {
   readonly memory: Mirror;
   readonly disk: Mirror;
   commit: LogIndex;
-  /** Learners that were reported in this life, and the view in which. */
+  /** Learners that were reported in this incarnation, and the view in which. */
   reported: { readonly epoch: number; readonly ids: Set<NodeId> };
 }
 

@@ -41,10 +41,14 @@ export function askAgain(r: ChainReplica): void {
 }
 
 /** At the tail: answers with the commit index. If that is not known yet, the asker retries. */
-export function onQuestion(r: ChainReplica, from: NodeId, { life, question }: MessageOf<"question">): void {
+export function onQuestion(
+  r: ChainReplica,
+  from: NodeId,
+  { incarnation, question }: MessageOf<"question">,
+): void {
   if (!r.isTail || !r.isLinked || !r.view!.established || !knowsCommit(r)) return;
   const { term, commitIndex: commit } = r;
-  r.out.sendAfterState(from, { type: "answer", term, life, question, commit });
+  r.out.sendAfterState(from, { type: "answer", term, incarnation, question, commit });
 }
 
 export function onAnswer(r: ChainReplica, m: MessageOf<"answer">): void {

@@ -29,7 +29,7 @@ const RECORDS = {
   entries: 1,
   "log-start": 2,
   installing: 3,
-  life: 15,
+  incarnation: 15,
 } as const satisfies Kinds<ShippingRecord>;
 
 /** The codec of a protocol that ships its log. `first`: the byte at which the kinds of its records begin. */
@@ -46,7 +46,7 @@ export const shippingCodec = <M extends { readonly type: string; readonly term: 
       entries: first + RECORDS.entries,
       "log-start": first + RECORDS["log-start"],
       installing: first + RECORDS.installing,
-      life: first + RECORDS.life,
+      incarnation: first + RECORDS.incarnation,
     },
     writeMessage,
     readMessage,
@@ -90,7 +90,7 @@ export function writeShippingMessage(w: ByteWriter, m: ShippingMessage): void {
       return;
     case "question":
     case "answer":
-      w.varint(m.life);
+      w.varint(m.incarnation);
       w.varint(m.question);
       if (m.type === "answer") w.varint(m.commit);
       return;
@@ -125,9 +125,9 @@ export function readShippingMessage(r: ByteReader, kind: number, term: number): 
     case SHIPPING_MESSAGES.stale:
       return { type: "stale", term };
     case SHIPPING_MESSAGES.question:
-      return { type: "question", term, life: r.varint(), question: r.varint() };
+      return { type: "question", term, incarnation: r.varint(), question: r.varint() };
     case SHIPPING_MESSAGES.answer:
-      return { type: "answer", term, life: r.varint(), question: r.varint(), commit: r.varint() };
+      return { type: "answer", term, incarnation: r.varint(), question: r.varint(), commit: r.varint() };
     default:
       throw new CodecError(`no kind of message: ${kind}`);
   }
@@ -151,8 +151,8 @@ function writeRecord(w: ByteWriter, record: ShippingRecord): void {
       w.varint(record.index);
       writeRuns(w, record.runs);
       return;
-    case "life":
-      w.varint(record.life);
+    case "incarnation":
+      w.varint(record.incarnation);
       return;
     default:
       unreachable(record);
@@ -174,8 +174,8 @@ function readRecord(r: ByteReader, kind: number, first: number): ShippingRecord 
     }
     case RECORDS.installing:
       return { type: "installing", ...readStart(r) };
-    case RECORDS.life:
-      return { type: "life", life: r.varint() };
+    case RECORDS.incarnation:
+      return { type: "incarnation", incarnation: r.varint() };
     default:
       throw new CodecError(`no kind of record: ${kind}`);
   }

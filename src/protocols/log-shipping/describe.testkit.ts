@@ -24,8 +24,8 @@ export function describeRecord(record: ShippingRecord): string {
       return `log ${record.start}.. ${entriesWord(record.entries)}`;
     case "log-start":
       return `start ${record.index} ${runsWord(record.runs)}${record.needsSnapshot ? " needs-snapshot" : ""}`;
-    case "life":
-      return `life ${record.life}`;
+    case "incarnation":
+      return `incarnation ${record.incarnation}`;
     default:
       return `installing ${record.index} ${runsWord(record.runs)}`;
   }
@@ -54,7 +54,7 @@ export function describeMessage(m: ShippingMessage): string {
       break;
     case "question":
     case "answer":
-      words.push(`${m.life}.${m.question}${m.type === "answer" ? ` commit ${m.commit}` : ""}`);
+      words.push(`${m.incarnation}.${m.question}${m.type === "answer" ? ` commit ${m.commit}` : ""}`);
       break;
     default:
       break;

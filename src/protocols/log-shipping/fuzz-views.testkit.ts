@@ -57,7 +57,7 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
   /** Who is out of touch with the service. */
   readonly #alone = new Set<NodeId>();
   #lastView: View | null = null;
-  readonly #told = new Map<NodeId, { readonly life: number; readonly view: View }>();
+  readonly #told = new Map<NodeId, { readonly incarnation: number; readonly view: View }>();
 
   constructor(seed: number, mix: ViewsMix) {
     super(seed, mix);
@@ -127,10 +127,16 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
     const { view } = this.service;
     const { id } = node.host;
     const told = this.#told.get(id);
-    if (told !== undefined && told.life === node.life && told.view === view && this.random() < 0.9) return;
+    if (
+      told !== undefined &&
+      told.incarnation === node.incarnation &&
+      told.view === view &&
+      this.random() < 0.9
+    )
+      return;
     this.onNode(node, this.random() * (this.healed ? 2 : 30), () => {
       if (!this.#isInTouch(node)) return;
-      this.#told.set(id, { life: node.life, view });
+      this.#told.set(id, { incarnation: node.incarnation, view });
       this.step(node, { type: "view", view });
       this.service.told(id, view);
     });
@@ -189,10 +195,12 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
   }
 
   /** Every request has been answered, unless its process has crashed since. */
-  protected checkAnswered(openReads: Iterable<{ readonly node: NodeId; readonly life: number }>): void {
-    this.proposals.checkAnswered((node) => this.nodes.get(node)!.life);
-    for (const { node, life } of openReads)
-      if (this.nodes.get(node)!.life === life)
+  protected checkAnswered(
+    openReads: Iterable<{ readonly node: NodeId; readonly incarnation: number }>,
+  ): void {
+    this.proposals.checkAnswered((node) => this.nodes.get(node)!.incarnation);
+    for (const { node, incarnation } of openReads)
+      if (this.nodes.get(node)!.incarnation === incarnation)
         throw new InvariantError(`a read was never answered at ${node}`);
   }
 

@@ -47,7 +47,7 @@ export abstract class ShippingMachine<
     if (incoming?.installing === true && !needsSnapshot) {
       records.push({ type: "installing", index: incoming.snapshot.index, runs: incoming.runs });
     }
-    if (questions.life > 0) records.push({ type: "life", life: questions.life });
+    if (questions.incarnation > 0) records.push({ type: "incarnation", incarnation: questions.incarnation });
     return records;
   }
 

@@ -68,18 +68,18 @@ interface Stale {
   readonly term: number;
 }
 
-/** Asks for the commit index. The answer echoes `life` and `question`. */
+/** Asks for the commit index. The answer echoes `incarnation` and `question`. */
 interface Question {
   readonly type: "question";
   readonly term: number;
-  readonly life: number;
+  readonly incarnation: number;
   readonly question: number;
 }
 
 interface Answer {
   readonly type: "answer";
   readonly term: number;
-  readonly life: number;
+  readonly incarnation: number;
   readonly question: number;
   readonly commit: LogIndex;
 }
@@ -118,7 +118,7 @@ export type ShippingRecord =
    */
   | { readonly type: "installing"; readonly index: LogIndex; readonly runs: readonly Run[] }
   /** See questions.ts. */
-  | { readonly type: "life"; readonly life: number };
+  | { readonly type: "incarnation"; readonly incarnation: number };
 
 export type ShippingTimer = "retry" | "commit";
 

@@ -12,7 +12,7 @@ export class Mirror {
   apply(record: ShippingRecord): void {
     if (record.type === "term") this.term = record.term;
     else if (record.type === "installing") this.#announced = record;
-    else if (record.type !== "life") {
+    else if (record.type !== "incarnation") {
       this.#announced = null;
       if (record.type === "entries") {
         this.terms.length = record.start - 1;

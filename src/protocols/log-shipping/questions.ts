@@ -18,15 +18,15 @@ interface Asked {
 
 export class Questions {
   /** Counts the incarnations that have asked questions. An answer to an earlier incarnation may be stale. */
-  life: number;
+  incarnation: number;
   /** The write that makes this incarnation durable; null until its first question. */
   #incarnationWrite: WriteId | null = null;
   #last = 0;
   #asked: Asked | null = null;
   #waiting: RequestId[] = [];
 
-  constructor(life: number) {
-    this.life = life;
+  constructor(incarnation: number) {
+    this.incarnation = incarnation;
   }
 
   /** Whether any read is waiting. */
@@ -60,8 +60,8 @@ export class Questions {
   ask(r: Asker, of: NodeId): void {
     if (this.#asked !== null || this.#waiting.length === 0) return;
     if (this.#incarnationWrite === null) {
-      this.life++;
-      this.#incarnationWrite = r.out.record({ type: "life", life: this.life });
+      this.incarnation++;
+      this.#incarnationWrite = r.out.record({ type: "incarnation", incarnation: this.incarnation });
     }
     this.#asked = { question: ++this.#last, ids: this.#waiting };
     this.#waiting = [];
@@ -72,14 +72,19 @@ export class Questions {
   repeat(r: Asker, of: NodeId): void {
     if (this.#asked === null) return;
     const { term } = r;
-    const message = { type: "question", term, life: this.life, question: this.#asked.question } as const;
+    const message = {
+      type: "question",
+      term,
+      incarnation: this.incarnation,
+      question: this.#asked.question,
+    } as const;
     r.out.sendAfterWrite(of, message, this.#incarnationWrite!);
   }
 
   /** Returns the reads that this answer serves; none if it belongs to another question. */
-  answered({ life, question }: MessageOf<"answer">): readonly RequestId[] {
+  answered({ incarnation, question }: MessageOf<"answer">): readonly RequestId[] {
     const asked = this.#asked;
-    if (asked === null || life !== this.life || question !== asked.question) return [];
+    if (asked === null || incarnation !== this.incarnation || question !== asked.question) return [];
     this.#asked = null;
     return asked.ids;
   }

@@ -20,7 +20,7 @@ export interface ShippingRecovered {
   /** The host's state includes everything up to here. */
   readonly applied: LogIndex;
   /** See questions.ts. */
-  readonly life: number;
+  readonly incarnation: number;
 }
 
 /**
@@ -34,7 +34,7 @@ export function recover(records: readonly ShippingRecord[], applied: LogIndex): 
   let entries: LogEntry[] = [];
   let announced: { readonly index: LogIndex; readonly runs: readonly Run[] } | null = null;
   let gap: string | null = null;
-  let life = 0;
+  let incarnation = 0;
   for (const record of records) {
     switch (record.type) {
       case "term":
@@ -68,8 +68,8 @@ export function recover(records: readonly ShippingRecord[], applied: LogIndex): 
       case "installing":
         announced = record;
         break;
-      case "life":
-        life = record.life;
+      case "incarnation":
+        incarnation = record.incarnation;
         break;
       default:
         unreachable(record);
@@ -81,5 +81,5 @@ export function recover(records: readonly ShippingRecord[], applied: LogIndex): 
     start = { index: announced!.index, runs: announced!.runs, needsSnapshot: false };
     entries = [];
   }
-  return { term, start, entries, isInstalled, applied, life };
+  return { term, start, entries, isInstalled, applied, incarnation };
 }

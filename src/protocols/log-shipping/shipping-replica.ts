@@ -84,7 +84,7 @@ export abstract class ShippingReplica<
     this.history = history;
     entries.forEach((entry, at) => history.extend(entry.term, start.index + 1 + at));
     this.#stateIndex = applied;
-    this.questions = new Questions(recovered.life);
+    this.questions = new Questions(recovered.incarnation);
     if (start.needsSnapshot) out.emitBeforeWrite({ type: "diverged", count: 0, entries: [], applied: true });
     if (isInstalled) out.recordLog({ type: "log-start", ...start }, start.index);
   }

@@ -60,7 +60,7 @@ interface Site<M, T extends string> {
   readonly id: NodeId;
   host: MergingHost<M, T> | null;
   /** Replicas that this node has had. */
-  lives: number;
+  incarnations: number;
   /** Counts processes and replicas: an event of an earlier one is void. */
   process: number;
   readonly timers: Map<T, number>;
@@ -136,7 +136,7 @@ export class Cluster<M extends { readonly type: string }, T extends string> impl
     this.sites.set(id, {
       id,
       host: null,
-      lives: 0,
+      incarnations: 0,
       process: 0,
       timers: new Map(),
       timerSerial: 0,
@@ -158,7 +158,7 @@ export class Cluster<M extends { readonly type: string }, T extends string> impl
 
   create(id: NodeId, founder: boolean): void {
     const site = this.sites.get(id)!;
-    const replica = replicaOf(id, ++site.lives);
+    const replica = replicaOf(id, ++site.incarnations);
     const refuses = (delta: Uint8Array): boolean => {
       let sum = Number(replica) | 0;
       for (const byte of delta) sum = Math.imul(sum ^ byte, 0x0100_0193);

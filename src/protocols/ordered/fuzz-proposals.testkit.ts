@@ -7,9 +7,9 @@ import type { OrderedVocabulary } from "../../core/replication/ordered.ts";
 
 interface Proposal {
   readonly line: string;
-  /** Where it was proposed, and in which life. */
+  /** Where it was proposed, and in which incarnation. */
   readonly node: NodeId;
-  readonly life: number;
+  readonly incarnation: number;
   open: boolean;
 }
 
@@ -19,8 +19,12 @@ export class Proposals {
   readonly #refused = new Set<string>();
   readonly #applied = new Set<string>();
 
-  add(id: RequestId, line: string, { node, life }: { readonly node: NodeId; readonly life: number }): void {
-    this.#all.set(id, { line, node, life, open: true });
+  add(
+    id: RequestId,
+    line: string,
+    { node, incarnation }: { readonly node: NodeId; readonly incarnation: number },
+  ): void {
+    this.#all.set(id, { line, node, incarnation, open: true });
   }
 
   isApplied(line: string): boolean {
@@ -56,9 +60,10 @@ export class Proposals {
   }
 
   /** By now each is answered, except by a process that has ended since. */
-  checkAnswered(lifeOf: (node: NodeId) => number): void {
-    for (const { node, life, line, open } of this.#all.values()) {
-      if (open && lifeOf(node) === life) throw new InvariantError(`${line} was never answered at ${node}`);
+  checkAnswered(incarnationOf: (node: NodeId) => number): void {
+    for (const { node, incarnation, line, open } of this.#all.values()) {
+      if (open && incarnationOf(node) === incarnation)
+        throw new InvariantError(`${line} was never answered at ${node}`);
     }
   }
 }

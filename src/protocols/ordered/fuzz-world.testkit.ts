@@ -41,8 +41,8 @@ export interface FuzzNode<V extends OrderedVocabulary, H extends OrderedHost<V>>
   readonly host: H;
   readonly offset: Millis;
   readonly rate: number;
-  /** Counts lives: an event of an earlier one is void. */
-  life: number;
+  /** Counts incarnations: an event of an earlier one is void. */
+  incarnation: number;
   pausedUntil: Millis;
   readonly timers: Map<V["timer"], number>;
   timerSerial: number;
@@ -84,7 +84,7 @@ export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHo
       host,
       offset: this.random() * 1000,
       rate: 1 + (this.random() * 2 - 1) * this.#faults.drift,
-      life: 0,
+      incarnation: 0,
       pausedUntil: 0,
       timers: new Map(),
       timerSerial: 0,
@@ -137,11 +137,11 @@ export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHo
     this.#agenda.add(this.now + delay, run);
   }
 
-  /** In this life of the node, and not while it is paused. */
+  /** In this incarnation of the node, and not while it is paused. */
   protected onNode(node: FuzzNode<V, H>, delay: Millis, run: () => void): void {
-    const { life } = node;
+    const { incarnation } = node;
     const attempt = (): void => {
-      if (node.life !== life) return;
+      if (node.incarnation !== incarnation) return;
       if (this.now < node.pausedUntil) this.#agenda.add(node.pausedUntil, attempt);
       else run();
     };
@@ -186,7 +186,7 @@ export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHo
     const writes = node.host.unsyncedWrites.length;
     node.host.crash(Math.floor(this.random() * (writes + 1)));
     this.crashed(node);
-    node.life++;
+    node.incarnation++;
     node.timers.clear();
     node.pausedUntil = 0;
     this.log(`crash ${node.host.id}`);
@@ -194,15 +194,15 @@ export abstract class FuzzWorld<V extends OrderedVocabulary, H extends OrderedHo
       if (this.random() < 0.7)
         this.onNode(other, 0.1, () => this.step(other, { type: "unreachable", peer: node.host.id }));
     }
-    const { life } = node;
+    const { incarnation } = node;
     this.in(this.random() * (this.random() < 0.5 ? 50 : 800), () => {
-      if (node.life === life) this.restart(node);
+      if (node.incarnation === incarnation) this.restart(node);
     });
   }
 
   protected restart(node: FuzzNode<V, H>): void {
     if (node.host.alive) return;
-    node.life++;
+    node.incarnation++;
     node.syncUntil = 0;
     this.log(`restart ${node.host.id}`);
     node.host.start(this.clock(node.host.id));

@@ -34,22 +34,22 @@ export class Acceptor {
     this.#onStored = onStored;
   }
 
-  take(from: NodeId, { life, id }: Tag, question: Question): void {
+  take(from: NodeId, { incarnation, id }: Tag, question: Question): void {
     const site = this.#site;
     const { journal } = site;
     if (from !== site.options.id && journal.unsyncedBytes > MAX_UNSYNCED_BYTES) return;
-    if (question.type === "list") this.#list(from, { life, id }, question.from, question.limit);
+    if (question.type === "list") this.#list(from, { incarnation, id }, question.from, question.limit);
     else if (question.type === "forget") this.#forget(question.key, question.ballot);
     else {
       const body = this.#answer(question, journal.get(question.key));
-      site.send(from, { life, id, body }, body.type !== "refused" && !journal.isDurable(question.key));
+      site.send(from, { incarnation, id, body }, body.type !== "refused" && !journal.isDurable(question.key));
     }
   }
 
   onLoaded(listing: number, body: Listing): void {
-    const { from, life, id } = this.#listings.get(listing)!;
+    const { from, incarnation, id } = this.#listings.get(listing)!;
     this.#listings.delete(listing);
-    this.#site.send(from, { life, id, body }, false);
+    this.#site.send(from, { incarnation, id, body }, false);
   }
 
   #answer(question: Exclude<Question, { readonly type: "list" | "forget" }>, slot: Slot | undefined): Answer {
@@ -96,7 +96,7 @@ export class Acceptor {
 
   #list(from: NodeId, tag: Tag, start: string, limit: number): void {
     const isRepeated = [...this.#listings.values()].some(
-      (open) => open.from === from && open.life === tag.life && open.id === tag.id,
+      (open) => open.from === from && open.incarnation === tag.incarnation && open.id === tag.id,
     );
     if (isRepeated || this.#listings.size >= MAX_LISTINGS) return;
     this.#listings.set(++this.#lastListing, { from, ...tag });

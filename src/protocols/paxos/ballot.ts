@@ -8,24 +8,24 @@ export interface Ballot {
   readonly round: number;
   readonly node: NodeId;
   /** The proposer's incarnation, drawn at start so that it need not store which ballots it has used. */
-  readonly life: number;
+  readonly incarnation: number;
 }
 
 /** Lower than every real ballot. */
-export const NO_BALLOT: Ballot = { round: 0, node: nodeId(0), life: 0 };
+export const NO_BALLOT: Ballot = { round: 0, node: nodeId(0), incarnation: 0 };
 
 export const compare = (a: Ballot, b: Ballot): number =>
-  a.round - b.round || a.node - b.node || a.life - b.life;
+  a.round - b.round || a.node - b.node || a.incarnation - b.incarnation;
 
 export const isSame = (a: Ballot, b: Ballot): boolean => compare(a, b) === 0;
 
 export const higher = (a: Ballot, b: Ballot): Ballot => (compare(a, b) < 0 ? b : a);
 
 /** What accepting `ballot` promises: the proposer's next change needs no `prepare`. */
-export const successor = ({ round, node, life }: Ballot): Ballot => ({
+export const successor = ({ round, node, incarnation }: Ballot): Ballot => ({
   round: round + 1 + (round % 2),
   node,
-  life,
+  incarnation,
 });
 
 /** Whether a promised ballot shows that its proposer is between `prepare` and `accept`. */

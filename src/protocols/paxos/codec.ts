@@ -44,16 +44,16 @@ function readTime(r: ByteReader): number {
   return stored === 0 ? NEVER : stored - 1;
 }
 
-function writeBallot(w: ByteWriter, { round, node, life }: Ballot): void {
+function writeBallot(w: ByteWriter, { round, node, incarnation }: Ballot): void {
   w.varint(round);
   w.varint(node);
-  w.u32(life);
+  w.u32(incarnation);
 }
 
 const readBallot = (r: ByteReader): Ballot => ({
   round: r.varint(),
   node: nodeId(r.varint()),
-  life: r.u32(),
+  incarnation: r.u32(),
 });
 
 function writeFloor(w: ByteWriter, { round, version, session }: Floor): void {
@@ -105,8 +105,8 @@ export const readSlot = (r: ByteReader): Slot => ({
   due: readTime(r),
 });
 
-function writePart(w: ByteWriter, { life, id, body }: Part): void {
-  w.u32(life);
+function writePart(w: ByteWriter, { incarnation, id, body }: Part): void {
+  w.u32(incarnation);
   w.varint(id);
   w.u8(BODIES.indexOf(body.type));
   if ("key" in body) w.binary(body.key);
@@ -217,7 +217,7 @@ export const paxosCodec = {
     const message = {
       epoch: r.varint(),
       floor: readFloor(r),
-      parts: readList(r, () => ({ life: r.u32(), id: r.varint(), body: readBody(r) })),
+      parts: readList(r, () => ({ incarnation: r.u32(), id: r.varint(), body: readBody(r) })),
     };
     r.end();
     return message;

@@ -147,8 +147,9 @@ export class PaxosFuzz {
   }
 
   #run(host: TestHost, effect: Effect<Seen>): void {
-    const { life, id: from } = host;
-    if (effect.type === "persist") this.#within(this.#weather.disk, () => host.life === life && host.sync(1));
+    const { incarnation, id: from } = host;
+    if (effect.type === "persist")
+      this.#within(this.#weather.disk, () => host.incarnation === incarnation && host.sync(1));
     else if (effect.type === "send") {
       const { to, message } = effect;
       const deliver = (): void => {
@@ -158,10 +159,11 @@ export class PaxosFuzz {
       if (this.#happens(this.#weather.late)) this.#within(this.#pick([30, 600]), deliver);
     } else if (effect.type === "set-timer") {
       const { timer, min, max } = effect;
-      const [name, setting] = [`${life} ${timer}`, ++this.#count];
+      const [name, setting] = [`${incarnation} ${timer}`, ++this.#count];
       this.#timers.set(name, setting);
       this.#agenda.add(this.#now + min + this.#random() * (max - min), () => {
-        if (host.life === life && this.#timers.get(name) === setting) host.turn({ type: "timer", timer });
+        if (host.incarnation === incarnation && this.#timers.get(name) === setting)
+          host.turn({ type: "timer", timer });
       });
     } else if (effect.type === "reply") {
       this.#open.get(effect.id)!(effect.outcome);

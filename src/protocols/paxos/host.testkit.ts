@@ -35,7 +35,7 @@ export const wordLists = (onDelete?: (words: readonly string[]) => void): Interp
 });
 
 export interface Surroundings {
-  readonly options: Omit<PaxosOptions, "id" | "life">;
+  readonly options: Omit<PaxosOptions, "id" | "incarnation">;
   readonly interpreter: Interpreter<string, Seen>;
   now(): Millis;
   /** Once it is not held any more. Messages to the node itself, `apply` and loads are done here. */
@@ -45,7 +45,7 @@ export interface Surroundings {
 export class TestHost {
   readonly id: NodeId;
   slots = new Map<string, Slot>();
-  life = 0;
+  incarnation = 0;
   machine: Paxos<string, Seen> | null = null;
   readonly #around: Surroundings;
   #log: Uint8Array[];
@@ -63,16 +63,16 @@ export class TestHost {
   }
 
   /** Also after a power failure. */
-  start(life: number): void {
+  start(incarnation: number): void {
     const { options, interpreter } = this.#around;
     const log = this.#log.map((bytes) => paxosCodec.decodeRecord(bytes));
-    this.life = life;
+    this.incarnation = incarnation;
     this.slots = new Map(this.#stored.slots);
     this.#unsynced = [];
     this.#held = [];
     this.#persisted = 0;
     for (const entry of unapplied(log, this.#stored.index)) this.#apply(entry);
-    this.machine = new Paxos({ ...options, id: this.id, life }, log, this.slots, interpreter);
+    this.machine = new Paxos({ ...options, id: this.id, incarnation }, log, this.slots, interpreter);
     this.turn({ type: "start" });
   }
 

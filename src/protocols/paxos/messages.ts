@@ -71,7 +71,7 @@ export type Answer =
 
 /** Identifies a request: the sender's incarnation and a number within it. */
 export interface Tag {
-  readonly life: number;
+  readonly incarnation: number;
   readonly id: number;
 }
 

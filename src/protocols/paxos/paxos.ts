@@ -180,7 +180,7 @@ export class Paxos<Command, Result> {
     for (const part of parts) {
       const { body } = part;
       if ("key" in body || body.type === "list") this.#acceptor.take(from, part, body);
-      else if (part.life === options.life) this.#polls.onAnswer(from, part.id, body);
+      else if (part.incarnation === options.incarnation) this.#polls.onAnswer(from, part.id, body);
     }
   }
 

@@ -170,7 +170,7 @@ export class Polls {
 
   #ask(node: NodeId, id: number, body: Question): void {
     const site = this.#site;
-    const part = { life: site.options.life, id, body };
+    const part = { incarnation: site.options.incarnation, id, body };
     if (node === site.options.id) this.#acceptor.take(node, part, body);
     else if (site.isUp(node)) site.send(node, part, false);
   }

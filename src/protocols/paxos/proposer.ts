@@ -187,7 +187,7 @@ export class Proposer<Command, Result> implements Refresher {
 
   #prepare(lane: Lane<Command, Result>, round: number, own: Slot | undefined): void {
     const { options, counts } = this.#site;
-    const ballot = { round, node: options.id, life: options.life };
+    const ballot = { round, node: options.id, incarnation: options.incarnation };
     const question = { type: "prepare", key: lane.key, ballot, have: own?.accepted ?? NO_BALLOT } as const;
     counts.prepares++;
     lane.yields = 0;
@@ -291,8 +291,8 @@ export class Proposer<Command, Result> implements Refresher {
     return false;
   }
 
-  #isOwn({ node, life }: Ballot): boolean {
-    return node === this.#site.options.id && life === this.#site.options.life;
+  #isOwn({ node, incarnation }: Ballot): boolean {
+    return node === this.#site.options.id && incarnation === this.#site.options.incarnation;
   }
 
   #laneOf(key: string): Lane<Command, Result> {

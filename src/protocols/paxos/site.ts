@@ -12,7 +12,7 @@ import type { Effect, Entry, Load, Part, SlotReader, Timer } from "./messages.ts
 export interface PaxosOptions {
   readonly id: NodeId;
   /** The incarnation: drawn at each start, below 2^32. */
-  readonly life: number;
+  readonly incarnation: number;
   /** An empty slot stays for so long, so that a proposer in doubt still finds its mark. */
   readonly grace: Millis;
   /** Keys that a sweep or a walk deals with at a time. */

@@ -111,7 +111,7 @@ class Stage implements Surroundings {
         this.#hosts.delete(host.id);
         return this.#hosts.forEach((other) => other.turn({ type: "unreachable", peer: host.id }));
       case "restart":
-        return host.start(host.life + 1);
+        return host.start(host.incarnation + 1);
       case "move":
         return this.#announce(aimedAt(this.#acceptors, args.map(Number).map(nodeId)));
       case "slots":

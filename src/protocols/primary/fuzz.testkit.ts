@@ -25,7 +25,7 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
   readonly #given = new Set<string>();
   readonly #reads = new Map<
     RequestId,
-    { readonly node: NodeId; readonly life: number; readonly floor: LogIndex }
+    { readonly node: NodeId; readonly incarnation: number; readonly floor: LogIndex }
   >();
   /** `asked`: reads at backups; `truncated`, `undone`: replicas that gave up unapplied and applied entries. */
   #counts = { terms: 0, reads: 0, asked: 0, truncated: 0, undone: 0 };
@@ -74,22 +74,26 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
 
   #write(ack: Ack, line?: string): void {
     const node = this.target(0.9);
-    const { host, life } = node;
+    const { host, incarnation } = node;
     if (!host.alive) return;
     const id = this.nextRequest();
     const command = line ?? `w${id}${"x".repeat(Math.floor(this.random() * 40))}`;
-    this.proposals.add(id, command, { node: host.id, life });
+    this.proposals.add(id, command, { node: host.id, incarnation });
     this.#acks.set(command, ack);
     this.onNode(node, 0, () => this.step(node, { type: "propose", id, command: bytes(command), ack }));
   }
 
   #read(): void {
     const node = this.target(0.8);
-    const { host, life } = node;
+    const { host, incarnation } = node;
     if (!host.alive) return;
     const id = this.nextRequest();
     this.onNode(node, this.random() * 2, () => {
-      this.#reads.set(id, { node: host.id, life, floor: this.invariants.floor(this.first()?.host ?? host) });
+      this.#reads.set(id, {
+        node: host.id,
+        incarnation,
+        floor: this.invariants.floor(this.first()?.host ?? host),
+      });
       this.step(node, { type: "read", id, lease: true });
     });
   }
@@ -171,7 +175,7 @@ export class FuzzCluster extends FuzzViews<PrimaryVocabulary, TestHost> implemen
     this.in(2500, () => {
       const id = this.nextRequest();
       const node = this.first()!;
-      this.proposals.add(id, THE_END, { node: node.host.id, life: node.life });
+      this.proposals.add(id, THE_END, { node: node.host.id, incarnation: node.incarnation });
       this.#acks.set(THE_END, "all");
       this.step(node, { type: "propose", id, command: bytes(THE_END), ack: "all" });
     });

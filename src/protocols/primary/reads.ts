@@ -25,11 +25,11 @@ export function serveReads(r: PrimaryBackupReplica): void {
 export function onQuestion(
   r: PrimaryBackupReplica,
   from: NodeId,
-  { life, question }: MessageOf<"question">,
+  { incarnation, question }: MessageOf<"question">,
 ): void {
   if (!r.ready) return;
   const { term, commitIndex: commit } = r;
-  r.out.sendAfterState(from, { type: "answer", term, life, question, commit });
+  r.out.sendAfterState(from, { type: "answer", term, incarnation, question, commit });
 }
 
 export function onAnswer(r: PrimaryBackupReplica, m: MessageOf<"answer">): void {

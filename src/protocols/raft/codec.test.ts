@@ -82,11 +82,11 @@ const message: fc.Arbitrary<RaftMessage> = fc.oneof(
   fc.record({ type: type("asleep"), term: number, round: number }),
   fc.record({ type: type("stale-term"), term: number }),
   fc.record({ type: type("timeout-now"), term: number }),
-  fc.record({ type: type("read-index"), term: number, life: number, read: number, lease: flag }),
+  fc.record({ type: type("read-index"), term: number, incarnation: number, read: number, lease: flag }),
   fc.record({
     type: type("read-index-response"),
     term: number,
-    life: number,
+    incarnation: number,
     read: number,
     index: fc.option(number),
   }),
@@ -106,7 +106,7 @@ const record: fc.Arbitrary<RaftRecord> = fc.oneof(
     type: type("hard-state"),
     term: number,
     vote: fc.option(fc.integer({ min: 1, max: 0xffffffff }).map(nodeId)),
-    life: number,
+    incarnation: number,
   }),
   fc.record({ type: type("promise"), length: number }),
   fc.record({ type: type("entries"), start: fc.integer({ min: 1 }), entries }),
@@ -119,7 +119,7 @@ describeCodec("records", record, raftCodec.encodeRecord, raftCodec.decodeRecord)
 test("records are written as they were in the logs that nodes have", () => {
   const members = configuration([1, 2, 300].map(nodeId), [nodeId(5)], [nodeId(4)]);
   const records: readonly (readonly [RaftRecord, readonly number[]])[] = [
-    [{ type: "hard-state", term: 300, vote: nodeId(2), life: 1 }, [1, 172, 2, 2, 1]],
+    [{ type: "hard-state", term: 300, vote: nodeId(2), incarnation: 1 }, [1, 172, 2, 2, 1]],
     [
       {
         type: "entries",

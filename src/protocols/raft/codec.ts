@@ -109,12 +109,12 @@ function writeMessage(w: ByteWriter, m: RaftMessage): void {
     case "timeout-now":
       return;
     case "read-index":
-      w.varint(m.life);
+      w.varint(m.incarnation);
       w.varint(m.read);
       writeFlag(w, m.lease);
       return;
     case "read-index-response":
-      w.varint(m.life);
+      w.varint(m.incarnation);
       w.varint(m.read);
       writeFlag(w, m.index !== null);
       if (m.index !== null) w.varint(m.index);
@@ -187,10 +187,10 @@ function readMessage(r: ByteReader, kind: number, term: number): RaftMessage {
     case MESSAGE_KIND["timeout-now"]:
       return { type: "timeout-now", term };
     case MESSAGE_KIND["read-index"]:
-      return { type: "read-index", term, life: r.varint(), read: r.varint(), lease: readFlag(r) };
+      return { type: "read-index", term, incarnation: r.varint(), read: r.varint(), lease: readFlag(r) };
     case MESSAGE_KIND["read-index-response"]: {
-      const [life, read] = [r.varint(), r.varint()];
-      return { type: "read-index-response", term, life, read, index: readFlag(r) ? r.varint() : null };
+      const [incarnation, read] = [r.varint(), r.varint()];
+      return { type: "read-index-response", term, incarnation, read, index: readFlag(r) ? r.varint() : null };
     }
     case MESSAGE_KIND.snapshot: {
       const snapshot = readSnapshotId(r);
@@ -212,7 +212,7 @@ function writeRecord(w: ByteWriter, record: RaftRecord): void {
     case "hard-state":
       w.varint(record.term);
       w.varint(record.vote ?? 0);
-      w.varint(record.life);
+      w.varint(record.incarnation);
       return;
     case "promise":
       w.varint(record.length);
@@ -236,7 +236,12 @@ function readRecord(r: ByteReader, kind: number): RaftRecord {
     case RECORD_KIND["hard-state"]: {
       const term = r.varint();
       const vote = r.varint();
-      return { type: "hard-state", term, vote: vote === 0 ? null : checkedNodeId(vote), life: r.varint() };
+      return {
+        type: "hard-state",
+        term,
+        vote: vote === 0 ? null : checkedNodeId(vote),
+        incarnation: r.varint(),
+      };
     }
     case RECORD_KIND.promise:
       return { type: "promise", length: r.varint() };

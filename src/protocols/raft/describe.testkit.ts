@@ -11,7 +11,7 @@ export function entryWord(entry: Entry): string {
 
 function describeRecord(record: RaftRecord): string {
   if (record.type === "hard-state") {
-    return `term ${record.term} vote ${record.vote ?? "-"}${record.life > 0 ? ` life ${record.life}` : ""}`;
+    return `term ${record.term} vote ${record.vote ?? "-"}${record.incarnation > 0 ? ` incarnation ${record.incarnation}` : ""}`;
   }
   if (record.type === "promise") return `promise ${record.length}`;
   if (record.type === "log-start") {
@@ -65,10 +65,10 @@ function describeMessage(m: RaftMessage): string {
       words.push(`r${m.round}`);
       break;
     case "read-index":
-      words.push(`${m.life}.${m.read}${m.lease ? " by lease" : ""}`);
+      words.push(`${m.incarnation}.${m.read}${m.lease ? " by lease" : ""}`);
       break;
     case "read-index-response":
-      words.push(`${m.life}.${m.read} at ${m.index ?? "-"}`);
+      words.push(`${m.incarnation}.${m.read} at ${m.index ?? "-"}`);
       break;
     case "snapshot":
       words.push(

@@ -29,7 +29,7 @@ type Node = FuzzNode<RaftVocabulary, TestHost>;
 
 interface PendingRead {
   readonly node: NodeId;
-  readonly life: number;
+  readonly incarnation: number;
   /** What was committed anywhere when the read was asked. */
   readonly floor: LogIndex;
 }
@@ -41,7 +41,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
   readonly #reads = new Map<RequestId, PendingRead>();
   readonly #admin = new Map<
     RequestId,
-    { readonly node: NodeId; readonly life: number; readonly what: string }
+    { readonly node: NodeId; readonly incarnation: number; readonly what: string }
   >();
   #counts = {
     leaders: 0,
@@ -144,7 +144,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     if (!node.host.alive || this.now < this.#quietUntil) return;
     const id = this.#request();
     const line = `w${id}${"x".repeat(Math.floor(this.random() * 40))}`;
-    this.#proposals.add(id, line, { node: node.host.id, life: node.life });
+    this.#proposals.add(id, line, { node: node.host.id, incarnation: node.incarnation });
     this.onNode(node, 0, () => this.step(node, { type: "propose", id, command: bytes(line) }));
   }
 
@@ -155,9 +155,9 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     // A host may have looked at its clock before it was paused, and take the read after it.
     const looked = this.clock(node.host.id);
     const stale = this.random() < 0.3;
-    const { life } = node;
+    const { incarnation } = node;
     this.onNode(node, this.random() * 2, () => {
-      this.#reads.set(id, { node: node.host.id, life, floor: this.invariants.committedIndex });
+      this.#reads.set(id, { node: node.host.id, incarnation, floor: this.invariants.committedIndex });
       const lease = this.random() < 0.7;
       const late = stale && lease && looked >= this.#lastStep(node);
       this.step(node, { type: "read", id, lease }, late ? looked : undefined);
@@ -178,7 +178,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     const learners = ids.filter((id) => !voters.includes(id) && this.random() < 0.4);
     if (voters.length === 0) voters.push(this.pick(ids));
     const id = this.#request();
-    this.#admin.set(id, { node: node.host.id, life: node.life, what: "change" });
+    this.#admin.set(id, { node: node.host.id, incarnation: node.incarnation, what: "change" });
     const kept = learners.filter((learner) => !voters.includes(learner));
     this.log(`change at ${node.host.id}: ${voters.join(",")} learners ${kept.join(",")}`);
     this.step(node, { type: "admin", id, request: { type: "change", voters, learners: kept } });
@@ -189,7 +189,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     if (node === undefined) return;
     const to = this.pick([...this.nodes.keys()]);
     const id = this.#request();
-    this.#admin.set(id, { node: node.host.id, life: node.life, what: "transfer" });
+    this.#admin.set(id, { node: node.host.id, incarnation: node.incarnation, what: "transfer" });
     this.log(`transfer at ${node.host.id} to ${to}`);
     this.step(node, { type: "admin", id, request: { type: "transfer", to } });
   }
@@ -220,7 +220,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     const node = this.nodes.get(host.id)!;
     for (const peer of peers) {
       const other = this.nodes.get(peer)!;
-      const { life } = other;
+      const { incarnation } = other;
       let silentSince: Millis | null = null;
       const look = (): void => {
         if (host.raft?.isQuiesced !== true) {
@@ -230,7 +230,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
         }
         const isCut = node.blocked.has(peer) || other.blocked.has(host.id);
         silentSince = isCut ? (silentSince ?? this.now) : null;
-        const isGone = other.life !== life || !other.host.alive;
+        const isGone = other.incarnation !== incarnation || !other.host.alive;
         if (isGone || (silentSince !== null && this.now - silentSince > 400)) {
           this.step(node, { type: "unreachable", peer });
           if (host.raft.isQuiesced && host.raft.leader === peer)
@@ -300,7 +300,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
       const leader = this.#leader();
       if (leader === undefined) throw new InvariantError("liveness: no leader 4 s after the faults ended");
       const id = this.#request();
-      this.#proposals.add(id, "the end", { node: leader.host.id, life: leader.life });
+      this.#proposals.add(id, "the end", { node: leader.host.id, incarnation: leader.incarnation });
       this.step(leader, { type: "propose", id, command: bytes("the end") });
     });
   }
@@ -320,12 +320,12 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
     }
     for (const [id, read] of this.#reads) {
       const node = this.nodes.get(read.node)!;
-      if (node.life === read.life && voters.includes(read.node))
+      if (node.incarnation === read.incarnation && voters.includes(read.node))
         throw new InvariantError(`read ${id} was never answered`);
     }
     for (const [id, admin] of this.#admin) {
       const node = this.nodes.get(admin.node)!;
-      if (node.life === admin.life && voters.includes(admin.node)) {
+      if (node.incarnation === admin.incarnation && voters.includes(admin.node)) {
         throw new InvariantError(`${admin.what} ${id} was never answered`);
       }
     }

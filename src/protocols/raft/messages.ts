@@ -147,7 +147,7 @@ interface TimeoutNow {
  * request from before a restart is never taken for the response to a later one.
  */
 export interface ReadId {
-  readonly life: number;
+  readonly incarnation: number;
   readonly read: number;
 }
 
@@ -211,12 +211,12 @@ export type MessageOf<T extends RaftMessage["type"]> = Extract<RaftMessage, { re
  * What is durable (5.1 and 5.3 of the paper). Replayed in order, records rebuild a replica: see `recover`.
  */
 export type RaftRecord =
-  /** `life` counts the incarnations of the process that have asked a leader for a read index. */
+  /** `incarnation` counts the incarnations of the process that have asked a leader for a read index. */
   | {
       readonly type: "hard-state";
       readonly term: number;
       readonly vote: NodeId | null;
-      readonly life: number;
+      readonly incarnation: number;
     }
   /** No promise of this replica has more than `length` left, now or until the next such record. */
   | { readonly type: "promise"; readonly length: Millis }

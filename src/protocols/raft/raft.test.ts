@@ -104,7 +104,7 @@ describe("a group of one", () => {
   });
 });
 
-const hardState = (term: number) => ({ type: "hard-state", term, vote: null, life: 0 }) as const;
+const hardState = (term: number) => ({ type: "hard-state", term, vote: null, incarnation: 0 }) as const;
 
 describe("a follower that rejects what it had acknowledged", () => {
   const rejection = (bench: Bench, round: number): readonly RaftEffect[] =>
@@ -184,7 +184,13 @@ describe("of two followers, one makes a majority with the leader", () => {
   test("the deferred follower gets everything at once while it serves reads", () => {
     const bench = sparing();
     bench.propose(1);
-    const question = { type: "read-index", term: bench.raft.term, life: 1, read: 1, lease: true } as const;
+    const question = {
+      type: "read-index",
+      term: bench.raft.term,
+      incarnation: 1,
+      read: 1,
+      lease: true,
+    } as const;
     expect(appends(bench.from(three, question), three)).toHaveLength(1);
     expect(appends(bench.propose(2), three)).toHaveLength(1);
   });
@@ -303,7 +309,7 @@ describe("reads", () => {
     bench.sync();
     expect(beat()).toEqual([]);
     bench.now += 30;
-    expect(beat()).toEqual([{ type: "read-index", term: 1, life: 1, read: 1, lease: true }]);
+    expect(beat()).toEqual([{ type: "read-index", term: 1, incarnation: 1, read: 1, lease: true }]);
   });
 
   test("a lease counts from when the message was sent, not from when it was answered", () => {
@@ -337,8 +343,11 @@ describe("bad messages", () => {
     bench.from(nodeId(9), { type: "heartbeat-response", term: 1, round: 1, matched: 2, durable: 2 });
     expect(bench.raft.commitIndex).toBe(1);
     expect(
-      sent(bench.from(nodeId(9), { type: "read-index", term: 1, life: 1, read: 5, lease: true }), nodeId(9)),
-    ).toEqual([{ type: "read-index-response", term: 1, life: 1, read: 5, index: null }]);
+      sent(
+        bench.from(nodeId(9), { type: "read-index", term: 1, incarnation: 1, read: 5, lease: true }),
+        nodeId(9),
+      ),
+    ).toEqual([{ type: "read-index-response", term: 1, incarnation: 1, read: 5, index: null }]);
   });
 
   test("a second leader of one term is a broken invariant, not something to follow", () => {
@@ -472,7 +481,7 @@ test("a checkpoint alone rebuilds what is durable", () => {
   bench.step({ type: "compact", upTo: 2 });
   const recovered = recover(bench.raft.checkpoint());
   expect(recovered).toEqual({
-    hardState: { term: 1, vote: 1, life: 0 },
+    hardState: { term: 1, vote: 1, incarnation: 0 },
     start: { index: 2, term: 1, configuration: trio },
     entries: [{ kind: "command", term: 1, command: bytes("x") }],
   });

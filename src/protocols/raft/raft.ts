@@ -155,7 +155,7 @@ export class Raft extends LogMachine<RaftVocabulary, RaftReplica> {
     const r = this.replica;
     const { log } = r;
     const records: RaftRecord[] = [
-      { type: "hard-state", term: r.term, vote: r.vote, life: r.life },
+      { type: "hard-state", term: r.term, vote: r.vote, incarnation: r.incarnation },
       {
         type: "log-start",
         index: log.startIndex,

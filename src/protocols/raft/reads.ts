@@ -117,8 +117,8 @@ function sendQuestion(r: RaftReplica): void {
   const { asked } = r.forwarded;
   if (asked === null || r.leader === null) return;
   asked.sentAt = r.now;
-  const { life, term } = r;
-  const question = { type: "read-index", term, life, read: asked.read, lease: asked.lease } as const;
+  const { incarnation, term } = r;
+  const question = { type: "read-index", term, incarnation, read: asked.read, lease: asked.lease } as const;
   r.out.sendAfterWrite(r.leader, question, r.incarnationWrite!);
 }
 
@@ -147,7 +147,13 @@ export function onReadIndexResponse(
 ): void {
   const { forwarded } = r;
   const { asked } = forwarded;
-  if (asked === null || message.life !== r.life || asked.read !== message.read || r.leader !== from) return;
+  if (
+    asked === null ||
+    message.incarnation !== r.incarnation ||
+    asked.read !== message.read ||
+    r.leader !== from
+  )
+    return;
   if (message.index === null) {
     failForwardedReads(r);
     return;
@@ -163,8 +169,8 @@ export function onReadIndexResponse(
 
 // ---- a follower's question at the leader
 
-function answer(r: RaftReplica, to: NodeId, { life, read }: ReadId, index: LogIndex | null): void {
-  r.out.send(to, { type: "read-index-response", term: r.term, life, read, index });
+function answer(r: RaftReplica, to: NodeId, { incarnation, read }: ReadId, index: LogIndex | null): void {
+  r.out.send(to, { type: "read-index-response", term: r.term, incarnation, read, index });
 }
 
 /**
@@ -190,7 +196,7 @@ export function onReadIndex(r: RaftReplica, from: NodeId, message: MessageOf<"re
   }
   // A repeated question whose round is under way will be answered by that round.
   const asked = lead.confirming?.remote.get(from);
-  if (asked?.life === message.life && asked.read === message.read) return;
-  lead.waiting.remote.set(from, { life: message.life, read: message.read });
+  if (asked?.incarnation === message.incarnation && asked.read === message.read) return;
+  lead.waiting.remote.set(from, { incarnation: message.incarnation, read: message.read });
   startConfirmation(r, lead);
 }

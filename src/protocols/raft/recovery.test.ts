@@ -22,7 +22,7 @@ const start = (index: number, term: number): RaftRecord => ({
 
 test("an empty log recovers without a configuration, a bootstrapped one with it", () => {
   expect(recover([])).toEqual({
-    hardState: { term: 0, vote: null, life: 0 },
+    hardState: { term: 0, vote: null, incarnation: 0 },
     start: { index: 0, term: 0, configuration: NO_CONFIGURATION },
     entries: [],
   });
@@ -42,7 +42,7 @@ test("compaction keeps what follows; a snapshot of another log keeps nothing", (
 });
 
 test("the last hard state counts, and a term never goes back", () => {
-  const at = (term: number): RaftRecord => ({ type: "hard-state", term, vote: null, life: 0 });
+  const at = (term: number): RaftRecord => ({ type: "hard-state", term, vote: null, incarnation: 0 });
   expect(recover([at(1), at(4)]).hardState.term).toBe(4);
   expect(() => recover([at(4), at(1)])).toThrow(InvariantError);
 });

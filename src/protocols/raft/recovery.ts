@@ -8,7 +8,7 @@ import type { Configuration } from "./configuration.ts";
 import type { Entry, RaftRecord } from "./messages.ts";
 
 export interface RaftRecovered {
-  readonly hardState: { readonly term: number; readonly vote: NodeId | null; readonly life: number };
+  readonly hardState: { readonly term: number; readonly vote: NodeId | null; readonly incarnation: number };
   /** The last index that is no longer in the log, its term, and the configuration in force there. */
   readonly start: { readonly index: LogIndex; readonly term: number; readonly configuration: Configuration };
   /** The log after `start`. */
@@ -38,7 +38,7 @@ export function bootstrap(configuration: Configuration, index: LogIndex = 0): re
  * history, provided a checkpoint follows. Throws `InvariantError` if they leave a gap.
  */
 export function recover(records: readonly RaftRecord[]): RaftRecovered {
-  let hardState: RaftRecovered["hardState"] = { term: 0, vote: null, life: 0 };
+  let hardState: RaftRecovered["hardState"] = { term: 0, vote: null, incarnation: 0 };
   let start: RaftRecovered["start"] = { index: 0, term: 0, configuration: NO_CONFIGURATION };
   let entries: Entry[] = [];
   let gap: string | null = null;
@@ -47,7 +47,7 @@ export function recover(records: readonly RaftRecord[]): RaftRecovered {
     switch (record.type) {
       case "hard-state":
         invariant(record.term >= hardState.term, `term goes back from ${hardState.term} to ${record.term}`);
-        hardState = { term: record.term, vote: record.vote, life: record.life };
+        hardState = { term: record.term, vote: record.vote, incarnation: record.incarnation };
         break;
       case "promise":
         promiseLength = record.length;

@@ -53,7 +53,7 @@ export interface PendingChange {
 export class RaftReplica extends LogReplica<RaftOptions, StepEffects<RaftVocabulary>> {
   // Durable, besides term and log.
   vote: NodeId | null;
-  life: number;
+  incarnation: number;
   /** No promise has more than this left, even after a restart (promises.ts). */
   promiseLength: Millis;
   readonly configurations: ConfigurationHistory;
@@ -70,7 +70,7 @@ export class RaftReplica extends LogReplica<RaftOptions, StepEffects<RaftVocabul
   votes = new Map<NodeId, boolean>();
   /** As a candidate: our own vote counts once this write is durable. */
   selfVoteWrite: WriteId | null = null;
-  /** The write that makes `life` durable. */
+  /** The write that makes `incarnation` durable. */
   incarnationWrite: WriteId | null = null;
   incoming: IncomingSnapshot | null = null;
   readonly forwarded: ForwardedReads = { lastRead: 0, waiting: [], asked: null };
@@ -106,7 +106,7 @@ export class RaftReplica extends LogReplica<RaftOptions, StepEffects<RaftVocabul
     const { hardState, start, entries } = recovered;
     super(options, new StepEffects(), hardState.term, new Log(start.index, start.term, entries));
     this.vote = hardState.vote;
-    this.life = hardState.life;
+    this.incarnation = hardState.incarnation;
     this.promiseLength = recovered.promiseLength ?? 0;
     this.configurations = new ConfigurationHistory(start.index, start.configuration);
     entries.forEach((entry, at) => {
@@ -173,13 +173,13 @@ export class RaftReplica extends LogReplica<RaftOptions, StepEffects<RaftVocabul
       type: "hard-state",
       term: this.term,
       vote: this.vote,
-      life: ++this.life,
+      incarnation: ++this.incarnation,
     });
   }
 
   #recordHardState(): WriteId {
-    const { term, vote, life } = this;
-    return this.out.recordState({ type: "hard-state", term, vote, life });
+    const { term, vote, incarnation } = this;
+    return this.out.recordState({ type: "hard-state", term, vote, incarnation });
   }
 
   // ---- the log

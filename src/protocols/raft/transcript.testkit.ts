@@ -96,7 +96,7 @@ class RaftTranscript extends TranscriptRunner<RaftVocabulary, TestHost> implemen
         nodeId(Number(id)),
         [
           ...founding(configuration(ids)),
-          { type: "hard-state", term, vote: null, life: 0 },
+          { type: "hard-state", term, vote: null, incarnation: 0 },
           { type: "entries", start: 1, entries },
         ],
         raftOptions(args),

@@ -32,10 +32,10 @@ export class TestHost {
   readonly #timers = new Map<SwimTimer, ScheduledEvent>();
   #incarnation = 0;
 
-  constructor(cluster: TestCluster, options: SwimOptions, life: number) {
+  constructor(cluster: TestCluster, options: SwimOptions, start: number) {
     this.id = options.id;
     this.#cluster = cluster;
-    this.swim = new Swim(options, cluster.random.fork(`${options.id}/${life}`));
+    this.swim = new Swim(options, cluster.random.fork(`${options.id}/${start}`));
   }
 
   crash(): void {
@@ -93,7 +93,7 @@ export class TestCluster {
   /** Is told of every message, lost ones included. */
   listen: (from: number, message: SwimMessage) => void = () => undefined;
   readonly #options: Partial<SwimOptions>;
-  #lives = 0;
+  #starts = 0;
 
   constructor(seed: string | number, options: Partial<SwimOptions> = {}) {
     this.random = new SimulatedRandom(seed);
@@ -112,7 +112,7 @@ export class TestCluster {
         ...this.#options,
         ...options,
       },
-      this.#lives++,
+      this.#starts++,
     );
     this.hosts.set(id, host);
     host.step({ type: "start" });

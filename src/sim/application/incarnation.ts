@@ -1,4 +1,4 @@
-/** One life of an application's process: its clock, its randomness and its client. */
+/** One incarnation of an application's process: its clock, its randomness and its client. */
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../../client/connect.ts";
 import { directories } from "../../client/directory/directory.ts";
 import type { Millis } from "../../core/replication/machine.ts";

@@ -40,7 +40,7 @@ const RAFT: LogFormat = {
     return { start: start.index, startTerm: start.term, entries, committed: applied };
   },
   first: ({ node, floor }) => [
-    raftCodec.encodeRecord({ type: "hard-state", term: 1, vote: null, life: 0 }),
+    raftCodec.encodeRecord({ type: "hard-state", term: 1, vote: null, incarnation: 0 }),
     raftCodec.encodeRecord({
       type: "log-start",
       index: floor,

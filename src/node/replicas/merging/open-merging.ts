@@ -35,8 +35,8 @@ export function openMerging(host: MergingHost, opening: Opening): MergingReplica
 
 function recordsOf(host: MergingHost, { recovered, founders }: Opening) {
   if (recovered !== undefined) return recovered.map((bytes) => gossipCodec.decodeRecord(bytes));
-  const life = Math.floor(host.random.next() * 2 ** 31);
-  return born(replicaOf(host.self, life), founders.length > 0);
+  const incarnation = Math.floor(host.random.next() * 2 ** 31);
+  return born(replicaOf(host.self, incarnation), founders.length > 0);
 }
 
 function protocolOf(

@@ -93,7 +93,7 @@ export class PaxosReplica extends HostedReplica {
       {
         ...DEFAULT_PAXOS_OPTIONS,
         id: host.self,
-        life: Math.floor(host.random.next() * 2 ** 32),
+        incarnation: Math.floor(host.random.next() * 2 ** 32),
         copyBytesPerSecond: host.copyBytesPerSecond,
         hasRoom: () => host.hasRoomFor(group, this.#members.holders),
       },

@@ -21,7 +21,7 @@ export interface ObjectWorkload<K extends Keyspaces> {
 }
 
 export interface Invocation {
-  /** A copy or a caller, for one life of its process. */
+  /** A copy or a caller, for one incarnation of its process. */
   readonly session: string;
   readonly f: string;
   /** The name of the object. */

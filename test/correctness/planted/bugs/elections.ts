@@ -6,8 +6,8 @@ export const ELECTION_BUGS: readonly PlantedBug[] = [
     name: "vote-not-persisted",
     breaks: "A vote is forgotten by a restart, so that a node can vote twice in one term.",
     file: "replica.ts",
-    find: `this.out.recordState({ type: "hard-state", term, vote, life });`,
-    replace: `this.out.recordState({ type: "hard-state", term, vote: null, life });`,
+    find: `this.out.recordState({ type: "hard-state", term, vote, incarnation });`,
+    replace: `this.out.recordState({ type: "hard-state", term, vote: null, incarnation });`,
     scenarios: ["raft"],
   },
   {

@@ -50,11 +50,11 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
     scenarios: ["strict-quorums"],
   },
   {
-    name: "life-reused",
+    name: "incarnation-reused",
     breaks: "A replica that is made anew gets the same name as the one that was there before.",
     file: "open-merging.ts",
-    find: `const life = Math.floor(host.random.next() * 2 ** 31);`,
-    replace: `const life = Math.floor(host.random.next() * 1);`,
+    find: `const incarnation = Math.floor(host.random.next() * 2 ** 31);`,
+    replace: `const incarnation = Math.floor(host.random.next() * 1);`,
     scenarios: ["story: stand-in"],
   },
   {

@@ -139,9 +139,9 @@ export const PRIMARY_BUGS: readonly PlantedBug[] = [
     scenarios,
   },
   {
-    name: "one-term-for-two-reigns",
+    name: "one-term-for-two-incarnations",
     breaks:
-      "A primary that restarts reigns on in the term of its earlier life, of whose entries it has lost some.",
+      "A primary that restarts goes on in the term of its earlier incarnation, of whose entries it has lost some.",
     file: "terms.ts",
     find: `const term = Math.max(seen, firstTermOf(epoch)) + 1;`,
     replace: `const term = Math.max(seen, firstTermOf(epoch) + 1);`,
