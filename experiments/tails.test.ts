@@ -17,7 +17,7 @@ test("the leader's slow disk holds up Raft, and not active replication", () => {
   expect(p99({ replication: "active", answer: "uniform" }, trouble)).toBeLessThan(3);
 });
 
-test("a follower that stalls holds up few of Raft's writes, and those only until the spared one stands in", () => {
+test("a follower that stalls holds up few of Raft's writes, and those only until the deferred one stands in", () => {
   const trouble = { kind: "stalls", at: "other", client: "leader" } as const;
   const latencies = runTailTrial({ replication: "raft" }, trouble, 5000);
   expect(quantile(latencies, 0.99)).toBeLessThan(2);

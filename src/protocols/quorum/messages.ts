@@ -36,7 +36,7 @@ export type QuorumMessage =
   | { readonly type: "epoch"; readonly epoch: number };
 
 /**
- * `requests` sweeps the open requests. `spared` sends the batched writes to deferred holders. The `late-`
+ * `requests` sweeps the open requests. `deferred` sends the batched writes to deferred holders. The `late-`
  * timers detect overdue answers. `catch-up` drives this replica's part in a move.
  */
-export type QuorumTimer = "requests" | "spared" | "late-writes" | "late-reads" | "catch-up";
+export type QuorumTimer = "requests" | "deferred" | "late-writes" | "late-reads" | "catch-up";

@@ -17,7 +17,7 @@ export interface QuorumOptions extends MergingOptions {
    */
   readonly sloppy: boolean;
   /** Holders not needed for W get batched writes up to this much later. 0 disables deferral. */
-  readonly spareDelay: Millis;
+  readonly deferralDelay: Millis;
   /** A holder that has not answered for so long is sent the write again, and a fallback gets a hint. */
   readonly hintAfter: Millis;
   /** A short write that W replicas lack by then fails with `timeout`. It may still take effect. */
@@ -39,7 +39,7 @@ export const DEFAULT_QUORUM_OPTIONS: Omit<QuorumOptions, "id" | "seed"> = {
   ...DEFAULT_ANTI_ENTROPY,
   ...DEFAULT_HANDOFF,
   sloppy: true,
-  spareDelay: 10,
+  deferralDelay: 10,
   hintAfter: 200,
   writeTimeout: 2000,
   readTimeout: 2000,
@@ -52,11 +52,11 @@ export const DEFAULT_QUORUM_OPTIONS: Omit<QuorumOptions, "id" | "seed"> = {
 /** Throws `InvariantError`: user input is validated earlier, so a bad option here is a bug. */
 export function checkQuorumOptions(options: QuorumOptions): void {
   checkMergingOptions(options);
-  const { spareDelay, hintAfter, writeTimeout, readTimeout } = options;
+  const { deferralDelay, hintAfter, writeTimeout, readTimeout } = options;
   invariant(
     [hintAfter, writeTimeout, readTimeout].every((time) => time > 0),
     `quorums with ${JSON.stringify(options)}`,
   );
-  invariant(spareDelay >= 0 && spareDelay < hintAfter, `holders are spared for ${spareDelay} ms`);
+  invariant(deferralDelay >= 0 && deferralDelay < hintAfter, `holders are deferred for ${deferralDelay} ms`);
   invariant(options.maxPendingReads >= 1, "no read may be under way");
 }

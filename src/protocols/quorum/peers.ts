@@ -5,7 +5,7 @@
  *
  * ```
  *   prompt ──another answers in half its time, or it is late──▶ deferred
- *     ▲                                                           │ within `spareDelay`: all is sent
+ *     ▲                                                           │ within `deferralDelay`: all is sent
  *     └── another is late or gone, or it compares its data ───────┘
  * ```
  *
@@ -51,14 +51,14 @@ export interface PeersHost {
 
 export class QuorumPeers {
   readonly #host: PeersHost;
-  readonly #spareDelay: Millis;
+  readonly #deferralDelay: Millis;
   readonly #peers = new Map<NodeId, Peer>();
   /** For writes, the quickest first. */
   #order: readonly NodeId[] = [];
 
-  constructor(host: PeersHost, spareDelay: Millis) {
+  constructor(host: PeersHost, deferralDelay: Millis) {
     this.#host = host;
-    this.#spareDelay = spareDelay;
+    this.#deferralDelay = deferralDelay;
   }
 
   /** The other holders that the transport can reach, starting after this node so that the load is spread. */
@@ -83,14 +83,14 @@ export class QuorumPeers {
   }
 
   /** The holders that can be deferred for a write that `needed` others must acknowledge. */
-  spared(needed: number): readonly NodeId[] {
-    if (this.#spareDelay === 0) return [];
+  deferred(needed: number): readonly NodeId[] {
+    if (this.#deferralDelay === 0) return [];
     const { now } = this.#host;
     return this.#order.filter((id, at) => {
       const peer = this.#of(id);
       peer.isDeferred = at >= needed;
       if (!peer.isDeferred || now < peer.comparesUntil) return false;
-      peer.lacksUntil = now + 2 * this.#spareDelay;
+      peer.lacksUntil = now + 2 * this.#deferralDelay;
       return true;
     });
   }

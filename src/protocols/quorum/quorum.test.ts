@@ -64,7 +64,7 @@ describe("writes", () => {
 
 describe("a deferred replica, not needed for W", () => {
   const QUICK = { ...FAIR, maxDelay: 0.3, maxSync: 0.2, maxApply: 0.1 };
-  /** A write that comes alone goes to all at once; only those that follow soon spare anybody. */
+  /** A write that comes alone goes to all at once; only those that follow soon are deferred. */
   const busy = (options: Parameters<typeof quorums>[2] = {}, weather = QUICK) => {
     const group = quorums([1, 2, 3], [], options, weather);
     group.run(5);
@@ -118,7 +118,7 @@ describe("a deferred replica, not needed for W", () => {
   });
 
   test("gets everything as soon as an acknowledgement is later than usual, and takes the place of the late one", () => {
-    const group = busy({ spareDelay: 100 }, { ...QUICK, notices: 0 });
+    const group = busy({ deferralDelay: 100 }, { ...QUICK, notices: 0 });
     for (let at = 0; at < 20; at++) {
       group.write(1, "add", "x", 2);
       group.run(4);
@@ -135,7 +135,7 @@ describe("a deferred replica, not needed for W", () => {
   });
 
   test("gets everything at once when one that was chosen cannot be reached", () => {
-    const group = busy({ spareDelay: 100 }, { ...QUICK, maxSync: 50 });
+    const group = busy({ deferralDelay: 100 }, { ...QUICK, maxSync: 50 });
     const request = group.write(1, "add", "x", 2);
     while (sentTo(group, "store").length === 0) group.run(0.1);
     const [prompt, ...others] = sentTo(group, "store");

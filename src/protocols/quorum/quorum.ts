@@ -64,7 +64,7 @@ export class Quorum extends ReplicaMachine<OwnMessage, OwnTimer> {
     const r = this.replica;
     this.#calls = Math.floor(r.chance() * CALLS) * CALLS;
     this.#hintBytes = r.logBytes;
-    const peers = new QuorumPeers(r, options.spareDelay);
+    const peers = new QuorumPeers(r, options.deferralDelay);
     this.#writes = new PendingWrites(r, options, peers, this.#roundTrips);
     this.#reads = new PendingReads(r, options, peers, this.#roundTrips);
     this.#catchUp = new CatchUp(r, (peer, done) => this.exchangeWith(peer, done));

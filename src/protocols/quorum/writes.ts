@@ -50,7 +50,7 @@ interface Write {
   readonly message: QuorumMessage;
   readonly since: Millis;
   /** The deferred holders, which get the write later in a batch. */
-  spared: readonly NodeId[];
+  deferred: readonly NodeId[];
   /** The replicas that have it, this one included. Each counts once, however often it answers. */
   readonly stored: Set<NodeId>;
   /** The fallbacks already used. A second hint for this write goes to a different node. */
@@ -72,7 +72,7 @@ export class PendingWrites {
   #lastAt: Millis = Number.NEGATIVE_INFINITY;
   /** How long the last batch of held-back writes had waited. */
   #lag: Millis = 0;
-  #isArmed = { spared: false, "late-writes": false };
+  #isArmed = { deferred: false, "late-writes": false };
   /** Until then the holders may be merging a long delta. */
   #busyUntil: Millis = Number.NEGATIVE_INFINITY;
   #bytes = 0;
@@ -120,10 +120,10 @@ export class PendingWrites {
   }
 
   /** Nobody is deferred while the holders change, since they do not all count alike. */
-  #sparedFor(w: number | null): readonly NodeId[] {
+  #deferredFor(w: number | null): readonly NodeId[] {
     const { holders, quorums } = this.#host;
     if (quorums.next !== null || holders.length > quorums.present.members.length) return [];
-    return this.#peers.spared((w ?? quorums.present.w) - Number(this.#countsItself));
+    return this.#peers.deferred((w ?? quorums.present.w) - Number(this.#countsItself));
   }
 
   get #countsItself(): boolean {
@@ -135,7 +135,7 @@ export class PendingWrites {
     const { now, id: self, holders } = this.#host;
     if (this.#held.length === 0) this.#peers.rank();
     // Infrequent writes are not deferred: there would be nothing to batch.
-    const isAlone = now - this.#lastAt >= this.#options.spareDelay;
+    const isAlone = now - this.#lastAt >= this.#options.deferralDelay;
     this.#lastAt = now;
     const write: Write = {
       id,
@@ -145,7 +145,7 @@ export class PendingWrites {
       delta,
       message: { type: "store", id, delta },
       since: now,
-      spared: isAlone ? [] : this.#sparedFor(w),
+      deferred: isAlone ? [] : this.#deferredFor(w),
       stored: new Set([self]),
       used: new Set(),
       store: new Map(),
@@ -156,11 +156,11 @@ export class PendingWrites {
     this.#writes.set(id, write);
     this.#bytes += delta.length + WRITE_OVERHEAD_BYTES;
     for (const holder of holders)
-      if (holder !== self && !write.spared.includes(holder)) this.#look(write, holder);
+      if (holder !== self && !write.deferred.includes(holder)) this.#look(write, holder);
     this.#settle(write);
-    if (write.spared.length === 0) return;
+    if (write.deferred.length === 0) return;
     this.#held.push(write);
-    this.#arm("spared", this.#options.spareDelay);
+    this.#arm("deferred", this.#options.deferralDelay);
     if (write.request !== null) this.#arm("late-writes", this.#peers.lateAfter("store", write.store.keys()));
   }
 
@@ -171,22 +171,22 @@ export class PendingWrites {
     this.#held = [];
     this.#lag = this.#host.now - held[0]!.since;
     for (const write of held) {
-      const { spared } = write;
-      write.spared = [];
-      for (const holder of spared) this.#look(write, holder, write.since);
+      const { deferred } = write;
+      write.deferred = [];
+      for (const holder of deferred) this.#look(write, holder, write.since);
     }
   }
 
-  onTimer(timer: "spared" | "late-writes"): void {
+  onTimer(timer: "deferred" | "late-writes"): void {
     this.#isArmed[timer] = false;
-    if (timer === "spared") this.sendHeld();
+    if (timer === "deferred") this.sendHeld();
     else this.#hedge();
   }
 
   /** These peers are comparing data, so send them the held-back writes before they find them missing. */
   onCompares(peers: readonly NodeId[]): void {
     for (const peer of peers) this.#peers.compares(peer);
-    if (this.#held.some(({ spared }) => spared.some((peer) => peers.includes(peer)))) this.sendHeld();
+    if (this.#held.some(({ deferred }) => deferred.some((peer) => peers.includes(peer)))) this.sendHeld();
   }
 
   /**
@@ -206,7 +206,7 @@ export class PendingWrites {
     this.sendHeld();
   }
 
-  #arm(timer: "spared" | "late-writes", delay: Millis): void {
+  #arm(timer: "deferred" | "late-writes", delay: Millis): void {
     if (this.#isArmed[timer]) return;
     this.#isArmed[timer] = true;
     this.#host.setTimer(timer, delay, delay);
@@ -230,7 +230,7 @@ export class PendingWrites {
     if (write === undefined || write.stored.has(from)) return;
     if (write.store.has(from)) write.refused.add(from);
     // A deferred holder must take the write instead.
-    if (write.spared.length > 0) this.sendHeld();
+    if (write.deferred.length > 0) this.sendHeld();
     for (const [holder, copy] of write.hint)
       if (copy.to === from) {
         write.hint.delete(holder);
@@ -243,7 +243,7 @@ export class PendingWrites {
   sweep(): void {
     const { now, holders, id: self } = this.#host;
     for (const write of this.#writes.values()) {
-      if (write.spared.length > 0) continue;
+      if (write.deferred.length > 0) continue;
       if (
         now - write.since >=
         this.#options.writeTimeout + mergeAllowance(write) + 2 * this.#host.roundTrip
@@ -272,7 +272,7 @@ export class PendingWrites {
       invariant(new Set(helpers).size === helpers.length, `write ${write.id}: one fallback for two holders`);
     }
     invariant(bytes === this.#bytes, `pending writes weigh ${bytes}, not ${this.#bytes}`);
-    invariant(this.#held.length === 0 || this.#isArmed.spared, "what is held back is never sent");
+    invariant(this.#held.length === 0 || this.#isArmed.deferred, "what is held back is never sent");
   }
 
   /** Whether the holder has stored or refused the write, or a fallback keeps it for the holder. */

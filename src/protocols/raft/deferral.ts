@@ -3,7 +3,7 @@
  * the accumulated entries in one append, which costs them one message and one disk write.
  *
  *   prompt ──faster peers form a majority without it──▶ deferred
- *     ▲                                                    │ after `spareDelay`: all entries are sent
+ *     ▲                                                    │ after `deferralDelay`: all entries are sent
  *     └── another peer is late or gone, it serves reads, ──┘
  *         or leadership moves
  *
@@ -15,7 +15,7 @@ import type { PeerProgress } from "./progress.ts";
 import { voteOutcome } from "./quorum.ts";
 import type { RaftReplica } from "./replica.ts";
 
-/** How often per `spareDelay` the leader checks that the prompt peers still answer quickly. */
+/** How often per `deferralDelay` the leader checks that the prompt peers still answer quickly. */
 const LOOKS = 2;
 /** Timers may fire slightly early, and waiting for the next check would be too late. */
 const NEARLY = 0.9;
@@ -25,7 +25,7 @@ const READS_LAST_MS = 1000;
 /** Whether new entries for this peer are held back until the next check. */
 export function holdsBack(r: RaftReplica, lead: Leadership, progress: PeerProgress): boolean {
   // After a lone write there is nothing to batch.
-  if (r.options.spareDelay === 0 || lead.isLoneWrite) return false;
+  if (r.options.deferralDelay === 0 || lead.isLoneWrite) return false;
   if (progress.state !== "replicate" || progress.next > r.log.lastIndex) return false;
   lookSoon(r, lead);
   if (!progress.deferred || progress.next <= progress.dueUpTo) return false;
@@ -36,8 +36,8 @@ export function holdsBack(r: RaftReplica, lead: Leadership, progress: PeerProgre
 function lookSoon(r: RaftReplica, lead: Leadership): void {
   if (lead.deferTimerSet) return;
   lead.deferTimerSet = true;
-  const delay = r.options.spareDelay / LOOKS;
-  r.setTimer("spare", delay, delay);
+  const delay = r.options.deferralDelay / LOOKS;
+  r.setTimer("deferral", delay, delay);
 }
 
 /** Chooses the deferred followers. Returns the peers that must be sent their missing entries now. */
@@ -56,7 +56,7 @@ export function chooseDeferred(
     if (isThere && !progress.deferred) prompt.set(id, true);
     const { heldSince } = progress;
     if (heldSince === null) continue;
-    if (progress.deferred && now - heldSince < NEARLY * r.options.spareDelay) lookSoon(r, lead);
+    if (progress.deferred && now - heldSince < NEARLY * r.options.deferralDelay) lookSoon(r, lead);
     else {
       progress.heldSince = null;
       progress.dueUpTo = r.log.lastIndex;

@@ -53,7 +53,7 @@ function churn(random: () => number): FuzzMix {
     drift: 0,
     options: {
       preVote: random() < 0.3,
-      spareDelay: random() < 0.5 ? 20 : 0,
+      deferralDelay: random() < 0.5 ? 20 : 0,
       sleepAfter: 50,
       maxMessageBytes: 1,
       maxInflightMessages: 1 + Math.floor(random() * 3),
@@ -86,7 +86,7 @@ export function calmCrowd(seed: number): FuzzMix {
     writesToLeader: 1,
     lullEvery: 1500,
     drift: 0,
-    options: { spareDelay: 10, commitDelay: 5, sleepAfter: 2000, mostAwake: 0 },
+    options: { deferralDelay: 10, commitDelay: 5, sleepAfter: 2000, mostAwake: 0 },
   };
 }
 
@@ -129,7 +129,7 @@ export function farApart(seed: number): FuzzMix {
     readEvery: 20,
     drift: 0.045,
     longestRoundTrip: 200,
-    options: { sleepAfter: 200, spareDelay: 10 },
+    options: { sleepAfter: 200, deferralDelay: 10 },
   };
 }
 
@@ -162,7 +162,7 @@ export function mixOf(seed: number): FuzzMix {
       lease: random() < 0.8,
       preVote: random() < 0.8,
       checkQuorum: random() < 0.9,
-      spareDelay: random() < 0.7 ? 2 + random() * 30 : 0,
+      deferralDelay: random() < 0.7 ? 2 + random() * 30 : 0,
       sleepAfter: 30 + random() * 150,
       maxMessageBytes: random() < 0.5 ? 100 : 10_000,
       maxInflightMessages: 1 + Math.floor(random() * 6),

@@ -35,7 +35,7 @@ export function testOptions(id: NodeId, changes: Partial<RaftOptions> = {}): Raf
     electionTimeoutMax: 300,
     heartbeatInterval: 30,
     commitDelay: 0,
-    spareDelay: 0,
+    deferralDelay: 0,
     sleepAfter: Infinity,
     mostAwake: 1,
     maxClockDrift: 0.1,

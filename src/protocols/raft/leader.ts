@@ -195,7 +195,7 @@ export function onPeerUnreachable(r: RaftReplica, lead: Leadership, peer: NodeId
 
 /**
  * Delays the commit notification, so that it does not wake followers in the middle of the next write.
- * The `spare` timer serves for it where it runs anyway.
+ * The `deferral` timer serves for it where it runs anyway.
  */
 function spreadCommitSoon(r: RaftReplica, lead: Leadership): void {
   const { commitDelay } = r.options;
@@ -206,7 +206,7 @@ function spreadCommitSoon(r: RaftReplica, lead: Leadership): void {
   }
 }
 
-export function onSpareTimer(r: RaftReplica): void {
+export function onDeferralTimer(r: RaftReplica): void {
   if (r.lead === null) return;
   r.lead.deferTimerSet = false;
   flushDeferred(r, r.lead);

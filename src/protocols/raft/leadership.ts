@@ -37,7 +37,7 @@ export class Leadership {
   lastAppend: MessageOf<"append"> | null = null;
   /** Peers will be told of the commit index when the `commit` timer fires. */
   commitTimerSet = false;
-  /** The deferred followers are chosen again when the `spare` timer fires. */
+  /** The deferred followers are chosen again when the `deferral` timer fires. */
   deferTimerSet = false;
   /** Readers that have not quiesced with the group are contacted when the `readers` timer fires. */
   readersTimerSet = false;

@@ -233,7 +233,7 @@ export type RaftRecord =
       readonly configuration: Configuration;
     };
 
-export type RaftTimer = "election" | "heartbeat" | "transfer" | "commit" | "spare" | "crowd" | "readers";
+export type RaftTimer = "election" | "heartbeat" | "transfer" | "commit" | "deferral" | "crowd" | "readers";
 
 export interface RaftVocabulary extends OrderedVocabulary {
   readonly message: RaftMessage;

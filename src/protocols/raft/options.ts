@@ -21,7 +21,7 @@ export interface RaftOptions {
    */
   readonly commitDelay: Millis;
   /** Followers not needed for a majority get batched appends up to this much later. 0 disables deferral. */
-  readonly spareDelay: Millis;
+  readonly deferralDelay: Millis;
   /** An idle group quiesces after this time. Infinity disables quiescence. */
   readonly sleepAfter: Millis;
   /** The active-group limit of a node: above it, groups quiesce in every pause. */
@@ -53,7 +53,7 @@ export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, "id"> = {
   electionTimeoutMax: 600,
   heartbeatInterval: 60,
   commitDelay: 0,
-  spareDelay: 0,
+  deferralDelay: 0,
   sleepAfter: 2000,
   mostAwake: 32,
   maxClockDrift: 0.1,

@@ -136,8 +136,8 @@ describe("a follower that rejects what it had acknowledged", () => {
 
 describe("of two followers, one makes a majority with the leader", () => {
   /** Both have answered the first entry; 2 is the quicker one. */
-  const sparing = (): Bench => {
-    const bench = new Bench({ spareDelay: 10, commitDelay: 5 }).lead();
+  const deferring = (): Bench => {
+    const bench = new Bench({ deferralDelay: 10, commitDelay: 5 }).lead();
     bench.now += 5;
     bench.from(three, { type: "append-accepted", term: bench.raft.term, round: 1, match: 1 });
     look(bench);
@@ -145,13 +145,13 @@ describe("of two followers, one makes a majority with the leader", () => {
   };
   const look = (bench: Bench): readonly RaftEffect[] => {
     bench.now += 5;
-    return bench.step({ type: "timer", timer: "spare" });
+    return bench.step({ type: "timer", timer: "deferral" });
   };
   const accept = (bench: Bench, match: number): readonly RaftEffect[] =>
     bench.from(two, { type: "append-accepted", term: bench.raft.term, round: 1, match });
 
   test("the timer of the deferred follower also announces the commit to the other one", () => {
-    const bench = sparing();
+    const bench = deferring();
     bench.step({ type: "timer", timer: "commit" });
     const effects = [...bench.propose(1), ...bench.sync(), ...accept(bench, 2), ...look(bench)];
     expect(effects.filter((effect) => effect.type === "set-timer" && effect.timer === "commit")).toEqual([]);
@@ -160,7 +160,7 @@ describe("of two followers, one makes a majority with the leader", () => {
   });
 
   test("the deferred follower gets accumulated entries in one append, a little later", () => {
-    const bench = sparing();
+    const bench = deferring();
     for (const id of [1, 2, 3]) {
       const effects = bench.propose(id);
       expect([appends(effects, two).length, appends(effects, three).length]).toEqual([1, 0]);
@@ -174,7 +174,7 @@ describe("of two followers, one makes a majority with the leader", () => {
   });
 
   test("the deferred follower stands in when the quick one does not answer", () => {
-    const bench = sparing();
+    const bench = deferring();
     bench.propose(1);
     expect(appends([...look(bench), ...look(bench)], three)).toHaveLength(1);
     const next = bench.propose(2);
@@ -182,7 +182,7 @@ describe("of two followers, one makes a majority with the leader", () => {
   });
 
   test("the deferred follower gets everything at once while it serves reads", () => {
-    const bench = sparing();
+    const bench = deferring();
     bench.propose(1);
     const question = {
       type: "read-index",

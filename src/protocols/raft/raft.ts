@@ -27,7 +27,7 @@ import {
 import { onAppend, onCommit, onHeartbeat, onSleep } from "./follower.ts";
 import {
   onCommitTimer,
-  onSpareTimer,
+  onDeferralTimer,
   onAppendAccepted,
   onAppendRejected,
   onHeartbeatResponse,
@@ -219,7 +219,7 @@ function take(r: RaftReplica, input: RaftInput): void {
       if (input.timer === "election") onElectionTimer(r);
       else if (input.timer === "heartbeat") onHeartbeatTimer(r, input.late ?? 0, input.crowd ?? 1);
       else if (input.timer === "transfer") onTransferTimer(r);
-      else if (input.timer === "spare") onSpareTimer(r);
+      else if (input.timer === "deferral") onDeferralTimer(r);
       else if (input.timer === "crowd") onLimitCheckTimer(r, input.crowd ?? 1);
       else if (input.timer === "readers") onReadersTimer(r);
       else onCommitTimer(r);

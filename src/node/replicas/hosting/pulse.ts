@@ -42,7 +42,10 @@ export class Pulse {
 /** The pulses for machine timers that may fire early, by timer name. */
 export function sharedPulses(clock: Clock): ReadonlyMap<string, Pulse> {
   return new Map(
-    ["heartbeat", "crowd", "commit", "spare", "spared", "round"].map((timer) => [timer, new Pulse(clock)]),
+    ["heartbeat", "crowd", "commit", "deferral", "deferred", "round"].map((timer) => [
+      timer,
+      new Pulse(clock),
+    ]),
   );
 }
 

@@ -55,7 +55,7 @@ export function openRaft(host: OrderedHost, opening: Opening): OrderedReplica {
       ...DEFAULT_RAFT_OPTIONS,
       // Catalog changes are rare, and needed everywhere at once.
       commitDelay: group === SYSTEM_GROUP ? 0 : COMMIT_DELAY_MS,
-      spareDelay: group === SYSTEM_GROUP ? 0 : DEFERRED_FOLLOWER_DELAY_MS,
+      deferralDelay: group === SYSTEM_GROUP ? 0 : DEFERRED_FOLLOWER_DELAY_MS,
       ...host.timings,
       // The leases of all nodes depend on the lease of the system group's leader.
       ...(group === SYSTEM_GROUP && { mostAwake: Infinity }),

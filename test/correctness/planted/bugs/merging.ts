@@ -87,7 +87,7 @@ export const MERGING_BUGS: readonly PlantedBug[] = [
     breaks: "What is held back for a holder counts as stored there.",
     file: "writes.ts",
     find: `      stored: new Set([self]),`,
-    replace: `      stored: new Set([self, ...this.#sparedFor(w)]),`,
+    replace: `      stored: new Set([self, ...this.#deferredFor(w)]),`,
     scenarios: ["strict-quorums"],
   },
   {

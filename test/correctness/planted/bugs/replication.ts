@@ -35,15 +35,15 @@ export const REPLICATION_BUGS: readonly PlantedBug[] = [
     scenarios: ["power-failures"],
   },
   {
-    name: "spared-for-good",
+    name: "deferred-for-good",
     breaks: "A follower that others make a majority without is never sent what was held back for it.",
     file: "deferral.ts",
-    find: "    if (progress.deferred && now - heldSince < NEARLY * r.options.spareDelay) lookSoon(r, lead);",
+    find: "    if (progress.deferred && now - heldSince < NEARLY * r.options.deferralDelay) lookSoon(r, lead);",
     replace: "    if (progress.deferred) lookSoon(r, lead);",
     scenarios: ["raft"],
   },
   {
-    name: "spared-counts-as-told",
+    name: "deferred-counts-as-told",
     breaks: "What is held back for a follower counts as stored there.",
     file: "leader.ts",
     find: `id === r.id ? r.out.durableIndex : (lead.progress.get(id)?.match ?? 0),`,
