@@ -16,7 +16,7 @@ export const SINCE = {
   /** Nodes tell each other who subscribes to channels. */
   census: 4,
   /** Timers of protocols carry the number of active groups. */
-  crowdedTimers: 4,
+  activeGroupLimit: 4,
   /** Every write of a field records it in the hash's header. */
   hashOrder: 4,
   /** An older node would take one for a change of the catalog. */

@@ -56,7 +56,7 @@ test("a write at a follower detects the silently isolated leader of a quiesced g
 test("with too many active groups, requests leave none awake and cause no election", () => {
   const story = asleep({
     peerVersion: PEER_VERSION,
-    raft: { mostAwake: 0 },
+    raft: { maxActiveGroups: 0 },
     placement: { leadersFollowWrites: false },
   });
   const leaderChanges = (): unknown =>
@@ -83,7 +83,7 @@ function crowded(): { story: Story; keys: string[] } {
   const story = asleep({
     peerVersion: PEER_VERSION,
     defaultShards: 36,
-    raft: { mostAwake: 4 },
+    raft: { maxActiveGroups: 4 },
     placement: { leadersFollowWrites: false },
   });
   const node = story.host("n1").node!;
@@ -179,7 +179,7 @@ test("groups do not quiesce without a wiped node that opens its replicas late", 
 });
 
 test("with many active groups, a forwarded read wakes both nodes without an election", () => {
-  const story = asleep({ peerVersion: PEER_VERSION, raft: { mostAwake: 0 }, defaultShards: 1 });
+  const story = asleep({ peerVersion: PEER_VERSION, raft: { maxActiveGroups: 0 }, defaultShards: 1 });
   const follower = story.cluster.hosts.find((host) => host !== story.leaderOf("a"))!;
   const node = follower.node!;
   const leaderChanges = (): unknown => node.metrics().counters["leader_changes_total"];

@@ -63,10 +63,10 @@ export class TableNames {
 }
 
 /** The driver would replace a lone surrogate, and PostgreSQL's text has no NUL. */
-export function checkName(what: string, name: string, mostBytes: number): void {
+export function checkName(what: string, name: string, maxBytes: number): void {
   const isText = typeof name === "string" && !name.includes("\0") && !/\p{Surrogate}/u.test(name);
-  if (isText && name !== "" && Buffer.byteLength(name) <= mostBytes) return;
-  throw new KvorumError("bad-request", `The ${what} must be 1 to ${mostBytes} bytes of text without NUL.`);
+  if (isText && name !== "" && Buffer.byteLength(name) <= maxBytes) return;
+  throw new KvorumError("bad-request", `The ${what} must be 1 to ${maxBytes} bytes of text without NUL.`);
 }
 
 export function duration(name: string, value: Millis, most = DAY_MS): Millis {

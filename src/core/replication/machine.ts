@@ -100,10 +100,15 @@ export type Input<V extends Vocabulary> =
     }
   | { readonly type: "admin"; readonly id: RequestId; readonly request: V["admin"] }
   /**
-   * `late`: the extra response time, in milliseconds, of overloaded nodes. Default 0. `crowd`, only for the
-   * timers "heartbeat" and "crowd": the number of this node's groups that recently set either. Default 1.
+   * `late`: the extra response time, in milliseconds, of overloaded nodes. Default 0. `activeGroups`, only for the
+   * timers "heartbeat" and "group-limit": the number of this node's groups that recently set either. Default 1.
    */
-  | { readonly type: "timer"; readonly timer: V["timer"]; readonly late?: Millis; readonly crowd?: number }
+  | {
+      readonly type: "timer";
+      readonly timer: V["timer"];
+      readonly late?: Millis;
+      readonly activeGroups?: number;
+    }
   /** Everything up to this write is durable on this node. */
   | { readonly type: "persisted"; readonly upTo: WriteId }
   /** The transport lost its connection to the peer. A hint, not a proof. */

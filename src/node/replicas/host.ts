@@ -111,7 +111,7 @@ export interface RaftTimings {
    * The active-group limit: if a node leads more active groups, they quiesce in every pause. Not a user
    * option; default: 32.
    */
-  readonly mostAwake?: number;
+  readonly maxActiveGroups?: number;
 }
 
 /** The parameters for opening a replica. */

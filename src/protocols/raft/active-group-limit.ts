@@ -32,7 +32,7 @@ const LOOKS = 2;
 /** Records how many groups on this node were recently active or received requests. */
 export function noteActiveGroups(r: RaftReplica, lead: Leadership, activeGroups: number): void {
   lead.isOverGroupLimit =
-    activeGroups > r.options.mostAwake && r.options.sleepAfter !== Number.POSITIVE_INFINITY;
+    activeGroups > r.options.maxActiveGroups && r.options.sleepAfter !== Number.POSITIVE_INFINITY;
   lead.limitCheckedAt = r.now;
 }
 
@@ -43,7 +43,7 @@ export function scheduleLimitCheck(r: RaftReplica, lead: Leadership): void {
   if (!r.asleep || !lead.isOverGroupLimit || r.now - lead.limitCheckedAt < r.options.sleepAfter / LOOKS)
     return;
   lead.limitCheckedAt = r.now;
-  r.setTimer("crowd", r.options.heartbeatInterval, r.options.heartbeatInterval);
+  r.setTimer("group-limit", r.options.heartbeatInterval, r.options.heartbeatInterval);
 }
 
 export function onLimitCheckTimer(r: RaftReplica, activeGroups: number): void {

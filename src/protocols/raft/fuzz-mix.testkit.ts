@@ -22,8 +22,8 @@ export interface FuzzMix extends WorldMix {
   readonly writesToLeader?: number;
   /** Mean time between times in which nobody asks for anything, so that the group can fall asleep; 0: there are none. */
   readonly lullEvery: Millis;
-  /** Mean time after which a crowd of other groups comes to the nodes, or goes. Default: there is none. */
-  readonly crowdEvery?: Millis;
+  /** Mean time after which the nodes cross the limit of active groups, either way. Default: never. */
+  readonly crossLimitEvery?: Millis;
   readonly options: Partial<RaftOptions>;
 }
 
@@ -57,13 +57,13 @@ function churn(random: () => number): FuzzMix {
       sleepAfter: 50,
       maxMessageBytes: 1,
       maxInflightMessages: 1 + Math.floor(random() * 3),
-      mostAwake: random() < 0.3 ? 0 : 1,
+      maxActiveGroups: random() < 0.3 ? 0 : 1,
     },
   };
 }
 
-/** Nothing goes wrong; the group is one of a crowd, and is asked now and then. */
-export function calmCrowd(seed: number): FuzzMix {
+/** Nothing goes wrong; the nodes are over their limit of active groups, and this one is asked now and then. */
+export function calmOverLimit(seed: number): FuzzMix {
   const random = seededRandom(seed);
   const nodes = random() < 0.7 ? 3 : 5;
   return {
@@ -86,13 +86,13 @@ export function calmCrowd(seed: number): FuzzMix {
     writesToLeader: 1,
     lullEvery: 1500,
     drift: 0,
-    options: { deferralDelay: 10, commitDelay: 5, sleepAfter: 2000, mostAwake: 0 },
+    options: { deferralDelay: 10, commitDelay: 5, sleepAfter: 2000, maxActiveGroups: 0 },
   };
 }
 
 /** A group that is seldom asked, and no faults but partitions: leaders are replaced in their sleep, and asked before they know. */
 function cutOffSleepers(seed: number): FuzzMix {
-  const calm = calmCrowd(seed);
+  const calm = calmOverLimit(seed);
   return {
     ...calm,
     duration: 30_000,
@@ -100,8 +100,8 @@ function cutOffSleepers(seed: number): FuzzMix {
     writeEvery: 800,
     readEvery: 400,
     lullEvery: 0,
-    crowdEvery: 1000,
-    options: { ...calm.options, sleepAfter: 50, mostAwake: 1 },
+    crossLimitEvery: 1000,
+    options: { ...calm.options, sleepAfter: 50, maxActiveGroups: 1 },
   };
 }
 
@@ -111,7 +111,7 @@ export function farApart(seed: number): FuzzMix {
   const random = seededRandom(seed);
   const often = (chance: number, value: number): number => (random() < chance ? value * (0.5 + random()) : 0);
   return {
-    ...calmCrowd(seed),
+    ...calmOverLimit(seed),
     nodes: 5,
     founders: 3,
     duration: 8000,
@@ -166,7 +166,7 @@ export function mixOf(seed: number): FuzzMix {
       sleepAfter: 30 + random() * 150,
       maxMessageBytes: random() < 0.5 ? 100 : 10_000,
       maxInflightMessages: 1 + Math.floor(random() * 6),
-      mostAwake: random() < 0.4 ? 0 : 1,
+      maxActiveGroups: random() < 0.4 ? 0 : 1,
       commitDelay: random() < 0.5 ? 1 + random() * 10 : 0,
     },
   };

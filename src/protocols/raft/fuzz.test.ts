@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { testFuzzer } from "../ordered/fuzz-tests.testkit.ts";
-import { calmCrowd, farApart } from "./fuzz-mix.testkit.ts";
+import { calmOverLimit, farApart } from "./fuzz-mix.testkit.ts";
 import { FuzzCluster } from "./fuzz.testkit.ts";
 import { extent, seeds } from "../../../test/extent.ts";
 
@@ -23,7 +23,7 @@ test("with round trips that change, no leader commits during the extended lease 
 
 test("with many active groups and no faults, groups quiesce and start no election", () => {
   for (const seed of seeds(HISTORIES / 5)) {
-    const { lastCampaign, sleeps, reads } = new FuzzCluster(seed, calmCrowd(seed)).run().counts;
+    const { lastCampaign, sleeps, reads } = new FuzzCluster(seed, calmOverLimit(seed)).run().counts;
     expect(lastCampaign, `seed ${seed}`).toBeLessThan(1000);
     expect(Math.min(sleeps, reads), `seed ${seed}`).toBeGreaterThan(3);
   }

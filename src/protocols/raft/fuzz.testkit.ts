@@ -101,9 +101,9 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
       this.#quietUntil = this.now + 200 + this.random() * 1500;
       this.log("nobody asks");
     });
-    this.every(mix.crowdEvery ?? 0, () => {
+    this.every(mix.crossLimitEvery ?? 0, () => {
       this.#isOverGroupLimit = !this.#isOverGroupLimit;
-      this.log(this.#isOverGroupLimit ? "a crowd comes" : "the crowd goes");
+      this.log(this.#isOverGroupLimit ? "over the group limit" : "within the group limit");
     });
     this.every(mix.writeEvery, () => this.#write());
     this.every(mix.readEvery, () => this.#read());
@@ -112,7 +112,7 @@ export class FuzzCluster extends FuzzWorld<RaftVocabulary, TestHost> implements 
   protected override step(node: Node, input: RaftInput, now?: Millis): void {
     super.step(
       node,
-      input.type === "timer" && this.#isOverGroupLimit ? { ...input, crowd: Infinity } : input,
+      input.type === "timer" && this.#isOverGroupLimit ? { ...input, activeGroups: Infinity } : input,
       now,
     );
   }

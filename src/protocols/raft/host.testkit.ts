@@ -37,7 +37,7 @@ export function testOptions(id: NodeId, changes: Partial<RaftOptions> = {}): Raf
     commitDelay: 0,
     deferralDelay: 0,
     sleepAfter: Infinity,
-    mostAwake: 1,
+    maxActiveGroups: 1,
     maxClockDrift: 0.1,
     lease: true,
     preVote: true,

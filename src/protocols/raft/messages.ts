@@ -233,7 +233,14 @@ export type RaftRecord =
       readonly configuration: Configuration;
     };
 
-export type RaftTimer = "election" | "heartbeat" | "transfer" | "commit" | "deferral" | "crowd" | "readers";
+export type RaftTimer =
+  | "election"
+  | "heartbeat"
+  | "transfer"
+  | "commit"
+  | "deferral"
+  | "group-limit"
+  | "readers";
 
 export interface RaftVocabulary extends OrderedVocabulary {
   readonly message: RaftMessage;

@@ -25,7 +25,7 @@ export interface RaftOptions {
   /** An idle group quiesces after this time. Infinity disables quiescence. */
   readonly sleepAfter: Millis;
   /** The active-group limit of a node: above it, groups quiesce in every pause. */
-  readonly mostAwake: number;
+  readonly maxActiveGroups: number;
   /** By how much the rates of two replicas' clocks may differ, as a fraction. Shortens the lease. */
   readonly maxClockDrift: number;
   /**
@@ -55,7 +55,7 @@ export const DEFAULT_RAFT_OPTIONS: Omit<RaftOptions, "id"> = {
   commitDelay: 0,
   deferralDelay: 0,
   sleepAfter: 2000,
-  mostAwake: 32,
+  maxActiveGroups: 32,
   maxClockDrift: 0.1,
   lease: true,
   preVote: true,

@@ -217,10 +217,10 @@ function take(r: RaftReplica, input: RaftInput): void {
       return;
     case "timer":
       if (input.timer === "election") onElectionTimer(r);
-      else if (input.timer === "heartbeat") onHeartbeatTimer(r, input.late ?? 0, input.crowd ?? 1);
+      else if (input.timer === "heartbeat") onHeartbeatTimer(r, input.late ?? 0, input.activeGroups ?? 1);
       else if (input.timer === "transfer") onTransferTimer(r);
       else if (input.timer === "deferral") onDeferralTimer(r);
-      else if (input.timer === "crowd") onLimitCheckTimer(r, input.crowd ?? 1);
+      else if (input.timer === "group-limit") onLimitCheckTimer(r, input.activeGroups ?? 1);
       else if (input.timer === "readers") onReadersTimer(r);
       else onCommitTimer(r);
       return;

@@ -3,7 +3,7 @@
  *
  *   > nodes 1 2 3 [prevote=off] [lease=off]     a new group of these founders; nothing is delivered or synced by itself
  *                                               [bytes=40]: at most so many of entries in one append; [sleep=100]: idle groups
- *                                               fall asleep after so long; [crowded=on]: too many groups beat at each node
+ *                                               fall asleep after so long; [over-limit=on]: too many groups beat at each node
  *   > node 4                                    a replica that has not been told its group
  *   > logs 1=1,1,2 2=1,1 term=3                 like `nodes`, with entries of these terms in their logs
  *   > campaign 1                                the election timeout of 1 is over, after as much silence as it takes
@@ -193,7 +193,7 @@ function raftOptions(args: readonly string[]): Partial<RaftOptions> {
   return {
     ...(sleep === undefined ? {} : { sleepAfter: Number(sleep.slice(6)) }),
     ...(bytes === undefined ? {} : { maxMessageBytes: Number(bytes.slice(6)) }),
-    ...(args.includes("crowded=on") ? { mostAwake: 0 } : {}),
+    ...(args.includes("over-limit=on") ? { maxActiveGroups: 0 } : {}),
     ...(args.includes("prevote=off") ? { preVote: false } : {}),
     ...(args.includes("lease=off") ? { lease: false } : {}),
     ...(args.includes("quorum-check=off") ? { checkQuorum: false } : {}),

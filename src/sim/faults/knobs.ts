@@ -82,7 +82,7 @@ export const KNOBS = {
   },
   "crowded-nodes": {
     meaning: "groups offer sleep in place of heartbeats, as where a node leads hundreds",
-    turn: () => ({ raft: { mostAwake: 0 } }),
+    turn: () => ({ raft: { maxActiveGroups: 0 } }),
   },
   "no-lease": {
     meaning: "every linearizable read is confirmed by a round of heartbeats",

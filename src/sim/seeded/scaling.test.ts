@@ -69,6 +69,6 @@ describe.each(extent({ gate: PROTOCOLS.filter((_, at) => at % 3 !== 0), soak: PR
 
 test("a quiesced Raft group, which has no lease, still reports that it has moved", () => {
   const schedule = [{ ...strike(2500, "set-replicas", 2), target: 0.8 }];
-  const cluster = { raft: { mostAwake: 0 } };
+  const cluster = { raft: { maxActiveGroups: 0 } };
   check(raftOptions(1, { mix: "calm", schedule, cluster, duration: 3000, clients: 1 }));
 });

@@ -65,9 +65,9 @@ export class ArgumentReader {
     return refuse(`${what} must be a whole number from ${least} to ${most}`);
   }
 
-  text(what: string, mostBytes: number): string {
+  text(what: string, maxBytes: number): string {
     const bytes = this.bytes(what);
-    if (bytes.length === 0 || bytes.length > mostBytes) refuse(`${what} must have 1 to ${mostBytes} bytes`);
+    if (bytes.length === 0 || bytes.length > maxBytes) refuse(`${what} must have 1 to ${maxBytes} bytes`);
     return binaryString(bytes);
   }
 

@@ -18,8 +18,8 @@ import { type ArgumentReader, shown } from "../../engine/arguments/argument-read
 import { refuse } from "../../engine/refusal.ts";
 
 /** UTF-8 only: other bytes would make two keys one in a client that decodes them. */
-export function text(words: ArgumentReader, what: string, mostBytes = MAX_NAME_BYTES): string {
-  const given = words.text(what, mostBytes);
+export function text(words: ArgumentReader, what: string, maxBytes = MAX_NAME_BYTES): string {
+  const given = words.text(what, maxBytes);
   return /[^ -~]/.test(given) && invalidUtf8(binaryBytes(given)) !== null
     ? refuse(`${what} must be UTF-8`)
     : given;

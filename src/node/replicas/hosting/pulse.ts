@@ -42,7 +42,7 @@ export class Pulse {
 /** The pulses for machine timers that may fire early, by timer name. */
 export function sharedPulses(clock: Clock): ReadonlyMap<string, Pulse> {
   return new Map(
-    ["heartbeat", "crowd", "commit", "deferral", "deferred", "round"].map((timer) => [
+    ["heartbeat", "group-limit", "commit", "deferral", "deferred", "round"].map((timer) => [
       timer,
       new Pulse(clock),
     ]),

@@ -58,7 +58,7 @@ export function openRaft(host: OrderedHost, opening: Opening): OrderedReplica {
       deferralDelay: group === SYSTEM_GROUP ? 0 : DEFERRED_FOLLOWER_DELAY_MS,
       ...host.timings,
       // The leases of all nodes depend on the lease of the system group's leader.
-      ...(group === SYSTEM_GROUP && { mostAwake: Infinity }),
+      ...(group === SYSTEM_GROUP && { maxActiveGroups: Infinity }),
     },
     { ...recover(log), applied: records.appliedIndex },
   );

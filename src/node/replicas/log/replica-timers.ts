@@ -19,7 +19,7 @@ const BACKOFF_MS: readonly Millis[] = [0, 0, 0, 250, 500, 1000, 2000];
 const WITHDRAWN_DELAY_MS: Millis = 2000;
 
 /** A leader sets the first timer while active, and the second when it gets a request but stays quiesced. */
-const carriesGroupCount = (timer: string): boolean => timer === "heartbeat" || timer === "crowd";
+const carriesGroupCount = (timer: string): boolean => timer === "heartbeat" || timer === "group-limit";
 
 export class ReplicaTimers extends MachineTimers<string> {
   readonly #replica: OrderedBase;
@@ -33,11 +33,11 @@ export class ReplicaTimers extends MachineTimers<string> {
       if (timer === "election" && replica.isReadyToCampaign) host.elections.enter(replica);
       else {
         // An older node that does not support quiescence would just miss its heartbeats.
-        const crowd =
-          carriesGroupCount(timer) && host.clusterVersion() >= SINCE.crowdedTimers
+        const activeGroups =
+          carriesGroupCount(timer) && host.clusterVersion() >= SINCE.activeGroupLimit
             ? host.activeGroups.size
             : 0;
-        replica.step({ type: "timer", timer, late: host.lateness(), crowd });
+        replica.step({ type: "timer", timer, late: host.lateness(), activeGroups });
       }
     });
     this.#replica = replica;

@@ -37,7 +37,7 @@ export interface MessageListener {
 
 interface Native {
   [callback: number]: unknown;
-  initialize(kind: number, resource: object, mostHeadBytes: number, leniency: number): void;
+  initialize(kind: number, resource: object, maxHeadBytes: number, leniency: number): void;
   execute(bytes: Uint8Array): number | Error;
   finish(): Error | undefined;
   close(): void;
