@@ -1,7 +1,7 @@
 /** The metrics that are summed over a node's replicas. `METRIC_HELP` in src/server/http explains each. */
 import type { NodeId } from "../../core/ids.ts";
 import type { MergingCounts } from "../../core/replication/merging.ts";
-import type { PaxosCounts } from "../../protocols/paxos/site.ts";
+import type { PaxosCounts } from "../../protocols/paxos/context.ts";
 import type { NodeMetrics } from "../api.ts";
 import type { Replica } from "../replicas/replica.ts";
 import { shardStateOf } from "../replicas/shard-applier.ts";

@@ -19,7 +19,7 @@ import { Follower, type FollowerOptions } from "./follower/follower.ts";
 import { IdleBudget, overrule } from "./follower/snapshots.ts";
 import { CallTelemetry } from "./follower/telemetry.ts";
 import type { Classes } from "./replica/runner.ts";
-import type { CopySetup } from "./replica/site.ts";
+import type { CopySetup } from "./replica/setup.ts";
 import { Appends } from "./storage/appends.ts";
 import { LogWatches } from "./storage/log-watches.ts";
 import { LogStore } from "./storage/store.ts";
@@ -92,20 +92,20 @@ export class ReplicatedKeyspace<T extends object> {
     if (onDiverged !== undefined && typeof onDiverged !== "function")
       throw new KvorumError("bad-request", "onDiverged is a function.");
     checkTimeout(timeout);
-    const site = this.#site(name);
-    const setup = {
+    const setup = this.#setup(name);
+    const settings = {
       keyspace: this.name,
       definition: this.#classes[0],
-      transport: site.driver.transport,
-      clock: site.driver.clock,
+      transport: setup.driver.transport,
+      clock: setup.driver.clock,
       requestTimeout: this.#caller.defaultTimeout,
       timeout: timeout ?? this.#caller.defaultTimeout,
       optimisticTimeout: timeout ?? OPTIMISTIC_TIMEOUT_MS,
     };
     return new Copy(
-      site.store.name,
-      setup,
-      await this.#follow(site, { onError, onDiverged, isShared: false }),
+      setup.store.name,
+      settings,
+      await this.#follow(setup, { onError, onDiverged, isShared: false }),
     );
   }
 
@@ -115,7 +115,7 @@ export class ReplicatedKeyspace<T extends object> {
    */
   async upgrade(): Promise<UpgradeReport> {
     return upgradeAll(this.list(), async (name) => {
-      const follower = await this.#follow(this.#site(name), SHARED);
+      const follower = await this.#follow(this.#setup(name), SHARED);
       await follower.upkeep.complete().finally(() => follower.close());
       return follower.firstVersion < this.#classes[0].version ? "upgraded" : "current";
     });
@@ -150,7 +150,7 @@ export class ReplicatedKeyspace<T extends object> {
    * effects of earlier ones stay. Throws `conflict` if a copy writes a snapshot meanwhile.
    */
   async repair(name: string): Promise<{ readonly firstCall: number }> {
-    return { firstCall: await overrule(this.#site(name)) };
+    return { firstCall: await overrule(this.#setup(name)) };
   }
 
   /** Metrics of this client's calls by method in Prometheus' text format, with those of other keyspaces or servers. */
@@ -164,7 +164,7 @@ export class ReplicatedKeyspace<T extends object> {
   }
 
   [ACCESS](): ObjectAccess & Receiver {
-    const open = (name: string): Promise<Follower<T>> => this.#follow(this.#site(name), SHARED);
+    const open = (name: string): Promise<Follower<T>> => this.#follow(this.#setup(name), SHARED);
     const exists = (name: string): Promise<boolean> => this.exists(name);
     return (this.#access ??= new ReplicatedAccess(this.#caller, this.#names, this.#classes[0], open, exists));
   }
@@ -173,9 +173,9 @@ export class ReplicatedKeyspace<T extends object> {
     return this[ACCESS]();
   }
 
-  async #follow(site: CopySetup<T>, use: Use): Promise<Follower<T>> {
+  async #follow(setup: CopySetup<T>, use: Use): Promise<Follower<T>> {
     const [timeout, snapshotEvery] = [this.#caller.defaultTimeout, this.#snapshotEvery];
-    const follower = new Follower(site, {
+    const follower = new Follower(setup, {
       timeout,
       snapshotEvery,
       budget: this.#budget,
@@ -186,7 +186,7 @@ export class ReplicatedKeyspace<T extends object> {
     return follower;
   }
 
-  #site(name: string): CopySetup<T> {
+  #setup(name: string): CopySetup<T> {
     const { driver } = this.#caller;
     const part = (): string => Math.floor(driver.random.next() * 2 ** 32).toString(36);
     return { driver, store: this.#store(name), classes: this.#classes, writer: `${part()}.${part()}` };

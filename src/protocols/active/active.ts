@@ -64,7 +64,7 @@ export class Active extends ShippingMachine<ActiveMessage, ActiveReplica> {
   }
 
   timeAlone(): TimeAlone | null {
-    return this.isReady ? this.replica.alone.describe(this.replica.now) : null;
+    return this.isReady ? this.replica.replicationDelay.describe(this.replica.now) : null;
   }
 
   status(): PlainData {
@@ -157,7 +157,7 @@ function settle(r: ActiveReplica): void {
   appendDelivered(r);
   serveReads(r);
   if (primaryState !== null) {
-    r.alone.look(r.now, r.commitIndex, copiedUpTo(r));
+    r.replicationDelay.look(r.now, r.commitIndex, copiedUpTo(r));
     // Writes never wait for a learner: it gets the rest during the takeover of the view that it joins.
     if (r.ready) promoteLearners(r, primaryState, primaryState.start);
     spreadCommit(r);

@@ -10,7 +10,7 @@ import {
   type Tag,
   type Value,
 } from "./messages.ts";
-import type { PaxosContext } from "./site.ts";
+import type { PaxosContext } from "./context.ts";
 
 /** Beyond these limits, requests from other nodes are dropped. The senders retry. */
 const MAX_UNSYNCED_BYTES = 64 * 1024 * 1024;
@@ -24,32 +24,36 @@ function holding(slot: Slot | undefined, have: Ballot | null): Answer {
 }
 
 export class Acceptor {
-  readonly #site: PaxosContext;
+  readonly #context: PaxosContext;
   readonly #onStored: (key: string, slot: Slot) => void;
   readonly #listings = new Map<number, Tag & { readonly from: NodeId }>();
   #lastListing = 0;
 
-  constructor(site: PaxosContext, onStored: (key: string, slot: Slot) => void) {
-    this.#site = site;
+  constructor(context: PaxosContext, onStored: (key: string, slot: Slot) => void) {
+    this.#context = context;
     this.#onStored = onStored;
   }
 
   take(from: NodeId, { incarnation, id }: Tag, question: Question): void {
-    const site = this.#site;
-    const { journal } = site;
-    if (from !== site.options.id && journal.unsyncedBytes > MAX_UNSYNCED_BYTES) return;
+    const context = this.#context;
+    const { journal } = context;
+    if (from !== context.options.id && journal.unsyncedBytes > MAX_UNSYNCED_BYTES) return;
     if (question.type === "list") this.#list(from, { incarnation, id }, question.from, question.limit);
     else if (question.type === "forget") this.#forget(question.key, question.ballot);
     else {
       const body = this.#answer(question, journal.get(question.key));
-      site.send(from, { incarnation, id, body }, body.type !== "refused" && !journal.isDurable(question.key));
+      context.send(
+        from,
+        { incarnation, id, body },
+        body.type !== "refused" && !journal.isDurable(question.key),
+      );
     }
   }
 
   onLoaded(listing: number, body: Listing): void {
     const { from, incarnation, id } = this.#listings.get(listing)!;
     this.#listings.delete(listing);
-    this.#site.send(from, { incarnation, id, body }, false);
+    this.#context.send(from, { incarnation, id, body }, false);
   }
 
   #answer(question: Exclude<Question, { readonly type: "list" | "forget" }>, slot: Slot | undefined): Answer {
@@ -64,28 +68,28 @@ export class Acceptor {
       return ACCEPTED;
     }
     if (slot === undefined) this.#store(key, ballot, NO_BALLOT, null);
-    else if (!isSame(slot.promised, ballot)) this.#site.journal.promise(key, slot, ballot);
+    else if (!isSame(slot.promised, ballot)) this.#context.journal.promise(key, slot, ballot);
     return holding(slot, question.have);
   }
 
   /** The promise that forbids the ballot, if there is one. */
   #outranking(slot: Slot | undefined, ballot: Ballot): Ballot | null {
     if (slot !== undefined && compare(ballot, slot.promised) < 0) return slot.promised;
-    const { round } = this.#site.journal.floor;
+    const { round } = this.#context.journal.floor;
     const hasValue = slot !== undefined && slot.value !== null;
     return !hasValue && ballot.round <= round ? { ...NO_BALLOT, round } : null;
   }
 
   #store(key: string, promised: Ballot, accepted: Ballot, value: Value | null): void {
-    const site = this.#site;
-    const due = heapOf(value) === "empty" ? site.wall + site.options.grace : value!.content.due;
+    const context = this.#context;
+    const due = heapOf(value) === "empty" ? context.wall + context.options.grace : value!.content.due;
     const slot = { promised, accepted, value, due };
-    site.journal.put(key, slot);
+    context.journal.put(key, slot);
     this.#onStored(key, slot);
   }
 
   #forget(key: string, ballot: Ballot): void {
-    const { journal, counts } = this.#site;
+    const { journal, counts } = this.#context;
     const slot = journal.get(key);
     if (slot === undefined || slot.value === null || !isSame(slot.promised, successor(ballot))) return;
     const { version, session } = slot.value.content;
@@ -100,6 +104,6 @@ export class Acceptor {
     );
     if (isRepeated || this.#listings.size >= MAX_LISTINGS) return;
     this.#listings.set(++this.#lastListing, { from, ...tag });
-    this.#site.load({ type: "load-slots", id: this.#lastListing, from: start, limit });
+    this.#context.load({ type: "load-slots", id: this.#lastListing, from: start, limit });
   }
 }

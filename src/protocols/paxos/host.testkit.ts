@@ -7,7 +7,7 @@ import { paxosCodec } from "./codec.ts";
 import { born, unapplied } from "./journal.ts";
 import { type Effect, type Entry, heapOf, type Input, type Load, type Slot } from "./messages.ts";
 import { Paxos } from "./paxos.ts";
-import type { PaxosOptions } from "./site.ts";
+import type { PaxosOptions } from "./context.ts";
 
 /** What a command has left, or what `del` has removed. */
 export interface Seen {

@@ -26,7 +26,7 @@ import {
 } from "./messages.ts";
 import { Polls } from "./polls.ts";
 import { Proposer } from "./proposer.ts";
-import { type PaxosCounts, type PaxosOptions, PaxosContext } from "./site.ts";
+import { type PaxosCounts, type PaxosOptions, PaxosContext } from "./context.ts";
 import { Sweep } from "./sweep.ts";
 import { Walks } from "./walks.ts";
 
@@ -34,7 +34,7 @@ import { Walks } from "./walks.ts";
 const TICK_MS = [5, 10] as const;
 
 export class Paxos<Command, Result> {
-  readonly #site: PaxosContext;
+  readonly #context: PaxosContext;
   readonly #acceptor: Acceptor;
   readonly #polls: Polls;
   readonly #proposer: Proposer<Command, Result>;
@@ -50,37 +50,39 @@ export class Paxos<Command, Result> {
     store: SlotReader,
     interpreter: Interpreter<Command, Result>,
   ) {
-    const site = (this.#site = new PaxosContext(options, log, store, (effect) => this.#effects.push(effect)));
-    this.#acceptor = new Acceptor(site, (key, { value, due }) => {
+    const context = (this.#context = new PaxosContext(options, log, store, (effect) =>
+      this.#effects.push(effect),
+    ));
+    this.#acceptor = new Acceptor(context, (key, { value, due }) => {
       this.#sweeps[heapOf(value)].note(due);
       if (value !== null) this.#proposer.onAccepted(key);
     });
-    this.#polls = new Polls(site, this.#acceptor);
-    this.#proposer = new Proposer(site, this.#polls, interpreter);
-    const sweep = (heap: Heap): Sweep => new Sweep(heap, site, this.#polls, this.#proposer);
+    this.#polls = new Polls(context, this.#acceptor);
+    this.#proposer = new Proposer(context, this.#polls, interpreter);
+    const sweep = (heap: Heap): Sweep => new Sweep(heap, context, this.#polls, this.#proposer);
     this.#sweeps = { expiring: sweep("expiring"), empty: sweep("empty") };
-    this.#walks = new Walks(site, this.#polls, this.#proposer);
+    this.#walks = new Walks(context, this.#polls, this.#proposer);
   }
 
   /** See H9 of core/replication/machine.ts. */
   setRoundTrip(roundTrip: Millis): void {
-    this.#site.roundTrip = roundTrip;
+    this.#context.roundTrip = roundTrip;
   }
 
   get acceptors(): Acceptors {
-    return this.#site.journal.acceptors;
+    return this.#context.journal.acceptors;
   }
 
   get counts(): Readonly<PaxosCounts> {
-    return this.#site.counts;
+    return this.#context.counts;
   }
 
   get lastIndex(): LogIndex {
-    return this.#site.journal.lastIndex;
+    return this.#context.journal.lastIndex;
   }
 
   get logBytes(): number {
-    return this.#site.journal.logBytes;
+    return this.#context.journal.logBytes;
   }
 
   get isCatchingUp(): boolean {
@@ -89,11 +91,11 @@ export class Paxos<Command, Result> {
 
   /** Records that, with the store, rebuild the durable state. */
   checkpoint(): readonly Entry[] {
-    return this.#site.journal.log;
+    return this.#context.journal.log;
   }
 
   status(): Readonly<Record<string, PlainData>> {
-    const { acceptors, round, floor } = this.#site.journal;
+    const { acceptors, round, floor } = this.#context.journal;
     return {
       epoch: acceptors.epoch,
       round,
@@ -104,7 +106,7 @@ export class Paxos<Command, Result> {
   }
 
   step(now: Millis, input: Input<Command>): readonly Effect<Result>[] {
-    this.#site.now = now;
+    this.#context.now = now;
     this.#take(input);
     const effects = this.#effects;
     this.#effects = [];
@@ -112,7 +114,7 @@ export class Paxos<Command, Result> {
   }
 
   #take(input: Input<Command>): void {
-    const site = this.#site;
+    const context = this.#context;
     switch (input.type) {
       case "start":
         for (const sweep of Object.values(this.#sweeps)) sweep.look();
@@ -137,7 +139,7 @@ export class Paxos<Command, Result> {
       case "list":
         return this.#list(input);
       case "level":
-        return this.#walks.level((ok) => site.emit({ type: "levelled", id: input.id, ok }));
+        return this.#walks.level((ok) => context.emit({ type: "levelled", id: input.id, ok }));
       case "slots-loaded":
         return this.#acceptor.onLoaded(input.id, input.listing);
       case "due-loaded":
@@ -145,16 +147,16 @@ export class Paxos<Command, Result> {
       case "timer":
         return this.#onTimer(input.timer);
       case "persisted":
-        return site.journal.persisted(input.upTo);
+        return context.journal.persisted(input.upTo);
       case "compact":
-        return site.journal.compact(input.upTo);
+        return context.journal.compact(input.upTo);
       case "reachable":
-        site.unreachable.delete(input.peer);
+        context.unreachable.delete(input.peer);
         this.#polls.onReachable(input.peer);
         return this.#walks.advance();
       case "unreachable":
-        site.unreachable.add(input.peer);
-        if (!site.isQuorum(site.isUp)) this.#walks.fellBehind();
+        context.unreachable.add(input.peer);
+        if (!context.isQuorum(context.isUp)) this.#walks.fellBehind();
         this.#review();
         return this.#walks.advance();
       default:
@@ -163,17 +165,17 @@ export class Paxos<Command, Result> {
   }
 
   #flush(wall: number): void {
-    const site = this.#site;
-    site.wallOffset = wall - site.now;
+    const context = this.#context;
+    context.wallOffset = wall - context.now;
     this.#proposer.beginRounds();
-    site.flush();
+    context.flush();
     if (this.#isTicking || this.#proposer.size + this.#polls.size === 0) return;
     this.#isTicking = true;
-    site.setTimer("tick", ...TICK_MS);
+    context.setTimer("tick", ...TICK_MS);
   }
 
   #onMessage(from: NodeId, { epoch, floor, parts }: Message): void {
-    const { journal, options } = this.#site;
+    const { journal, options } = this.#context;
     // Drop messages of another epoch: the lagging side soon hears from the catalog, and requests are retried.
     if (epoch !== journal.acceptors.epoch) return;
     journal.raiseFloor(floor);
@@ -185,14 +187,14 @@ export class Paxos<Command, Result> {
   }
 
   #enter(acceptors: Acceptors): void {
-    const site = this.#site;
-    const { epoch } = site.journal.acceptors;
+    const context = this.#context;
+    const { epoch } = context.journal.acceptors;
     if (acceptors.epoch <= epoch) return;
     // Flush first, so that messages of the old epoch carry its number.
-    site.flush();
+    context.flush();
     // While this node was not an acceptor, keys for which it still has values may have been forgotten.
-    const wasLeftOut = (acceptors.joined[site.options.id] ?? Infinity) > epoch;
-    site.journal.enter(acceptors, wasLeftOut);
+    const wasLeftOut = (acceptors.joined[context.options.id] ?? Infinity) > epoch;
+    context.journal.enter(acceptors, wasLeftOut);
     if (wasLeftOut) this.#walks.fellBehind();
     this.#proposer.dropReservations();
     this.#polls.failAll();
@@ -202,8 +204,8 @@ export class Paxos<Command, Result> {
   #list(input: Extract<Input<Command>, { readonly type: "list" }>): void {
     const { id, from, limit, deadline } = input;
     this.#walks.page(from, limit, "quorum", deadline, (page) => {
-      if (page === null && this.#site.now < deadline) this.#list(input);
-      else this.#site.emit({ type: "page", id, page });
+      if (page === null && this.#context.now < deadline) this.#list(input);
+      else this.#context.emit({ type: "page", id, page });
     });
   }
 

@@ -4,7 +4,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import type { Acceptor } from "./acceptor.ts";
 import { type Ballot, higher, NO_BALLOT } from "./ballot.ts";
 import type { Answer, Holding, Listing, Question } from "./messages.ts";
-import { type PaxosContext, sizeOf } from "./site.ts";
+import { type PaxosContext, sizeOf } from "./context.ts";
 
 export type Need = "quorum" | "quorum-with-self" | "all";
 
@@ -40,15 +40,15 @@ const MAX_SILENCE_MS = 1000;
 const BYTES_PER_MS = 10_000;
 
 export class Polls {
-  readonly #site: PaxosContext;
+  readonly #context: PaxosContext;
   readonly #acceptor: Acceptor;
   readonly #open = new Map<number, Poll>();
   #last = 0;
   /** The smoothed round-trip time of an `accept`, including the disks. */
   #roundTrip: Millis = 0;
 
-  constructor(site: PaxosContext, acceptor: Acceptor) {
-    this.#site = site;
+  constructor(context: PaxosContext, acceptor: Acceptor) {
+    this.#context = context;
     this.#acceptor = acceptor;
   }
 
@@ -60,7 +60,7 @@ export class Polls {
   get phaseTimeout(): Millis {
     const measured = Math.min(MAX_PHASE_TIMEOUT_MS, Math.max(MIN_PHASE_TIMEOUT_MS, 2 * this.#roundTrip));
     // The own estimate takes many writes to grow, and says nothing of a rival that is farther away.
-    return Math.max(measured, 2 * this.#site.roundTrip);
+    return Math.max(measured, 2 * this.#context.roundTrip);
   }
 
   /** Never calls back before it returns. */
@@ -70,7 +70,7 @@ export class Polls {
       question,
       need,
       done: done as Done<Answer>,
-      openedAt: this.#site.now,
+      openedAt: this.#context.now,
       agreeing: [],
       answers: [],
       refusing: [],
@@ -89,7 +89,7 @@ export class Polls {
 
   /** Sends a request once, expecting no answer. */
   tell(question: Question): void {
-    for (const node of this.#site.everyone) this.#ask(node, 0, question);
+    for (const node of this.#context.everyone) this.#ask(node, 0, question);
   }
 
   onAnswer(from: NodeId, id: number, answer: Answer): void {
@@ -99,7 +99,7 @@ export class Polls {
       poll.refusing.push(from);
       poll.refusedFor = higher(poll.refusedFor, answer.promised);
       // Shorten the deadline: the acceptor with the deciding answer may be dead without anyone knowing.
-      poll.until = Math.min(poll.until, this.#site.now + this.phaseTimeout);
+      poll.until = Math.min(poll.until, this.#context.now + this.phaseTimeout);
     } else {
       poll.agreeing.push(from);
       poll.answers.push(answer);
@@ -108,7 +108,7 @@ export class Polls {
   }
 
   onReachable(peer: NodeId): void {
-    if (!this.#site.everyone.includes(peer)) return;
+    if (!this.#context.everyone.includes(peer)) return;
     for (const poll of this.#open.values())
       if (!hasAnswered(poll, peer)) this.#ask(peer, poll.id, poll.question);
   }
@@ -117,7 +117,7 @@ export class Polls {
   review(): void {
     for (const poll of Array.from(this.#open.values())) {
       if (this.#open.has(poll.id)) this.#judge(poll);
-      if (this.#open.has(poll.id) && this.#site.now >= poll.repeatAt) this.#askSilent(poll);
+      if (this.#open.has(poll.id) && this.#context.now >= poll.repeatAt) this.#askSilent(poll);
     }
   }
 
@@ -127,10 +127,10 @@ export class Polls {
   }
 
   #judge(poll: Poll): void {
-    const site = this.#site;
+    const context = this.#context;
     const { need, agreeing, refusing } = poll;
     if (this.#suffice(need, (node) => agreeing.includes(node))) {
-      if (poll.question.type === "accept") this.#measure(site.now - poll.openedAt);
+      if (poll.question.type === "accept") this.#measure(context.now - poll.openedAt);
       this.#close(poll, poll.answers);
       return;
     }
@@ -138,15 +138,15 @@ export class Polls {
       (refusing.length > 0 || need === "all") &&
       !this.#suffice(
         need,
-        (node) => agreeing.includes(node) || (site.isUp(node) && !refusing.includes(node)),
+        (node) => agreeing.includes(node) || (context.isUp(node) && !refusing.includes(node)),
       );
-    if (isHopeless || site.now >= poll.until) this.#close(poll, null);
+    if (isHopeless || context.now >= poll.until) this.#close(poll, null);
   }
 
   #suffice(need: Need, counts: (node: NodeId) => boolean): boolean {
-    const site = this.#site;
-    if (need === "all") return site.everyone.every(counts);
-    return site.isQuorum(counts) && (need === "quorum" || counts(site.options.id));
+    const context = this.#context;
+    if (need === "all") return context.everyone.every(counts);
+    return context.isQuorum(counts) && (need === "quorum" || counts(context.options.id));
   }
 
   #close(poll: Poll, answers: readonly Answer[] | null): void {
@@ -159,7 +159,7 @@ export class Polls {
   }
 
   #askSilent(poll: Poll): void {
-    const { now, everyone, roundTrip } = this.#site;
+    const { now, everyone, roundTrip } = this.#context;
     const silence = Math.min(
       MAX_SILENCE_MS + roundTrip,
       FIRST_REPETITION * this.phaseTimeout + now - poll.openedAt,
@@ -169,10 +169,10 @@ export class Polls {
   }
 
   #ask(node: NodeId, id: number, body: Question): void {
-    const site = this.#site;
-    const part = { incarnation: site.options.incarnation, id, body };
-    if (node === site.options.id) this.#acceptor.take(node, part, body);
-    else if (site.isUp(node)) site.send(node, part, false);
+    const context = this.#context;
+    const part = { incarnation: context.options.incarnation, id, body };
+    if (node === context.options.id) this.#acceptor.take(node, part, body);
+    else if (context.isUp(node)) context.send(node, part, false);
   }
 }
 

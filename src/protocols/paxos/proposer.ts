@@ -26,7 +26,7 @@ import {
 } from "./ballot.ts";
 import { heapOf, type Holding, type Outcome, type Slot, type Value } from "./messages.ts";
 import type { Polls } from "./polls.ts";
-import { type PaxosContext, sizeOf } from "./site.ts";
+import { type PaxosContext, sizeOf } from "./context.ts";
 
 export interface Job<Command, Result> {
   readonly command: Command;
@@ -74,7 +74,7 @@ const MAX_UNDECIDED = 1024;
 const NOTHING = new Uint8Array(0);
 
 export class Proposer<Command, Result> implements Refresher {
-  readonly #site: PaxosContext;
+  readonly #context: PaxosContext;
   readonly #polls: Polls;
   readonly #interpreter: Interpreter<Command, Result>;
   readonly #lanes = new Map<string, Lane<Command, Result>>();
@@ -87,8 +87,8 @@ export class Proposer<Command, Result> implements Refresher {
   /** For rounds up to this one, it is unknown whether the `accept` reached a quorum. */
   #trustedAbove = 0;
 
-  constructor(site: PaxosContext, polls: Polls, interpreter: Interpreter<Command, Result>) {
-    this.#site = site;
+  constructor(context: PaxosContext, polls: Polls, interpreter: Interpreter<Command, Result>) {
+    this.#context = context;
     this.#polls = polls;
     this.#interpreter = interpreter;
   }
@@ -103,7 +103,7 @@ export class Proposer<Command, Result> implements Refresher {
   }
 
   refresh(key: string, done: Refresh["done"]): void {
-    this.#laneOf(key).refreshes.add({ deadline: this.#site.now + BACKGROUND_TIMEOUT_MS, done });
+    this.#laneOf(key).refreshes.add({ deadline: this.#context.now + BACKGROUND_TIMEOUT_MS, done });
   }
 
   /** The local acceptor has accepted a value, so the rival that we yielded to has had its turn. */
@@ -114,16 +114,16 @@ export class Proposer<Command, Result> implements Refresher {
 
   /** The next change of every key begins with a `prepare`. */
   dropReservations(): void {
-    this.#trustedAbove = this.#site.journal.round;
+    this.#trustedAbove = this.#context.journal.round;
     this.#undecided.clear();
   }
 
   /** Rechecks the waiting keys after a tick or the loss of a peer. */
   review(): void {
-    const site = this.#site;
+    const context = this.#context;
     for (const lane of this.#lanes.values()) {
       if (!this.#dropOverdue(lane) || lane.yieldsUntil === null) continue;
-      if (site.now >= lane.yieldsUntil || !site.isUp(lane.rival.node)) {
+      if (context.now >= lane.yieldsUntil || !context.isUp(lane.rival.node)) {
         lane.yields = MAX_YIELDS;
         this.#again(lane);
       }
@@ -132,7 +132,7 @@ export class Proposer<Command, Result> implements Refresher {
   }
 
   beginRounds(): void {
-    const { round } = this.#site.journal;
+    const { round } = this.#context.journal;
     for (const lane of this.#ready) {
       this.#ready.delete(lane);
       if (this.#dropOverdue(lane)) this.#begin(lane, round);
@@ -140,8 +140,8 @@ export class Proposer<Command, Result> implements Refresher {
   }
 
   #begin(lane: Lane<Command, Result>, highestRound: number): void {
-    const site = this.#site;
-    const slot = site.journal.get(lane.key);
+    const context = this.#context;
+    const slot = context.journal.get(lane.key);
     if (lane.refreshes.size === 0) {
       const jobs = firstJobs(lane);
       if (!lane.mustWrite && jobs.every(({ command }) => this.#interpreter.isRead(command)))
@@ -150,21 +150,21 @@ export class Proposer<Command, Result> implements Refresher {
         return this.#accept(lane, slot.promised, slot.value!);
     }
     const rival = (lane.rival = higher(lane.rival, slot?.promised ?? NO_BALLOT));
-    const isBusy = isPrepared(rival) && rival.node !== site.options.id && site.isUp(rival.node);
+    const isBusy = isPrepared(rival) && rival.node !== context.options.id && context.isUp(rival.node);
     if (isBusy && lane.yields < MAX_YIELDS) {
       lane.yields++;
-      lane.yieldsUntil = site.now + this.#polls.phaseTimeout * Math.min(++lane.losses, MAX_YIELD_TIMEOUTS);
+      lane.yieldsUntil = context.now + this.#polls.phaseTimeout * Math.min(++lane.losses, MAX_YIELD_TIMEOUTS);
     } else this.#prepare(lane, roundAbove(Math.max(highestRound, rival.round), lane.losses), slot);
   }
 
   /** A quorum has accepted the slot's value from this proposer, and with it promised the next ballot. */
   #isReserved(key: string, { promised, accepted, value }: Slot): boolean {
-    const site = this.#site;
+    const context = this.#context;
     const isDecided = accepted.round > this.#trustedAbove && !this.#undecided.has(key);
     if (!this.#isOwn(accepted) || !isDecided || !isSame(promised, successor(accepted))) return false;
     // Skipping `prepare` would be safe for an empty slot or without a quorum too, but could leave the outcome
     // unknown.
-    return heapOf(value) !== "empty" && site.isQuorum(site.isUp);
+    return heapOf(value) !== "empty" && context.isQuorum(context.isUp);
   }
 
   #read(lane: Lane<Command, Result>, jobs: readonly Job<Command, Result>[], own: Slot | undefined): void {
@@ -177,16 +177,16 @@ export class Proposer<Command, Result> implements Refresher {
       if (lane.mustWrite) return;
       const { content } = this.#latest(answers, own);
       const commands = jobs.map(({ command }) => command);
-      const after = this.#interpreter.run(key, content, commands, this.#site.wall);
+      const after = this.#interpreter.run(key, content, commands, this.#context.wall);
       lane.mustWrite = after.content !== content;
       if (lane.mustWrite) return;
-      this.#site.counts.reads++;
+      this.#context.counts.reads++;
       jobs.forEach((job, at) => settle(lane, job, { ok: true, result: after.results[at]! }));
     });
   }
 
   #prepare(lane: Lane<Command, Result>, round: number, own: Slot | undefined): void {
-    const { options, counts } = this.#site;
+    const { options, counts } = this.#context;
     const ballot = { round, node: options.id, incarnation: options.incarnation };
     const question = { type: "prepare", key: lane.key, ballot, have: own?.accepted ?? NO_BALLOT } as const;
     counts.prepares++;
@@ -201,7 +201,7 @@ export class Proposer<Command, Result> implements Refresher {
   #latest(answers: readonly Holding[], own: Slot | undefined): Value {
     const latest = answers.reduce((a, b) => (compare(a.accepted, b.accepted) < 0 ? b : a));
     if (!isSame(latest.accepted, NO_BALLOT)) return latest.value ?? own!.value!;
-    const { round, version, session } = this.#site.journal.floor;
+    const { round, version, session } = this.#context.journal.floor;
     return {
       content: { bytes: NOTHING, expires: 0, due: NEVER, version, session },
       marks: [],
@@ -219,7 +219,7 @@ export class Proposer<Command, Result> implements Refresher {
       ballot,
       value: this.#change(lane, jobs, ballot, before),
     } as const;
-    this.#site.counts.accepts++;
+    this.#context.counts.accepts++;
     this.#undecided.add(key);
     lane.poll = this.#polls.open(question, "quorum", Infinity, (answers, refusedFor) => {
       if (answers === null) return this.#lost(lane, refusedFor);
@@ -242,7 +242,7 @@ export class Proposer<Command, Result> implements Refresher {
     ballot: Ballot,
     before: Value,
   ): Value {
-    const { wall, options } = this.#site;
+    const { wall, options } = this.#context;
     const mark = before.marks.find((each) => this.#isOwn(each));
     const fresh: Job<Command, Result>[] = [];
     for (const job of jobs) {
@@ -264,7 +264,7 @@ export class Proposer<Command, Result> implements Refresher {
   }
 
   #lost(lane: Lane<Command, Result>, refusedFor: Ballot): void {
-    this.#site.counts.conflicts++;
+    this.#context.counts.conflicts++;
     lane.losses++;
     lane.rival = higher(lane.rival, refusedFor);
     this.#again(lane);
@@ -278,7 +278,7 @@ export class Proposer<Command, Result> implements Refresher {
 
   /** Drops overdue jobs. Returns false if none is left and the lane was removed. */
   #dropOverdue(lane: Lane<Command, Result>): boolean {
-    const { now } = this.#site;
+    const { now } = this.#context;
     for (const job of lane.jobs)
       if (now >= job.deadline)
         settle(lane, job, { ok: false, error: job.attempts.length === 0 ? "no-quorum" : "timeout" });
@@ -292,7 +292,7 @@ export class Proposer<Command, Result> implements Refresher {
   }
 
   #isOwn({ node, incarnation }: Ballot): boolean {
-    return node === this.#site.options.id && incarnation === this.#site.options.incarnation;
+    return node === this.#context.options.id && incarnation === this.#context.options.incarnation;
   }
 
   #laneOf(key: string): Lane<Command, Result> {

@@ -7,7 +7,7 @@ import { isSame, successor } from "./ballot.ts";
 import { type Due, type Heap, heapOf, type Slot } from "./messages.ts";
 import type { Polls } from "./polls.ts";
 import { BACKGROUND_TIMEOUT_MS, type Refresher } from "./proposer.ts";
-import type { PaxosContext } from "./site.ts";
+import type { PaxosContext } from "./context.ts";
 import { together } from "./together.ts";
 
 /** Slots that fall due within this time share one sweep. */
@@ -17,7 +17,7 @@ const MAX_REST_MS = 60_000;
 
 export class Sweep {
   readonly #heap: Heap;
-  readonly #site: PaxosContext;
+  readonly #context: PaxosContext;
   readonly #polls: Polls;
   readonly #proposer: Refresher;
   /** The earliest due time noted since the heap was last read. */
@@ -25,9 +25,9 @@ export class Sweep {
   /** A sweep is running, or waits to be retried. */
   #isBusy = false;
 
-  constructor(heap: Heap, site: PaxosContext, polls: Polls, proposer: Refresher) {
+  constructor(heap: Heap, context: PaxosContext, polls: Polls, proposer: Refresher) {
     this.#heap = heap;
-    this.#site = site;
+    this.#context = context;
     this.#polls = polls;
     this.#proposer = proposer;
   }
@@ -41,15 +41,15 @@ export class Sweep {
   look(): void {
     this.#isBusy = true;
     this.#due = NEVER;
-    this.#site.load({ type: "load-due", heap: this.#heap, limit: this.#site.options.pageKeys });
+    this.#context.load({ type: "load-due", heap: this.#heap, limit: this.#context.options.pageKeys });
   }
 
   onLoaded(first: readonly Due[]): void {
-    const site = this.#site;
+    const context = this.#context;
     const cutoff = this.#cutoff;
     const ripe = first.filter(({ due }) => due <= cutoff);
     const finished = (ok: boolean): void =>
-      ok ? this.look() : site.setTimer(this.#heap, site.options.grace);
+      ok ? this.look() : context.setTimer(this.#heap, context.options.grace);
     if (ripe.length === 0) {
       this.#isBusy = false;
       this.#due = Math.min(this.#due, first[0]?.due ?? NEVER);
@@ -66,19 +66,19 @@ export class Sweep {
    * usually does all the work.
    */
   get #cutoff(): number {
-    const { wall, everyone, options, isUp } = this.#site;
+    const { wall, everyone, options, isUp } = this.#context;
     return wall - (everyone.filter(isUp).indexOf(options.id) * options.grace) / 2;
   }
 
   #rest(): void {
     const delay = Math.min(MAX_REST_MS, Math.max(MIN_REST_MS, this.#due - this.#cutoff));
-    this.#site.setTimer(this.#heap, delay);
+    this.#context.setTimer(this.#heap, delay);
   }
 
   #isPossible(): boolean {
-    const site = this.#site;
-    if (this.#heap === "expiring") return site.isQuorum(site.isUp);
-    return site.journal.acceptors.next === null && site.everyone.every(site.isUp);
+    const context = this.#context;
+    if (this.#heap === "expiring") return context.isQuorum(context.isUp);
+    return context.journal.acceptors.next === null && context.everyone.every(context.isUp);
   }
 
   /** The due slots that are unchanged since they were loaded, as many as fit in memory. */
@@ -86,7 +86,7 @@ export class Sweep {
     const slots: [string, Slot][] = [];
     let bytes = 0;
     for (const { key, due } of ripe) {
-      const slot = this.#site.journal.get(key);
+      const slot = this.#context.journal.get(key);
       if (slot?.due !== due || heapOf(slot.value) !== this.#heap) continue;
       slots.push([key, slot]);
       bytes += slot.value?.content.bytes.length ?? 0;
@@ -96,15 +96,15 @@ export class Sweep {
   }
 
   #free(key: string, { promised, accepted }: Slot, done: (ok: boolean) => void): void {
-    const site = this.#site;
+    const context = this.#context;
     const refresh = (): void => this.#proposer.refresh(key, (decided) => done(decided !== null));
     if (this.#heap === "expiring" || !isSame(promised, successor(accepted))) return refresh();
-    this.#polls.open({ type: "inspect", key }, "all", site.now + BACKGROUND_TIMEOUT_MS, (answers) => {
+    this.#polls.open({ type: "inspect", key }, "all", context.now + BACKGROUND_TIMEOUT_MS, (answers) => {
       if (answers === null) done(false);
       else if (answers.every((answer) => isSame(answer.accepted, accepted))) {
         this.#polls.tell({ type: "forget", key, ballot: accepted });
         done(true);
-      } else if (site.journal.get(key) === undefined) done(true);
+      } else if (context.journal.get(key) === undefined) done(true);
       else refresh();
     });
   }

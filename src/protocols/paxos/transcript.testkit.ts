@@ -19,7 +19,7 @@ import {
 import type { Ballot } from "./ballot.ts";
 import { type Seen, type Surroundings, TestHost, wordLists } from "./host.testkit.ts";
 import type { Effect, Message, Part, Timer, Value } from "./messages.ts";
-import { DEFAULT_PAXOS_OPTIONS } from "./site.ts";
+import { DEFAULT_PAXOS_OPTIONS } from "./context.ts";
 
 const ballotText = ({ round, node }: Ballot): string => (round === 0 ? "nothing" : `${round}.${node}`);
 

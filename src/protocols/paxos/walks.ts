@@ -9,7 +9,7 @@ import { compare, isSame, NO_BALLOT } from "./ballot.ts";
 import type { Listed, Listing, Page } from "./messages.ts";
 import type { Need, Polls } from "./polls.ts";
 import { BACKGROUND_TIMEOUT_MS, type Refresher } from "./proposer.ts";
-import type { PaxosContext } from "./site.ts";
+import type { PaxosContext } from "./context.ts";
 import { together } from "./together.ts";
 
 /** A move decides every key again; the others only those on which the acceptors differ. */
@@ -40,7 +40,7 @@ function pageOf(listings: readonly Listing[]): Page {
 }
 
 export class Walks {
-  readonly #site: PaxosContext;
+  readonly #context: PaxosContext;
   readonly #polls: Polls;
   readonly #proposer: Refresher;
   #isWalking = false;
@@ -48,8 +48,8 @@ export class Walks {
   #movedIn = 0;
   #afterRest: (() => void) | null = null;
 
-  constructor(site: PaxosContext, polls: Polls, proposer: Refresher) {
-    this.#site = site;
+  constructor(context: PaxosContext, polls: Polls, proposer: Refresher) {
+    this.#context = context;
     this.#polls = polls;
     this.#proposer = proposer;
   }
@@ -65,7 +65,7 @@ export class Walks {
   }
 
   level(done: (ok: boolean) => void): void {
-    this.#walk("level", this.#site.journal.acceptors.epoch, "", 1, done);
+    this.#walk("level", this.#context.journal.acceptors.epoch, "", 1, done);
   }
 
   /** Notes that values may have been decided without this acceptor. */
@@ -81,12 +81,12 @@ export class Walks {
 
   /** Starts the next pending walk, if possible. */
   advance(): void {
-    const site = this.#site;
-    if (this.#isWalking || !site.isQuorum(site.isUp)) return;
-    const { epoch } = site.journal.acceptors;
+    const context = this.#context;
+    if (this.#isWalking || !context.isQuorum(context.isUp)) return;
+    const { epoch } = context.journal.acceptors;
     if (this.#movedIn === epoch) {
-      site.emit({ type: "moved", epoch });
-      site.setTimer("walk", RETRY_MS);
+      context.emit({ type: "moved", epoch });
+      context.setTimer("walk", RETRY_MS);
     } else if (this.#isMover()) this.#move(epoch);
     else if (this.#isBehind) {
       this.#isWalking = true;
@@ -100,7 +100,7 @@ export class Walks {
    * down or incomplete.
    */
   #isMover(): boolean {
-    const { journal, options, isUp } = this.#site;
+    const { journal, options, isUp } = this.#context;
     const joining = newcomers(journal.acceptors);
     return (joining.length > 0 ? joining : journal.acceptors.next)?.find(isUp) === options.id;
   }
@@ -109,7 +109,7 @@ export class Walks {
     this.#isWalking = true;
     this.#isBehind = false;
     // The answers to this bring the floor of the old acceptors, and the first page takes it to the new ones.
-    this.page("", 1, "quorum", this.#site.now + BACKGROUND_TIMEOUT_MS, (page) => {
+    this.page("", 1, "quorum", this.#context.now + BACKGROUND_TIMEOUT_MS, (page) => {
       if (page === null) return this.#ended(false);
       this.#walk("move", epoch, "", 1, (ok) => {
         if (ok) this.#movedIn = epoch;
@@ -122,11 +122,11 @@ export class Walks {
     this.#isWalking = false;
     this.#isBehind ||= !ok;
     if (ok) this.advance();
-    else this.#site.setTimer("walk", RETRY_MS);
+    else this.#context.setTimer("walk", RETRY_MS);
   }
 
   #walk(purpose: Purpose, epoch: number, from: string, tries: number, done: (ok: boolean) => void): void {
-    const { journal, options, now } = this.#site;
+    const { journal, options, now } = this.#context;
     if (journal.acceptors.epoch !== epoch || tries > MAX_TRIES) return done(false);
     const need = purpose === "level" ? "all" : "quorum-with-self";
     this.page(from, options.pageKeys, need, now + BACKGROUND_TIMEOUT_MS, (page) => {
@@ -141,10 +141,10 @@ export class Walks {
           if (!ok) return this.#walk(purpose, epoch, from, tries + 1, done);
           const { next } = page;
           const goOn = (): void => (next === null ? done(true) : this.#walk(purpose, epoch, next, 1, done));
-          const rest = purpose === "move" ? pace.rest(this.#site.now) : 0;
+          const rest = purpose === "move" ? pace.rest(this.#context.now) : 0;
           if (rest > 0) this.#rest(rest, goOn);
           else if (purpose !== "catch-up" || next === null) goOn();
-          else this.#rest(Math.min(MAX_REST_MS, 2 * (this.#site.now - now)), goOn);
+          else this.#rest(Math.min(MAX_REST_MS, 2 * (this.#context.now - now)), goOn);
         },
       );
     });
@@ -152,15 +152,18 @@ export class Walks {
 
   #rest(time: Millis, goOn: () => void): void {
     this.#afterRest = goOn;
-    this.#site.setTimer("page", time);
+    this.#context.setTimer("page", time);
   }
 
   #refresh(key: string, need: Need, pace: CopyPace, done: (ok: boolean) => void): void {
     this.#proposer.refresh(key, (decided, bytes) => {
       pace.add(bytes);
       if (decided === null || need !== "all") return done(decided !== null);
-      this.#polls.open({ type: "inspect", key }, "all", this.#site.now + BACKGROUND_TIMEOUT_MS, (answers) =>
-        done(answers?.every(({ accepted }) => compare(accepted, decided) >= 0) ?? false),
+      this.#polls.open(
+        { type: "inspect", key },
+        "all",
+        this.#context.now + BACKGROUND_TIMEOUT_MS,
+        (answers) => done(answers?.every(({ accepted }) => compare(accepted, decided) >= 0) ?? false),
       );
     });
   }

@@ -23,7 +23,7 @@ export function becomePrimary(r: PrimaryBackupReplica): void {
   // Unless the keyspace's level is `majority`, the next view may keep any single member (V4), so the term's
   // first entry must reach all.
   primaryState.asked.add(r.log.lastIndex, r.ack === "majority" ? "majority" : "all");
-  r.alone.begin(r.log.lastIndex);
+  r.replicationDelay.begin(r.log.lastIndex);
   feedAll(r);
 }
 

@@ -80,8 +80,8 @@ export class Primary extends ShippingMachine<
   }
 
   timeAlone(): TimeAlone | null {
-    const { primaryState, alone, now } = this.replica;
-    return primaryState === null ? null : alone.describe(now);
+    const { primaryState, replicationDelay, now } = this.replica;
+    return primaryState === null ? null : replicationDelay.describe(now);
   }
 
   status(): PlainData {
@@ -205,7 +205,7 @@ function settle(r: PrimaryBackupReplica): void {
   const { primaryState } = r;
   if (primaryState !== null) {
     advanceCommit(r, primaryState);
-    r.alone.look(r.now, r.commitIndex, copiedUpTo(r));
+    r.replicationDelay.look(r.now, r.commitIndex, copiedUpTo(r));
     if (r.ready) promoteLearners(r, primaryState, r.commitIndex);
     spreadCommitSoon(r);
   }

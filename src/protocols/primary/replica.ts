@@ -53,7 +53,7 @@ export class PrimaryBackupReplica<
   primaryState: PrimaryState | null = null;
   /** The default acknowledgement level of proposals. */
   ack: Ack;
-  readonly alone = new ReplicationDelay();
+  readonly replicationDelay = new ReplicationDelay();
 
   constructor(options: PrimaryOptions, recovered: ShippingRecovered, out: Out) {
     super(options, recovered, out);

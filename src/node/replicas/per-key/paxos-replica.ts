@@ -30,7 +30,7 @@ import type {
   Timer,
 } from "../../../protocols/paxos/messages.ts";
 import { Paxos } from "../../../protocols/paxos/paxos.ts";
-import { DEFAULT_PAXOS_OPTIONS } from "../../../protocols/paxos/site.ts";
+import { DEFAULT_PAXOS_OPTIONS } from "../../../protocols/paxos/context.ts";
 import type { ReplicaHost, Opening } from "../host.ts";
 import { HostedReplica, type Place } from "../hosted.ts";
 import { MachineIo } from "../hosting/machine-io.ts";

@@ -7,7 +7,7 @@ import { shortDigest } from "../../replicated/replica/digests.ts";
 import type { Pending } from "../../replicated/replica/pending.ts";
 import type { Replica } from "../../replicated/replica/replica.ts";
 import type { Run } from "../../replicated/replica/run.ts";
-import { type RunningCopy, noticeOf, type CopySetup } from "../../replicated/replica/site.ts";
+import { type RunningCopy, noticeOf, type CopySetup } from "../../replicated/replica/setup.ts";
 import type { OldCopies } from "./old-copies.ts";
 import { storeReceipts } from "./receipts.ts";
 
@@ -21,15 +21,15 @@ const RECENT_HOLD_MS = 1000;
 const MAX_PAIRED_ATTEMPTS = 3;
 
 export class Checkpoints<T extends object> {
-  readonly #site: CopySetup<T>;
+  readonly #setup: CopySetup<T>;
   readonly #host: RunningCopy<T>;
   readonly #storeSnapshot: () => Promise<void>;
   /** The methods whose calls a checkpoint has followed. */
   readonly #checked = new Set<string>();
   #isAnswering = false;
 
-  constructor(site: CopySetup<T>, host: RunningCopy<T>, storeSnapshot: () => Promise<void>) {
-    this.#site = site;
+  constructor(setup: CopySetup<T>, host: RunningCopy<T>, storeSnapshot: () => Promise<void>) {
+    this.#setup = setup;
     this.#host = host;
     this.#storeSnapshot = storeSnapshot;
   }
@@ -50,7 +50,7 @@ export class Checkpoints<T extends object> {
 
   /** Has the nodes refuse their calls, which they then repeat, until this copy's next checkpoint. Never rejects. */
   beforeBatch(waiting: readonly PendingCall[]): Promise<void> | null {
-    const { store, driver } = this.#site;
+    const { store, driver } = this.#setup;
     if (!this.#old.areCalling || !store.compat.takesPairs || !this.#hasUnchecked(waiting)) return null;
     const isRecent = this.#host.replica.time - this.#old.holdTime < RECENT_HOLD_MS;
     return isRecent ? driver.sleep(HOLD_PAUSE_MS).then(() => this.#setHold(true)) : this.#setHold(true);
@@ -66,7 +66,7 @@ export class Checkpoints<T extends object> {
    * call that lets it do so is settled sooner. Returns null if there is nothing to wait for.
    */
   beforeAppend(refusals = 0): Promise<void> | null {
-    const [{ driver }, { replica }] = [this.#site, this.#host];
+    const [{ driver }, { replica }] = [this.#setup, this.#host];
     const last = replica.pending.at(-1);
     if (!last?.entry.isOld || !this.#mayPair(refusals)) return null;
     const end = driver.clock.now() + REPORT_MS;
@@ -78,7 +78,7 @@ export class Checkpoints<T extends object> {
 
   /** The checkpoint to append with a trial's calls, if that run is sure to count when its entry comes next. */
   pairedWith(batch: Batch, { steps }: Run, refusals: number): Uint8Array | undefined {
-    const [{ pending, runner }, { store, classes }] = [this.#host.replica, this.#site];
+    const [{ pending, runner }, { store, classes }] = [this.#host.replica, this.#setup];
     if (!this.mustSecure(batch) || !this.#mayPair(refusals) || !store.compat.takesPairs) return undefined;
     if (!pending.every((item) => this.#old.confirm(item))) return undefined;
     const report = { first: runner.calls + steps.length, digests: [shortDigest(steps.at(-1)!.digest)] };
@@ -93,7 +93,7 @@ export class Checkpoints<T extends object> {
   async secure(batch: Batch, id: string, replica: Replica<T>, hasSnapshot: boolean): Promise<void> {
     if (!hasSnapshot) await this.#append();
     for (const { method } of batch.calls) this.#checked.add(method);
-    if (replica.compat.arePresent) await storeReceipts(this.#site.store, id, batch.calls, batch.answers!);
+    if (replica.compat.arePresent) await storeReceipts(this.#setup.store, id, batch.calls, batch.answers!);
   }
 
   get #old(): OldCopies {
@@ -109,7 +109,7 @@ export class Checkpoints<T extends object> {
   }
 
   #encode(version: number, report: Report): Uint8Array {
-    return encodeEntry({ ...noticeOf(this.#site, "snapshot", version, report), isCheckpoint: true });
+    return encodeEntry({ ...noticeOf(this.#setup, "snapshot", version, report), isCheckpoint: true });
   }
 
   async #append(): Promise<void> {
@@ -127,7 +127,7 @@ export class Checkpoints<T extends object> {
       const { version } = this.#host.replica;
       return version === 0
         ? null
-        : { value: encodeEntry({ ...noticeOf(this.#site, "calls", version), isHold }) };
+        : { value: encodeEntry({ ...noticeOf(this.#setup, "calls", version), isHold }) };
     };
     await this.#host.append(encode).catch((error: unknown) => this.#host.warn(error));
   }
@@ -143,13 +143,13 @@ export function takeOverOld<T extends object>(host: RunningCopy<T>, due: readonl
 
 /** For a replica that has stopped at an upgrade by release 0.3.0, which cannot read the effects in the log. */
 export async function handOver<T extends object>(
-  site: CopySetup<T>,
+  setup: CopySetup<T>,
   replica: Replica<T>,
   snapshotEvery: number,
 ): Promise<void> {
   const snapshot = replica.backlog.calls > 0 && replica.pending[0]!.entry.isOld ? replica.snapshot() : null;
   if (snapshot === null) return;
-  const replaced = await site.store.replaced();
+  const replaced = await setup.store.replaced();
   if (replaced.summary === null || precedes(replaced.summary.entry, snapshot.entry))
-    await writeSnapshot(site, replica, snapshot, { replaced, snapshotEvery, isCompact: false });
+    await writeSnapshot(setup, replica, snapshot, { replaced, snapshotEvery, isCompact: false });
 }

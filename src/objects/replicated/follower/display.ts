@@ -5,7 +5,7 @@
 import type { ObjectState } from "../../classes/object-state.ts";
 import type { Replica } from "../replica/replica.ts";
 import { removesKey } from "../replica/run.ts";
-import type { CopySetup } from "../replica/site.ts";
+import type { CopySetup } from "../replica/setup.ts";
 import type { CallQueue, PendingCall } from "./call-queue.ts";
 import { SMALL_STATE_BYTES } from "./snapshots.ts";
 
@@ -19,7 +19,7 @@ export class Display<T extends object> {
   addsFields = false;
   /** Grows whenever `state` changes. */
   changes = 0;
-  readonly #site: CopySetup<T>;
+  readonly #setup: CopySetup<T>;
   readonly #queue: CallQueue;
   #replica: Replica<T> | null = null;
   #replicaChanges = 0;
@@ -29,8 +29,8 @@ export class Display<T extends object> {
   /** The calls that `state` predicts. */
   #predicted: PendingCall[] = [];
 
-  constructor(site: CopySetup<T>, queue: CallQueue) {
-    this.#site = site;
+  constructor(setup: CopySetup<T>, queue: CallQueue) {
+    this.#setup = setup;
     this.#queue = queue;
   }
 
@@ -57,7 +57,7 @@ export class Display<T extends object> {
     if (!isNew && isSame && !this.#isBare) return;
     this.clear();
     if (isNew) {
-      const [{ runner }, [own]] = [replica, this.#site.classes];
+      const [{ runner }, [own]] = [replica, this.#setup.classes];
       this.state = runner.state.version === own.version ? runner.usableState() : runner.migrated(own);
       this.#replica = replica;
       this.#replicaChanges = replica.changes;
@@ -86,7 +86,7 @@ export class Display<T extends object> {
     const { sent, waiting, predictions } = this.#queue;
     if (predictions === 0) return [];
     const isPlaced =
-      sent === null || sent.answers !== null || replica.shows(this.#site.writer, sent.sequence);
+      sent === null || sent.answers !== null || replica.shows(this.#setup.writer, sent.sequence);
     return [...(isPlaced ? [] : sent.calls), ...waiting].filter(({ predicted }) => predicted !== null);
   }
 }

@@ -21,7 +21,7 @@ import { codeOf, copyClosed, deleted, errorFrom, MissingState, outdated, refuseA
 import { load } from "../replica/loading.ts";
 import type { Replica, ReplicaOwner } from "../replica/replica.ts";
 import type { Answer } from "../replica/run.ts";
-import type { Appending, RunningCopy, CopySetup } from "../replica/site.ts";
+import type { Appending, RunningCopy, CopySetup } from "../replica/setup.ts";
 import type { LogWatches } from "../storage/log-watches.ts";
 import { identified } from "../storage/replies.ts";
 import { isConflict, type Outgoing } from "../storage/store.ts";
@@ -67,7 +67,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
   revision = 0;
   /** The version that the object had when it was opened. */
   firstVersion = 0;
-  readonly #site: CopySetup<T>;
+  readonly #setup: CopySetup<T>;
   readonly #options: FollowerOptions;
   readonly #queue = new CallQueue();
   readonly #display: Display<T>;
@@ -91,16 +91,16 @@ export class Follower<T extends object> implements RunningCopy<T> {
   #closing: Promise<void> | null = null;
   #release = ignore;
 
-  constructor(site: CopySetup<T>, options: FollowerOptions) {
-    this.#site = site;
+  constructor(setup: CopySetup<T>, options: FollowerOptions) {
+    this.#setup = setup;
     this.#options = options;
-    this.#display = new Display(site, this.#queue);
-    this.#recorder = new EffectsRecorder(site, this, this.#queue);
-    this.upkeep = new Upkeep(site, this, this.#recorder, options);
-    this.#sender = new CallSender(site, this, this.#queue, this.upkeep);
-    this.#divergence = new Divergence(site.store.name, options.onDiverged);
+    this.#display = new Display(setup, this.#queue);
+    this.#recorder = new EffectsRecorder(setup, this, this.#queue);
+    this.upkeep = new Upkeep(setup, this, this.#recorder, options);
+    this.#sender = new CallSender(setup, this, this.#queue, this.upkeep);
+    this.#divergence = new Divergence(setup.store.name, options.onDiverged);
     this.#owner = {
-      writer: site.writer,
+      writer: setup.writer,
       onSettled: (...settled) => {
         if (this.#loading === null) this.#sender.onSettled(...settled);
         else this.#loading.push(settled);
@@ -126,12 +126,12 @@ export class Follower<T extends object> implements RunningCopy<T> {
   /** Whether the replica has calls of this copy that are not acknowledged yet. */
   get isAhead(): boolean {
     const { sent } = this.#queue;
-    return sent !== null && this.replica.writers.has(this.#site.writer, sent.sequence) === true;
+    return sent !== null && this.replica.writers.has(this.#setup.writer, sent.sequence) === true;
   }
 
   async open(watches: LogWatches): Promise<void> {
-    const { driver, store } = this.#site;
-    this.replica = await load(this.#site, this.#owner);
+    const { driver, store } = this.#setup;
+    this.replica = await load(this.#setup, this.#owner);
     this.firstVersion = this.replica.settledVersion || this.replica.version;
     if (driver.closed) throw closedError();
     this.#display.show(this.replica, false);
@@ -159,7 +159,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
 
   call(request: Request): Promise<Answer> {
     const send = (traceparent: string | undefined): Promise<Answer> => this.#call(request, traceparent);
-    return this.#options.telemetry.measure(this.#site.store.name, request.method, send);
+    return this.#options.telemetry.measure(this.#setup.store.name, request.method, send);
   }
 
   #call(
@@ -172,7 +172,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
         tag && this.replica.runner.replies.find(identified(tag[0], method, args), this.replica.time);
       if (outcome) return resolve({ outcome, isSkipped: true });
       const predicted = isOptimistic ? this.#prediction() : null;
-      const deadline = this.#site.driver.clock.now() + timeout;
+      const deadline = this.#setup.driver.clock.now() + timeout;
       const call = { method, args, tag, predicted, traceparent, deadline, resolve, reject };
       this.#sender.add(call);
       if (isOptimistic && this.error === null && this.#display.predict(call)) this.#notify();
@@ -186,7 +186,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
 
   /** For linearizable reads. A replica that is behind goes on, or stops, once the earlier entries are settled. */
   async syncState(): Promise<void> {
-    const { driver, store, classes } = this.#site;
+    const { driver, store, classes } = this.#setup;
     const deadline = driver.clock.now() + this.#options.timeout;
     for (await this.sync(); this.replica.isBehind; await this.sync()) {
       const [{ version }, [own]] = [this.replica, classes];
@@ -198,7 +198,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
 
   close(): Promise<void> {
     return (this.#closing ??= (async () => {
-      await this.#sender.drain(this.#site.driver.clock.now() + this.#options.timeout);
+      await this.#sender.drain(this.#setup.driver.clock.now() + this.#options.timeout);
       if (this.error === null) await this.upkeep.finish(this.#options.isShared);
       this.#stop(copyClosed());
     })());
@@ -208,7 +208,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
     encode: () => Outgoing | null,
     { isForced = true, onRefused, beforeRetry }: Appending = {},
   ): Promise<void> {
-    const { driver, store } = this.#site;
+    const { driver, store } = this.#setup;
     const deadline = driver.clock.now() + this.#options.timeout;
     for (let mustRead = !this.#isWatched; ; mustRead = true) {
       if (mustRead || this.#needsLoad || this.error !== null) await this.sync().catch(refuseAsUnsent);
@@ -256,7 +256,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
     const { replica, error, status } = this;
     const exists = replica.id !== BEGINNING;
     this.#hasExisted ||= exists && !this.#options.isShared;
-    this.#deleted = this.#hasExisted && !exists ? (this.#deleted ?? deleted(this.#site.store.name)) : null;
+    this.#deleted = this.#hasExisted && !exists ? (this.#deleted ?? deleted(this.#setup.store.name)) : null;
     try {
       this.#display.show(replica, (this.#stopped ?? this.#problem ?? this.#deleted) === null);
     } catch (failure) {
@@ -309,7 +309,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
     const { obstacle } = replica;
     if (replica.isOverwritten) this.#divergence.onOverwritten();
     if (codeOf(obstacle) === "outdated" && !(obstacle instanceof MissingState)) {
-      handOver(this.#site, replica, this.#options.snapshotEvery).catch((error) => this.warn(error));
+      handOver(this.#setup, replica, this.#options.snapshotEvery).catch((error) => this.warn(error));
       // Unless the sent calls are before the new version's first entry, every copy skips them.
       this.#stop(obstacle!, !this.isAhead);
     }
@@ -348,7 +348,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
   async #readPage(): Promise<boolean> {
     const { replica } = this;
     const after = replica.id;
-    const page = await this.#site.store.entriesAfter(after);
+    const page = await this.#setup.store.entriesAfter(after);
     if (page !== null) return this.#take(replica, after, page.entries) && page.isLast && !this.#needsLoad;
     // The reply to an append has all entries up to its calls, and so their outcomes. A snapshot does not.
     await Promise.allSettled(this.#appending);
@@ -360,7 +360,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
     await Promise.allSettled(this.#appending);
     const found: Parameters<ReplicaOwner["onSettled"]>[] = (this.#loading = []);
     try {
-      const replica = await load(this.#site, this.#owner);
+      const replica = await load(this.#setup, this.#owner);
       if (this.#stopped !== null) return true;
       this.#display.clear();
       this.replica = replica;
@@ -376,7 +376,7 @@ export class Follower<T extends object> implements RunningCopy<T> {
 
   /** Each prediction of a call gets the same time and random numbers, so that a rebase does not flicker. */
   #prediction(): () => CallContext {
-    const { driver, store } = this.#site;
+    const { driver, store } = this.#setup;
     const [now, seed] = [Math.floor(driver.clock.wall?.() ?? this.replica.time), driver.random.next()];
     return () => callContext(store.name, now, seed);
   }

@@ -9,7 +9,7 @@ import { utf8Length } from "../../state/values/storable.ts";
 import { codeOf } from "../errors.ts";
 import type { Pending } from "../replica/pending.ts";
 import { effectsOf } from "../replica/run.ts";
-import { type RunningCopy, requestOf, type CopySetup } from "../replica/site.ts";
+import { type RunningCopy, requestOf, type CopySetup } from "../replica/setup.ts";
 import type { Outgoing } from "../storage/store.ts";
 import type { CallQueue } from "./call-queue.ts";
 import { NamedTimers } from "./timers.ts";
@@ -23,7 +23,7 @@ const POLL_MS = 10;
 const FRAME_BYTES = 48;
 
 export class EffectsRecorder<T extends object> {
-  readonly #site: CopySetup<T>;
+  readonly #setup: CopySetup<T>;
   readonly #host: RunningCopy<T>;
   readonly #queue: CallQueue;
   readonly #timers: NamedTimers<"takeover" | "bystander" | "prompt" | "retry">;
@@ -35,11 +35,11 @@ export class EffectsRecorder<T extends object> {
   #refusal: unknown = null;
   #isStopped = false;
 
-  constructor(site: CopySetup<T>, host: RunningCopy<T>, queue: CallQueue) {
-    this.#site = site;
+  constructor(setup: CopySetup<T>, host: RunningCopy<T>, queue: CallQueue) {
+    this.#setup = setup;
     this.#host = host;
     this.#queue = queue;
-    this.#timers = new NamedTimers(site.driver);
+    this.#timers = new NamedTimers(setup.driver);
   }
 
   /** Called whenever the replica has applied entries, or was replaced. */
@@ -49,7 +49,7 @@ export class EffectsRecorder<T extends object> {
     const awaited = this.#awaited();
     const lastCurrent = awaited.length === 0 ? pending.findLast((item) => !item.entry.isOld) : undefined;
     if (lastCurrent !== undefined && this.#refusal === null)
-      this.#timers.after("bystander", BYSTANDER_MS * (1 + this.#site.driver.random.next()), () => {
+      this.#timers.after("bystander", BYSTANDER_MS * (1 + this.#setup.driver.random.next()), () => {
         this.#wanted = Math.max(this.#wanted, timeOf(lastCurrent.id));
         this.review();
       });
@@ -66,7 +66,7 @@ export class EffectsRecorder<T extends object> {
 
   /** Resolves once the entries that are pending now are settled. */
   async settle(timeout: Millis): Promise<void> {
-    const { driver, store } = this.#site;
+    const { driver, store } = this.#setup;
     const { id, time } = this.#host.replica;
     const deadline = driver.clock.now() + timeout;
     this.#wanted = time;
@@ -89,12 +89,12 @@ export class EffectsRecorder<T extends object> {
   #awaited(): Pending[] {
     const { pending } = this.#host.replica;
     const isAwaited = ({ id, entry }: Pending): boolean =>
-      entry.writer === this.#site.writer || timeOf(id) <= this.#wanted;
+      entry.writer === this.#setup.writer || timeOf(id) <= this.#wanted;
     return pending.slice(0, pending.findLastIndex(isAwaited) + 1);
   }
 
   #isDue(item: Pending): boolean {
-    if (item.entry.writer === this.#site.writer || this.#host.replica.compat.confirm(item)) return true;
+    if (item.entry.writer === this.#setup.writer || this.#host.replica.compat.confirm(item)) return true;
     const time = timeOf(item.id);
     if (item.entry.isOld) return time <= Math.max(this.#overdue, this.#host.replica.time - BYSTANDER_MS);
     // A writer whose effects did not count, since an earlier entry ran otherwise, needs time to store new ones.
@@ -119,7 +119,7 @@ export class EffectsRecorder<T extends object> {
     if (backlog.requested) return;
     if (!pending.includes(item) || this.#isDue(item)) return this.review();
     this.#host
-      .append(() => ({ value: encodeEntry(requestOf(this.#site)) }))
+      .append(() => ({ value: encodeEntry(requestOf(this.#setup)) }))
       .catch((error) => this.#host.warn(error));
   }
 
@@ -139,7 +139,7 @@ export class EffectsRecorder<T extends object> {
   }
 
   #encode(): Outgoing | null {
-    const { writer, store } = this.#site;
+    const { writer, store } = this.#setup;
     const due = this.#due();
     takeOverOld(this.#host, due);
     const all: [string, Effects][] = [];
@@ -159,7 +159,7 @@ export class EffectsRecorder<T extends object> {
 
   /** The effects in as much detail as fits. */
   #fitted({ id, entry, lastRun }: Pending, room: number): [Effects, bytes: number] {
-    const { writer } = this.#site;
+    const { writer } = this.#setup;
     const stated = entry.writer === writer ? this.#queue.stated(entry.sequence, id, lastRun!) : lastRun!;
     let fitted!: [Effects, number];
     for (const detail of ["all", "patches", "digests"] as const) {

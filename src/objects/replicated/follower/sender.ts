@@ -6,7 +6,7 @@ import type { Checkpoints } from "../../compat/replicated/checkpoints.ts";
 import { outdated } from "../errors.ts";
 import { type Pending, type Recorded, takenOver } from "../replica/pending.ts";
 import { type Answer, hasOnlyDigests } from "../replica/run.ts";
-import type { RunningCopy, CopySetup } from "../replica/site.ts";
+import type { RunningCopy, CopySetup } from "../replica/setup.ts";
 import { identified } from "../storage/replies.ts";
 import { isFull, type Outgoing } from "../storage/store.ts";
 import { type Batch, type CallQueue, type PendingCall, statedRun } from "./call-queue.ts";
@@ -20,7 +20,7 @@ const RETRY_MS = 500;
 const ignore = (): void => undefined;
 
 export class CallSender<T extends object> {
-  readonly #site: CopySetup<T>;
+  readonly #setup: CopySetup<T>;
   readonly #host: RunningCopy<T>;
   readonly #queue: CallQueue;
   readonly #upkeep: Upkeep<T>;
@@ -31,13 +31,13 @@ export class CallSender<T extends object> {
   #securing: Promise<void> | null = null;
   #wake = ignore;
 
-  constructor(site: CopySetup<T>, host: RunningCopy<T>, queue: CallQueue, upkeep: Upkeep<T>) {
-    this.#site = site;
+  constructor(setup: CopySetup<T>, host: RunningCopy<T>, queue: CallQueue, upkeep: Upkeep<T>) {
+    this.#setup = setup;
     this.#host = host;
     this.#queue = queue;
     this.#upkeep = upkeep;
     this.#compat = upkeep.compat;
-    this.#trials = new Trials(site, host, queue);
+    this.#trials = new Trials(setup, host, queue);
   }
 
   /** Throws `overloaded`. */
@@ -71,7 +71,7 @@ export class CallSender<T extends object> {
     if (batch?.sequence !== sequence || batch.calls.length !== answers.length || batch.answers !== null)
       return;
     this.#trials.onSettled(lastCall);
-    const isOwn = recorded?.writer === this.#site.writer;
+    const isOwn = recorded?.writer === this.#setup.writer;
     batch.answers = (isOwn && statedRun(batch, id, recorded.effects[0])?.steps) || answers;
     const needsSnapshot = recorded !== undefined && hasOnlyDigests(recorded.effects);
     if (needsSnapshot || this.#compat.mustSecure(batch))
@@ -102,7 +102,7 @@ export class CallSender<T extends object> {
   }
 
   async #send(): Promise<void> {
-    const { driver, store } = this.#site;
+    const { driver, store } = this.#setup;
     const queue = this.#queue;
     do {
       // Gathers the calls of this turn, also those that the outcomes of the last batch lead to.
@@ -136,7 +136,7 @@ export class CallSender<T extends object> {
 
   /** Takes the next step for a batch that has been sent. `first` is the replica from which it was. */
   async #pursue(batch: Batch, first: object): Promise<void> {
-    const { writer, driver, store, classes } = this.#site;
+    const { writer, driver, store, classes } = this.#setup;
     const host = this.#host;
     const isOpen = (): boolean => this.#queue.sent === batch && batch.answers === null;
     const isPending = (): boolean =>
@@ -161,7 +161,7 @@ export class CallSender<T extends object> {
   #recall(batch: Batch): void {
     const { runner, time } = this.#host.replica;
     batch.answers = batch.calls.map(({ tag, method, args }, at) => {
-      const call = tag ? identified(tag[0], method, args) : takenOver(this.#site.writer, batch.sequence, at);
+      const call = tag ? identified(tag[0], method, args) : takenOver(this.#setup.writer, batch.sequence, at);
       const outcome = runner.replies.find(call, time) ?? null;
       return { outcome, isSkipped: outcome === null };
     });
@@ -204,7 +204,7 @@ export class CallSender<T extends object> {
   }
 
   async #onFailure(batch: Batch, error: unknown): Promise<void> {
-    const { driver } = this.#site;
+    const { driver } = this.#setup;
     const queue = this.#queue;
     const isLate = ({ deadline }: PendingCall): boolean => deadline <= driver.clock.now() + RETRY_MS;
     if (batch.attempts === 0) {
@@ -229,7 +229,7 @@ export class CallSender<T extends object> {
   #pause(delay: Millis): Promise<void> {
     this.#wake();
     return new Promise((resolve) => {
-      const timer = this.#site.driver.clock.setTimer(delay, () => this.#wake());
+      const timer = this.#setup.driver.clock.setTimer(delay, () => this.#wake());
       this.#wake = () => {
         this.#wake = ignore;
         timer.cancel();

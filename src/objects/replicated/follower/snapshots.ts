@@ -4,7 +4,7 @@ import type { Kept, LogSpan } from "../../../api/objects/replicated.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { replay, type Replayed, replayFrom } from "../replica/loading.ts";
 import type { Replica } from "../replica/replica.ts";
-import { noticeOf, type CopySetup } from "../replica/site.ts";
+import { noticeOf, type CopySetup } from "../replica/setup.ts";
 import { isFull, type Keeping, type Replaced, type Snapshot } from "../storage/store.ts";
 
 export const DEFAULT_SNAPSHOT_EVERY = 1000;
@@ -86,13 +86,13 @@ function keepingOf<T extends object>(
 
 /** Throws `conflict` if the object has changed under it. */
 export async function writeSnapshot<T extends object>(
-  site: CopySetup<T>,
+  setup: CopySetup<T>,
   replica: Replica<T>,
   snapshot: Snapshot,
   { replaced, snapshotEvery, isCompact }: Writing,
 ): Promise<void> {
   const write = (keeping: Keeping): Promise<void> =>
-    site.store.replace(replaced, snapshot, replica.id, markerOf(site, snapshot), keeping);
+    setup.store.replace(replaced, snapshot, replica.id, markerOf(setup, snapshot), keeping);
   try {
     if (!isCompact) return await write(keepingOf(replaced, replica, snapshotEvery));
   } catch (error) {
@@ -105,28 +105,28 @@ export async function writeSnapshot<T extends object>(
  * Makes this program's result of all calls that are still in the log the state of the object. Returns the
  * number of the first call that it ran.
  */
-export async function overrule<T extends object>(site: CopySetup<T>): Promise<number> {
-  const { store } = site;
+export async function overrule<T extends object>(setup: CopySetup<T>): Promise<number> {
+  const { store } = setup;
   const replaced = await store.replaced();
   const { sinceKept = NO_LOG } = replaced.summary ?? {};
   // This run refuses a damaged object, such as one whose log does not belong to its snapshot.
-  const current = await replay(site, null);
+  const current = await replay(setup, null);
   // Snapshots after the origin may be wrong, and a later repair must not begin with one.
   const write = async ({ replica, origin }: Replayed<T>, discarded: readonly Kept[]): Promise<number> => {
     const keeping = { kind: "stay", sinceKept, discarded } as const;
     const snapshot = replica.snapshot();
     if (snapshot !== null)
-      await store.replace(replaced, snapshot, replica.id, markerOf(site, snapshot), keeping);
+      await store.replace(replaced, snapshot, replica.id, markerOf(setup, snapshot), keeping);
     return (origin?.calls ?? 0) + 1;
   };
   for (const [origin, later] of ORIGINS) {
-    const rerun = await replayFrom(site, origin);
+    const rerun = await replayFrom(setup, origin);
     if (rerun !== null) return write(rerun, later);
   }
   return write(current, []);
 }
 
-function markerOf<T extends object>(site: CopySetup<T>, { version, calls, digest }: Snapshot): Uint8Array {
+function markerOf<T extends object>(setup: CopySetup<T>, { version, calls, digest }: Snapshot): Uint8Array {
   const report = digest === undefined ? NO_REPORT : { first: calls, digests: [digest] };
-  return encodeEntry(noticeOf(site, "snapshot", version, report));
+  return encodeEntry(noticeOf(setup, "snapshot", version, report));
 }

@@ -9,7 +9,7 @@ import { type CallContext, callContext } from "../../state/calls/call-context.ts
 import { currentScope } from "../../state/calls/scope.ts";
 import { effectsOf, removesKey, type Run } from "../replica/run.ts";
 import type { Running } from "../replica/runner.ts";
-import type { RunningCopy, CopySetup } from "../replica/site.ts";
+import type { RunningCopy, CopySetup } from "../replica/setup.ts";
 import type { Outgoing } from "../storage/store.ts";
 import type { Batch, CallQueue } from "./call-queue.ts";
 import { SMALL_STATE_BYTES } from "./snapshots.ts";
@@ -33,7 +33,7 @@ function watched(guess: CallContext, onGuess: () => void): CallContext {
 }
 
 export class Trials<T extends object> {
-  readonly #site: CopySetup<T>;
+  readonly #setup: CopySetup<T>;
   readonly #host: RunningCopy<T>;
   readonly #queue: CallQueue;
   /** Methods whose trial was useless or slow. */
@@ -43,20 +43,20 @@ export class Trials<T extends object> {
   #overtaken = 0;
   #settledAt = 0;
 
-  constructor(site: CopySetup<T>, host: RunningCopy<T>, queue: CallQueue) {
-    this.#site = site;
+  constructor(setup: CopySetup<T>, host: RunningCopy<T>, queue: CallQueue) {
+    this.#setup = setup;
     this.#host = host;
     this.#queue = queue;
   }
 
   onSettled(lastCall: number): void {
     this.#overtaken = lastCall === this.#lastCall ? 0 : this.#overtaken + 1;
-    if (this.#overtaken > 0) this.#settledAt = this.#site.driver.clock.now();
+    if (this.#overtaken > 0) this.#settledAt = this.#setup.driver.clock.now();
   }
 
   /** Throws `too-large`, or the error of a migration. */
   encode(batch: Batch, pairedWith: (run: Run) => Uint8Array | undefined): Outgoing {
-    const { writer, store, driver } = this.#site;
+    const { writer, store, driver } = this.#setup;
     const [{ maxEntryBytes }, { replica }, { traceparent }] = [store, this.#host, batch];
     const entry = this.#entryOf(batch);
     const isWorthIt = (): boolean => !batch.calls.some(({ method }) => this.#untried.has(method));
@@ -87,7 +87,7 @@ export class Trials<T extends object> {
   }
 
   #entryOf({ sequence, calls: open }: Batch): Entry & { effects: Effects | undefined } {
-    const { writer, classes } = this.#site;
+    const { writer, classes } = this.#setup;
     const { version, release: own } = classes[0];
     const release = isNamed(own) ? own.id : undefined;
     const { digests, settledCalls } = this.#host.replica;
@@ -113,10 +113,10 @@ export class Trials<T extends object> {
 
   #try(entry: Entry): { readonly run: Run; readonly growth: number } {
     const { runner, time } = this.#host.replica;
-    const guard = this.#site.classes[0].guard && "compare";
+    const guard = this.#setup.classes[0].guard && "compare";
     const avoid = (at: number): void => void this.#untried.add(entry.calls[2 * at]!);
     const contextOf: Running["contextOf"] = (at, caller, onBehalfOf) =>
-      watched(callContext(this.#site.store.name, time, at, caller, onBehalfOf), () => avoid(at));
+      watched(callContext(this.#setup.store.name, time, at, caller, onBehalfOf), () => avoid(at));
     return this.#host.bare(() => {
       this.#host.replica.runPending();
       const before = runner.state.size;

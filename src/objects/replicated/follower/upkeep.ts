@@ -4,7 +4,7 @@ import { precedes } from "../../../api/types/stream/linked.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Checkpoints } from "../../compat/replicated/checkpoints.ts";
 import { codeOf } from "../errors.ts";
-import { type RunningCopy, noticeOf, type CopySetup } from "../replica/site.ts";
+import { type RunningCopy, noticeOf, type CopySetup } from "../replica/setup.ts";
 import { isConflict } from "../storage/store.ts";
 import type { EffectsRecorder } from "./recorder.ts";
 import { type IdleBudget, idleDelay, SMALL_STATE_BYTES, urgency, writeSnapshot } from "./snapshots.ts";
@@ -30,7 +30,7 @@ const MAX_ATTEMPTS = 3;
 
 export class Upkeep<T extends object> {
   readonly compat: Checkpoints<T>;
-  readonly #site: CopySetup<T>;
+  readonly #setup: CopySetup<T>;
   readonly #host: RunningCopy<T>;
   readonly #recorder: EffectsRecorder<T>;
   readonly #options: UpkeepOptions;
@@ -44,17 +44,17 @@ export class Upkeep<T extends object> {
   #isRunning = false;
 
   constructor(
-    site: CopySetup<T>,
+    setup: CopySetup<T>,
     host: RunningCopy<T>,
     recorder: EffectsRecorder<T>,
     options: UpkeepOptions,
   ) {
-    this.#site = site;
+    this.#setup = setup;
     this.#host = host;
     this.#recorder = recorder;
     this.#options = options;
-    this.compat = new Checkpoints(site, host, () => this.store());
-    this.#timers = new NamedTimers(site.driver);
+    this.compat = new Checkpoints(setup, host, () => this.store());
+    this.#timers = new NamedTimers(setup.driver);
   }
 
   /** Does what an object needs of a new copy. One that may only read leaves that to others. */
@@ -63,7 +63,7 @@ export class Upkeep<T extends object> {
     this.#isRunning = true;
     try {
       if (this.#isOld) await this.#upgrade();
-      else if (pending.some(({ entry }) => (entry.isOld ? addsFields : entry.writer === this.#site.writer)))
+      else if (pending.some(({ entry }) => (entry.isOld ? addsFields : entry.writer === this.#setup.writer)))
         await this.#settle();
     } catch (error) {
       if (codeOf(error) !== "forbidden") throw error;
@@ -83,7 +83,7 @@ export class Upkeep<T extends object> {
     this.#calls = replica.settledCalls;
     if (hasCalled) {
       this.#options.budget.earn();
-      this.#lastCallAt = this.#site.driver.clock.now();
+      this.#lastCallAt = this.#setup.driver.clock.now();
       if (!this.#timers.has("idle")) this.#awaitIdle();
     }
     if (this.#timers.has("pause")) return;
@@ -96,7 +96,7 @@ export class Upkeep<T extends object> {
     this.#wasDue = isDue;
     const turn = this.compat.snapshotTurn ?? FIRST_TURN;
     if (this.#isOverdue && !this.#timers.has("snapshot"))
-      this.#timers.after("snapshot", SPREAD_MS * (turn + this.#site.driver.random.next()), () => {
+      this.#timers.after("snapshot", SPREAD_MS * (turn + this.#setup.driver.random.next()), () => {
         if (this.#host.replica.snapshotTime > snapshotTime) this.review();
         else if (this.#isOverdue) void this.#work(() => this.store());
       });
@@ -139,16 +139,16 @@ export class Upkeep<T extends object> {
   /** Replaces the log and the kept snapshots by one snapshot. */
   async compact(): Promise<void> {
     // A compact log has the last entry of its snapshot, and the marker.
-    if ((await this.#site.store.length()) > 2) await this.store(true);
+    if ((await this.#setup.store.length()) > 2) await this.store(true);
   }
 
   get #isLastCaller(): boolean {
-    return this.#host.replica.lastCaller === this.#site.writer;
+    return this.#host.replica.lastCaller === this.#setup.writer;
   }
 
   get #isOld(): boolean {
     const { version } = this.#host.replica;
-    return version > 0 && version < this.#site.classes[0].version;
+    return version > 0 && version < this.#setup.classes[0].version;
   }
 
   get #urgency(): number {
@@ -166,7 +166,7 @@ export class Upkeep<T extends object> {
 
   /** The copy shows the migrated state already, so the migration is known to work. */
   async #upgrade(): Promise<void> {
-    const entry = noticeOf(this.#site, "calls", this.#site.classes[0].version);
+    const entry = noticeOf(this.#setup, "calls", this.#setup.classes[0].version);
     await this.#host.append(() => (this.#isOld ? { value: encodeEntry(entry) } : null));
     await this.#settle();
   }
@@ -175,7 +175,7 @@ export class Upkeep<T extends object> {
   #awaitIdle(): void {
     const calledAt = this.#lastCallAt;
     const due = calledAt + idleDelay(this.#host.replica.size, this.#pauses);
-    this.#timers.after("idle", Math.max(0, due - this.#site.driver.clock.now()), () => {
+    this.#timers.after("idle", Math.max(0, due - this.#setup.driver.clock.now()), () => {
       if (!this.#isLastCaller || this.#host.replica.backlog.calls === 0) return;
       if (this.#lastCallAt > calledAt) return this.#awaitIdle();
       this.#pauses++;
@@ -203,7 +203,7 @@ export class Upkeep<T extends object> {
   /** Writes nothing if the stored snapshot has the entry `needed`. */
   async #write(isCompact: boolean, needed = this.#host.replica.settledId): Promise<void> {
     const host = this.#host;
-    const replaced = await this.#site.store.replaced();
+    const replaced = await this.#setup.store.replaced();
     // Only a copy that has met the marker of the stored snapshot may replace it.
     await host.sync();
     const isStored = replaced.summary !== null && !precedes(replaced.summary.entry, needed);
@@ -211,7 +211,7 @@ export class Upkeep<T extends object> {
     const snapshot = host.bare(() => host.replica.snapshot());
     const { snapshotEvery } = this.#options;
     if (snapshot === null) return;
-    await writeSnapshot(this.#site, host.replica, snapshot, { replaced, snapshotEvery, isCompact });
+    await writeSnapshot(this.#setup, host.replica, snapshot, { replaced, snapshotEvery, isCompact });
     await host.sync();
   }
 }

@@ -8,7 +8,7 @@ import { recoverExtras } from "../../compat/replicated/receipts.ts";
 import { codeOf, damaged, MissingState, MissingVersion } from "../errors.ts";
 import type { LogStore, Snapshot } from "../storage/store.ts";
 import { Replica, type ReplicaOwner } from "./replica.ts";
-import { noticeOf, requestOf, type CopySetup } from "./site.ts";
+import { noticeOf, requestOf, type CopySetup } from "./setup.ts";
 
 /** Each attempt that fails has met a newer snapshot, or an object that was being replaced. */
 const MAX_ATTEMPTS = 20;
@@ -107,10 +107,10 @@ async function runAgain<T extends object>(
 }
 
 /** Like `replay`, but asks the running copies for a snapshot if this program cannot follow the log. */
-export async function load<T extends object>(site: CopySetup<T>, owner: ReplicaOwner): Promise<Replica<T>> {
-  const [own] = site.classes;
+export async function load<T extends object>(setup: CopySetup<T>, owner: ReplicaOwner): Promise<Replica<T>> {
+  const [own] = setup.classes;
   for (let handovers = 0; ; handovers++) {
-    const { replica, origin } = await replay(site, owner);
+    const { replica, origin } = await replay(setup, owner);
     const { obstacle } = replica;
     if (obstacle === null) return replica;
     const needsState = obstacle instanceof MissingVersion || obstacle instanceof MissingState;
@@ -119,9 +119,10 @@ export async function load<T extends object>(site: CopySetup<T>, owner: ReplicaO
     if (handovers > 0 && replica.version < own.version) {
       // A migration that throws must fail here, while the old version is still in effect.
       replica.runner.migrated(own);
-      await announce(site, replica, noticeOf(site, "calls", own.version));
-    } else if (!replica.backlog.requested || handovers === 0) await announce(site, replica, requestOf(site));
-    if (!(await isReplaced(site, origin?.entry))) throw obstacle;
+      await announce(setup, replica, noticeOf(setup, "calls", own.version));
+    } else if (!replica.backlog.requested || handovers === 0)
+      await announce(setup, replica, requestOf(setup));
+    if (!(await isReplaced(setup, origin?.entry))) throw obstacle;
   }
 }
 

@@ -6,8 +6,8 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     name: "snapshot-skips-calls",
     breaks: "A snapshot claims to contain the calls that are not settled yet.",
     file: "follower/snapshots.ts",
-    find: `site.store.replace(replaced, snapshot, replica.id`,
-    replace: `site.store.replace(replaced, { ...snapshot, entry: replica.id }, replica.id`,
+    find: `setup.store.replace(replaced, snapshot, replica.id`,
+    replace: `setup.store.replace(replaced, { ...snapshot, entry: replica.id }, replica.id`,
     scenarios: ["replicated-objects"],
   },
   {

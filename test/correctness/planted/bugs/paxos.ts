@@ -95,7 +95,7 @@ export const PAXOS_BUGS: readonly PlantedBug[] = [
   {
     name: "paxos-move-without-new-majority",
     breaks: "During a move, the old acceptors decide alone.",
-    file: "site.ts",
+    file: "context.ts",
     find: ` && (next === null || isMajority(next, counts))`,
     replace: ``,
     scenarios,

@@ -50,5 +50,5 @@ export const noticeOf = (
 ): Entry => ({ kind, version, writer, sequence: 0, report, calls: [] });
 
 /** Asks for a snapshot. The version is above the object's, so that every copy heeds it. */
-export const requestOf = <T extends object>(site: CopySetup<T>): Entry =>
-  noticeOf(site, "request", site.classes[0].version + 1);
+export const requestOf = <T extends object>(setup: CopySetup<T>): Entry =>
+  noticeOf(setup, "request", setup.classes[0].version + 1);
