@@ -130,7 +130,7 @@ export type AdminResult =
       readonly verification?: Verification;
       /** Only with `dryRun`. */
       readonly plan?: Plan;
-      /** Of `keyspace-alter`, once all nodes are upgraded: a status shows the change from this version on. */
+      /** For `keyspace-alter`, once all nodes are upgraded: a status shows the change from this version on. */
       readonly catalogVersion?: number;
     }
   | { readonly ok: false; readonly code: string; readonly message: string };

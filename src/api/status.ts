@@ -48,7 +48,7 @@ export interface MemberInfo {
   readonly incarnation: number;
   /** How long the reporting node has seen it in this state. */
   readonly milliseconds: number;
-  /** Of a suspected member: who suspected it first, as far as is known. */
+  /** For a suspected member: who suspected it first, as far as is known. */
   readonly suspectedBy: NodeId | null;
 }
 

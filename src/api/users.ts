@@ -31,7 +31,7 @@ export interface ChannelGrant {
 export type UserLimits = {
   readonly connections?: number;
   readonly requestsPerSecond?: number;
-  /** Of requests and replies together. */
+  /** The bytes of requests and replies together. */
   readonly bytesPerSecond?: number;
 };
 

@@ -7,7 +7,7 @@ import { SILENT } from "../core/silent-logger.ts";
 import { fakeNode, fakeStatus, type FakeNode } from "../server/http/fake-node.testkit.ts";
 import { startHttpServer } from "../server/http/http-server.ts";
 
-/** Of shard 0. */
+/** The leadership of shard 0. */
 export const LEADERSHIP: LeadershipInfo = {
   group: groupId(1),
   leader: nodeId(1),

@@ -170,14 +170,14 @@ export interface NodeListeners {
 export type PublishOutcome = number | Failure;
 
 export interface ChannelsInfo {
-  /** Of the view that this node knows; 0: nobody has used channels yet. */
+  /** The epoch of the view that this node knows; 0: nobody has used channels yet. */
   readonly epoch: number;
   /** `reliable`: it is in the group of the reliable guarantees. */
   readonly members: readonly { readonly node: NodeId; readonly reliable: boolean }[];
   /** Channels and patterns that somebody listens to at this node. */
   readonly channels: number;
   readonly patterns: number;
-  /** Of this node, since its start. */
+  /** The counters of this node, since its start. */
   readonly counters: {
     readonly published: number;
     readonly delivered: number;

@@ -26,8 +26,7 @@ export interface InitialMember {
 }
 
 /**
- * Peer-to-peer membership; the same on every node of a cluster. The rest of SWIM's options is not to be
- * chosen.
+ * Peer-to-peer membership; the same on every node of a cluster. SWIM's other options are fixed.
  */
 export interface MembershipOptions extends Pick<
   SwimOptions,
@@ -58,7 +57,7 @@ export interface PlacementOptions {
 }
 
 interface SplitRules {
-  /** Between two checks of the shards that a node leads. */
+  /** The time between two checks of the shards that a node leads. */
   readonly interval: Millis;
   /** A larger shard takes too long to move. */
   readonly maxShardBytes: number;
@@ -143,7 +142,7 @@ export interface NodeOptions {
   readonly holdUpgrade?: boolean;
   /** When the open data directory was created, which differs in a copy of its files; null: unknown. */
   readonly directoryCreatedAt?: () => number | null;
-  /** Of the drive that holds the data directory. One that is made of a snapshot has another. */
+  /** The id of the drive that holds the data directory. A drive restored from a snapshot has a new id. */
   readonly driveId?: () => string | undefined;
   readonly requestTimeout: number;
   readonly raft: RaftTimings;
@@ -201,7 +200,7 @@ export type ReplicaEvent = { readonly era?: number } & (
       readonly node: NodeId;
       readonly group: GroupId;
       readonly term: number;
-      /** Perhaps in a term that is not durable yet, of which no `leader` has told. */
+      /** Whether it leads, even in a term that is not durable yet and so has had no `leader` event. */
       readonly leads?: boolean;
       readonly commitIndex: LogIndex;
       readonly log: LogView;
@@ -265,5 +264,5 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
 /** Clocks within this distance of each other agree. */
 export const MAX_SKEW_MS = 1000;
 
-/** Between the times of two nodes that agree with the majority. */
+/** The largest gap between the clocks of two nodes that agree with the majority. */
 export const MAX_CLOCK_GAP_MS: Millis = 2 * MAX_SKEW_MS;

@@ -123,7 +123,7 @@ export interface SimulationResult {
   readonly moves?: number;
   /** The completed migrations, such as `raft to chain`. */
   readonly migrations?: readonly string[];
-  /** Of a swarm: the actions that took effect, and the ingredients that met. */
+  /** For a swarm: the actions that took effect, and the ingredients that met. */
   readonly actions?: readonly string[];
   readonly pairs?: readonly Pair[];
   /** How much the oracle checked while the faults lasted. */

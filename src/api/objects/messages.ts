@@ -80,7 +80,7 @@ type AnswerKind = (typeof KINDS)[number];
 export interface Answer {
   readonly kind: AnswerKind;
   readonly body: Uint8Array;
-  /** Of a reply: the object's count of calls that contains its effect. Callers of 0.3.0 cannot read it. */
+  /** For a reply: the object's count of calls that contains its effect. Callers of 0.3.0 cannot read it. */
   readonly position?: number | undefined;
 }
 

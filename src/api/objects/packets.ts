@@ -21,7 +21,7 @@ const PIECE_BYTES = MAX_PACKET_BYTES - 16;
 export const WINDOW_BYTES = 1024 * 1024;
 /** What may wait for one recipient and for all. Further batches are dropped, as a network would. */
 const MAX_WAITING_BYTES = { each: 64 * 2 ** 20, all: 256 * 2 ** 20 } as const;
-/** Of all batches that have arrived in part. Beyond this, the largest is dropped. */
+/** The size of all batches that have arrived in part. Beyond this, the largest is dropped. */
 const MAX_PARTIAL_BYTES = 256 * 2 ** 20;
 /** What keeping a piece costs besides its bytes. */
 const PIECE_COST_BYTES = 256;

@@ -70,7 +70,7 @@ export const versionOf = (server: string): number =>
 
 /** An object has format 1 until it uses something that needs this one. */
 export const SERVED_FORMAT = 2;
-/** Of an object that has had a trigger, which a server of 0.5.0 would skip. */
+/** The format of an object that has had a trigger, which a server of 0.5.0 would skip. */
 export const TRIGGER_FORMAT = 3;
 export const CLAIM_FIELD = "o";
 export const PROGRESS_FIELD = "m";

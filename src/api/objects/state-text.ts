@@ -20,7 +20,7 @@ interface Part {
   readonly kind: string;
   /** The elements of an array, the time of a date, or one byte array. */
   slots: unknown[];
-  /** Of the other kinds, by the text of the key. The member of a set has no value. */
+  /** The entries of the other kinds, by the text of the key. The member of a set has no value. */
   readonly entries: Map<string, readonly unknown[]>;
 }
 

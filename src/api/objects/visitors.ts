@@ -28,7 +28,7 @@ export interface VisitorsAnswer {
   readonly type: "visitors";
   /** The gateway's address. */
   readonly from: string;
-  /** Of the pages that have the object open there. */
+  /** The number of the pages that have the object open there. */
   readonly count: number;
   /** The first of them: the visitor's id, the page's key, and milliseconds since 1970. */
   readonly visitors: readonly { readonly id: string; readonly key: string; readonly since: number }[];

@@ -12,7 +12,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 /** In place of a packet's node: the recipient is a server, which nodes find by its name. */
 export const TO_SERVER = 0;
 
-/** Of a packet's body. */
+/** The size of a packet's body. */
 export const MAX_PACKET_BYTES = 64 * 1024;
 
 /** When nodes are to take a server for dead. */

@@ -52,7 +52,7 @@ export class Caller {
     return this.#defaults.timeout ?? DEFAULT_TIMEOUT_MS;
   }
 
-  /** Of the active span. */
+  /** The trace context of the active span. */
   traceparent(): string | undefined {
     return this.#defaults.traceparent?.();
   }

@@ -37,7 +37,7 @@ export interface CallSpec {
   readonly consistency: Consistency;
   /** Takes the place of a session for an exactly-once write. */
   readonly idempotency: IdempotencyEnvelope | null;
-  /** Of stale reads, in milliseconds; null: without a bound. */
+  /** The staleness of stale reads, in milliseconds; null: without a bound. */
   readonly maxStaleness: Millis | null;
   /** For quorum keyspaces; null: the keyspace's setting. */
   readonly quorum: number | null;

@@ -37,7 +37,7 @@ const share = (): Shared =>
     clean: captureContext(),
   });
 
-/** Of all copies of the package. */
+/** The contexts of all copies of the package. */
 export const contexts = /* @__PURE__ */ share();
 
 /**

@@ -71,7 +71,7 @@ export const hasStep = ({ move, flushes, resharding }: Layout): boolean =>
 export const listingShards = ({ shards, layout }: Placed): number =>
   layout === undefined ? shards : layout.bySlot === true ? layout.homes! : 1;
 
-/** Of a layout by slot, in order. A slice that has just arrived still counts at its source. */
+/** The spans of a layout by slot, in order. A slice that has just arrived still counts at its source. */
 export const slotSpansOf = ({ ranges }: Layout): (Span & { readonly shard: number })[] =>
   ranges.map(({ from, shard }, i) => ({ from, to: ranges[i + 1]?.from ?? ALL_SLOTS.to, shard }));
 

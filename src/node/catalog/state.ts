@@ -89,7 +89,7 @@ export interface DroppedNumbers {
 }
 
 export interface GroupQuorums extends QuorumSets {
-  /** Who has reported in this epoch: before a move, new holders that have a copy; during it, see C4. */
+  /** The nodes that have reported in this epoch: before a move, new holders that have a copy; during it, see C4. */
   readonly ready: readonly NodeId[];
   /** In the epoch of a promotion: the holder that is ready with whatever it has. */
   readonly promoted?: NodeId;
@@ -213,9 +213,9 @@ export interface Handover {
   readonly spec?: KeyspaceSpec;
   /** While purging: how many keys were copied. */
   readonly keys?: number;
-  /** Of a take-over: hidden keys that the keyspace has too are deleted. */
+  /** For a take-over: hidden keys that the keyspace has too are deleted. */
   readonly discard?: boolean;
-  /** Of a drop: it does not wait for the participants of its transactions. */
+  /** For a drop: it does not wait for the participants of its transactions. */
   readonly force?: true;
 }
 

@@ -11,7 +11,7 @@ import type { NodeState } from "./running/node-state.ts";
 const TOPIC = "closed-keys";
 
 interface Notice {
-  /** Of the catalog that has this list. */
+  /** The version of the catalog that has this list. */
   readonly version: number;
   readonly restoring: readonly ClosedKeys[];
 }

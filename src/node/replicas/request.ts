@@ -59,7 +59,7 @@ export type RequestListener = (
   request: Request,
 ) => void;
 
-/** Who waits for a request that has entered at this node. */
+/** The caller that waits for a request that has entered at this node. */
 interface Caller {
   readonly done: (reply: Reply, seen: Seen | null) => void;
   /** The request counts as one in flight. */

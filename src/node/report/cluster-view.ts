@@ -61,7 +61,7 @@ export interface ShardView {
   readonly replicas: readonly ReplicaView[];
   /** Its read replicas, which count for nothing, and so are not among `replicas`. Absent if it has none. */
   readonly readers?: readonly ReplicaView[];
-  /** Of an ordered shard, as its replicas report them. The catalog may want others. */
+  /** The voters of an ordered shard, as its replicas report them. The catalog may want others. */
   readonly voters?: readonly string[];
   /** While the voters change: the former ones, of whom a majority is needed too. */
   readonly outgoing?: readonly string[];

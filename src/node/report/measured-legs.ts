@@ -44,7 +44,7 @@ export function legsOf(times: readonly OperationTimes[], r: number): MeasuredLeg
   };
 }
 
-/** Of all shards: the writes to the replica that has them first, to the one that has them next, and so on. */
+/** For all shards: the writes to the replica that has them first, to the one that has them next, and so on. */
 function rankedTrips(times: readonly OperationTimes[]): readonly (readonly RoundTrip[])[] {
   const ranks: RoundTrip[][] = [];
   for (const { writes } of times) {

@@ -15,6 +15,6 @@ export function block(story: Story, host: string, text: string, options: BlockOp
   return { answers, answer, cancel };
 }
 
-/** Of the key `l`. */
+/** The followers of the key `l`. */
 export const followers = (story: Story): string[] =>
   story.cluster.hosts.map(({ name }) => name).filter((name) => name !== story.leaderOf("l").name);

@@ -59,7 +59,7 @@ class Line {
 
 export class WritePacing {
   readonly #host: WritePacingHost;
-  /** Of the shards that have large writes waiting or in flight. */
+  /** The queues of the shards that have large writes waiting or in flight. */
   readonly #lines = new Map<GroupId, Line>();
   /** A flag, so that small writes need not read the clock. */
   #hasSeenSmall = false;

@@ -63,9 +63,9 @@ export interface ClassOptions<T> {
   readonly schemas?: Schemas<T>;
   /** A call that would make the encoded state larger is refused. Default 16 MiB. */
   readonly maxStateBytes?: number;
-  /** Of the encoded arguments of one call. Default 256 KiB. */
+  /** The size of the encoded arguments of one call. Default 256 KiB. */
   readonly maxArgumentBytes?: number;
-  /** Of the encoded result of one call. Default 256 KiB. */
+  /** The size of the encoded result of one call. Default 256 KiB. */
   readonly maxResultBytes?: number;
   /**
    * Whether the calls that this program makes are tried out first, and fail if their effect depends on a clock,
@@ -233,7 +233,7 @@ export class Definition<T extends object = object> {
     return this.#functions.has(method);
   }
 
-  /** Of a timer, a message or background work. */
+  /** The signature of a timer, a message or background work. */
   storedSignature(method: string, args: readonly unknown[]): string | undefined {
     return args.length > 0 || isNamed(this.release) ? this.signatures.get(method)?.text : undefined;
   }

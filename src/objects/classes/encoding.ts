@@ -50,7 +50,7 @@ export const encodeResult = (result: unknown, maxBytes: number, classes = NO_CLA
 export const classesWithToJson = (result: string): string[] =>
   Array.from(result.matchAll(/\{"\$map":\{"class":"([^"]+)","toJSON":true,/g), (match) => match[1]!);
 
-/** Of any size, with `copies` in the place of their originals. Throws a definite `invalid-value`. */
+/** Encodes a value of any size, with `copies` in the place of their originals. Throws a definite `invalid-value`. */
 export const encodeValue = (
   value: unknown,
   classes = NO_CLASSES,

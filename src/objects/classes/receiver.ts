@@ -35,7 +35,7 @@ export type Receipt =
 /** A message's arguments. */
 export interface Encoded {
   readonly args: string;
-  /** Of the code that sent it (releases/SPEC.md). It is stored, since other code may deliver the message. */
+  /** The signature of the code that sent it (releases/SPEC.md). It is stored, since other code may deliver the message. */
   readonly signature?: string | undefined;
 }
 

@@ -28,7 +28,7 @@ interface VisitedOptions {
 }
 
 interface VisitedKeyspace<S extends ObjectShape> {
-  /** Of a paged view, `read` gives the first page. */
+  /** For a paged view, `read` gives the first page. */
   get<V extends ViewNames<S>>(
     name: string,
     view: V,

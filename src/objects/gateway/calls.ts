@@ -31,7 +31,7 @@ const MAX_VIEW_WAIT_MS = 30_000;
 
 interface OpenCall {
   readonly request: Call;
-  /** Of its object. */
+  /** The key of its object. */
   readonly key: string;
   /** The key of the view that has its prediction. */
   readonly view: string;
@@ -62,7 +62,7 @@ interface Stream {
 interface PredictedStream {
   readonly view: string;
   readonly startedAt: Millis;
-  /** Of the changes before its first item, once that has come. */
+  /** The position of the changes before its first item, once that has come. */
   position: number;
 }
 

@@ -32,7 +32,7 @@ const REFUSED = failure("unauthenticated", "The application has refused the logi
 /** The visitor that was given to `app.as`. A class, so that no handshake can pass for it. */
 export class LocalArrival {
   readonly visitor: Visitor;
-  /** Of all calls on this connection. */
+  /** The idempotency key of all calls on this connection. */
   readonly idempotencyKey: string | undefined;
 
   constructor(visitor: Visitor, idempotencyKey?: string) {

@@ -45,7 +45,7 @@ interface Shared<App> {
   /** The copy whose code runs, or is starting. */
   copy: number;
   running: Running<App> | undefined;
-  /** Of that copy. Undefined if it has failed. */
+  /** The application of that copy. Undefined if it has failed. */
   started: Promise<App> | undefined;
   /** Starts and the stop take turns. */
   turn: Promise<unknown>;

@@ -18,7 +18,7 @@ export interface LoginRequest {
   readonly cookies: Readonly<Record<string, string>>;
   readonly headers: Headers;
   readonly url: string;
-  /** Of the other end of the socket, which may be a load balancer. Unknown to a `fetch` handler. */
+  /** The address of the other end of the socket, which may be a load balancer. Unknown to a `fetch` handler. */
   readonly address: string | undefined;
 }
 
@@ -72,15 +72,15 @@ export interface GatewayLimits {
   readonly rate: number;
   /** Bytes a second, likewise. Default 1 MiB. Ten times either rate ends the connection. */
   readonly bytesPerSecond: number;
-  /** Of one frame from a page, and so of a call. Default 256 KiB. */
+  /** The size of one frame from a page, and so of a call. Default 256 KiB. */
   readonly frameBytes: number;
-  /** Of an announced state or a passing message. Default 4 KiB. */
+  /** The size of an announced state or a passing message. Default 4 KiB. */
   readonly presenceBytes: number;
   /** The levels of nesting in an argument. Default 32. */
   readonly depth: number;
   /** Default 32. */
   readonly connections: number;
-  /** Of one page. Default 256. */
+  /** The open objects of one page. Default 256. */
   readonly openObjects: number;
   /** The open named views of one page. Default 1024. */
   readonly openViews: number;
@@ -91,7 +91,7 @@ export interface GatewayLimits {
    * objects again may have one call each, so that a slow object holds up no other.
    */
   readonly openCalls: number;
-  /** Of one view, roughly as JSON. Default 16 MiB. */
+  /** The size of one view, roughly as JSON. Default 16 MiB. */
   readonly viewBytes: number;
   /** The connections of the whole gateway. Default 50 000. */
   readonly totalConnections: number;

@@ -42,7 +42,7 @@ export class Board {
   }
 }
 
-/** Of the last stream. */
+/** The progress of the last stream. */
 export const progress = { produced: 0, hasEnded: false };
 
 class Teller {

@@ -10,7 +10,7 @@ const WINDOW_BYTES = 256 * 1024;
 const PING_EVERY_BYTES = WINDOW_BYTES / 4;
 /** Counted for each frame, so that a page is also behind after 128 small ones. */
 const FRAME_COST_BYTES = 2 * 1024;
-/** Of refusals and pings, which are sent even to a page that is behind. */
+/** The size of refusals and pings, which are sent even to a page that is behind. */
 const MAX_EXCESS_BYTES = 4 * 1024 * 1024;
 
 export class Sender {

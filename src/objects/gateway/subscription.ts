@@ -62,7 +62,7 @@ export class ViewSubscription implements Viewer {
   /** Null for a named view without presence. */
   #object: OpenObject | null = null;
   #source: OpenObject | OpenView | null = null;
-  /** Of a named view, once its schema has passed them. */
+  /** The arguments of a named view, once its schema has passed them. */
   #args: string | undefined;
   #member: Member | null = null;
   #unlist: (() => void) | null = null;

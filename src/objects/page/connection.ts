@@ -54,13 +54,13 @@ export class GatewayLink {
   status: LiveStatus = "connecting";
   /** Why it is offline or closed. */
   error: PageError | null = null;
-  /** Of the latest connection. */
+  /** The welcome of the latest connection. */
   welcome: Welcome | undefined;
   /** The cluster's time minus the page's. */
   #offset = 0;
   /** Set while it is live. */
   frames: Frames | undefined;
-  /** Of the page's session. Drawn at the first start. */
+  /** The secret of the page's session. Drawn at the first start. */
   secret = "";
   readonly #runtime: Runtime;
   readonly #clock: PageClock;

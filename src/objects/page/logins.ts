@@ -40,12 +40,12 @@ export const loginChanged = (): PageError =>
   );
 
 export function loginsOf(options: PageOptions): Logins {
-  /** Of the last `welcome`, until the login may have changed. */
+  /** The visitor of the last `welcome`, until the login may have changed. */
   let visitor: string | undefined;
   /** The first login since it may have changed. */
   let first: Owner | undefined;
   let proof: string | null | undefined = null;
-  /** Of the current connection, or attempt to connect. */
+  /** The owner of the current connection, or attempt to connect. */
   let attempt: Owner | undefined;
   /** The token of that attempt, if it was asked for before the connection needed it. */
   let earlyToken: Promise<string> | undefined;

@@ -40,7 +40,7 @@ export interface ObjectSnapshot<S extends ObjectShape = ObjectShape> {
   readonly self: string | undefined;
   /** The number of this page's unanswered calls of the object. */
   readonly pending: number;
-  /** Of a paged view: whether `loadMore` has further rows to read. */
+  /** For a paged view: whether `loadMore` has further rows to read. */
   readonly hasMore?: boolean | undefined;
   /** The same for `loadPrevious`, if the view reads `around` a bound. */
   readonly hasPrevious?: boolean | undefined;
@@ -150,7 +150,7 @@ export type ViewOf<Keyspace, V = undefined> =
     : never;
 
 export interface PageSnapshot {
-  /** Of the connection. `connecting` also while nothing needs one. `closed`: refused, or after `close`. */
+  /** The status of the connection. `connecting` also while nothing needs one. `closed`: refused, or after `close`. */
   readonly status: LiveStatus;
   readonly error: PageError | null;
   /** The `id` of who is logged in. */

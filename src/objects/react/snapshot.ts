@@ -59,7 +59,7 @@ function copyOf(kind: string, value: object, last: object | undefined): object {
   }
 }
 
-/** Of any typed array, or a `Buffer`. */
+/** A copy of any typed array, or a `Buffer`. */
 function copyOfNumbers(value: Uint8Array, old: Uint8Array | undefined): object {
   const numbers = (Object.getPrototypeOf(value).constructor as Uint8ArrayConstructor).from([...value]);
   return old?.length === numbers.length && numbers.every((each, at) => Object.is(each, old[at]))

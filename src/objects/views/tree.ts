@@ -38,7 +38,7 @@ export function isEqual(a: Tree | undefined, b: Tree | undefined): boolean {
 
 const mixed = (hash: number, next: number): number => Math.imul((hash ^ (hash >>> 15)) + next, 0x2c1b3c6d);
 
-/** Of one string, so that one which keeps growing is not read whole for each change. */
+/** The hashed part of one string, so that one which keeps growing is not read whole for each change. */
 const MAX_HASHED_CHARACTERS = 512;
 
 /** Equal trees have equal hashes. Only a hint: `isEqual` decides. */
@@ -85,7 +85,7 @@ interface Copy {
   readonly revision: Revision | null;
   /** The highest number that its revision and those of its members had. */
   readonly asOf: number;
-  /** Of a wide part, for each slot. Comparing these is several times faster than looking each member up. */
+  /** The sources of a wide part, for each slot. Comparing these is several times faster than looking each member up. */
   readonly sources: { readonly members: unknown[]; readonly revisions: (Revision | null)[] } | null;
 }
 

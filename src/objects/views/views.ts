@@ -32,7 +32,7 @@ export class Views {
   readonly #view: ViewFunction;
   readonly #host: ViewHost | undefined;
   readonly copier: Copier;
-  /** Of the state that the groups show. */
+  /** The revision of the state that the groups show. */
   #revision: number | undefined;
   #groups: Group[] = [];
 

@@ -152,12 +152,12 @@ export class Group {
     return this.#processes.get(node)!.machine;
   }
 
-  /** Of all memberships that ever were. */
+  /** The logs of all memberships that ever were. */
   get logs(): readonly DeliveryLog[] {
     return this.#incarnations;
   }
 
-  /** Of the processes that run, are in the last view and know it. */
+  /** The logs of the processes that run, are in the last view and know it. */
   get correct(): readonly DeliveryLog[] {
     return this.view.members.flatMap(({ node, since }) => {
       const incarnation = this.#processes.get(node)?.incarnation;

@@ -155,7 +155,7 @@ interface Cause {
   readonly number: number;
 }
 
-/** Of each message, all that its publisher had published or delivered before it. */
+/** For each message, all that its publisher had published or delivered before it. */
 function causesOf(logs: readonly DeliveryLog[]): ReadonlyMap<string, readonly Cause[]> {
   const causes = new Map<string, readonly Cause[]>();
   for (const { member, events } of logs) {

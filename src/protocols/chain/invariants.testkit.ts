@@ -116,7 +116,7 @@ export class Invariants {
     }
   }
 
-  /** Whoever speaks in a term has it durably, and so is what it vouches for. */
+  /** A message's term, and the entries that it acknowledges, are durable at its sender. */
   sent(host: TestHost, m: ChainMessage): void {
     const { disk } = this.#of(host.id);
     if (disk.term < m.term) fail(`${host.id} speaks in term ${m.term}, durable is ${disk.term}`);

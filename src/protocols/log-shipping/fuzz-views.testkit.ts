@@ -54,7 +54,7 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
   /** Learners that became members. */
   protected joined = 0;
   readonly #faults: ViewsMix;
-  /** Who is out of touch with the service. */
+  /** The nodes that are out of touch with the service. */
   readonly #alone = new Set<NodeId>();
   #lastView: View | null = null;
   readonly #told = new Map<NodeId, { readonly incarnation: number; readonly view: View }>();
@@ -142,7 +142,7 @@ export abstract class FuzzViews<V extends OrderedVocabulary, H extends OrderedHo
     });
   }
 
-  /** Of the latest view. */
+  /** The first member of the latest view. */
   protected first(): FuzzNode<V, H> | undefined {
     return this.nodes.get(this.service.view.members[0]!);
   }

@@ -29,7 +29,7 @@ interface Append {
 interface Have {
   readonly type: "have";
   readonly term: number;
-  /** Of the `follow` that it answers; 0: it answers an `append`, or a snapshot. */
+  /** The round of the `follow` that it answers; 0: it answers an `append`, or a snapshot. */
   readonly round: number;
   readonly match: LogIndex;
   readonly last: LogIndex;

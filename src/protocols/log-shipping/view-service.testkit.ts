@@ -13,7 +13,7 @@ export class ViewService {
   /** All that there ever were, by epoch. */
   readonly views = new Map<number, View>();
   view: View;
-  /** Who may answer clients (V5). */
+  /** The nodes that may answer clients (V5). */
   readonly leased = new Set<NodeId>();
   /** The members of the last established view (V3). */
   basis: readonly NodeId[];

@@ -30,7 +30,7 @@ export interface Weather {
   readonly maxDelay: Millis;
   readonly maxSync: Millis;
   readonly maxApply: Millis;
-  /** Of single deltas, at one replica. */
+  /** The number of single deltas, at one replica. */
   readonly refused: number;
   /** The transport notices that a peer is cut off or down, and that it is back. */
   readonly notices: number;
@@ -61,7 +61,7 @@ interface Site<M, T extends string> {
   host: MergingHost<M, T> | null;
   /** Replicas that this node has had. */
   incarnations: number;
-  /** Counts processes and replicas: an event of an earlier one is void. */
+  /** Counts processes and replicas: an event of an earlier one is dropped. */
   process: number;
   readonly timers: Map<T, number>;
   timerSerial: number;

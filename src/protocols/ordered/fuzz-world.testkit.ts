@@ -41,13 +41,13 @@ export interface FuzzNode<V extends OrderedVocabulary, H extends OrderedHost<V>>
   readonly host: H;
   readonly offset: Millis;
   readonly rate: number;
-  /** Counts incarnations: an event of an earlier one is void. */
+  /** Counts incarnations: an event of an earlier one is dropped. */
   incarnation: number;
   pausedUntil: Millis;
   readonly timers: Map<V["timer"], number>;
   timerSerial: number;
   syncUntil: Millis;
-  /** Who cannot send to it at the moment. */
+  /** The nodes that cannot send to it at the moment. */
   blocked: Set<NodeId>;
 }
 

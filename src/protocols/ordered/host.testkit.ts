@@ -41,9 +41,9 @@ export interface HostEvents<V extends OrderedVocabulary> {
     validUntil: Millis | null,
   ): void;
   leader(host: OrderedHost<V>, leader: NodeId | null, epoch: number): void;
-  /** Of protocols with front ends. */
+  /** For protocols with front ends. */
   answered?(host: OrderedHost<V>, id: RequestId, index: LogIndex, result: string): void;
-  /** Of protocols whose members do not elect. */
+  /** For protocols whose members do not elect. */
   synchronised?(host: OrderedHost<V>, epoch: number): void;
   caughtUp?(host: OrderedHost<V>, peer: NodeId): void;
   diverged?(host: OrderedHost<V>, entries: readonly Committed<V>[], count: number): void;

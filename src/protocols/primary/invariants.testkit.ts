@@ -166,7 +166,7 @@ export class Invariants {
     }
   }
 
-  /** Whoever speaks in a term has it durably, and so is what it vouches for. */
+  /** A message's term, and the entries that it acknowledges, are durable at its sender. */
   sent(host: TestHost, m: PrimaryMessage): void {
     const { disk } = this.#of(host);
     if (disk.term < m.term) fail(`${host.id} speaks in term ${m.term}, durable is ${disk.term}`);
@@ -181,7 +181,7 @@ export class Invariants {
     const term = memory.termAt(entry.index);
     if (disk.termAt(entry.index) !== term) fail(`${host.id} applies ${entry.index} before it is durable`);
     const safe = this.safe.get(entry.index);
-    // Who has not heard of a later view may apply what it lost there, and answers nobody.
+    // A replica that has not heard of a later view may apply what it lost there, and answers nobody.
     if (safe !== undefined && safe.ackedInTerm <= ackedInTerm && safe.line !== entryLine(entry))
       fail(`${host.id} applies ${entryLine(entry)} at ${entry.index}, where ${safe.line} was acknowledged`);
   }

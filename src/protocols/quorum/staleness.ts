@@ -47,7 +47,7 @@ export interface QuorumSizes {
 export class StalenessEstimate {
   readonly #reads: Float64Array;
   readonly #writes: Float64Array;
-  /** Of each trial: how long after the write a read must start to see it. */
+  /** For each trial: how long after the write a read must start to see it. */
   readonly #waits: Float64Array;
 
   /** From trials; their order does not matter. */

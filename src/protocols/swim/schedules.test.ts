@@ -74,7 +74,7 @@ function calm(cluster: TestCluster): void {
   Object.assign(cluster.faults, { loss: 0, repeat: 0, maxDelay: 5, cut: () => false });
 }
 
-/** Of the living as anything but alive, of others as such. */
+/** Views of the living as anything but alive, of others as such. */
 function wrongViews(cluster: TestCluster): (readonly [id: number, view: string])[] {
   return [...cluster.hosts].flatMap(([id, { alive }]) =>
     cluster

@@ -137,7 +137,7 @@ export class Restore {
   readonly #hints = new Map<string, Alarms["hints"]>();
   /** The keyspaces whose keys `#divert` has looked for. */
   readonly #searched = new Set<string>();
-  /** Of the transfers that were surveyed: the bytes in each shard of the backup. */
+  /** For the transfers that were surveyed: the bytes in each shard of the backup. */
   readonly #sizes = new Map<Transfer, readonly number[]>();
   #bytesDone = 0;
   #hasOpened = false;

@@ -3,13 +3,13 @@ import { whyNoRoom } from "../../node/replicas/fit.ts";
 import type { TargetDisk } from "./endpoint.ts";
 import { NoRoom } from "./errors.ts";
 
-/** Of the space of replaced keys. The rest allows for records that no compaction reaches in time. */
+/** A share of the space of replaced keys. The rest allows for records that no compaction reaches in time. */
 const RETURNED_SHARE = 0.75;
 
 export interface Demand {
   /** The bytes on disk of the keys from each shard of the backup. */
   readonly sizes: readonly number[];
-  /** Of a keyspace that the restore creates. */
+  /** The replicas of a keyspace that the restore creates. */
   readonly replicas: number;
   readonly disks: readonly TargetDisk[];
 }

@@ -14,7 +14,7 @@ const ORPHAN_GRACE_MS = 10_000;
 export class Supervision {
   readonly options: ServerOptions;
   #server: RunningServer | null = null;
-  #said = "";
+  #lastReason = "";
 
   private constructor(options: ServerOptions) {
     this.options = options;
@@ -55,8 +55,8 @@ export class Supervision {
   }
 
   waiting(reason: string): void {
-    if (reason === this.#said) return;
-    this.#said = reason;
+    if (reason === this.#lastReason) return;
+    this.#lastReason = reason;
     this.#send({ type: "waiting", reason });
   }
 

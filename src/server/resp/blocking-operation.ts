@@ -80,7 +80,7 @@ export class BlockingOperation extends RunningCommand {
   }
 }
 
-/** Of a pipeline that did nothing: whether its first pop would have had to wait, for an element or for the shard. */
+/** For a pipeline that did nothing: whether its first pop would have had to wait, for an element or for the shard. */
 const wouldWait = (outcome: Reply): boolean =>
   !(outcome instanceof Failure) || (outcome.code !== null && mayPass(outcome.code));
 

@@ -98,7 +98,7 @@ export interface ConnectionHost extends ServerContext {
 /** The bytes per socket write, and the most that may be buffered in the socket before the next write. */
 const WRITE_BYTES = 512 * 1024;
 
-const LOWER_CASE = 0x61;
+const LOWER_CASE_A = 0x61;
 
 /** The errors with which a command's deadline passes. */
 const STALLS: ReadonlySet<Failure["code"]> = new Set([
@@ -129,7 +129,7 @@ export class RespConnection implements MultiClient {
   replyMode: ReplyMode = "on";
   cluster: string | null;
   principal: Principal | null = null;
-  /** Of the last user who logged in. RESET keeps it, or it would be a way around the limits. */
+  /** The quota of the last user who logged in. RESET keeps it, or it would be a way around the limits. */
   quota: UserQuota | undefined = undefined;
   tracker: Tracker | null = null;
   isDismissed = false;
@@ -309,7 +309,7 @@ export class RespConnection implements MultiClient {
   onCommand(source: Uint8Array, nameStart: number, nameEnd: number, args: Uint8Array[], bytes: number): void {
     const { server } = this;
     server.stats.commands++;
-    this.isUpperCase = source[nameStart]! < LOWER_CASE;
+    this.isUpperCase = source[nameStart]! < LOWER_CASE_A;
     const command = server.commands.find(source, nameStart, nameEnd);
     if (command === undefined) {
       this.#intake.take(unknownCommand(source.subarray(nameStart, nameEnd), args), args, bytes);

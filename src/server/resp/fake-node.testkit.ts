@@ -38,7 +38,7 @@ const NO_COORDINATOR = new Failure("CROSSSLOT Keys in request don't hash to the 
 
 export interface FakeNodeOptions {
   readonly shards?: number;
-  /** Of the default keyspace, for those who ask; it works as an ordered one. */
+  /** The protocol of the default keyspace, for those who ask; it works as an ordered one. */
   readonly replication?: Replication;
   /** Calls back in this turn. Otherwise writes commit after some turns, and reads are served before that. */
   readonly atOnce?: boolean;
@@ -61,7 +61,7 @@ function transact(shard: Shard, calls: readonly DatabaseCall[], watched: readonl
   return shard.apply(builder.finish({ time, seed, maxValueBytes, clusterVersion: PEER_VERSION }))[0]!;
 }
 
-/** Of every reply: this node has no log. */
+/** The log index of every reply: this node has no log. */
 const INDEX = 7;
 
 export class FakeNode implements KvorumNode {
@@ -77,7 +77,7 @@ export class FakeNode implements KvorumNode {
   /** Watchers are told as by a node, from the history of the shards here. */
   readonly watches: Watches;
   readonly #blocked = new BlockedCalls(this, new NodeClock(), Math.random);
-  /** Of a node that is alone. */
+  /** The channels of a node that is alone. */
   channels: Channels = channelsAlone();
   get relay(): never {
     throw new Error("A fake node relays nothing.");
@@ -88,7 +88,7 @@ export class FakeNode implements KvorumNode {
   readonly lost = lostFilesIn("/does/not/exist");
   /** Calls that were made, for tests to look at. */
   calls = 0;
-  /** Of the last `execute`. */
+  /** The options of the last `execute`. */
   lastOptions: CallOptions = {};
   /** Set to answer every call with it. */
   failure: Failure | null = null;

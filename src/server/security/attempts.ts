@@ -36,7 +36,7 @@ interface Place {
   readonly counts: LruMap<string, Count>;
   readonly key: string;
   readonly free: number;
-  /** Of a user everywhere, or of an address for all users. */
+  /** For a user everywhere, or of an address for all users. */
   readonly alone?: true;
 }
 

@@ -45,7 +45,7 @@ export class Visitor<App extends AppType = AppType> {
   readonly #gateways: readonly GatewayProcess[];
   #options: VisitOptions;
   readonly #lines = new Set<Line>();
-  /** Of the connections over HTTP, by their keys. */
+  /** The transcripts of the connections over HTTP, by their keys. */
   readonly #transcripts = new Map<string, Transcript>();
   #network: "up" | "down" | "silent" | "slow" = "up";
 

@@ -10,11 +10,11 @@ interface Mix {
   readonly interval: number;
   /** Whether knobs are turned (knobs.ts). */
   readonly knobs: boolean;
-  /** Of a mix whose faults last: the milliseconds that a history needs to show their effects. */
+  /** For a mix whose faults last: the milliseconds that a history needs to show their effects. */
   readonly duration?: number;
   /** Clients pause so many times longer than usual, so that a long history costs no more than a short one. */
   readonly slowdown?: number;
-  /** Of a mix that takes nothing away: the milliseconds for which a key may go unserved. */
+  /** For a mix that takes nothing away: the milliseconds for which a key may go unserved. */
   readonly maxStall?: number;
   /** The environment's settings for the whole run. */
   readonly world?: Pick<

@@ -36,7 +36,7 @@ const MAX_SHARDS = 4;
 const MAX_REST_MS = 2500;
 /** Of creations and drops: so many get a fault of their own, in a window that drawn faults hardly ever hit. */
 const AIMED_SHARE = 0.5;
-/** Of a node that joins and dies: its first replicas are on their way by then. */
+/** The lifetime of a node that joins and dies: its first replicas are on their way by then. */
 const MAX_LIFE_MS = 600;
 const RETRY_MS = 100;
 /** Without faults, every replica has a write on its disk within this time. */

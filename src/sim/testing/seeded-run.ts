@@ -14,7 +14,7 @@ import type { Run } from "./types.ts";
 
 export interface Outcome extends Run {
   readonly failure: ApplicationFailure | null;
-  /** Of a run that hangs: what has not ended, as sentences. */
+  /** For a run that hangs: what has not ended, as sentences. */
   readonly pending: readonly string[] | null;
 }
 

@@ -7,7 +7,7 @@ export interface LatencyRange {
 }
 
 export interface DiskFaults {
-  /** Of `read`, `readAll`, `size`, `open`, `list` and `free`. */
+  /** The latency of `read`, `readAll`, `size`, `open`, `list` and `free`. */
   readonly readLatency: LatencyRange;
   readonly writeLatency: LatencyRange;
   /** The latency of a sync; `create`, `replace` and `remove` include one as well. */

@@ -75,7 +75,7 @@ export interface JobInfo<Data = Uint8Array, Result = Uint8Array, Progress = Uint
   /** Null once it is completed. */
   readonly data: Data | null;
   readonly result: Result | null;
-  /** Of the last attempt that failed. */
+  /** The error of the last attempt that failed. */
   readonly error: string | null;
   readonly progress: Progress | null;
   /** Attempts that were started, and that it may have. */

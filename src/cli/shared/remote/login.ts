@@ -35,7 +35,7 @@ interface RemoteFlags {
   readonly ca?: string;
   readonly url?: string;
   readonly address?: string;
-  /** Of `kvorum bench`: any servers that speak RESP. */
+  /** For `kvorum bench`: any servers that speak RESP. */
   readonly resp?: string;
 }
 

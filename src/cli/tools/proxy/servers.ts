@@ -10,7 +10,7 @@ import { Upstream } from "./upstream.ts";
 export type Server = Pick<DirectoryServer, "name" | "url" | "lease">;
 
 const REPORT_PERIOD_MS = 1000;
-/** Requests without a key avoid a server that has failed for so long. */
+/** How long requests without a key avoid a server after it has failed. */
 const AVOIDED_MS = 5000;
 
 export class Servers {
@@ -61,7 +61,7 @@ export class Servers {
     return reached.length > 0 ? reached : this.#up;
   }
 
-  /** At random, by weight. */
+  /** Picks a usable server at random, by weight. */
   any(now: Millis): Server | undefined {
     const choice = this.usable(now);
     let left = Math.random() * choice.reduce((sum, { weight }) => sum + weight, 0);

@@ -32,7 +32,7 @@ class Digest {
   /** When the last element is gone. */
   lastDeadline = 0;
   #ids: NameSet | null = null;
-  /** Of the target, which decides what can be copied of a stream. */
+  /** The version of the target, which decides what can be copied of a stream. */
   readonly #version: number;
 
   constructor({ key, value, expiresAt }: Piece, version: number) {

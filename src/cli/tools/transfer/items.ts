@@ -35,17 +35,17 @@ export type Item = Piece | Unfit;
 export type Items = AsyncIterable<Item> | Iterable<Item>;
 
 export interface Source {
-  /** Of a file: the databases that have keys in it, once it has been read. */
+  /** For a file: the databases that have keys in it, once it has been read. */
   readonly databases?: ReadonlySet<number>;
   /** Restarts from the beginning at every call. */
   items(): Items;
   /** The code of its functions. A file knows it once its items have been read. */
   libraries(): Promise<readonly string[]>;
-  /** Of a server: about how many keys `items` has; 0 if unknown. */
+  /** For a server: about how many keys `items` has; 0 if unknown. */
   expectedKeys?(): Promise<number>;
-  /** Of a file: about how far `items` has read it. */
+  /** For a file: about how far `items` has read it. */
   bytesRead?(): Amount;
-  /** Of a file that has objects, once its items have been read. */
+  /** For a file that has objects, once its items have been read. */
   objects?(): LineFile | undefined;
 }
 

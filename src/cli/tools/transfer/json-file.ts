@@ -92,7 +92,7 @@ class LineReader {
   readonly #keys = new NameSet();
   #members = new NameSet();
   #last: Piece | null = null;
-  /** Of the last key. */
+  /** The database of the last key. */
   db = 0;
 
   /** A piece, or the code of a library. */

@@ -405,7 +405,7 @@ async function exportVisible(
 
 /** Without either, every database goes to the one of the same number. */
 interface DatabaseFlags {
-  /** Of Redis, or of the file. */
+  /** The database of Redis, or of the file. */
   readonly db?: number;
   readonly kvorumDb?: number;
 }

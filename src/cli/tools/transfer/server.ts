@@ -35,7 +35,7 @@ export interface Server {
   readonly db: number;
   /** The databases that may have keys, in ascending order. */
   readonly databases: readonly number[];
-  /** Of a cluster: an estimate, for showing progress. */
+  /** For a cluster: an estimate, for showing progress. */
   countKeys?(keyspace: string): Promise<number | undefined>;
 }
 

@@ -6,7 +6,7 @@ import { charge, PIECE_BYTES, type Work } from "../../engine/work.ts";
 export const BASE_VERSION = 10;
 /** The last version that nodes read until all are upgraded. */
 export const REDIS_7_4_VERSION = 12;
-/** Of Redis 8.8. Later RDB versions only add types, and unknown types are rejected individually. */
+/** The RDB version of Redis 8.8. Later RDB versions only add types, and unknown types are rejected individually. */
 export const NEWEST_VERSION = 14;
 /** Valkey 9 continues from version 11 with numbers of its own. */
 export const VALKEY_VERSION = 80;

@@ -32,7 +32,7 @@ function wordBytes(word: Uint8Array): number {
 interface Entry {
   readonly id: Id;
   readonly names: readonly Uint8Array[];
-  /** Of its names and values as they were given, and of each in the encoding. */
+  /** The size of its names and values as they were given, and of each in the encoding. */
   readonly plainBytes: number;
   readonly nameBytes: number;
   readonly valueBytes: number;

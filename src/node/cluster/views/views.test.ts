@@ -253,5 +253,5 @@ const statusAt = (host: SimulatedHost) => {
   return host.node!.status().replicas.find((replica) => replica.group === group);
 };
 const leaderAt = (host: SimulatedHost) => statusAt(host)?.leader ?? null;
-/** Of the view that this node knows; 0 where it has no replica. */
+/** The member count of the view that this node knows; 0 where it has no replica. */
 const membersOf = (host: SimulatedHost): number => statusAt(host)?.voters.length ?? 0;

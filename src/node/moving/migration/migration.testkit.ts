@@ -12,7 +12,7 @@ import type { CatalogApplier } from "../../catalog/applier.ts";
 import type { Catalog } from "../../catalog/state.ts";
 import type { OrderedReplica } from "../../replicas/log/ordered-replica.ts";
 
-/** Of the keyspace `c`. */
+/** A story of the keyspace `c`. */
 export class MigrationStory extends Story {
   /** The node that is asked about it. */
   witness = "n1";
@@ -40,7 +40,7 @@ export class MigrationStory extends Story {
     return (replicas.ordered(SYSTEM_GROUP)!.applier as CatalogApplier).catalog;
   }
 
-  /** Of the first shard, as are `holders` and `replica`. */
+  /** The group of the first shard, as are `holders` and `replica`. */
   get group(): GroupId {
     return this.keyspace().shardList[0]!.group;
   }

@@ -79,7 +79,7 @@ class Scene extends Story {
     return asked.map(({ answer }) => answer);
   }
 
-  /** Of the shards of `default`, whether they serve them or not. */
+  /** The keys of the shards of `default`, whether they serve them or not. */
   keysOfDefault(at = "n1"): number {
     const { groups } = this.catalogAt(at).keyspaces[0]!;
     return groups.reduce((sum: number, group) => sum + Number(this.onGroup(at, group, ".dbsize")), 0);

@@ -25,7 +25,7 @@ const CHECKS_BETWEEN_SURVEYS = 30;
 const FEW_KEYS = 100;
 /** Advice is not worth reading more. */
 const MAX_KEYS_FOR_ADVICE = 50_000;
-/** Of `maxShardBytes`. So little data moves quickly, and does not show yet how it will divide. */
+/** A share of `maxShardBytes`. So little data moves quickly, and does not show yet how it will divide. */
 const SMALL_SHARE = 1 / 16;
 
 type Reason = ShardAdvice["reason"];

@@ -147,7 +147,7 @@ export class Census {
     return sum;
   }
 
-  /** Of all other nodes together. */
+  /** The patterns of all other nodes together. */
   get patternCount(): number {
     let sum = 0;
     for (const { patterns } of this.#told.values()) sum += patterns.size;

@@ -95,7 +95,7 @@ export class Recorder {
       .notes.flatMap(({ type, content }) => (type === "delivered" ? content : []));
   }
 
-  /** Of all memberships of these hosts, or only of the present ones. */
+  /** The logs of all memberships of these hosts, or only of the present ones. */
   logs(hosts: readonly string[], which: "all" | "present"): readonly DeliveryLog[] {
     const numbers = this.#numbers();
     return hosts.flatMap((host) => {

@@ -32,7 +32,7 @@ export interface BorrowerHost {
 
 export interface Need {
   readonly sharing: Sharing;
-  /** Of the shard's next victim; infinity if it has none, 0 if it has not looked yet. */
+  /** The rank of the shard's next victim; infinity if it has none, 0 if it has not looked yet. */
   readonly rank: number;
   holdsWrites(): boolean;
 }

@@ -28,9 +28,9 @@ export interface EvictorHost extends BorrowerHost {
 
 const RETRY_MS = 100;
 const MAX_VICTIMS = 1000;
-/** Of the keys of a shard, so that writes go on between the steps of a large eviction. */
+/** A share of the keys of a shard, so that writes go on between the steps of a large eviction. */
 const MAX_VICTIMS_SHARE = 1 / 4;
-/** Of the keys in one command. */
+/** The size of the keys in one command. */
 const MAX_KEYS_BYTES = 256 * 1024;
 const REPORT_MS = 100;
 const MAX_REPORTED_KEYS = 4000;

@@ -15,7 +15,7 @@ export class Outbreak {
   readonly story: Story;
   /** One for each time that the killer ran. */
   readonly victims: string[] = [];
-  /** Of the one shard of the keyspace `k`. */
+  /** The holders of the one shard of the keyspace `k`. */
   readonly holders: readonly string[];
   /** A node that holds none of it. */
   readonly entryNode: string;

@@ -151,7 +151,7 @@ export function withReport(
   let hold = known;
   if (report.type === "quarantine-pledge")
     hold = withPromise(catalog, known, report, state.holds.length < MAX_HOLDS);
-  // In later rounds, running it has been tried.
+  // A replica has applied it, so all must. In later rounds, running it has been tried already.
   else if (known?.ruling === null && known.round === 0) hold = { ...known, ruling: "run" };
   if (hold === known || hold === undefined) return state;
   return {

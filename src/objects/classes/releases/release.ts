@@ -6,7 +6,7 @@ import { refusal } from "../../state/errors.ts";
 export const MAX_RELEASE_LENGTH = 256;
 
 export interface Release {
-  /** Of the class, or 0 for a caller without it. */
+  /** The version of the class, or 0 for a caller without it. */
   readonly version: number;
   /** `@` and the option `release`, or else `#` and a digest. Empty if a request names none. It has no space. */
   readonly id: string;

@@ -5,7 +5,7 @@ import type { Release } from "../../classes/releases/release.ts";
 
 /** Sent and stored as JSON. */
 export type Signature = readonly [
-  /** Of the class, or 0 for a caller without it. */
+  /** The version of the class, or 0 for a caller without it. */
   version: number,
   /** The number of parameters, without a rest parameter. */
   count: number,

@@ -67,7 +67,7 @@ export class Mailbox {
   readonly #names: Names;
   readonly #key: Uint8Array;
   readonly #listener: MailListener;
-  /** Of a server: the node through which each caller was last heard. */
+  /** For a server: the node through which each caller was last heard. */
   readonly #callers: RecentMap<string, number> | null;
   /** Null until it is first needed, which for a caller may be never. */
   #stopFollowing: (() => void) | null = null;

@@ -16,7 +16,7 @@ export const canMakeRoom = (driver: ClientDriver): boolean => versionOf(driver) 
 
 export const maxVersionsPerRead = (driver: ClientDriver): number => (hasRelay(driver) ? Infinity : 1);
 
-/** In the place of an `.hcommit` for each hash: one transaction that watches them all. Answers their versions. */
+/** Replaces an `.hcommit` for each hash by one transaction that watches them all. Returns their versions. */
 export async function commitAllOrNone(
   hashes: readonly WatchedKey[],
   calls: readonly ClientCommand[],

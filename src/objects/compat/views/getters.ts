@@ -8,7 +8,7 @@ import { guarded } from "../../state/determinism/guard.ts";
 import { recordOf } from "../../state/errors.ts";
 import { gettersOf } from "../../state/values/inspect.ts";
 
-/** Of getters in the values of getters. One that returns its own instance would never end. */
+/** The nesting of getters in the values of getters. One that returns its own instance would never end. */
 const MAX_DEPTH = 3;
 let depth = 0;
 

@@ -27,7 +27,7 @@ export interface Visit {
 interface VisitingPage {
   readonly object: string;
   readonly caller: string;
-  /** Of the visit that has joined. */
+  /** The record of the visit that has joined. */
   record: string | null;
   hasEnded: boolean;
 }

@@ -27,7 +27,7 @@ export interface Hello {
   readonly token?: string;
   /** Whose calls follow in this frame. If another visitor is logged in, the rest of the frame is dropped. */
   readonly visitor?: string;
-  /** Of the application. A gateway that names another one refuses the page. */
+  /** The release of the application. A gateway that names another one refuses the page. */
   readonly release?: string | undefined;
 }
 
@@ -46,7 +46,7 @@ export interface Open extends ViewName {
   readonly name: string;
   /** The page understands `waits` in `closed`. */
   readonly waits?: boolean;
-  /** Of a list that the page has had: how many rows it wants at least. */
+  /** For a list that the page has had: how many rows it wants at least. */
   readonly rows?: number | undefined;
   /** How many of them were on the previous side, as `list` has told. */
   readonly previousRows?: number | undefined;

@@ -5,7 +5,7 @@ import type { Wire } from "../../gateway/protocol/values.ts";
 import type { Address } from "../frames.ts";
 
 export interface StoredCall {
-  /** Of the gateway. */
+  /** The URL of the gateway. */
   readonly url: string;
   /** With the visitor's id, these two identify the call at its object. */
   readonly session: string;
@@ -17,7 +17,7 @@ export interface StoredCall {
   readonly madeAt: number;
   /** For how long after that it is kept. Absent for the default. */
   readonly maxAge?: number | undefined;
-  /** Of the page that has made it. */
+  /** The release of the page that has made it. */
   readonly release?: string | undefined;
   readonly address: Address;
   readonly method: string;
@@ -32,7 +32,7 @@ export interface StoredCall {
 
 export interface StoredView {
   readonly address: Address;
-  /** Of the page that has stored it. */
+  /** The session of the page that has stored it. */
   readonly session: string;
   readonly savedAt: number;
   /** As JSON: without that page's predictions, and with them if it had any. */

@@ -15,7 +15,7 @@ import type { Runtime } from "../runtime.ts";
 import type { ObjectSnapshot } from "../types.ts";
 import { hashOf, type Records, type StoredLogin, type StoredView } from "./store.ts";
 
-/** Of all views together, as JSON. Those that have changed last are kept. */
+/** The length of all views together, as JSON. Those that have changed last are kept. */
 const MAX_LENGTH = 1024 * 1024;
 /** `soon` is for a first view, and for the page's own calls. A page that is offline writes at once. */
 const SAVE_AFTER_MS = { soon: 500, later: 5000 };

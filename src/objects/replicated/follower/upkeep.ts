@@ -89,7 +89,7 @@ export class Upkeep<T extends object> {
     if (this.#timers.has("pause")) return;
     this.compat.review((error) => this.#pause(error));
     if (this.#isOld) void this.#work(() => this.#upgrade());
-    // It falls to the copy whose call has made it due.
+    // The copy whose call has made a snapshot due writes it.
     const { snapshotTime } = replica;
     const isDue = this.#urgency >= 1 && replica.time - snapshotTime >= MIN_INTERVAL_MS;
     if (isDue && !this.#wasDue && this.#isLastCaller) void this.#work(() => this.#write(false));

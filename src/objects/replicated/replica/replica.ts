@@ -172,7 +172,7 @@ export class Replica<T extends object> {
     this.apply(entry);
   }
 
-  /** Of the settled entries. Null if they leave no state of their version. */
+  /** A snapshot of the settled entries. Null if they leave no state of their version. */
   snapshot(): Snapshot | null {
     const restore = this.compat.keepConfirmed();
     this.#rewind();

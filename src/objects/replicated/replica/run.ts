@@ -6,7 +6,7 @@ import type { Outcome } from "../errors.ts";
 export interface Changed {
   /** Never a digest. */
   readonly change: StoredChange;
-  /** Of the state afterwards. */
+  /** The digest of the state afterwards. */
   readonly digest: string;
 }
 

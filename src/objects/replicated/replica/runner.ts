@@ -46,7 +46,7 @@ export interface OpenRun extends Run {
 export class EntryRunner<T extends object> {
   /** The initial state of the program's class while the object has none. */
   state: ObjectState<T>;
-  /** Of the state; 0 while the object has none. */
+  /** The version of the state; 0 while the object has none. */
   version: number;
   calls: number;
   readonly replies: Replies;

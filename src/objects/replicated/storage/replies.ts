@@ -24,7 +24,7 @@ const LIFETIME_MS: Readonly<Record<Kind, number>> = {
 /** A call with an identity. */
 export interface Identified {
   readonly identity: Identity;
-  /** Of the method and the arguments. */
+  /** A hash of the method and the arguments. */
   readonly fingerprint: number;
 }
 

@@ -6,7 +6,7 @@ export interface Work {
   readonly id: string;
   readonly method: string;
   readonly args: string;
-  /** Of the method in the class that started it, if it has arguments. */
+  /** The signature of the method in the class that started it, if it has arguments. */
   readonly signature?: string | undefined;
   /** The encoded caller of the call that started it. */
   readonly caller?: string | undefined;

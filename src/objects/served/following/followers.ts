@@ -34,7 +34,7 @@ const fromOf = ({ mark, position, isStanding }: Cursor): string | undefined =>
   isStanding ? placeOf(mark, position) : undefined;
 
 interface Entry {
-  /** Of the state before the patch. */
+  /** The mark of the state before the patch. */
   readonly mark: string;
   readonly patch: string;
   readonly position: number;
@@ -50,7 +50,7 @@ export class Followers {
   readonly #entries: Entry[] = [];
   readonly #waiting = new Map<CallTask, Waiting>();
   #length = 0;
-  /** Of the state after all entries. */
+  /** The mark of the state after all entries. */
   #mark: string;
   #wasAsked = true;
   #answeredAt: Millis = -Infinity;
@@ -84,7 +84,7 @@ export class Followers {
       this.#answer(task, { ...waiting, cursor, updatesLeft: 1 });
   }
 
-  /** Of the calls that have ended. It must not leave before they are committed. */
+  /** A snapshot of the calls that have ended. It must not leave before they are committed. */
   async snapshot(task: CallTask): Promise<Answer> {
     const { calls: position, state, format } = this.#loaded;
     const cursor = cursorOf(task.args!);

@@ -9,10 +9,10 @@ export const HEARTBEAT_MS = 4_000;
 
 /** An update names the last calls of so many callers at most, the latest first. */
 export const MAX_CALLERS = 4_096;
-/** Begins the text after the patches that names them. No patch begins so. */
+/** Prefixes of the texts that follow the patches in an answer. No patch begins with one. */
 const CALLS = "@";
 const USAGE = "~";
-/** Begin the last text of an answer to a standing request, which is its `from`: more answers follow, or none. */
+/** Prefixes of `from`, the last text of an answer to a standing request: more answers follow, or none. */
 const MORE = "+";
 const LAST = "=";
 
@@ -31,7 +31,7 @@ export interface Update {
   /** Empty if the patches continue the follower's state. */
   readonly snapshot: string;
   readonly patches: readonly string[];
-  /** Of the calls since the cursor.  */
+  /** The ids of the calls since the cursor. */
   readonly calls: readonly (readonly [origin: string, sequence: number])[];
   readonly usage?: FieldUsage | undefined;
   readonly position: number;

@@ -26,7 +26,7 @@ export interface SendOptions {
 /** A message that its receiver has refused. It has changed nothing there. */
 export interface MessageRefusal {
   readonly keyspace: string;
-  /** Of the receiver. */
+  /** The name of the receiver. */
   readonly name: string;
   readonly method: string;
   readonly args: readonly unknown[];
@@ -73,7 +73,7 @@ export class MessageDraft {
     this.reset();
   }
 
-  /** Of waiting and refused messages, with those of this run. */
+  /** The number of waiting and refused messages, with those of this run. */
   get count(): number {
     return this.#count;
   }

@@ -14,7 +14,7 @@ const HORIZON = "";
 
 interface Sender {
   readonly last: number;
-  /** Of the refused messages that the sender has not acknowledged. */
+  /** The errors of the refused messages that the sender has not acknowledged. */
   readonly errors: readonly (readonly [sequence: number, error: ErrorRecord])[];
 }
 

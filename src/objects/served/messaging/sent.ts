@@ -47,7 +47,7 @@ const keyOf = ({ keyspace, object }: Address): string => `${keyspace} ${object}`
 export class SentMessages {
   readonly channels = new Map<string, Channel>();
   readonly refused = new Map<number, Refused>();
-  /** Of the waiting and the refused messages, and the characters of their arguments. */
+  /** The number of the waiting and the refused messages, and the characters of their arguments. */
   count = 0;
   length = 0;
   lastSentAt = 0;

@@ -50,13 +50,13 @@ export class PeerNetwork {
   readonly mailbox: Mailbox;
   readonly #name: string;
   readonly #ownServers: Map<string, PeerNetwork>;
-  /** Of a server: the callers that have reached it directly, by address. */
+  /** For a server: the callers that have reached it directly, by address. */
   readonly #ownCallers = new Map<string, PeerNetwork>();
   readonly #caller: Caller;
   readonly #listener: NetworkListener;
   readonly #link: RelayLink;
   readonly #packets: Packets;
-  /** Of a server: the node through which each caller was last heard. */
+  /** For a server: the node through which each caller was last heard. */
   readonly #callers: RecentMap<string, number> | null;
   #batches = new Map<string, ByteWriter>();
   #isClosed = false;

@@ -59,7 +59,7 @@ const COMPACT_AFTER_MS = 1_000;
 const PERMITTED_KINDS: ReadonlySet<string> = new Set(["call", "pull"]);
 /** A stamp becomes the object's horizon in the end, so one from the future would refuse the calls of others. */
 const MAX_STAMP_LEAD_MS = 2_000;
-/** Of a request's texts together. They are stored with its reply. */
+/** The length of a request's texts together. They are stored with its reply. */
 const MAX_TEXT_LENGTH = 2_048;
 const RESTAMP: Answer = { kind: "too-old", body: /* @__PURE__ */ bytesOfText("0") };
 

@@ -34,7 +34,7 @@ interface Queued<Stamp = number> {
   readonly bytes: number;
   /** Why the commit of its run was refused, or no server can run it. It then fails without running. */
   verdict: Error | null;
-  /** Of its method's latest run. */
+  /** The measurement of its method's latest run. */
   measurement?: Measurement | undefined;
 }
 

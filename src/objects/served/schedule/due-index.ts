@@ -27,7 +27,7 @@ const BASES: Record<DueKind, number> = { alarm: 0, wake: WAKE_OFFSET };
 
 export interface IndexEntry {
   readonly object: string;
-  /** Of the alarm or the wake. */
+  /** The id of the alarm or the wake. */
   readonly id: string;
 }
 

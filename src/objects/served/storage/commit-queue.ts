@@ -25,7 +25,7 @@ export interface Ended {
   /** Resolves when `fields` is complete; null if it is. */
   readonly saving: Promise<void> | null;
   readonly progress: Progress;
-  /** Of other keys. */
+  /** The writes of other keys. */
   readonly writes: readonly Operation<unknown>[];
   /** Keeps the reply under its idempotency key. */
   readonly kept: Operation<unknown> | undefined;

@@ -30,7 +30,7 @@ export type Committed = (outcome: number | Error) => void;
 export interface Extras {
   /** The method's, of other keys. */
   readonly writes: readonly Operation<unknown>[];
-  /** Of the replies under idempotency keys. */
+  /** The writes of the replies under idempotency keys. */
   readonly kept: readonly Operation<unknown>[];
   readonly traceparent: string | undefined;
   /** The hash is deleted, which takes constant time, and written anew without these tables and indexes. */

@@ -66,7 +66,7 @@ export interface CallIdentity {
   readonly sequence: number;
   readonly acknowledged: number;
   readonly stamp: number;
-  /** Of the method and the arguments, for calls that a method made; else 0. */
+  /** A hash of the method and the arguments, for calls that a method made; else 0. */
   readonly digest: number;
 }
 

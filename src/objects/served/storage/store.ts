@@ -67,7 +67,7 @@ const ABSENT = 1;
 /** As much as a shard moves in one step. */
 const LARGE_TABLES_BYTES = 1024 * 1024;
 const MAX_FIELDS_PER_READ = 10_000;
-/** Of a hash that is written anew, with so much for each field besides its value. */
+/** The size of a hash that is written anew, with so much for each field besides its value. */
 const MAX_REWRITTEN_BYTES = 4 * 1024 * 1024;
 const FIELD_BYTES = 64;
 

@@ -39,7 +39,7 @@ function slotsOf(source: object, kind: Kind): unknown[] {
   return slots;
 }
 
-/** Of a value that can be encoded, and so has no cycle. Leaves out the objects that it `skips`, with all in them. */
+/** The contents of a value that can be encoded, and so has no cycle. Leaves out the objects that it `skips`, with all in them. */
 export function contentsOf(value: unknown, skips?: (object: object) => boolean, all: Noted[] = []): Contents {
   if (!isObject(value) || skips?.(value) === true) return all;
   const kind = kindOf(value);

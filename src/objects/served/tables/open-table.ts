@@ -28,7 +28,7 @@ import { Written } from "./written.ts";
 
 /** Rows are fetched and counted in such parts, so that a read past the limit is refused early. */
 const ROWS_PER_FETCH = 100;
-/** Of a generator's read that others keep overtaking. The last gives the keys that it has found, with their latest rows. */
+/** The attempts of a generator's read that others keep overtaking. The last gives the keys that it has found, with their latest rows. */
 const MAX_TRIES = 4;
 
 /** What one read sees. `stored` is undefined if the table has only the run's own rows. */
@@ -48,7 +48,7 @@ interface Order {
 
 /** The page of a list that a read is confined to. A row's position is its field in the order, without the id. */
 interface Paging {
-  /** Of the bound that the list lies around. */
+  /** One side of the bound that the list lies around. */
   readonly side: TableRange<unknown>;
   readonly within: Positions;
   /** Gets those of the rows that were read. */

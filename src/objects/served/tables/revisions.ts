@@ -18,7 +18,7 @@ import { Counts } from "./counts.ts";
 import { compare, contains, successor } from "./order.ts";
 import { readConfirmed, SupersededError, type TableOwner } from "./stored-fields.ts";
 
-/** Of one request. With rows of the largest size, its answer still fits into a reply. */
+/** The fields of one request. With rows of the largest size, its answer still fits into a reply. */
 const MAX_FIELDS_PER_READ = 100;
 /** Only the rows that a call replaces are asked for in such numbers. They are in memory until it has committed. */
 const MAX_REPLACED_BYTES = 32 * 1024 * 1024;
@@ -85,7 +85,7 @@ export class Revisions {
   readonly #loaded: LoadedState;
   readonly #counts = new Counts();
   #uncommitted: Step[] = [];
-  /** Of rows with a trigger, since the last commit. Reading them again would keep the next one open. */
+  /** The writes of rows with a trigger, since the last commit. Reading them again would keep the next one open. */
   readonly #lastWrites = new Map<string, RowWrite>();
   /** The first revision whose tables are all still stored, or can be restored from the steps. */
   #firstReadable = 0;

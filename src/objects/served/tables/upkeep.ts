@@ -35,7 +35,7 @@ const ROWS_PER_DRY_STEP = 5_000;
 /** A step ends with the row that brings it to so many rows and index entries, or to so much time in `migrate`. */
 const MAX_STEP_WORK = 2_000;
 export const MAX_STEP_MS = 20;
-/** Of one pass. `upgrade()` names all. */
+/** The reported rows of one pass. `upgrade()` names all. */
 const MAX_REPORTED_ROWS = 10;
 /** It is part of each commit of its object. */
 export const MAX_PROBLEM_LENGTH = 200;

@@ -13,7 +13,7 @@ export interface TimerTime {
   readonly every?: number;
   /** `[second] minute hour day month weekday`, as for the schedules of queues. */
   readonly cron?: string;
-  /** Of `cron`, such as `Europe/Oslo`. Default: UTC. */
+  /** The time zone of `cron`, such as `Europe/Oslo`. Default: UTC. */
   readonly timeZone?: string;
 }
 

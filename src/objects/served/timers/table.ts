@@ -12,7 +12,7 @@ export interface Timer extends Alarm {
   readonly name: string;
   readonly method: string;
   readonly args: string;
-  /** Of the method in the class that set the timer, if it has arguments. */
+  /** The signature of the method in the class that set the timer, if it has arguments. */
   readonly signature?: string | undefined;
   readonly schedule?: Recurrence;
   /** The id of the refused message whose `onRefused` this runs. Such a timer is not the user's. */
@@ -26,7 +26,7 @@ export const timerOfRefused = (id: number): string => `\0${id}`;
 
 export class TimerTable {
   alarm: Alarm | null;
-  /** Of the user's timers, and the characters of their arguments. */
+  /** The number of the user's timers, and the characters of their arguments. */
   count = 0;
   length = 0;
   readonly #records: Records;
@@ -62,7 +62,7 @@ export class TimerTable {
     return this.#timers.get(name);
   }
 
-  /** Of the user's timers. */
+  /** The names of the user's timers. */
   names(): string[] {
     return [...this.#timers.values()].flatMap(({ name, refused }) => (refused === undefined ? name : []));
   }

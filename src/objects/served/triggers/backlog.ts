@@ -16,7 +16,7 @@ export function checkCluster({ caller }: Backend): void {
 export const backlogOf = (stored: StoredTables, { id }: StoredTable, kind: Backlog["kind"]) =>
   stored.backlog?.find((each) => each.rows === id && each.kind === kind);
 
-/** Of one table. Rows are added last, since they may have the keys of removed ones. */
+/** The next backlog of one table. Rows are added last, since they may have the keys of removed ones. */
 export function nextBacklog({ backlog = [] }: StoredTables, name: string): Backlog | undefined {
   const own = backlog.filter(({ table }) => table === name);
   return own.find(({ kind }) => kind !== "added") ?? own[0];

@@ -26,7 +26,7 @@ import type { Written } from "../tables/written.ts";
 import { attach, backlogOf, checkCluster, endBacklog, isUnseen, marksFor, nextBacklog } from "./backlog.ts";
 import { oldRow } from "./old-row.ts";
 
-/** Of triggers that write rows, whose triggers write rows, and so on. */
+/** The nesting of triggers that write rows, whose triggers write rows, and so on. */
 const MAX_DEPTH = 32;
 /** The rows of a larger table that is cleared go to the backlog. */
 const MAX_CLEARED_ROWS = 500;

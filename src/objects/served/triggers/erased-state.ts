@@ -44,7 +44,7 @@ export class ErasedState {
   id: number;
   readonly state: ObjectState;
   readonly #backend: Backend;
-  /** Of what this owner has stored. It begins with a snapshot, since it may have migrated the state. */
+  /** The length of what this owner has stored. It begins with a snapshot, since it may have migrated the state. */
   #length = 0;
   #snapshotLength = 0;
 

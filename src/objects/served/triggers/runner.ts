@@ -21,14 +21,14 @@ import { ErasedState } from "./erased-state.ts";
 const MAX_ROWS_PER_STEP = 128;
 const RETRIES: Backoff = { base: 1_000, cap: 60_000 };
 const POLL_MS = 50;
-/** A commit is overdue after both. The time alone may be that of one slow read. */
+/** A held commit is overdue once it has passed both limits. The time alone may be that of one slow read. */
 const MAX_HOLD_MS = 1_000;
 const MAX_HELD_READS = 32;
 /** The backlog waits while so many messages do, which leaves the rest of their limits to calls. */
 const MAX_WAITING_MESSAGES = 2_000;
 const MAX_WAITING_LENGTH = 2 * 1024 * 1024;
 
-/** Of the work on one table's backlog. */
+/** The step size and retries of the work on one table's backlog. */
 interface Pace {
   rows: number;
   failures: number;
@@ -38,12 +38,12 @@ interface Pace {
 const superseded = (): Error => new SupersededError("its object has to be loaded again");
 
 export class TriggerRunner implements Triggers {
-  /** No task starts meanwhile. */
+  /** Whether a step of the backlog is running. No other task starts meanwhile. */
   hasTurn = false;
   failure: Error | null = null;
   readonly #object: OwnedObject;
   readonly #loaded: LoadedState;
-  /** With the state and the id of the table that they were made on. */
+  /** The changes whose triggers have yet to run, with the state and the id of the table that they were made on. */
   #held: (HeldChanges & { readonly state: ObjectState; readonly id: number | undefined })[] = [];
   #holding: Promise<void> | null = null;
   #isOverdue = false;

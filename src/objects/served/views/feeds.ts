@@ -87,7 +87,7 @@ export class Feeds {
   /** They leave their queries before the next round. */
   readonly #closed: Watch[] = [];
   #graph: Graph;
-  /** Of the last round. */
+  /** The position of the last round. */
   #position = -1;
   /** A view waits for an index, whose commits are no calls. */
   #isWaiting = false;

@@ -100,7 +100,7 @@ export class Snapshot {
   readonly #computations = new Set<Computation>();
   readonly #revision: Revision | undefined;
 
-  /** Of the calls that have ended. Must be closed. */
+  /** A snapshot of the calls that have ended. Must be closed. */
   constructor(object: OwnedObject, loaded: LoadedState) {
     this.#object = object;
     this.#graph = loaded.state.graph;

@@ -56,7 +56,7 @@ export const reached = (extent: Extent, end: ListEnd | undefined): Extent => ({
   previous: extent.previous && (end && !end.previous ? { rows: 1 } : reached(extent.previous, end?.previous)),
 });
 
-/** The news for watches that had the same, and now have the same. Without `delta` and `error`, the value stays. */
+/** One change for all watches with the same old and new value. Without `delta` and `error`, the value stays. */
 export interface Change {
   readonly ids: number[];
   readonly delta?: Delta | undefined;

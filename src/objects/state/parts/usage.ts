@@ -6,7 +6,7 @@ import type { Kind } from "../values/storable.ts";
 
 const MAX_ALWAYS_COMPARED = 256;
 const MAX_NOTED_KEYS = 4096;
-/** Of each method, since a rare one may be the only one that writes natively. */
+/** For each method, since a rare one may be the only one that writes natively. */
 const FIRST_CALLS_COMPARED = 16;
 /** What later calls pay on average for the periodic comparison. */
 const ENTRIES_PER_CALL = 32;

@@ -14,7 +14,7 @@ export interface S3Settings {
   readonly bucket: string;
   /** Without a slash at either end. May be empty. */
   readonly prefix: string;
-  /** Of the bucket, without a slash at its end. */
+  /** The URL of the bucket, without a slash at its end. */
   readonly url: string;
   readonly region: string;
   /** Null: the variables have none, so they come from a profile or a role. */

@@ -430,7 +430,7 @@ async function awaitRate(quota: UserQuota, request: FastifyRequest, { raw }: Fas
   });
 }
 
-/** Of a batch or a transaction. */
+/** Counts the operations of a batch or a transaction. */
 const operationsIn = (body: unknown): number =>
   typeof body === "object" && body !== null && "operations" in body && Array.isArray(body.operations)
     ? body.operations.length

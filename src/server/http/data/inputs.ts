@@ -39,7 +39,7 @@ export const timeout = duration
   .refine((milliseconds) => milliseconds <= MAX_TIMEOUT_MS, `expected at most ${MAX_TIMEOUT_MS} ms`)
   .meta({ description: "How long the request may take; also as the header Kvorum-Timeout. At most 25s." });
 
-/** Of a long poll. */
+/** The timeout of a long poll. */
 export const wait = timeout.meta({
   description: "How long to wait for it. At most 25s; default: not at all.",
 });

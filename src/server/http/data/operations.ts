@@ -97,7 +97,7 @@ export function prepare(operation: Operation, key: Uint8Array) {
   return { command: commandOf(key, call), resultOf: (reply: Reply) => kind.result(call.decode(reply)) };
 }
 
-/** Of a key in `if`. */
+/** The expected version of a key in `if`. */
 export const expectedVersion = z
   .int()
   .min(0)

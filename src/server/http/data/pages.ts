@@ -4,7 +4,7 @@
  */
 import { malformed } from "./calls.ts";
 
-/** Of one collection. */
+/** The cursor of one collection. */
 export const cursorOf = (from: Uint8Array | null): string | null =>
   from === null ? null : `e${Buffer.from(from).toString("base64url")}`;
 

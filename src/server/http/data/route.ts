@@ -30,7 +30,7 @@ interface AnswerInfo {
   readonly description: string;
   /** "bytes": a value as it was stored. Null: no body. */
   readonly schema: z.ZodType | "bytes" | null;
-  /** Of a body that is neither bytes nor JSON. */
+  /** The media type of a body that is neither bytes nor JSON. */
   readonly type?: string;
 }
 

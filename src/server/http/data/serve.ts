@@ -65,7 +65,7 @@ const jsonLimit = ({ name, limits }: KeyspaceInfo): BodyLimit => ({
 /** A value of the size that keyspaces allow by default fits in base64. */
 const TRANSACTION_LIMIT: BodyLimit = { bytes: 32 * 1024 * 1024, of: "a transaction" };
 
-/** Of JSON around a value: keys, names and the like. */
+/** The size of JSON around a value: keys, names and the like. */
 const ENVELOPE_BYTES = 64 * 1024;
 
 const urlOf = (path: string): string => `${DATA_PATH}${path}`.replace(/\{(\w+)\}/g, ":$1");

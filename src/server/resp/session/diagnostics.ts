@@ -139,7 +139,7 @@ export const DIAGNOSTIC_COMMANDS: readonly SessionCommand[] = [
   },
 ];
 
-/** Of all commands if none is named; those that were not called are left out. */
+/** The latencies of all commands if none is named; those that were not called are left out. */
 function latencies({ commands }: Monitoring, names: readonly string[]): Reply {
   const wanted = names.length === 0 ? [...commands.keys()] : names.map((name) => name.toLowerCase());
   return new MapReply(

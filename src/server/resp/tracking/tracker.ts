@@ -32,7 +32,7 @@ import type { Cache, TrackingTable } from "./table.ts";
 import { type DatabaseCall, databaseOfCall } from "../../../data/engine/database-call.ts";
 
 export interface TrackingSettings {
-  /** Of `bcast`, `optin`, `optout` and `noloop`. */
+  /** A subset of `bcast`, `optin`, `optout` and `noloop`. */
   readonly flags: Set<string>;
   /** A client's id; 0: none. */
   redirect: number;

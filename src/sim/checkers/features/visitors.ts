@@ -17,7 +17,7 @@ import { ACCEPTED, refused, type Verdict } from "../verdict.ts";
 
 export const secretOf = (audience: string, action: number): string => `secret/${audience}/${action}`;
 
-/** The audience of that mark, whose number is that of the last change of rights. */
+/** The audience of a secret that marks a barred visitor. Its number is that of the last change of rights. */
 export const BARRED = "barred";
 
 export const secretsIn = (text: string): readonly string[] => text.match(/secret\/[\w:]+\/\d+/g) ?? [];
@@ -27,7 +27,7 @@ export interface Action {
   readonly table: string;
   /** Those whom the page may take for logged in: one, unless it was not told of a change. */
   readonly users: readonly string[];
-  /** Of a call, as JSON. */
+  /** The arguments of a call, as JSON. */
   readonly args?: string;
   readonly isPredicted?: boolean;
 }
@@ -76,7 +76,7 @@ class Past {
   readonly #successes: ReadonlySet<number>;
   readonly #actions = new Map<number, Of<"action">>();
   readonly #predicted: Of<"action">[] = [];
-  /** By browser and user, the time of the last one. */
+  /** By browser and user, the time of the last login. */
   readonly #logins = new Map<string, Map<string, Millis>>();
   /** By user and table, for those who lack the right now. */
   readonly #lostAt = new Map<string, Millis>();

@@ -18,7 +18,7 @@ export interface RegisterOp extends Compiled {
   readonly kind: "read" | "write" | "cas" | "differs" | "delete" | "delete-some" | "delete-none";
   /** What the operation expects; for a write, what it writes. */
   readonly value: string;
-  /** Of a `cas`: what it writes. */
+  /** For a `cas`: what it writes. */
   readonly next?: string;
 }
 

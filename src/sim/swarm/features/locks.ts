@@ -14,7 +14,7 @@ import type { Feature } from "../team.ts";
 const TTL_MS = 2000;
 
 export const locks: Feature = (team, scene) => {
-  /** Of each fenced write, by its id. */
+  /** The token of each fenced write, by its id. */
   const tokens = new Map<number, number>();
   for (let i = 0; i < scene.options.clients; i++)
     team.work({ a: lock(), b: lock(), default: list<number>() }, async (db, name) => {

@@ -14,7 +14,7 @@ export const ON_PURPOSE = "on purpose";
 
 export class Journal {
   ids: number[] = [];
-  /** Of all calls so far, with the time and the random number that each was given. */
+  /** The checksum of all calls so far, with the time and the random number that each was given. */
   checksum = 0;
   /** The number of ids again, in a typed array, whose writes are found only by comparing. */
   count = new Uint32Array(1);

@@ -16,7 +16,7 @@ export interface ObjectWorkload<K extends Keyspaces> {
   readonly promises: ObjectPromises;
   /** Works until `isHealed`, then records the final state of every object. */
   test(simulation: Simulation<K>, recorder: Recorder, isHealed: () => boolean): Promise<void>;
-  /** Of a checker of its own, also for a run that has not come to its end. */
+  /** The verdict of a checker of its own, also for a run that has not come to its end. */
   verdict?(): Verdict | undefined;
 }
 

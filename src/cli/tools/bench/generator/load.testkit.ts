@@ -131,7 +131,7 @@ export function fakeRun(
   return { end: over, sent, summary: summarise(recorder, over, { ...facts, settings }) };
 }
 
-/** Of the run's latencies. */
+/** A percentile of the run's latencies. */
 export function percentile({ summary }: FakeRun, percent: number): Millis | null {
   return summary.latency?.percentiles.find((one) => one.percent === percent)?.latency ?? null;
 }

@@ -30,7 +30,7 @@ export class ObjectExport {
   readonly #prefixes = new Set<string>();
   readonly #undecided: string[] = [];
   readonly #kept = new Set<string>();
-  /** Of the last object that was written. */
+  /** The key of the last object that was written. */
   #lastKey = "";
 
   constructor(server: Server, renamed: (key: string) => string, report: TransferReport) {

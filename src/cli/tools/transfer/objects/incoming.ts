@@ -91,15 +91,15 @@ export class IncomingObject {
   rows = 0;
   /** Those that the second pass has yet to see. */
   linesLeft = 0;
-  /** Of the second pass. */
+  /** The count of the second pass. */
   fieldCount = 0;
   /** Whether it returns to the keyspace from which it was exported. */
   isAtSource = false;
   /** The origins of the channels to write, unless those are all. */
   origins: ReadonlySet<string> | undefined;
-  /** Of its version, fields and rows, if it is compared. */
+  /** The checksum of its version, fields and rows, if it is compared. */
   readonly data: Sum | undefined;
-  /** Of all that is stored, as each pass has found it. */
+  /** The checksum of all that is stored, as each pass has found it. */
   readonly checked = new Sum();
   readonly written = new Sum();
   readonly #tallies = new Map<string, Tally>();

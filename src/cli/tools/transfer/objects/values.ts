@@ -39,7 +39,7 @@ export function storedValue(value: unknown): string {
 export interface ReadObject {
   readonly graph: Graph;
   readonly version: number;
-  /** Of its line, besides those that all objects have. */
+  /** The members of its line, besides those that all objects have. */
   readonly members: object;
   /** The visits that have joined and not left. */
   readonly joins: readonly { readonly origin: string; readonly digest?: number }[];

@@ -31,9 +31,9 @@ const MAX_STATE_BYTES = 256 * 1024;
 const MAX_STORED_BYTES = 4 * MAX_STATE_BYTES;
 const MAX_CALLS = 50;
 const MAX_ROWS = 20;
-/** Of a call or a row. */
+/** The length of a call or a row. */
 const MAX_TEXT_LENGTH = 500;
-/** Of a state that is shown, with its replies and timers. */
+/** The fields of a state that is shown, with its replies and timers. */
 const MAX_FIELDS = 10_000;
 const ENTRIES_PER_READ = 8;
 const MAX_READS = 12;

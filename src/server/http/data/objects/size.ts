@@ -7,7 +7,7 @@ import * as hashCalls from "../../../../api/types/hash/calls.ts";
 import type { Ask } from "../browsing/shown.ts";
 
 const ROWS_AT_EACH_END = 5;
-/** Of a number under a key that `add` has made. It stands in if no sampled row has an entry. */
+/** The size of a number under a key that `add` has made. It stands in if no sampled row has an entry. */
 const USUAL_ENTRY_BYTES = 33;
 
 const sum = <Field extends string>(all: readonly Record<Field, number>[], field: Field): number =>
