@@ -2,6 +2,7 @@
  * Computes the `Delta` between two trees. The first pass aligns their slots and collects the old branches
  * that have lost their place. The second writes the delta, and refers to those wherever they appear again.
  */
+import { pushAt } from "../../core/algorithms/maps.ts";
 import { appendedText } from "../state/values/storable.ts";
 import type { Delta, Piece } from "../gateway/protocol/delta.ts";
 import { type Wire, wireOf } from "../gateway/protocol/values.ts";
@@ -62,9 +63,7 @@ class Comparison {
 
   #displace(branch: Branch, slot: number, parent: Place | null): Place {
     const place = { branch, slot, parent };
-    const places = this.#displaced.get(branch.size);
-    if (places === undefined) this.#displaced.set(branch.size, [place]);
-    else places.push(place);
+    pushAt(this.#displaced, branch.size, place);
     return place;
   }
 

@@ -1,4 +1,5 @@
 /** Evens out replicas and preferred leaders by weight, without making any shard's placement worse. */
+import { pushAt } from "../../../core/algorithms/maps.ts";
 import type { Host } from "./hosts.ts";
 import { hasCopy, mayReplace, replace, type Shard } from "./shard.ts";
 import type { Row, Tally } from "./tally.ts";
@@ -17,7 +18,7 @@ export function balanceReplicas(shards: readonly Shard[], hosts: readonly Host[]
   const movable = shards.filter(({ order }) => order === null);
   const takers = hosts.filter(({ stores, full }) => stores && full === null);
   const byKeyspace = new Map<Row, Shard[]>();
-  for (const shard of movable) append(byKeyspace, shard.row, shard);
+  for (const shard of movable) pushAt(byKeyspace, shard.row, shard);
   const { totals } = tally;
   const evenTotals: Aim = {
     burdenOf: ({ index, weight }) => (totals[index]! - 0.5) / weight,
@@ -58,7 +59,7 @@ function replicasByHost(shards: readonly Shard[]): Map<Host, Shard[]> {
   for (const exists of [true, false])
     for (const shard of shards)
       for (const hosts of [shard.voters, shard.readers])
-        for (const host of hosts) if (hasCopy(shard, host) === exists) append(byHost, host, shard);
+        for (const host of hosts) if (hasCopy(shard, host) === exists) pushAt(byHost, host, shard);
   return byHost;
 }
 
@@ -107,10 +108,4 @@ function mayLead({ rules, voters }: Shard): readonly Host[] {
   const working = voters.filter((host) => rules.admits(host));
   const near = working.filter(({ region }) => region === rules.wishes.leaderRegion);
   return near.length > 0 ? near : working;
-}
-
-function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
-  const list = lists.get(key);
-  if (list === undefined) lists.set(key, [value]);
-  else list.push(value);
 }

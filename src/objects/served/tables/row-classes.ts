@@ -1,4 +1,5 @@
 /** The classes of rows. As in a field, an instance of one that this release does not declare keeps its name. */
+import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import { partOf } from "../../state/parts/part.ts";
 import { undeclaredNames, ValueClasses } from "../../state/values/value-classes.ts";
 
@@ -28,4 +29,4 @@ class RowClasses extends ValueClasses {
 const known = new WeakMap<ValueClasses, RowClasses>();
 
 export const rowClasses = (declared: ValueClasses): ValueClasses =>
-  known.get(declared) ?? known.set(declared, new RowClasses(declared)).get(declared)!;
+  getOrInsert(known, declared, () => new RowClasses(declared));
