@@ -1,5 +1,6 @@
 /**
- * How long backup and restore take, what a second run stores, what following costs, and how long a writer waits meanwhile.
+ * How long backup and restore take, what a second run stores, what following costs, and how long a writer waits
+ * meanwhile.
  *
  *   npm run build && node bench/backup.mjs [--keys 100000] [--nodes 3] [--shards 8] [--hashes]
  *                                          [--seconds 5] [--port 23710]

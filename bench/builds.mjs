@@ -1,6 +1,7 @@
 /**
- * Two or more builds of Kvorum against each other. A cluster of each runs all the time and idles while another one is measured, in slices of
- * a second or two that take turns: what else the machine does strikes all of them alike, so that differences of a few percent show.
+ * Two or more builds of Kvorum against each other. A cluster of each runs all the time and idles while another one is
+ * measured, in slices of a second or two that take turns: what else the machine does strikes all of them alike, so
+ * that differences of a few percent show.
  *
  *   npm run build && node bench/builds.mjs DIST DIST … [--rounds 15] [--seconds 1.5] [--port 8300] [--only pipeline,reads]
  *                                          [--replication quorum] [--shards 100,1000] [--warm 9] [--spread] [--stall 50]

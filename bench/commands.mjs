@@ -1,6 +1,7 @@
 /**
- * Processor time for each command, summed over three nodes, beside three Redis with `appendfsync always` and `WAIT 1` after each
- * pipeline of writes. Four connections keep 64 commands each under way. The rows are in `lib/command-rows.mjs`. Needs a build and `redis-server`.
+ * Processor time for each command, summed over three nodes, beside three Redis with `appendfsync always` and `WAIT 1`
+ * after each pipeline of writes. Four connections keep 64 commands each under way. The rows are in
+ * `lib/command-rows.mjs`. Needs a build and `redis-server`.
  *
  *   node bench/commands.mjs [--only REGEX] [--seconds 2] [--nodes 3] [--no-redis] [--port 24300] [--profile FOLDER]
  *

@@ -1,6 +1,7 @@
 /**
- * `node bench/directory.mjs [--keys 100000] [--servers 10] [--nodes 3]`: what a directory's look-ups, moves and failovers cost. The nodes are
- * processes; the service's servers are clients in this one, which call each other without a network.
+ * `node bench/directory.mjs [--keys 100000] [--servers 10] [--nodes 3]`: what a directory's look-ups, moves and
+ * failovers cost. The nodes are processes; the service's servers are clients in this one, which call each other
+ * without a network.
  */
 import { connect, counter } from "../dist/entries/client.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";

@@ -1,10 +1,12 @@
 /**
- * How long a shard takes no writes after a node was killed with -9, or stopped in an orderly way, and whether anything acknowledged is lost.
+ * How long a shard takes no writes after a node was killed with -9, or stopped in an orderly way, and whether
+ * anything acknowledged is lost.
  *
  *   npm run build && node bench/failover.mjs [kills=5] [secondsBetween=12] [--replication raft,primary,chain,paxos] [--signal SIGTERM] [--shards 8]
  *
- * Each protocol gets a keyspace, and each of its shards a writer, which writes through all nodes in turn. Every `secondsBetween` the node that leads
- * most shards gets the signal, and is started again. For each shard: the longest time without an acknowledged write from then on.
+ * Each protocol gets a keyspace, and each of its shards a writer, which writes through all nodes in turn. Every
+ * `secondsBetween` the node that leads most shards gets the signal, and is started again. For each shard: the longest
+ * time without an acknowledged write from then on.
  */
 import { Redis } from "ioredis";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";

@@ -3,9 +3,10 @@
  *
  *   npm run build && node bench/idle.mjs [--shards 1,100,1000] [--seconds 30] [--port 17600] [--load]
  *
- * For each number of shards: a new cluster, a keyspace that brings it to that number, a pause until all shards sleep, then the processor time of each
- * node over `seconds`, in percent of one core, beside an idle `redis-server` over the same seconds (if it is installed). Then one
- * node is killed with -9 and started again. `--load`: the same while 64 connections write to all shards.
+ * For each number of shards: a new cluster, a keyspace that brings it to that number, a pause until all shards sleep,
+ * then the processor time of each node over `seconds`, in percent of one core, beside an idle `redis-server` over the
+ * same seconds (if it is installed). Then one node is killed with -9 and started again. `--load`: the same while 64
+ * connections write to all shards.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */

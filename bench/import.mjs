@@ -1,6 +1,6 @@
 /**
- * `kvorum import` and `export` between a local Redis and a cluster, check and comparison included. Nine keys in ten are strings of 100
- * bytes, the rest hashes of five fields; one in five expires.
+ * `kvorum import` and `export` between a local Redis and a cluster, check and comparison included. Nine keys in ten
+ * are strings of 100 bytes, the rest hashes of five fields; one in five expires.
  *
  *   npm run build && node bench/import.mjs [--keys 50000] [--nodes 3] [--only live] [--no-compare] [--early] [--port 24900]
  */

@@ -1,13 +1,15 @@
 /**
- * What large values cost: how often each byte of them is written to the disk, how much processor time they take, how many get through, and what small writes beside them feel.
+ * What large values cost: how often each byte of them is written to the disk, how much processor time they take, how
+ * many get through, and what small writes beside them feel.
  *
  *   npm run build && node bench/large-values.mjs [--sizes 10,100,1024] [--mib 300] [--nodes 1,3] [--seconds 10] [--port 8500] [--only disk,cpu,load,beside] [--rate 12] [--prof FOLDER]
  *
- * Bytes are what /proc/PID/io has once nothing more is written, on one node; values are random, keys too: each is written twice on average.
- * Processor time is that of all nodes, with their background work, for 100 MiB of values; the sizes take turns, as a machine's speed varies.
- * `beside`: large values come at `--rate` MB/s, and small writes at a fixed rate, timed from when each was due. That takes turns with
- * the disk alone: the same values are appended and synced to a file for each node, and small writes to another.
- * `KVORUM_DIST` names the `dist` folder of another build.
+ * Bytes are what /proc/PID/io has once nothing more is written, on one node; values are random, keys too: each is
+ * written twice on average. Processor time is that of all nodes, with their background work, for 100 MiB of values;
+ * the sizes take turns, as a machine's speed varies. `beside`: large values come at `--rate` MB/s, and small writes
+ * at a fixed rate, timed from when each was due. That takes turns with the disk alone: the same values are appended
+ * and synced to a file for each node, and small writes to another. `KVORUM_DIST` names the `dist` folder of another
+ * build.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */

@@ -1,5 +1,6 @@
 /**
- * Appends beside plain SETs of the same size, in turns on one shard; then the typed client and the command line on the ledger that has grown.
+ * Appends beside plain SETs of the same size, in turns on one shard; then the typed client and the command line on
+ * the ledger that has grown.
  *
  *   npm run build && node bench/ledger.mjs [--nodes 3] [--bytes 100] [--rounds 3] [--seconds 1] [--port 24700]
  *

@@ -1,7 +1,8 @@
 /**
- * The pause of a migration beside that of a leader's move, on three nodes with one shard. A Redis connection at each node increments a key, one
- * write at a time; the pause is the longest that any write took. Medians over the rounds, each of which goes through all ordered pairs.
- * Last, the keyspace migrates to gossip: there the longest write may be one during the copy.
+ * The pause of a migration beside that of a leader's move, on three nodes with one shard. A Redis connection at each
+ * node increments a key, one write at a time; the pause is the longest that any write took. Medians over the rounds,
+ * each of which goes through all ordered pairs. Last, the keyspace migrates to gossip: there the longest write may be
+ * one during the copy.
  *
  *   npm run build && node bench/migration.mjs [--rounds 3] [--keys 50000] [--port 24900]
  *

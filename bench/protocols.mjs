@@ -3,8 +3,8 @@
  *
  *   npm run build && node bench/protocols.mjs [--nodes 3] [--rounds 7] [--seconds 1.5] [--port 8700] [--only raft,chain] [--json]
  *
- * `--nodes 1,3,5`: clusters of these sizes, with a replica on each node. Connections go to all nodes in turn. Figures are medians; ratios are to the
- * first protocol in the same round. CPU is that of all nodes together.
+ * `--nodes 1,3,5`: clusters of these sizes, with a replica on each node. Connections go to all nodes in turn. Figures
+ * are medians; ratios are to the first protocol in the same round. CPU is that of all nodes together.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */

@@ -1,6 +1,7 @@
 /**
- * `node bench/proxy.mjs [--seconds 1] [--rounds 3]`: `kvorum proxy` and nginx, one process each, in front of the same `node:http` service,
- * which does no work. Needs nginx and wrk. They take turns, and each figure is the median of the rounds.
+ * `node bench/proxy.mjs [--seconds 1] [--rounds 3]`: `kvorum proxy` and nginx, one process each, in front of the same
+ * `node:http` service, which does no work. Needs nginx and wrk. They take turns, and each figure is the median of the
+ * rounds.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */

@@ -1,7 +1,8 @@
 /**
- * Queues beside BullMQ on one Redis with `appendfsync always`, in one run. Producer and worker are this process, with a connection each; jobs
- * have 100 bytes, handlers do nothing, and a job counts when its acknowledgement is confirmed. Needs a build, `redis-server`, and npm once.
- * `bullmq3` is BullMQ on three nodes of Kvorum, connected to the first.
+ * Queues beside BullMQ on one Redis with `appendfsync always`, in one run. Producer and worker are this process, with
+ * a connection each; jobs have 100 bytes, handlers do nothing, and a job counts when its acknowledgement is
+ * confirmed. Needs a build, `redis-server`, and npm once. `bullmq3` is BullMQ on three nodes of Kvorum, connected to
+ * the first.
  *
  *   node bench/queues.mjs [--only bullmq,bullmq3,1,3,depth] [--seconds 2] [--depth 1000000] [--port 24100] [--profile FOLDER]
  *

@@ -1,6 +1,6 @@
 /**
- * Range placement on three nodes, with the typed client in this process and values of 100 bytes: single keys beside a keyspace that is placed
- * by hash, scans, and a move of all keys while 16 callers write to random ones.
+ * Range placement on three nodes, with the typed client in this process and values of 100 bytes: single keys beside a
+ * keyspace that is placed by hash, scans, and a move of all keys while 16 callers write to random ones.
  *
  *   npm run build && node bench/ranges.mjs [--keys 100000] [--seconds 2] [--port 24700]
  */

@@ -7,16 +7,17 @@
  *                                         [--no-background | --rate 1000 --large-rate 1500 --megabytes 200]
  *
  * For each number of keys (values of 100 bytes): loads up to it, waits until the nodes are idle, then 64 connections
- * overwrite keys drawn from all of them. Ratios are to a second cluster that keeps the first number of keys and is measured
- * in turn with the first, so that what else the machine does strikes both. CPU is what the kernel counted for
- * the node processes (/proc/PID/stat), so a busy machine hardly changes it: `loop` is the event loop's thread alone, the
- * rest is threads that write, compact and collect garbage.
+ * overwrite keys drawn from all of them. Ratios are to a second cluster that keeps the first number of keys and is
+ * measured in turn with the first, so that what else the machine does strikes both. CPU is what the kernel counted
+ * for the node processes (/proc/PID/stat), so a busy machine hardly changes it: `loop` is the event loop's thread
+ * alone, the rest is threads that write, compact and collect garbage.
  *
  * `--serve` gives the nodes options, such as --limits-record-cache-bytes=1GiB.
  *
- * Then, with all keys there, writes come at a fixed rate (`--rate`: a half of what the machine can do, or the figures are of queues) (timed from when each was due) while nothing else happens, while
- * large values force flushes, compactions and log checkpoints, while a keyspace of 200,000 keys is dropped and purged, and
- * (three nodes) while a node that lost its directory receives snapshots.
+ * Then, with all keys there, writes come at a fixed rate (`--rate`: a half of what the machine can do, or the figures
+ * are of queues) (timed from when each was due) while nothing else happens, while large values force flushes,
+ * compactions and log checkpoints, while a keyspace of 200,000 keys is dropped and purged, and (three nodes) while a
+ * node that lost its directory receives snapshots.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */

@@ -1,16 +1,16 @@
 /**
- * A whole cluster under load, one dimension at a time: nodes, connections, size of values, shards, share of reads. Every
- * point is measured right after the default point (3 nodes, 64 connections, 100 bytes, 8 shards, writes only), and what
- * is printed beside it is the ratio of the two: figures drift with the machine, ratios much less.
+ * A whole cluster under load, one dimension at a time: nodes, connections, size of values, shards, share of reads.
+ * Every point is measured right after the default point (3 nodes, 64 connections, 100 bytes, 8 shards, writes only),
+ * and what is printed beside it is the ratio of the two: figures drift with the machine, ratios much less.
  *
  *   npm run build && node bench/system.mjs [--quick] [--only nodes,connections,value,shards,reads] [--seconds 4]
  *                                          [--rounds 2] [--port 7900] [--json]
  *
- * A small closed-loop client in a process of its own asks one node, as a plain Redis client does. CPU is what the kernel
- * counted for all nodes together (/proc/PID/stat), for each operation.
+ * A small closed-loop client in a process of its own asks one node, as a plain Redis client does. CPU is what the
+ * kernel counted for all nodes together (/proc/PID/stat), for each operation.
  *
- * `--sizing 3,6,9` and `--simulated 3,9,100` take the place of those dimensions. They show what a write costs the busiest
- * of so many nodes: CPU on real ones, messages in the simulator (lib/sizing.mjs).
+ * `--sizing 3,6,9` and `--simulated 3,9,100` take the place of those dimensions. They show what a write costs the
+ * busiest of so many nodes: CPU on real ones, messages in the simulator (lib/sizing.mjs).
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */

@@ -1,6 +1,6 @@
 /**
- * `kvorum export` and `import` of a served object with a large table, on three nodes. Rows have 150 bytes and one index.
- * This process serves the object, and calls it every 20 ms meanwhile. The import replaces it.
+ * `kvorum export` and `import` of a served object with a large table, on three nodes. Rows have 150 bytes and one
+ * index. This process serves the object, and calls it every 20 ms meanwhile. The import replaces it.
  *
  *   node bench/table-transfer.mjs [--rows 1000000] [--port 24400]
  */

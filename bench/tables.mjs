@@ -1,5 +1,6 @@
 /**
- * A served object with a large table against one with 100 rows, on three nodes. This process is caller, server and gateway.
+ * A served object with a large table against one with 100 rows, on three nodes. This process is caller, server and
+ * gateway.
  *
  *   node bench/tables.mjs [--only add,wake,cpu,index,migrate,reshard,erase] [--peers] [--rows 1000000] [--calls 300] [--rounds 5]
  *     [--port 24400]

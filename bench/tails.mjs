@@ -1,10 +1,12 @@
 /**
- * The latency of writes while one of three replicas is slow: active replication beside Raft, in one cluster. experiments/tails.ts has it in virtual time.
+ * The latency of writes while one of three replicas is slow: active replication beside Raft, in one cluster.
+ * experiments/tails.ts has it in virtual time.
  *
  *   npm run build && node bench/tails.mjs [--seconds 1.5] [--rate 500] [--port 8760]
  *
- * Writes leave at a steady rate, whether or not earlier ones are answered. A stall is SIGSTOP for 50 ms, a tenth of the time; a slow disk takes 20 ms longer
- * for a sync. Clients are at the leader (the sequencer), except where that stalls. For a p99.9 that is more than the maximum, give --seconds 10.
+ * Writes leave at a steady rate, whether or not earlier ones are answered. A stall is SIGSTOP for 50 ms, a tenth of
+ * the time; a slow disk takes 20 ms longer for a sync. Clients are at the leader (the sequencer), except where that
+ * stalls. For a p99.9 that is more than the maximum, give --seconds 10.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */

@@ -1,6 +1,7 @@
 /**
- * Transactions beside plain writes: the typed client in this process, three nodes, a raft keyspace of 16 shards. A transfer changes two of
- * 16,000 counters. Messages (between nodes), log entries and CPU (all nodes + client) are per operation; figures are medians of the rounds.
+ * Transactions beside plain writes: the typed client in this process, three nodes, a raft keyspace of 16 shards. A
+ * transfer changes two of 16,000 counters. Messages (between nodes), log entries and CPU (all nodes + client) are per
+ * operation; figures are medians of the rounds.
  *
  *   npm run build && node bench/transactions.mjs [--callers 1,64] [--only 100%,hot] [--rounds 3] [--seconds 2] [--port 24300] [--profile FOLDER]
  */

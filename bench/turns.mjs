@@ -1,11 +1,11 @@
 /**
- * The longest turn of a node's event loop for commands with many elements. While it lasts nobody else is served, and from some 0.5 s on
- * a leader may lose its lease.
+ * The longest turn of a node's event loop for commands with many elements. While it lasts nobody else is served, and
+ * from some 0.5 s on a leader may lose its lease.
  *
  *   npm run build && node bench/turns.mjs [--elements 100000] [--nodes 1] [--replication raft] [--only SMEMBERS,…] [--port 17610]
  *
- * Collections are read cold, after they have been flushed to the store, and written by one command. Of several nodes one is asked that
- * does not lead the shard, so that everything is forwarded.
+ * Collections are read cold, after they have been flushed to the store, and written by one command. Of several nodes
+ * one is asked that does not lead the shard, so that everything is forwarded.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */

@@ -1,12 +1,13 @@
 /**
- * Three nodes with default options, each in a region of its own: what a request costs, and how long the loss of a region does.
+ * Three nodes with default options, each in a region of its own: what a request costs, and how long the loss of a
+ * region does.
  *
  *   npm run build && node bench/wide-area.mjs [--delay 40,150] [--replication raft,primary,chain,active,paxos] [--seconds 5] [--signals SIGKILL,SIGSTOP]
  *
- * `--delay` is one way, in milliseconds. Nodes reach each other through relays at 127.0.0.2, which needs Linux. A client at each node
- * increments a key of its own in each keyspace, and reads it. Then the leader of the system group, which is made the leader of all
- * keyspaces first, is killed (SIGKILL) or falls silent (SIGSTOP). The figure is the time until a write that begins then is acknowledged,
- * at the quicker and at the slower of the other nodes.
+ * `--delay` is one way, in milliseconds. Nodes reach each other through relays at 127.0.0.2, which needs Linux. A
+ * client at each node increments a key of its own in each keyspace, and reads it. Then the leader of the system
+ * group, which is made the leader of all keyspaces first, is killed (SIGKILL) or falls silent (SIGSTOP). The figure
+ * is the time until a write that begins then is acknowledged, at the quicker and at the slower of the other nodes.
  */
 import { once } from "node:events";
 import { connect, createServer } from "node:net";

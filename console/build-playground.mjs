@@ -1,4 +1,7 @@
-/** The playground as one file. Script and style are inline, because a page on file:// cannot load modules; its policy names their hashes. */
+/**
+ * The playground as one file. Script and style are inline, because a page on file:// cannot load modules; its policy
+ * names their hashes.
+ */
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

@@ -37,7 +37,8 @@ describe("staleness", () => {
     const [median] = sweepTimes(estimate, sweep, [0.5]);
     expect(median).toBeLessThan(estimate.consistentFrom(0.999));
     expect(sweepTimes(estimate, { ...sweep, step: 0.01 }, [0.5])[0]).toBeLessThan(median!);
-    // With so few steps that there is but one chance near the end, and lots so large that luck plays no part, it is exact.
+    // With so few steps that there is but one chance near the end, and lots so large that luck plays no part, it is
+    // exact.
     const exact = sweepTimes(estimate, { step: 1, trials: 1e8, fewer: 1e5 }, [0.5])[0]!;
     expect(Math.abs(exact - estimate.consistentFrom(0.999))).toBeLessThanOrEqual(1);
   });

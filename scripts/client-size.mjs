@@ -1,6 +1,6 @@
 /**
- * `npm run client-size`: what the typed client adds to a web page, for a page that uses everything and for one that uses a little. A bundler
- * takes what is imported, and leaves out the rest.
+ * `npm run client-size`: what the typed client adds to a web page, for a page that uses everything and for one that
+ * uses a little. A bundler takes what is imported, and leaves out the rest.
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";

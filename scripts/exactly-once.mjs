@@ -1,4 +1,7 @@
-/** `npm run exactly-once [-- COUNT [increments|jobs|transfers]]`: a test of exactly-once with more of them (100,000), and what it measured. */
+/**
+ * `npm run exactly-once [-- COUNT [increments|jobs|transfers]]`: a test of exactly-once with more of them (100,000),
+ * and what it measured.
+ */
 import { spawnSync } from "node:child_process";
 import { ensure, ROOT } from "./ensure.mjs";
 import { toolCommand } from "./programs.mjs";

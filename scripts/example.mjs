@@ -1,7 +1,8 @@
 /**
- * `npm run example NAME`: makes the clone ready, compiles the examples, starts a cluster of three nodes on free ports (unless
- * KVORUM_URL names one, or the example brings its own), then the example, with what else is said. PORT is the first port of the site, else a free one;
- * KVORUM_EXAMPLE_DIR is where the cluster's data is, else examples/.kvorum/NAME.
+ * `npm run example NAME`: makes the clone ready, compiles the examples, starts a cluster of three nodes on free ports
+ * (unless KVORUM_URL names one, or the example brings its own), then the example, with what else is said. PORT is the
+ * first port of the site, else a free one; KVORUM_EXAMPLE_DIR is where the cluster's data is, else
+ * examples/.kvorum/NAME.
  */
 import { spawn, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";

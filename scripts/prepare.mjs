@@ -1,6 +1,6 @@
 /**
- * What npm runs before it packs this project, for a git dependency too, and after it has installed the packages here: no
- * package leaves without `dist`. Speaks on stderr: the name of the file is what `npm pack` prints.
+ * What npm runs before it packs this project, for a git dependency too, and after it has installed the packages here:
+ * no package leaves without `dist`. Speaks on stderr: the name of the file is what `npm pack` prints.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";

@@ -1,5 +1,6 @@
 /**
- * The last lines of a run of tests: what was slowest, what was skipped and what failed, whose details have scrolled away by then.
+ * The last lines of a run of tests: what was slowest, what was skipped and what failed, whose details have scrolled
+ * away by then.
  *
  * @typedef {import("../test/runner/reporter.ts").FileResult} FileResult
  * @typedef {object} Step

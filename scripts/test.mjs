@@ -21,7 +21,8 @@ import { toolCommand } from "./programs.mjs";
 import { summarize } from "./test-summary.mjs";
 
 /**
- * The longest first. Each checker of tsc repeats much of the others' work, so the checks get one each and run side by side.
+ * The longest first. Each checker of tsc repeats much of the others' work, so the checks get one each and run side by
+ * side.
  *
  * @type {[name: string, tool: string, ...args: string[]][]}
  */

@@ -1,4 +1,6 @@
-/** Collects the pages of the site: the manual, the generated reference, and the repository's files that they link to. */
+/**
+ * Collects the pages of the site: the manual, the generated reference, and the repository's files that they link to.
+ */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join, posix, sep } from "node:path";
 import { slug } from "github-slugger";

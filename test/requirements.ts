@@ -1,5 +1,6 @@
 /**
- * What tests need besides Node.js. A test skips where something is missing; the run names it at its end, and fails for it in CI.
+ * What tests need besides Node.js. A test skips where something is missing; the run names it at its end, and fails
+ * for it in CI.
  *
  *   test.skipIf(lacks("redis-server"))("replies as Redis does", …);
  */
@@ -65,8 +66,8 @@ export function lacks(...names: readonly Requirement[]): boolean {
 }
 
 /**
- * For what is not on the PATH, such as the right to mount a volume: returns `isMissing`, and if so reports `what`. Test files share
- * their modules, so call this and `lacks` from the test file, not from the top level of a testkit.
+ * For what is not on the PATH, such as the right to mount a volume: returns `isMissing`, and if so reports `what`.
+ * Test files share their modules, so call this and `lacks` from the test file, not from the top level of a testkit.
  */
 export function missing(what: string, isMissing: boolean): boolean {
   if (!isMissing) return false;

@@ -1,7 +1,10 @@
 import { test, type TestFunction } from "vitest";
 import { extent } from "./extent.ts";
 
-/** A test that exists only in the soak. It is not skipped elsewhere, so that a skip always means that something is missing. */
+/**
+ * A test that exists only in the soak. It is not skipped elsewhere, so that a skip always means that something is
+ * missing.
+ */
 export const soakTest = extent<(name: string, body: TestFunction) => void>({
   gate: () => undefined,
   soak: test,

@@ -1,4 +1,7 @@
-/** The flooding user of tenants.mjs. Each message names a flood or a step, and is answered with the replies since the last. */
+/**
+ * The flooding user of tenants.mjs. Each message names a flood or a step, and is answered with the replies since the
+ * last.
+ */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";

@@ -1,4 +1,7 @@
-/** Loaded into a node by `--import`: counts the frames that it sends to its peers. A message to the process asks for the count. */
+/**
+ * Loaded into a node by `--import`: counts the frames that it sends to its peers. A message to the process asks for
+ * the count.
+ */
 import { pathToFileURL } from "node:url";
 
 /** @type {typeof import("../../dist/io/transport/peer-link.js")} */

@@ -1,4 +1,7 @@
-/** Kvorum and BullMQ behind one interface, for `bench/queues.mjs`. Both remember completed jobs for five minutes, as Kvorum does by default. */
+/**
+ * Kvorum and BullMQ behind one interface, for `bench/queues.mjs`. Both remember completed jobs for five minutes, as
+ * Kvorum does by default.
+ */
 import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";

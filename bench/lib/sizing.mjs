@@ -1,4 +1,7 @@
-/** What a write costs the busiest node of a cluster. Shards have three replicas, and writes go straight to their leaders. */
+/**
+ * What a write costs the busiest node of a cluster. Shards have three replicas, and writes go straight to their
+ * leaders.
+ */
 import { Failure } from "../../dist/core/reply.js";
 import { PEER_VERSION } from "../../dist/core/world.js";
 import { callIn } from "../../dist/data/engine/database-call.js";

@@ -1,4 +1,7 @@
-/** Loaded into a node with --import: after the message `{ syncDelay }`, each durable write of its log takes so many milliseconds longer. */
+/**
+ * Loaded into a node with --import: after the message `{ syncDelay }`, each durable write of its log takes so many
+ * milliseconds longer.
+ */
 import { pathToFileURL } from "node:url";
 
 /** @type {typeof import("../../dist/io/storage/disk/node-file.js")} */

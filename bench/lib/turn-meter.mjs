@@ -1,7 +1,7 @@
 /**
- * Loaded into a node by `--import`: how much processor time the main thread took at once, at most. Taken every millisecond from
- * /proc/self, so that other processes on the machine do not count; turns that follow each other within a millisecond are one.
- * A message to the process asks for the longest since the last one.
+ * Loaded into a node by `--import`: how much processor time the main thread took at once, at most. Taken every
+ * millisecond from /proc/self, so that other processes on the machine do not count; turns that follow each other
+ * within a millisecond are one. A message to the process asks for the longest since the last one.
  */
 import { readFileSync } from "node:fs";
 

@@ -1,10 +1,11 @@
 /**
- * The Lua engine beside Debian's lua5.1 and fengari, which is installed into a temporary folder. Build first: npm run build.
+ * The Lua engine beside Debian's lua5.1 and fengari, which is installed into a temporary folder. Build first: npm run
+ * build.
  *
  *   node bench/micro/lua.mjs [--alone]
  *
- * Microseconds of processor time for a run of a compiled chunk, and our nanoseconds for a step of the budget. `redis.call`
- * is a host function that does nothing. The other two have neither cjson nor cmsgpack.
+ * Microseconds of processor time for a run of a compiled chunk, and our nanoseconds for a step of the budget.
+ * `redis.call` is a host function that does nothing. The other two have neither cjson nor cmsgpack.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";

@@ -3,8 +3,9 @@
  *
  *   node bench/micro/scripts.mjs [--limits]
  *
- * Processor time and log bytes of a call, beside those of only the records that it writes: what a follower would get if the leader alone ran scripts.
- * With `--limits`: scripts that never end. How long each holds the event loop at a time, and its shard in all.
+ * Processor time and log bytes of a call, beside those of only the records that it writes: what a follower would get
+ * if the leader alone ran scripts. With `--limits`: scripts that never end. How long each holds the event loop at a
+ * time, and its shard in all.
  *
  * `--smoke` only shows that the program works: see ../lib/smoke.mjs.
  */

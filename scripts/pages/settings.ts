@@ -1,6 +1,6 @@
 /**
- * Generates `server/embedded/settings.ts` from the options schema. An inferred type would make every user's compiler load zod
- * and the server's declarations, and would show no descriptions in editors.
+ * Generates `server/embedded/settings.ts` from the options schema. An inferred type would make every user's compiler
+ * load zod and the server's declarations, and would show no descriptions in editors.
  */
 import { z } from "zod";
 import { info, type OptionInfo } from "../../src/server/options/kinds.ts";

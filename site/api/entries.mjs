@@ -155,7 +155,9 @@ function entryOf(symbol, name, from, isValue) {
   };
 }
 
-/** The types without which the entry cannot be understood. Those that it only combines are among its members already. */
+/**
+ * The types without which the entry cannot be understood. Those that it only combines are among its members already.
+ */
 function typesNamedBy({ signatures, members }) {
   const named = (members.length > 0 ? members.flatMap((member) => member.signatures) : signatures)
     .flatMap(({ code }) => code.flatMap((part) => part.symbol ?? []))

@@ -65,8 +65,8 @@ export type MigrationRequest =
   | { readonly type: "migration-cancel"; readonly name: string };
 
 /**
- * Continues a shard from the replica at `node`, although that may lack acknowledged writes (V9 in core/replication/views.ts,
- * C8 in protocols/merging/SPEC.md).
+ * Continues a shard from the replica at `node`, although that may lack acknowledged writes (V9 in
+ * core/replication/views.ts, C8 in protocols/merging/SPEC.md).
  */
 export interface Promotion {
   readonly type: "shard-promote";

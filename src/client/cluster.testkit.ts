@@ -1,7 +1,7 @@
 /**
- * A cluster in memory and in virtual time, for tests of the client: real commands on real shards (`src/data`), a real session
- * table, and a network and leaders that fail as they are told to. Replication is left out: a shard has one state, and the
- * nodes only decide who may touch it.
+ * A cluster in memory and in virtual time, for tests of the client: real commands on real shards (`src/data`), a real
+ * session table, and a network and leaders that fail as they are told to. Replication is left out: a shard has one
+ * state, and the nodes only decide who may touch it.
  */
 import type { AdminResult } from "../api/admin.ts";
 import { SESSION_WINDOW } from "../api/envelope.ts";

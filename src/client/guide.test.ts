@@ -1,6 +1,6 @@
 /**
- * The code of docs/guides/client.md, compiled and run: each of its blocks stands here, line by line. (Whole programs, which import something, are run
- * by `test/release/scripts/readme.test.ts`.)
+ * The code of docs/guides/client.md, compiled and run: each of its blocks stands here, line by line. (Whole programs,
+ * which import something, are run by `test/release/scripts/readme.test.ts`.)
  */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";

@@ -1,4 +1,7 @@
-/** What a newer version has written is refused with the reason. The directory, the log, the store and the handshakes have tests of their own. */
+/**
+ * What a newer version has written is refused with the reason. The directory, the log, the store and the handshakes
+ * have tests of their own.
+ */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

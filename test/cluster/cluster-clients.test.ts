@@ -90,7 +90,8 @@ function ioredis(): Promise<Client> {
 }
 
 async function nodeRedis(): Promise<Client> {
-  // By itself it tries a node that is gone for five seconds before it asks the others. It asks once, and goes on with what it is told then.
+  // By itself it tries a node that is gone for five seconds before it asks the others. It asks once, and goes on with
+  // what it is told then.
   const client = createCluster({
     RESP: 3,
     // All of them: with a single one it finds nobody any more once that one is gone.

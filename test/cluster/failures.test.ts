@@ -87,7 +87,8 @@ describe("a cluster of three processes", () => {
     victim.start();
     await writers.pacedDuring(cluster.untilWhole());
     await writers.stop();
-    // Whatever is acknowledged survives without the two others' memory of it: only the new directory and one more are up.
+    // Whatever is acknowledged survives without the two others' memory of it: only the new directory and one more are
+    // up.
     await cluster.nodes[0]!.signal("SIGKILL");
     const missing = await writers.missing(victim);
     expect(missing).toEqual([]);

@@ -1,4 +1,7 @@
-/** A volume that somebody else fills to the last byte, under a node and before its start. Small volumes can be made by root only. */
+/**
+ * A volume that somebody else fills to the last byte, under a node and before its start. Small volumes can be made by
+ * root only.
+ */
 import { spawnSync } from "node:child_process";
 import { appendFileSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";

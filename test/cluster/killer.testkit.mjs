@@ -1,4 +1,7 @@
-/** Preloaded into a node: GET and INCR of the key `killer:KIND` harm it. Each time is a line in the file that `?tally=` names. */
+/**
+ * Preloaded into a node: GET and INCR of the key `killer:KIND` harm it. Each time is a line in the file that
+ * `?tally=` names.
+ */
 import { appendFileSync } from "node:fs";
 
 const { commandNamed } = await import(

@@ -1,4 +1,7 @@
-/** Keyspaces that merge over three real nodes: what one node is told by HTTP or RESP, the others show, and a node that is killed stops nobody. */
+/**
+ * Keyspaces that merge over three real nodes: what one node is told by HTTP or RESP, the others show, and a node that
+ * is killed stops nobody.
+ */
 import { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { bigint, connect, max, min, set, sortedSet, text } from "../../src/entries/client.ts";

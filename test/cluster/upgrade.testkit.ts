@@ -94,7 +94,10 @@ export class Load {
 export const logOf = (node: TestNode): string => readFileSync(`${node.directory}.log`, "utf8");
 export const urlOf = (node: TestNode): string => `http://127.0.0.1:${node.ports.http}`;
 
-/** Polled: these commands follow a restart under load, and are refused until leaders are elected and replicas have caught up. */
+/**
+ * Polled: these commands follow a restart under load, and are refused until leaders are elected and replicas have
+ * caught up.
+ */
 export async function succeeds(node: TestNode, ...words: string[]): Promise<void> {
   const attempt = async (): Promise<string> => {
     const { run, out, err } = fakeProcess();

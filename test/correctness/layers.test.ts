@@ -1,4 +1,7 @@
-/** The order of the folders, as docs/internals/architecture.md describes it. It holds for types too, but not for tests. */
+/**
+ * The order of the folders, as docs/internals/architecture.md describes it. It holds for types too, but not for
+ * tests.
+ */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { directImportsOf, filesIn, ROOT } from "../runner/imports.ts";

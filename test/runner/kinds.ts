@@ -1,4 +1,7 @@
-/** The kinds of tests. A file's kind follows from what it starts, so that a cluster cannot slip in among the unit tests. */
+/**
+ * The kinds of tests. A file's kind follows from what it starts, so that a cluster cannot slip in among the unit
+ * tests.
+ */
 import { importsOf } from "./imports.ts";
 
 /** In the order in which they run, one after the other: simulations would starve real nodes of processor time. */

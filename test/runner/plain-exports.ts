@@ -1,6 +1,6 @@
 /**
- * Vitest turns every use of an import into a call of a getter on a dictionary, which V8 cannot inline. No module of ours assigns to an
- * export, so once one has been evaluated its getters can become plain properties.
+ * Vitest turns every use of an import into a call of a getter on a dictionary, which V8 cannot inline. No module of
+ * ours assigns to an export, so once one has been evaluated its getters can become plain properties.
  */
 import type { Plugin } from "vitest/config";
 

@@ -89,8 +89,8 @@ export const IS_CI = process.env["TEST_CI"] !== undefined;
 export const CI_SHARE = Number(process.env["TEST_CI"]);
 
 /**
- * Files that are slow even with their fewest cases, and the folders that they test. They drive the built program, so their imports do
- * not tell. CI runs one if its share of the soak has it, or if the commit touches such a folder.
+ * Files that are slow even with their fewest cases, and the folders that they test. They drive the built program, so
+ * their imports do not tell. CI runs one if its share of the soak has it, or if the commit touches such a folder.
  */
 export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/cluster/backup/bank.test.ts": [

@@ -1,4 +1,7 @@
-/** Starts the longest files of each kind first, so that no worker is left with one of them while the others have finished. */
+/**
+ * Starts the longest files of each kind first, so that no worker is left with one of them while the others have
+ * finished.
+ */
 import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { ROOT } from "./imports.ts";

@@ -1,4 +1,6 @@
-/** The soak is too long for CI, which takes one share of it with each commit, and the slow tests of what has changed. */
+/**
+ * The soak is too long for CI, which takes one share of it with each commit, and the slow tests of what has changed.
+ */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { importsOf, ROOT } from "./imports.ts";
@@ -44,7 +46,10 @@ export function shareOf(files: readonly string[], number: number): string[] {
   return shares[number % shares.length]!;
 }
 
-/** The slow tests of the changed files, as many as fit into one share: those with the most changes for their time first. */
+/**
+ * The slow tests of the changed files, as many as fit into one share: those with the most changes for their time
+ * first.
+ */
 export function slowTestsOf(changed: readonly string[]): string[] {
   const ranked = Object.entries(SLOW_TESTS)
     .map(([file, folders]) => {

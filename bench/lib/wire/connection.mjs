@@ -1,6 +1,7 @@
 /**
- * One connection of the load generator, whatever it speaks. What the requests of one turn are goes out in one write, as a string
- * of bytes (latin1): requests are made of parts that never change, and joining strings is the cheapest way to do that.
+ * One connection of the load generator, whatever it speaks. What the requests of one turn are goes out in one write,
+ * as a string of bytes (latin1): requests are made of parts that never change, and joining strings is the cheapest
+ * way to do that.
  *
  * A protocol is a subclass with `request(client, kind, keys)`, which puts a request for each of the keys (numbers), and
  * `take(data)`, which gives how many bytes of `data` were whole answers; it may keep none of them.

@@ -75,7 +75,10 @@ function trackOwners<Owner>(currentOwner: () => Owner | undefined): (promise: ob
   return (promise) => (promise as Owned | undefined)?.[OWNER];
 }
 
-/** Node.js and test runners let a rejection pass if anybody listens. So the listener leaves for those that it declines. */
+/**
+ * Node.js and test runners let a rejection pass if anybody listens. So the listener leaves for those that it
+ * declines.
+ */
 function listenForRejections(
   process: NodeProcess,
   takes: (reason: unknown, promise: object) => boolean,

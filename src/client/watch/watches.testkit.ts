@@ -1,4 +1,7 @@
-/** The nodes' own watches (`src/node/requests/watches.ts`) on fake nodes that crash: what they have told and is on its way is lost then. */
+/**
+ * The nodes' own watches (`src/node/requests/watches.ts`) on fake nodes that crash: what they have told and is on its
+ * way is lost then.
+ */
 import type { WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Reply } from "../../core/reply.ts";

@@ -4,7 +4,8 @@ import { hash64, murmur128 } from "./hash64.ts";
 const bytesOf = (words: readonly number[]) => new Uint8Array(new Uint32Array(words).buffer);
 
 describe("MurmurHash3_x86_128", () => {
-  // SMHasher's VerificationTest: the keys {}, {0}, {0,1}, …, each with seed 256 minus its length; then the hash of the hashes.
+  // SMHasher's VerificationTest: the keys {}, {0}, {0,1}, …, each with seed 256 minus its length; then the hash of
+  // the hashes.
   test("gives the original's verification value", () => {
     const hashes = new Uint8Array(256 * 16);
     for (let length = 0; length < 256; length++) {

@@ -7,7 +7,10 @@ import { KeyWaits, type KeyWaitsHost, MAX_SILENCE_MS, type NotYet } from "./key-
 
 type Listener = Parameters<KeyWaitsHost["watch"]>[2];
 
-/** A shard with things to take. An attempt takes effect at once and is answered after 10 ms; a watch starts after 5 ms. */
+/**
+ * A shard with things to take. An attempt takes effect at once and is answered after 10 ms; a watch starts after 5
+ * ms.
+ */
 class Shelf {
   readonly scheduler = new Scheduler();
   readonly stock = new Map<string, number>();

@@ -33,7 +33,8 @@ describe.each(SCHEMES)("$name", ({ owners }) => {
         const misplaced = KEYS.slice(0, 200).filter((one) => {
           const now = after(one);
           const stayed = now.filter((node) => node !== joined);
-          // Without the one that joined it is the beginning of what it was, in the same order; leaving is the same backwards.
+          // Without the one that joined it is the beginning of what it was, in the same order; leaving is the same
+          // backwards.
           const isPrefix = before(one).slice(0, stayed.length).join() === stayed.join();
           return !isPrefix || now.length !== Math.min(replicas, count + 1);
         });

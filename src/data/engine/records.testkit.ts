@@ -55,7 +55,8 @@ export function checkRecords(shard: Shard): void {
   // R4: the meta counts the keys.
   expect([state.keys, state.collections]).toEqual([headers.length, collections.length]);
 
-  // R6: sessions and idempotency keys are counted, indexed by their expiry, and sessions keep no reply beyond their window.
+  // R6: sessions and idempotency keys are counted, indexed by their expiry, and sessions keep no reply beyond their
+  // window.
   const space = (name: string): [string, Uint8Array][] => [...(records.spaces.get(name) ?? [])];
   const sessions = space("s").map(([token, value]) => {
     const reader = new ByteReader(value);

@@ -107,7 +107,9 @@ function withVoter(group: CatalogGroup, node: NodeId): CatalogGroup {
   );
 }
 
-/** An operator's way out for a merging shard that has lost every holder that counts (C8 of protocols/merging/SPEC.md). */
+/**
+ * An operator's way out for a merging shard that has lost every holder that counts (C8 of protocols/merging/SPEC.md).
+ */
 function promoteHolder(
   catalog: Catalog,
   keyspace: CatalogKeyspace,

@@ -141,7 +141,8 @@ describe("the staleness of a quorum", () => {
   test("is estimated from what was measured, and the same each time", () => {
     const weak = explained(quorum(3, 1, 1), LEGS);
     const { estimate, text } = weak.staleness!;
-    // A third of the reads asks the very replica that took the write; the others' have it 1 ms later, and now and then 10.
+    // A third of the reads asks the very replica that took the write; the others' have it 1 ms later, and now and
+    // then 10.
     expect(estimate!.freshAtOnce).toBeCloseTo(1 / 3, 1);
     expect(estimate!.freshAfter.map(({ share }) => share)).toEqual([0.9, 0.99, 0.999]);
     expect(estimate!.freshAfter.map(({ milliseconds }) => milliseconds)).toEqual([1, 10, 10]);

@@ -1,4 +1,6 @@
-/** Health findings about keyspaces that have fewer copies than they want or should, or have them in the wrong places. */
+/**
+ * Health findings about keyspaces that have fewer copies than they want or should, or have them in the wrong places.
+ */
 import type { KeyspaceProgress, Shortfall } from "../../api/plan.ts";
 import type { NodeInfo } from "../../api/status.ts";
 import { plural } from "../../core/text/plural.ts";

@@ -36,14 +36,15 @@ export interface ClassOptions<T> {
   /** The classes whose instances may be in the state, in arguments and in results. Their keys are stored. */
   readonly classes?: Readonly<Record<string, ValueClass>>;
   /**
-   * Pages get only the getters that a `toJSON` returns, and no instance that has getters but no `toJSON`. Set it for any
-   * class behind a gateway: the default, for programs of 0.5.0, also sends private getters.
+   * Pages get only the getters that a `toJSON` returns, and no instance that has getters but no `toJSON`. Set it for
+   * any class behind a gateway: the default, for programs of 0.5.0, also sends private getters.
    */
   readonly getters?: "declared";
   /**
    * Fields that are not stored, and may hold anything. The constructor sets them whenever an object is loaded.
-   * They may refer to stored objects, as an index does: a call that stores new objects searches the fields that it has used.
-   * A closure or a `#private` member keeps the original instead. In development and tests, a write to that fails its call.
+   * They may refer to stored objects, as an index does: a call that stores new objects searches the fields that it
+   * has used. A closure or a `#private` member keeps the original instead. In development and tests, a write to that
+   * fails its call.
    */
   readonly transient?: readonly ((keyof T & string) | (string & {}))[];
   /** A whole number from 1. Raise it when stored fields need `migrate`. Default 1. */

@@ -4,7 +4,8 @@
  *
  * A new tag would change the meaning of logged calls, so further types use contents that `richJson` refuses:
  * `{"$bytes":["Float32Array","AACAPw=="]}` and `{"$map":{"class":"Card","fields":{…}}}`. In the result of a method,
- * an instance that has a `toJSON` also has `"toJSON":true`, so that a gateway without its class does not send its fields.
+ * an instance that has a `toJSON` also has `"toJSON":true`, so that a gateway without its class does not send its
+ * fields.
  */
 import { isPlain } from "../../client/schema/canonical-json.ts";
 import { restored, TAG } from "../../client/schema/rich-json.ts";

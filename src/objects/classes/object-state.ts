@@ -83,7 +83,10 @@ export class ObjectState<T extends object = object> {
     return new ObjectState(definition, name, graph, version).#constructed();
   }
 
-  /** Takes a state of an earlier version as it is, which is right for a class without `migrate`. It shares this one's graph. */
+  /**
+   * Takes a state of an earlier version as it is, which is right for a class without `migrate`. It shares this one's
+   * graph.
+   */
   asCurrentVersion(): ObjectState<T> {
     const definition = this.#definition;
     if (this.version === definition.version) return this;
@@ -214,7 +217,8 @@ export class ObjectState<T extends object = object> {
   /**
    * Runs a method or a hook that may await, one at a time. An array of arguments is passed as it is, for
    * hooks. Check the methods of callers with `definition.checkMethod`. Tells the outcome as the call ends.
-   * `settle` runs as the last part of the call, and again after each promise that it returns. Without `args`, only it runs.
+   * `settle` runs as the last part of the call, and again after each promise that it returns. Without `args`, only it
+   * runs.
    */
   run(
     method: string,

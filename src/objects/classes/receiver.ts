@@ -19,7 +19,10 @@ export interface Delivery extends ChannelIdentity, Encoded {
   readonly method: string;
   /** If the class lacks the method, the message is to wait for a deploy instead of being refused. */
   readonly awaitsMethod: boolean;
-  /** With `runsInSender`: whether a later release than the sender's has sent it, if both have names that servers have run. */
+  /**
+   * With `runsInSender`: whether a later release than the sender's has sent it, if both have names that servers have
+   * run.
+   */
   readonly isFromLater?: boolean | undefined;
   /** The cluster's time when its method sent it. Senders before 0.5.0 leave it out. */
   readonly sentAt?: number;
@@ -35,7 +38,10 @@ export type Receipt =
 /** A message's arguments. */
 export interface Encoded {
   readonly args: string;
-  /** The signature of the code that sent it (releases/SPEC.md). It is stored, since other code may deliver the message. */
+  /**
+   * The signature of the code that sent it (releases/SPEC.md). It is stored, since other code may deliver the
+   * message.
+   */
   readonly signature?: string | undefined;
 }
 

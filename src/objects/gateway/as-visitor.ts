@@ -1,4 +1,7 @@
-/** `app.as`: the client of a page, connected to its gateway within the process. So both get the same from the same code. */
+/**
+ * `app.as`: the client of a page, connected to its gateway within the process. So both get the same from the same
+ * code.
+ */
 import { captureContext } from "../../client/process/contexts.ts";
 import { inTime } from "../../client/user-code.ts";
 import { ownCopy } from "../compat/gateway/read-view.ts";

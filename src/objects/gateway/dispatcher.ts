@@ -176,7 +176,8 @@ export class PageDispatcher {
       });
     try {
       this.session.checkRate("presence", isThrottled);
-      // Once the object is open, presence has a queue of its own, so that it neither waits for calls nor crowds them out.
+      // Once the object is open, presence has a queue of its own, so that it neither waits for calls nor crowds them
+      // out.
       const queue = subscription.isOpen ? `presence ${subscription.key}` : subscription.key;
       this.session.checkQueue(queue);
       this.session.inOrder(queue, () => subscription.share(option, wire).catch(drop));

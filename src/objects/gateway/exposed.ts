@@ -120,7 +120,10 @@ export class Exposed {
     return this.view !== null || (this.allowMethod !== undefined && this.access.watch === undefined);
   }
 
-  /** Computes whether visitors may open this object, as a view whose value is a boolean. Null unless the class decides. */
+  /**
+   * Computes whether visitors may open this object, as a view whose value is a boolean. Null unless the class
+   * decides.
+   */
   rightsIn(name: string): Views | null {
     const { definition, allowMethod: method } = this;
     if (method === undefined || !this.isFollowed) return null;

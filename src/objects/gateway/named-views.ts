@@ -22,8 +22,9 @@ export function checkInput(input: Wire | undefined): void {
 }
 
 /**
- * Declares a view as a list that pages extend with `loadMore`. Its method takes the visitor, a `page`, and what `schema`
- * yields. It passes `page` to one `first` or `last` of a table, and returns those rows in their order, mapped or filtered.
+ * Declares a view as a list that pages extend with `loadMore`. Its method takes the visitor, a `page`, and what
+ * `schema` yields. It passes `page` to one `first` or `last` of a table, and returns those rows in their order,
+ * mapped or filtered.
  */
 export function paged(): Paged<true>;
 export function paged<Schema extends StandardSchema>(schema: Schema): Paged<Schema>;

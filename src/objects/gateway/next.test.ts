@@ -1,4 +1,7 @@
-/** `nextGateway` as Next.js evaluates it: many times in one process. test/release/package/next.test.ts runs the real one. */
+/**
+ * `nextGateway` as Next.js evaluates it: many times in one process. test/release/package/next.test.ts runs the real
+ * one.
+ */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { PageError } from "../page/errors.ts";
 import { nextGateway } from "./next.ts";

@@ -56,7 +56,10 @@ const RETRY_MS = 2000;
 /** For the replaced gateway to finish the reads of renders that are under way, as one is after each edit. */
 const REPLACE_TIMEOUT_MS = 5000;
 
-/** Runs a gateway and its servers once in a process of Next.js. In `next dev`, edited code takes over at its first request. */
+/**
+ * Runs a gateway and its servers once in a process of Next.js. In `next dev`, edited code takes over at its first
+ * request.
+ */
 export function nextGateway<Db extends { close(): unknown }, App extends AnyGateway>(
   options: NextOptions<Db, App>,
 ): NextGateway<App> {

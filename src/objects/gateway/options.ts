@@ -241,7 +241,10 @@ type FieldsOfView<T, View, All = View> = View extends keyof T
     : never
   : never;
 
-/** The fields that the methods which are named in `view`, `views` and `allow` need, and the visitor lacks. `Visitor` itself may hide any. */
+/**
+ * The fields that the methods which are named in `view`, `views` and `allow` need, and the visitor lacks. `Visitor`
+ * itself may hide any.
+ */
 type MissingFields<Db, V, Objects> = [keyof V, keyof Visitor] extends [keyof Visitor, keyof V]
   ? never
   : Exclude<

@@ -92,7 +92,10 @@ export class Releases {
     throw new KvorumError("incompatible", `Only another release can expose the method ${method}().`);
   }
 
-  /** For a view that is not declared here. Rejects with `outdated`, which sends the page on, while a newer gateway has it. */
+  /**
+   * For a view that is not declared here. Rejects with `outdated`, which sends the page on, while a newer gateway has
+   * it.
+   */
   async refuseView(view: string, now: number): Promise<never> {
     const entry = (await published(this.#access)).find((each) => each.entry === viewingOf(view));
     const isNew = entry !== undefined && entry.first > Math.max(this.#startedAt, now - GRACE_MS);

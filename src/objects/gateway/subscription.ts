@@ -1,5 +1,6 @@
 /**
- * One page's opening of one object, or of one of its named views. It remembers what the page has, and sends the difference to the newest.
+ * One page's opening of one object, or of one of its named views. It remembers what the page has, and sends the
+ * difference to the newest.
  *
  * ```
  *   opening ── allowed, joined ──▶ open ── the class refuses ──▶ probing ── the class agrees ──▶ opening
@@ -275,8 +276,8 @@ export class ViewSubscription implements Viewer {
   }
 
   /**
-   * Whether the page has a view with the effect of a call, or is refused in spite of it. If not, it gets the next change
-   * without a pause.
+   * Whether the page has a view with the effect of a call, or is refused in spite of it. If not, it gets the next
+   * change without a pause.
    */
   shows(position: number): boolean {
     if (!(this.#exposed.isFollowed || this.#isAtOwner) || this.#position >= position) return true;

@@ -1,4 +1,7 @@
-/** What a page knows of one object, or of one of its named views, for as long as it has subscribers or unanswered calls. */
+/**
+ * What a page knows of one object, or of one of its named views, for as long as it has subscribers or unanswered
+ * calls.
+ */
 import type { LiveStatus } from "../../client/watch/status.ts";
 import { applyDelta } from "../gateway/protocol/delta.ts";
 import type { GatewayMessage, ListState, Open, Present } from "../gateway/protocol/messages.ts";

@@ -102,7 +102,10 @@ export interface PlaceholderSupport {
 export interface ListActions {
   /** Adds the next page to the view, if it `hasMore`. Calling it again before that has come adds no further one. */
   readonly loadMore: () => void;
-  /** The same at the other end, if it `hasPrevious`: later rows for a view that reads `last`, and earlier ones for `first`. */
+  /**
+   * The same at the other end, if it `hasPrevious`: later rows for a view that reads `last`, and earlier ones for
+   * `first`.
+   */
   readonly loadPrevious: () => void;
 }
 
@@ -141,7 +144,9 @@ export interface PageKeyspace<S extends ObjectShape = ObjectShape> {
   get(name: string): PageObject<S>;
 }
 
-/** The type of the views of a keyspace, as in `ViewOf<typeof app.tables>` or `ViewOf<typeof app.channels, "history">`. */
+/**
+ * The type of the views of a keyspace, as in `ViewOf<typeof app.tables>` or `ViewOf<typeof app.channels, "history">`.
+ */
 export type ViewOf<Keyspace, V = undefined> =
   Keyspace extends PageKeyspace<infer S>
     ? V extends ViewNames<S>

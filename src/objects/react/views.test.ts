@@ -1,4 +1,6 @@
-/** The hooks of views, rendered by React against a scripted gateway. The components draw nothing, so they need no DOM. */
+/**
+ * The hooks of views, rendered by React against a scripted gateway. The components draw nothing, so they need no DOM.
+ */
 import { act, Activity, Component, createElement, type ReactNode, Suspense } from "react";
 import { createRoot } from "react-dom/client";
 import { renderToString } from "react-dom/server";

@@ -25,7 +25,10 @@ export type UsedNamedView<S extends ObjectShape, V extends ViewNames<S>> = ViewS
   ViewActions<S, V>;
 
 export interface ViewOptions<View = unknown> {
-  /** Shown on the server, during hydration and until the first view or refusal, such as what `app.as(visitor)` has read. */
+  /**
+   * Shown on the server, during hydration and until the first view or refusal, such as what `app.as(visitor)` has
+   * read.
+   */
   readonly initial?: View | undefined;
 }
 
@@ -63,8 +66,8 @@ const SEEN = new WeakMap<object, Seen>();
 
 /**
  * Opens an object or one of its named views, and renders again when its snapshot changes. All components share one
- * subscription. The functions keep their identity for as long as the name and the arguments stay. Without a name, it opens
- * nothing and stays `connecting`.
+ * subscription. The functions keep their identity for as long as the name and the arguments stay. Without a name, it
+ * opens nothing and stays `connecting`.
  */
 export function useView<S extends ObjectShape, V extends ViewNames<S>>(
   keyspace: PageKeyspace<S>,

@@ -57,8 +57,8 @@ export interface ServedObject<T> {
 
 export interface ServedCallOptions extends Bounds {
   /**
-   * For a day, this user's call of the object with the same key, method and arguments gets the first one's reply without
-   * running. Any other call with the key fails with `idempotency-mismatch`. Read-only methods ignore it.
+   * For a day, this user's call of the object with the same key, method and arguments gets the first one's reply
+   * without running. Any other call with the key fails with `idempotency-mismatch`. Read-only methods ignore it.
    */
   readonly idempotencyKey?: string | undefined;
 }

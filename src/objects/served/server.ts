@@ -52,7 +52,9 @@ export class ObjectServer {
     return this.#host.objects;
   }
 
-  /** Its metrics by class and method in Prometheus' text format, with those of other servers or replicated keyspaces. */
+  /**
+   * Its metrics by class and method in Prometheus' text format, with those of other servers or replicated keyspaces.
+   */
   metrics(...others: readonly MetricsSource[]): string {
     return metricsText([this, ...others]);
   }

@@ -69,7 +69,9 @@ export class Graph implements Tracker, WrittenState {
   isCatchingUp = false;
   /** Whether its patches hold only the new end of a string that has grown. All their readers must know that form. */
   writesAppends = false;
-  /** A mirror cannot be reset, as after a transfer of its buffer. The contents are right, and have to be loaded anew. */
+  /**
+   * A mirror cannot be reset, as after a transfer of its buffer. The contents are right, and have to be loaded anew.
+   */
   needsReload = false;
   nextId = 1;
   digest = "0000000000000000";

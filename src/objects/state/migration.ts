@@ -26,8 +26,8 @@ import { isTable } from "./values/table-field.ts";
 type Migrating = Recipe & { readonly migrate: ((old: unknown, from: number) => unknown) | undefined };
 
 /**
- * Leaves `old` as it is. Throws the error of `migrate`, or a refusal of its result. `tables` stand for the stored tables,
- * and are replaced with what the result has for tables.
+ * Leaves `old` as it is. Throws the error of `migrate`, or a refusal of its result. `tables` stand for the stored
+ * tables, and are replaced with what the result has for tables.
  */
 export function* migrate(
   recipe: Migrating,

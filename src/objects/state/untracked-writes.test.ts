@@ -1,4 +1,7 @@
-/** In production, writes that no proxy traps are stored or refused: native ones, and those through what a transient field holds. */
+/**
+ * In production, writes that no proxy traps are stored or refused: native ones, and those through what a transient
+ * field holds.
+ */
 import { describe, expect, test } from "vitest";
 import { Definition } from "../classes/definition.ts";
 import { type Applied, ObjectState } from "../classes/object-state.ts";

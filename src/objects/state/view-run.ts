@@ -1,6 +1,7 @@
 /**
- * Runs a view on a gateway's copy of a state. That copy has only the stored fields, so the view does not see what methods
- * keep in transient ones. It may change the state if it takes that back, as a chess library does to try a move.
+ * Runs a view on a gateway's copy of a state. That copy has only the stored fields, so the view does not see what
+ * methods keep in transient ones. It may change the state if it takes that back, as a chess library does to try a
+ * move.
  */
 import type { FieldUsage } from "../../core/algorithms/field-watch.ts";
 import { KvorumError } from "../../core/errors.ts";

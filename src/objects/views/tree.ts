@@ -108,7 +108,10 @@ export class Copier {
     this.#maxSize = maxSize;
   }
 
-  /** Before a view runs. A `toJSON` may have read the clock, so its result is not kept for long, nor given to a new reader. */
+  /**
+   * Before a view runs. A `toJSON` may have read the clock, so its result is not kept for long, nor given to a new
+   * reader.
+   */
   expire(now: number, hasNewReader: boolean): void {
     if (now < this.#expiresAt && !hasNewReader) return;
     if (this.#hasRunUserCode) this.#copies = new WeakMap();

@@ -52,7 +52,10 @@ export class Views {
     this.#groups = [];
   }
 
-  /** As `of`, for a visitor's first view. It runs again, since it may have read the clock or anything else outside the state. */
+  /**
+   * As `of`, for a visitor's first view. It runs again, since it may have read the clock or anything else outside the
+   * state.
+   */
   anew(state: object, identity: VisitorIdentity): Tree {
     const [old] = this.#groups.flatMap(({ fields, trees }) => {
       const tree = trees.get(identity.keyOf(fields));
@@ -61,7 +64,10 @@ export class Views {
     return this.of(state, identity, old);
   }
 
-  /** Returns `old` if that is equal, so that its texts stay shared. Throws what the view throws, or why its result cannot be sent. */
+  /**
+   * Returns `old` if that is equal, so that its texts stay shared. Throws what the view throws, or why its result
+   * cannot be sent.
+   */
   of(state: object, identity: VisitorIdentity, old?: Tree): Tree {
     const revision = revisionOf(state);
     if (revision !== this.#revision) this.forget();

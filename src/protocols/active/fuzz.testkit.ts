@@ -1,6 +1,6 @@
 /**
- * One seed, one history: the faults of the primary's fuzzer, and clients that write and read at all replicas at once. Every step is checked against
- * `Invariants`; at the end the faults stop, and everybody must have the same.
+ * One seed, one history: the faults of the primary's fuzzer, and clients that write and read at all replicas at once.
+ * Every step is checked against `Invariants`; at the end the faults stop, and everybody must have the same.
  */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";
@@ -25,7 +25,10 @@ interface Proposed {
   readonly knew: LogIndex;
 }
 
-/** Each fault ends a term here. So in most histories they are rarer than a primary's, and leave time for front ends to compete. */
+/**
+ * Each fault ends a term here. So in most histories they are rarer than a primary's, and leave time for front ends to
+ * compete.
+ */
 export function activeMixOf(seed: number): ReturnType<typeof mixOf> {
   const mix = { ...mixOf(seed), policy: "majority", duration: 3000 } as const;
   if (seed % 3 === 0) return mix;

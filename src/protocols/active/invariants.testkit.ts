@@ -1,4 +1,7 @@
-/** What must hold between replicas, by the numbers of SPEC.md. It goes by records and by what was proposed, not by the state of the machines. */
+/**
+ * What must hold between replicas, by the numbers of SPEC.md. It goes by records and by what was proposed, not by the
+ * state of the machines.
+ */
 import { invariant } from "../../core/assert.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Committed, Effect, LogIndex } from "../../core/replication/machine.ts";
@@ -68,7 +71,10 @@ export class Invariants {
     }
   }
 
-  /** Only a first answer, and only if all who gave it were dropped by the next view that was established, and one who remains has crashed. */
+  /**
+   * Only a first answer, and only if all who gave it were dropped by the next view that was established, and one who
+   * remains has crashed.
+   */
   checkMayBeLost({ line, term, by }: Executed): void {
     invariant(!this.uniform.has(line), `I4: ${line} was uniform, and is lost`);
     const next = [...this.#views.values()].find(

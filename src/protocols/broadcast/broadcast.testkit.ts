@@ -70,7 +70,10 @@ export class Group {
     this.run(10);
   }
 
-  /** A new view. Who joins is a process without memory, unless it still runs. It reaches everybody at a time of its own. */
+  /**
+   * A new view. Who joins is a process without memory, unless it still runs. It reaches everybody at a time of its
+   * own.
+   */
   change(
     { join = [], leave = [] }: { readonly join?: readonly number[]; readonly leave?: readonly number[] },
     weather = this.weather,

@@ -14,7 +14,10 @@ const statusOf = (group: Group, node: number) =>
 const messageTo = (node: number, effects: readonly BroadcastEffect[]): BroadcastMessage =>
   effects.flatMap((it) => (it.type === "send" && it.to === nodeId(node) ? it.message : []))[0]!;
 
-/** What `from` publishes reaches only `to`, and nobody whom that one passes it on to. Returns what it passes on to `third`. */
+/**
+ * What `from` publishes reaches only `to`, and nobody whom that one passes it on to. Returns what it passes on to
+ * `third`.
+ */
 function whisper(group: Group, from: number, to: number, third: number): BroadcastMessage {
   group.weather = LOST;
   const message = messageTo(to, group.step(from, publication, "x"));

@@ -1,6 +1,7 @@
 /**
- * One seed, one history: a chain in the world of fuzz-views.testkit.ts, and clients that write at its head and read at any member. Every step is checked against
- * `Invariants`; at the end the faults stop, and everybody must have the same.
+ * One seed, one history: a chain in the world of fuzz-views.testkit.ts, and clients that write at its head and read
+ * at any member. Every step is checked against `Invariants`; at the end the faults stop, and everybody must have the
+ * same.
  */
 import { InvariantError } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";

@@ -1,6 +1,6 @@
 /**
- * One member of a chain: a shipping replica that receives the log from its predecessor and forwards it to its successor.
- * It also tracks what is durable upstream and what is committed downstream.
+ * One member of a chain: a shipping replica that receives the log from its predecessor and forwards it to its
+ * successor. It also tracks what is durable upstream and what is committed downstream.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";

@@ -1,4 +1,7 @@
-/** The world of a fuzzed history in which a service makes the views of the group: who is out of touch with it is left out, and comes back. */
+/**
+ * The world of a fuzzed history in which a service makes the views of the group: who is out of touch with it is left
+ * out, and comes back.
+ */
 import { InvariantError } from "../../core/assert.ts";
 import { type NodeId, nodeId } from "../../core/ids.ts";
 import { type Codec, type Effect, type Input, type Millis } from "../../core/replication/machine.ts";

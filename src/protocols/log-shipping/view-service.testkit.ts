@@ -1,6 +1,6 @@
 /**
- * A model of the service that makes views, which keeps the rules of core/replication/views.ts. It sees who is in touch with it, and hears from primaries that a view can be
- * established and that learners have caught up.
+ * A model of the service that makes views, which keeps the rules of core/replication/views.ts. It sees who is in
+ * touch with it, and hears from primaries that a view can be established and that learners have caught up.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { View } from "../../core/replication/views.ts";

@@ -1,6 +1,7 @@
 /**
- * Merging machines on nodes in virtual time: a network that loses, doubles, delays and reorders, disks that forget what was not synced, crashes,
- * partitions, changes of the members, replicas that come to be with the first message. One seed, one history.
+ * Merging machines on nodes in virtual time: a network that loses, doubles, delays and reorders, disks that forget
+ * what was not synced, crashes, partitions, changes of the members, replicas that come to be with the first message.
+ * One seed, one history.
  */
 import { InvariantError } from "../../core/assert.ts";
 import type { NodeId, RequestId, WriteId } from "../../core/ids.ts";
@@ -95,7 +96,10 @@ export class Cluster<M extends { readonly type: string }, T extends string> impl
   readonly sites = new Map<NodeId, Site<M, T>>();
   readonly writes = new Map<RequestId, WriteDone>();
   readonly reads = new Map<RequestId, ReadDone>();
-  /** Dots that some replica that removed them has applied the removal of; they must not be held by all again at the end. */
+  /**
+   * Dots that some replica that removed them has applied the removal of; they must not be held by all again at the
+   * end.
+   */
   readonly removed = new Set<Dot>();
   readonly sent: { readonly from: NodeId; readonly to: NodeId; readonly message: M; readonly at: Millis }[] =
     [];

@@ -1,4 +1,7 @@
-/** One node that runs a merging machine as `core/replication/merging.ts` says a host must, with a toy state, a log and a state store that forget what was not synced. */
+/**
+ * One node that runs a merging machine as `core/replication/merging.ts` says a host must, with a toy state, a log and
+ * a state store that forget what was not synced.
+ */
 import { InvariantError } from "../../core/assert.ts";
 import type { NodeId, ReplicaId, RequestId, WriteId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";

@@ -1,4 +1,6 @@
-/** What chance seldom brings about: answers of other incarnations, of replicas that are not what they were, refusals. */
+/**
+ * What chance seldom brings about: answers of other incarnations, of replicas that are not what they were, refusals.
+ */
 import { describe, expect, test } from "vitest";
 import { familiesOf } from "../../core/algorithms/merkle/comparison.ts";
 import { MerkleTree } from "../../core/algorithms/merkle/tree.ts";

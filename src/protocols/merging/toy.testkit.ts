@@ -1,6 +1,7 @@
 /**
- * The smallest state that merges: elements with the dots of their additions, under one causal context, with a real Merkle tree. Deltas are text.
- * A command is `add ELEMENT` (which replaces what the replica knows of it) or `remove ELEMENT`.
+ * The smallest state that merges: elements with the dots of their additions, under one causal context, with a real
+ * Merkle tree. Deltas are text. A command is `add ELEMENT` (which replaces what the replica knows of it) or
+ * `remove ELEMENT`.
  */
 import { MerkleTree } from "../../core/algorithms/merkle/tree.ts";
 import { invariant } from "../../core/assert.ts";
@@ -103,7 +104,10 @@ export class ToyState implements Summary {
     return hash64(bytes([...(this.elements.get(element) ?? [])].sort().join(" ")));
   }
 
-  /** Gives what `applied` reports. `refuses`: of deltas of single writes, as a state does that lacks too much before them. */
+  /**
+   * Gives what `applied` reports. `refuses`: of deltas of single writes, as a state does that lacks too much before
+   * them.
+   */
   apply(
     entry: MergingEntry,
     refuses: (delta: Uint8Array) => boolean,

@@ -1,4 +1,7 @@
-/** What clients proposed in a fuzzed history: each is answered at most once, and what was refused for good is never applied. */
+/**
+ * What clients proposed in a fuzzed history: each is answered at most once, and what was refused for good is never
+ * applied.
+ */
 import { InvariantError } from "../../core/assert.ts";
 import { ERRORS } from "../../core/errors.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";

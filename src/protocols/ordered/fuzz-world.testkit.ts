@@ -1,6 +1,7 @@
 /**
- * The world of a fuzzed history: hosts in virtual time, on a network that loses, doubles, delays and reorders, with disks that forget, processes that crash,
- * pause and come back, and clocks that drift. What is asked of the group, and what must hold, is the protocol's.
+ * The world of a fuzzed history: hosts in virtual time, on a network that loses, doubles, delays and reorders, with
+ * disks that forget, processes that crash, pause and come back, and clocks that drift. What is asked of the group,
+ * and what must hold, is the protocol's.
  */
 import { InvariantError } from "../../core/assert.ts";
 import { type NodeId, type RequestId, requestId, type WriteId } from "../../core/ids.ts";

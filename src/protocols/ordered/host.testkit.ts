@@ -1,6 +1,6 @@
 /**
- * A host for tests: runs the effects of one replica on a disk that forgets what was not synced, a state that is a list of
- * lines, and whatever network and clock the driver gives it. Messages and records go through the codec.
+ * A host for tests: runs the effects of one replica on a disk that forgets what was not synced, a state that is a
+ * list of lines, and whatever network and clock the driver gives it. Messages and records go through the codec.
  */
 import { InvariantError, unreachable } from "../../core/assert.ts";
 import { joined } from "../../core/encoding/pieces.ts";

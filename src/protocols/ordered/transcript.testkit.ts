@@ -1,6 +1,7 @@
 /**
- * Runs a transcript: a text file of commands (lines that start with "> ") and, below each, everything the machines did in answer. Running it again must give
- * the same text; UPDATE_TRANSCRIPTS=1 rewrites it, for a person to read the difference. Each protocol adds commands of its own to these:
+ * Runs a transcript: a text file of commands (lines that start with "> ") and, below each, everything the machines
+ * did in answer. Running it again must give the same text; UPDATE_TRANSCRIPTS=1 rewrites it, for a person to read the
+ * difference. Each protocol adds commands of its own to these:
  *
  *   > advance 100                               time passes; timers fire only on command
  *   > timer 1 transfer                          any timer

@@ -1,6 +1,7 @@
 /**
- * Machines under lost, repeated and very late messages, wrong hints, power failures, and moves that are redirected half way and that nodes
- * hear of late. Slots are forgotten within milliseconds. Then the faults end: everything must be answered, and nothing left of deleted keys.
+ * Machines under lost, repeated and very late messages, wrong hints, power failures, and moves that are redirected
+ * half way and that nodes hear of late. Slots are forgotten within milliseconds. Then the faults end: everything must
+ * be answered, and nothing left of deleted keys.
  */
 import { invariant } from "../../core/assert.ts";
 import { type NodeId, nodeId, requestId } from "../../core/ids.ts";

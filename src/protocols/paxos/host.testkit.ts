@@ -1,4 +1,7 @@
-/** One node that runs the machine as a host must, on a disk that forgets what was not synced. Everything passes through the codec. */
+/**
+ * One node that runs the machine as a host must, on a disk that forgets what was not synced. Everything passes
+ * through the codec.
+ */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { type NodeId, writeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";

@@ -1,6 +1,6 @@
 /**
- * Judges what clients see of one key's list of unique words: I1 to I5 of SPEC.md. A list lives from its first word, which names it, until
- * it is deleted.
+ * Judges what clients see of one key's list of unique words: I1 to I5 of SPEC.md. A list lives from its first word,
+ * which names it, until it is deleted.
  */
 import { invariant } from "../../core/assert.ts";
 import type { Seen } from "./host.testkit.ts";

@@ -1,6 +1,7 @@
 /**
- * One seed, one history: a group in the world of fuzz-world.testkit.ts, a service that makes its views, and clients that write and read. Every step is checked
- * against `Invariants`; at the end the faults stop, and everybody must have the same.
+ * One seed, one history: a group in the world of fuzz-world.testkit.ts, a service that makes its views, and clients
+ * that write and read. Every step is checked against `Invariants`; at the end the faults stop, and everybody must
+ * have the same.
  */
 import { InvariantError } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";

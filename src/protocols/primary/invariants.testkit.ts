@@ -1,6 +1,6 @@
 /**
- * What must hold between replicas, checked after every step. It keeps its own picture of every log from the records alone, independently of `recover` and of
- * the machines.
+ * What must hold between replicas, checked after every step. It keeps its own picture of every log from the records
+ * alone, independently of `recover` and of the machines.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Ack, Committed, LogIndex } from "../../core/replication/machine.ts";

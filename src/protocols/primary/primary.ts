@@ -41,9 +41,9 @@ import { askOthers, continueTakeover, onAsk, onFetch, onTell } from "./takeover.
 import { requestFollow, onView, stepDown, waitsForPrimary } from "./view.ts";
 
 /**
- * One replica of a group under views (core/replication/views.ts). Writes acknowledged by a majority or by all survive as
- * long as the views keep their rules. Writes that only the primary had may be lost with it, and are then
- * reported (`diverged`).
+ * One replica of a group under views (core/replication/views.ts). Writes acknowledged by a majority or by all survive
+ * as long as the views keep their rules. Writes that only the primary had may be lost with it, and are then reported
+ * (`diverged`).
  */
 export class Primary extends ShippingMachine<
   PrimaryMessage,

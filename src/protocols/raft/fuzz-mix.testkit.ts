@@ -20,7 +20,9 @@ export interface FuzzMix extends WorldMix {
   readonly readEvery: Millis;
   /** The chance that a write is meant for the leader; others go to any replica, and are not passed on. Default 0.8. */
   readonly writesToLeader?: number;
-  /** Mean time between times in which nobody asks for anything, so that the group can fall asleep; 0: there are none. */
+  /**
+   * Mean time between times in which nobody asks for anything, so that the group can fall asleep; 0: there are none.
+   */
   readonly lullEvery: Millis;
   /** Mean time after which the nodes cross the limit of active groups, either way. Default: never. */
   readonly crossLimitEvery?: Millis;
@@ -28,8 +30,8 @@ export interface FuzzMix extends WorldMix {
 }
 
 /**
- * Few entries in each append, leaders that do not last, messages that take as long as a timeout: what figure 8 of the paper
- * and votes of lost writes need, and a fair mix makes rarely.
+ * Few entries in each append, leaders that do not last, messages that take as long as a timeout: what figure 8 of the
+ * paper and votes of lost writes need, and a fair mix makes rarely.
  */
 function churn(random: () => number): FuzzMix {
   return {
@@ -90,7 +92,10 @@ export function calmOverLimit(seed: number): FuzzMix {
   };
 }
 
-/** A group that is seldom asked, and no faults but partitions: leaders are replaced in their sleep, and asked before they know. */
+/**
+ * A group that is seldom asked, and no faults but partitions: leaders are replaced in their sleep, and asked before
+ * they know.
+ */
 function cutOffSleepers(seed: number): FuzzMix {
   const calm = calmOverLimit(seed);
   return {

@@ -1,7 +1,8 @@
 /**
- * One seed, one history: a cluster of hosts in virtual time, on a network that loses, doubles, delays and reorders, with
- * disks that forget, processes that crash, pause and come back, clocks that drift, and clients that write, read and change
- * the membership. Every step is checked against `Invariants`; at the end the faults stop and the group must be alive.
+ * One seed, one history: a cluster of hosts in virtual time, on a network that loses, doubles, delays and reorders,
+ * with disks that forget, processes that crash, pause and come back, clocks that drift, and clients that write, read
+ * and change the membership. Every step is checked against `Invariants`; at the end the faults stop and the group
+ * must be alive.
  */
 import { InvariantError } from "../../core/assert.ts";
 import type { NodeId, RequestId } from "../../core/ids.ts";

@@ -1,6 +1,6 @@
 /**
- * What must hold between replicas (figure 3 of the paper, and more), checked after every step. It keeps its own picture of
- * every log from the records alone, independently of `recover` and of the machines.
+ * What must hold between replicas (figure 3 of the paper, and more), checked after every step. It keeps its own
+ * picture of every log from the records alone, independently of `recover` and of the machines.
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Committed, LogIndex, Millis } from "../../core/replication/machine.ts";

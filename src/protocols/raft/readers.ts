@@ -1,7 +1,7 @@
 /**
- * Read replicas (core/replication/read-replicas.ts). The leader replicates to them although they are in no configuration.
- * The group quiesces without them, and a timer of its own then brings each reader up to date and lets it
- * quiesce too:
+ * Read replicas (core/replication/read-replicas.ts). The leader replicates to them although they are in no
+ * configuration. The group quiesces without them, and a timer of its own then brings each reader up to date and lets
+ * it quiesce too:
  *
  *   behind: heartbeats ──has all entries──▶ offers to quiesce ──answers `asleep`──▶ no more messages
  */

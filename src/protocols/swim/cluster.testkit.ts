@@ -1,4 +1,7 @@
-/** Members on virtual time, with a network in memory that loses, repeats, delays and cuts as a test says. Every message goes as bytes. */
+/**
+ * Members on virtual time, with a network in memory that loses, repeats, delays and cuts as a test says. Every
+ * message goes as bytes.
+ */
 import { nodeId } from "../../core/ids.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Address } from "../../core/world.ts";

@@ -1,4 +1,7 @@
-/** Whatever the schedule: completeness, healing, incarnations that only grow, bounds. `TestHost` checks invariants after each step. */
+/**
+ * Whatever the schedule: completeness, healing, incarnations that only grow, bounds. `TestHost` checks invariants
+ * after each step.
+ */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { nodeId } from "../../core/ids.ts";

@@ -1,4 +1,7 @@
-/** A node that answers what a test tells it to: for the endpoints and the command line, which need no cluster to be tested. */
+/**
+ * A node that answers what a test tells it to: for the endpoints and the command line, which need no cluster to be
+ * tested.
+ */
 import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { KeyspaceProgress, PlacementStatus } from "../../api/plan.ts";
 import type { LeadershipInfo, NodeStatus } from "../../api/status.ts";

@@ -30,49 +30,58 @@ export const raft = z.strictObject({
   ),
   lease: toggle(
     DEFAULT_TIMINGS.lease,
-    "Serve linearizable reads under a lease instead of asking a majority each time, also in primary, chain and active keyspaces. Assumes that no clock runs slow or stops unnoticed.",
+    "Serve linearizable reads under a lease instead of asking a majority each time, also in primary, " +
+      "chain and active keyspaces. Assumes that no clock runs slow or stops unnoticed.",
   ),
 });
 
 export const placement = z.strictObject({
   leadersFollowWrites: toggle(
     DEFAULT_PLACEMENT.leadersFollowWrites,
-    "Moves the leadership of a shard to the node that receives most of its requests; `kvorum explain` gives the reason for each. Off: it stays with the preferred node. `kvorum settings` overrides it.",
+    "Moves the leadership of a shard to the node that receives most of its requests; `kvorum explain` " +
+      "gives the reason for each. Off: it stays with the preferred node. `kvorum settings` overrides it.",
   ),
   movesPerNode: count(
     DEFAULT_PLACEMENT.movesPerNode,
     0,
     256,
     "moves",
-    "Moves of replicas that a node takes part in at a time; repairs get as many again. 0: none begins, not even for a repair or a removal. `kvorum settings` overrides it.",
+    "Moves of replicas that a node takes part in at a time; repairs get as many again. 0: none begins, " +
+      "not even for a repair or a removal. `kvorum settings` overrides it.",
   ),
   snapshotRateBytes: byteCount(
     DEFAULT_PLACEMENT.snapshotRateBytes,
     64 * KIB,
-    "Bytes a second that a node sends as snapshots to new and lagging replicas, all together. Each copy of a `gossip`, `quorum` or `paxos` shard gets this divided by `placement.movesPerNode`. `kvorum settings` overrides it.",
+    "Bytes a second that a node sends as snapshots to new and lagging replicas, all together. Each copy " +
+      "of a `gossip`, `quorum` or `paxos` shard gets this divided by `placement.movesPerNode`. " +
+      "`kvorum settings` overrides it.",
   ),
   replaceAfter: duration(
     DEFAULT_PLACEMENT.replaceAfter,
     0,
     2_592_000_000,
-    "How long a node is down before its replicas are replaced on other nodes, if there are any; 0: never. `kvorum settings` overrides it.",
+    "How long a node is down before its replicas are replaced on other nodes, if there are any; 0: never. " +
+      "`kvorum settings` overrides it.",
   ),
 });
 
 export const integrity = z.strictObject({
   heal: toggle(
     DEFAULT_INTEGRITY.heal,
-    "A node with damaged data discards them once the other nodes have a complete copy, and fetches them again. Off: it refuses to serve and leaves the directory untouched.",
+    "A node with damaged data discards them once the other nodes have a complete copy, and fetches them " +
+      "again. Off: it refuses to serve and leaves the directory untouched.",
   ),
   trustCopy: toggle(
     DEFAULT_INTEGRITY.trustCopy,
-    "Start from a copied data directory although the nodes that could confirm that it is the latest are down. If it is not, acknowledged writes can be lost.",
+    "Start from a copied data directory although the nodes that could confirm that it is the latest are " +
+      "down. If it is not, acknowledged writes can be lost.",
   ),
   compareEvery: duration(
     DEFAULT_INTEGRITY.compareEvery,
     0,
     2_592_000_000,
-    "How often the replicas of a shard are compared in the background (without writes, every 24th time); 0: only by `kvorum verify`. `kvorum settings` overrides it.",
+    "How often the replicas of a shard are compared in the background (without writes, every 24th time); " +
+      "0: only by `kvorum verify`. `kvorum settings` overrides it.",
   ),
   compareLoad: count(
     DEFAULT_INTEGRITY.compareLoad,
@@ -86,7 +95,8 @@ export const integrity = z.strictObject({
 export const quarantine = z.strictObject({
   enabled: toggle(
     DEFAULT_QUARANTINE.enabled,
-    "A request that ends or stalls this process is refused by all nodes from then on. Off: this node reports no request, and still refuses those that others have.",
+    "A request that ends or stalls this process is refused by all nodes from then on. Off: this node " +
+      "reports no request, and still refuses those that others have.",
   ),
   stallAfter: duration(
     DEFAULT_QUARANTINE.stallAfter,
@@ -98,7 +108,8 @@ export const quarantine = z.strictObject({
     DEFAULT_QUARANTINE.endAfter,
     0,
     3_600_000,
-    "Processor time after which such a request counts as endless, and the process kills itself to be restarted; never before stallAfter. 0: it does not.",
+    "Processor time after which such a request counts as endless, and the process kills itself to be " +
+      "restarted; never before stallAfter. 0: it does not.",
   ),
   releaseAfter: duration(
     DEFAULT_QUARANTINE.releaseAfter,
@@ -111,7 +122,8 @@ export const quarantine = z.strictObject({
 export const membership = z.strictObject({
   enabled: toggle(
     DEFAULT_MEMBERSHIP.enabled,
-    "Nodes probe each other (SWIM); `kvorum members` shows the result. Use the same value on all nodes: a node that answers no probes is reported as dead.",
+    "Nodes probe each other (SWIM); `kvorum members` shows the result. Use the same value on all nodes: a " +
+      "node that answers no probes is reported as dead.",
   ),
   period: duration(
     DEFAULT_MEMBERSHIP.period,

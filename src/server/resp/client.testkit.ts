@@ -4,8 +4,8 @@ import type { Logger } from "../../core/world.ts";
 import { RespServer, type RespServerSettings } from "./server.ts";
 
 /**
- * A reply as JSON: bulk strings as strings (one char per byte), statuses as "+OK", errors as "-ERR …", doubles as ",1.5",
- * maps as {map: [[key, value], …]}, sets as {set: […]}, push messages as {push: […]}, a null array as "*-1".
+ * A reply as JSON: bulk strings as strings (one char per byte), statuses as "+OK", errors as "-ERR …", doubles as
+ * ",1.5", maps as {map: [[key, value], …]}, sets as {set: […]}, push messages as {push: […]}, a null array as "*-1".
  */
 export type Wire =
   | null

@@ -85,7 +85,10 @@ export class Failovers {
   }
 }
 
-/** Whether it reaches a majority of all nodes, or of the replicas of most shards in the group's keyspace, which may outlive many other nodes. */
+/**
+ * Whether it reaches a majority of all nodes, or of the replicas of most shards in the group's keyspace, which may
+ * outlive many other nodes.
+ */
 function reachesMajority(node: KvorumNode, group: GroupId): boolean {
   const members = node.nodes().filter(({ lost }) => lost !== true);
   const reached = new Set(members.filter(({ up }) => up).map(({ id }) => id));

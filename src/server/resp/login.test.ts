@@ -1,4 +1,7 @@
-/** People who try to get in, and users who try to do more than they may. Answers were compared with redis-server 7.0.15. */
+/**
+ * People who try to get in, and users who try to do more than they may. Answers were compared with redis-server
+ * 7.0.15.
+ */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type { Grant } from "../../api/users.ts";
 import type { Passwords } from "../security/password.ts";

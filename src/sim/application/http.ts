@@ -1,4 +1,7 @@
-/** One HTTP request on a line of its own: the browser's `fetch` at one end, and a proxy before the gateway at the other. */
+/**
+ * One HTTP request on a line of its own: the browser's `fetch` at one end, and a proxy before the gateway at the
+ * other.
+ */
 import type { Clock } from "../../core/world.ts";
 import type { Gateway } from "../../objects/gateway/gateway.ts";
 import type { Socket, SocketEvents } from "../../objects/page/options.ts";

@@ -6,8 +6,8 @@ import type { Decision, Model } from "./models/model.ts";
 import type { ModelName } from "./models/models.ts";
 
 /**
- * A history drawn by hand, one operation a row: process, from, to (moments; null: never seen to end), what, and the result.
- * Moments must differ, as they become lines.
+ * A history drawn by hand, one operation a row: process, from, to (moments; null: never seen to end), what, and the
+ * result. Moments must differ, as they become lines.
  */
 export type Row = readonly [
   process: number,

@@ -1,4 +1,7 @@
-/** The workload of queues meets what it is meant to meet. Its histories under all faults are with those of the other workloads. */
+/**
+ * The workload of queues meets what it is meant to meet. Its histories under all faults are with those of the other
+ * workloads.
+ */
 import { expect, test } from "vitest";
 import type { Audit } from "../checkers/features/jobs.ts";
 import { judged, raftOptions } from "./seeded.testkit.ts";

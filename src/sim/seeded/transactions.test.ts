@@ -1,4 +1,7 @@
-/** Transactions over up to five shards, with every ordered protocol in every mix. The other seeded tests run them on two. */
+/**
+ * Transactions over up to five shards, with every ordered protocol in every mix. The other seeded tests run them on
+ * two.
+ */
 import { test } from "vitest";
 import { extent } from "../../../test/extent.ts";
 import { MIX_NAMES } from "../faults/mixes.ts";

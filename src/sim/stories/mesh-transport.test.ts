@@ -81,7 +81,8 @@ test("frames delivered before a node restarted are not redelivered, and the send
     trial.start(to);
     trial.pass(1000);
   };
-  // Each time before it has acknowledged, and too quickly for hubs to tell. The second message is the first of its circuit.
+  // Each time before it has acknowledged, and too quickly for hubs to tell. The second message is the first of its
+  // circuit.
   for (const count of [1, 2]) {
     stream(1);
     trial.until(() => arrived().length === count, 1);

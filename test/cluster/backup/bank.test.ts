@@ -1,4 +1,7 @@
-/** Backups of real processes while money moves between shards of all ordered protocols, ranges move, and nodes are killed. */
+/**
+ * Backups of real processes while money moves between shards of all ordered protocols, ranges move, and nodes are
+ * killed.
+ */
 import { expect, onTestFinished, test } from "vitest";
 import type { KeyspaceDeclaration } from "../../../src/api/keyspaces.ts";
 import { withCluster } from "../../../src/cli/admin/backup/remote.ts";

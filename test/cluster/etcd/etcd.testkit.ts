@@ -128,7 +128,10 @@ export class Scene {
     return { node, db, redis, http: `http://${node.addresses.http}` };
   }
 
-  /** In front of a member, without watches. `onWrite` gets the next compare-and-swap, and says whether its answer is passed on. */
+  /**
+   * In front of a member, without watches. `onWrite` gets the next compare-and-swap, and says whether its answer is
+   * passed on.
+   */
   async proxy({ url }: EtcdMember) {
     const proxy = { url: "", onWrite: null as ((send: () => Promise<void>) => Promise<boolean>) | null };
     const server = createServer((request, response) => {

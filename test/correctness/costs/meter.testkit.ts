@@ -87,7 +87,10 @@ export class Meter extends ClientStory {
     return least;
   }
 
-  /** With the writes that follow later. That takes too long to be free of periodic messages and reads, so those are NaN. */
+  /**
+   * With the writes that follow later. That takes too long to be free of periodic messages and reads, so those are
+   * NaN.
+   */
   async measureWrites(operation: () => Promise<unknown>): Promise<Costs> {
     const costs = await this.measure(() => operation().then(() => this.sleep(FOLLOW_UP_MS)));
     return costsBy((column) => (column === "entries" || column === "records" ? costs[column] : NaN));

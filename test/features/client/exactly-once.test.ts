@@ -1,6 +1,6 @@
 /**
- * Exactly once, on real processes: the typed client behind proxies that hold up, swallow and cut, while leaders are killed with
- * -9. `npm run exactly-once -- 100000` does more of it and says how long it took.
+ * Exactly once, on real processes: the typed client behind proxies that hold up, swallow and cut, while leaders are
+ * killed with -9. `npm run exactly-once -- 100000` does more of it and says how long it took.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { extent } from "../../extent.ts";

@@ -1,6 +1,6 @@
 /**
- * A TCP proxy before one node that treats its connections badly: it holds bytes up, swallows replies, and cuts connections in
- * the middle of a frame. TCP's own promises it keeps: what arrives is a beginning of what was sent.
+ * A TCP proxy before one node that treats its connections badly: it holds bytes up, swallows replies, and cuts
+ * connections in the middle of a frame. TCP's own promises it keeps: what arrives is a beginning of what was sent.
  */
 import { connect, createServer, type Server, type Socket } from "node:net";
 import type { SimulatedRandom } from "../../../src/sim/simulated-random.ts";

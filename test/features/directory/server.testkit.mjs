@@ -1,4 +1,5 @@
-// A server that counts the visits of each key in memory, and logs each with its fencing token. Arguments: the cluster, the log, the ttl.
+// A server that counts the visits of each key in memory, and logs each with its fencing token. Arguments: the
+// cluster, the log, the ttl.
 import { once } from "node:events";
 import { appendFileSync } from "node:fs";
 import { createServer } from "node:http";

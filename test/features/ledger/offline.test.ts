@@ -1,4 +1,7 @@
-/** The export in docs/guides/ledgers.md, whose hashes Python's hashlib computed, as people save it and as somebody changes it. */
+/**
+ * The export in docs/guides/ledgers.md, whose hashes Python's hashlib computed, as people save it and as somebody
+ * changes it.
+ */
 import { readFileSync } from "node:fs";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";

@@ -1,4 +1,7 @@
-/** Effects in PostgreSQL: the inbox, the fences, processes that are killed on the way there, and the code of docs/guides/postgres.md. */
+/**
+ * Effects in PostgreSQL: the inbox, the fences, processes that are killed on the way there, and the code of
+ * docs/guides/postgres.md.
+ */
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

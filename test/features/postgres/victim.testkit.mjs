@@ -1,4 +1,7 @@
-/** A relay or a worker that kills itself with -9 at a given step. There is one before and one after each SQL statement. */
+/**
+ * A relay or a worker that kills itself with -9 at a given step. There is one before and one after each SQL
+ * statement.
+ */
 import { Pool } from "pg";
 import { connect, queue } from "../../../dist/entries/client.js";
 import { Inbox, Outbox } from "../../../dist/entries/postgres.js";

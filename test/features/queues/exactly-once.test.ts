@@ -1,6 +1,6 @@
 /**
- * Each effect exactly once through `job.commit`, on real processes: workers are killed with -9 or paused for twice their lease, and the
- * busiest node or all nodes are killed. `npm run exactly-once -- 100000 jobs` does more of it.
+ * Each effect exactly once through `job.commit`, on real processes: workers are killed with -9 or paused for twice
+ * their lease, and the busiest node or all nodes are killed. `npm run exactly-once -- 100000 jobs` does more of it.
  */
 import { type ChildProcess, fork } from "node:child_process";
 import { expect, onTestFinished, test } from "vitest";

@@ -81,8 +81,8 @@ export const count = fc.oneof(
 );
 
 /**
- * Durations so long that nothing expires meanwhile, or such that it expires at once. Seldom the same twice: whether a second
- * EXPIRE with GT finds the time greater would depend on the millisecond in which it arrives.
+ * Durations so long that nothing expires meanwhile, or such that it expires at once. Seldom the same twice: whether a
+ * second EXPIRE with GT finds the time greater would depend on the millisecond in which it arrives.
  */
 const seconds = fc.oneof(
   { weight: 3, arbitrary: fc.integer({ min: 1000, max: 10_000_000 }).map(String) },
@@ -492,7 +492,10 @@ export const CONVERSATION: readonly Command[] = [
   ["RESET"],
 ];
 
-/** Each changes keys, and is told of by keyspace notifications. Words are separated by spaces; all keys lie in one shard. */
+/**
+ * Each changes keys, and is told of by keyspace notifications. Words are separated by spaces; all keys lie in one
+ * shard.
+ */
 export const CHANGES: readonly Command[] = [
   "set a 1",
   "set a 1 ex 100",

@@ -1,4 +1,7 @@
-/** Compares a family of commands with Redis, on a whole node: in one shard and over several, in both protocols, alone and in transactions. */
+/**
+ * Compares a family of commands with Redis, on a whole node: in one shard and over several, in both protocols, alone
+ * and in transactions.
+ */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as fc from "fast-check";

@@ -77,7 +77,10 @@ compareFamily("geo indexes", {
   ],
 });
 
-/** The last digits of a stored distance depend on the C library. An error repeats the command's name in the client's letter case. */
+/**
+ * The last digits of a stored distance depend on the C library. An error repeats the command's name in the client's
+ * letter case.
+ */
 function comparable(words: Command, reply: Wire): Wire {
   if (Array.isArray(reply)) return (reply as Wire[]).map((part) => comparable(words, part));
   if (typeof reply !== "string") return reply;

@@ -1,6 +1,6 @@
 /**
- * Packages from npm, unchanged, on Redis and on three nodes of Kvorum. Each has a file in `uses/`, and a row in docs/reference/packages.md
- * that must say what happened here. UPDATE_PACKAGES=1 writes the rows instead.
+ * Packages from npm, unchanged, on Redis and on three nodes of Kvorum. Each has a file in `uses/`, and a row in
+ * docs/reference/packages.md that must say what happened here. UPDATE_PACKAGES=1 writes the rows instead.
  */
 import { execFile, fork } from "node:child_process";
 import { on } from "node:events";

@@ -1,4 +1,7 @@
-/** What must hold when the leader dies, for each kind of package. One client is connected to the leader, one to a follower. */
+/**
+ * What must hold when the leader dies, for each kind of package. One client is connected to the leader, one to a
+ * follower.
+ */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { log, until } from "./kit.mjs";

@@ -54,8 +54,9 @@ export async function redisStore(): Promise<Store> {
 }
 
 export async function kvorumStore(): Promise<Store> {
-  // One shard, as users have it by default. Most packages do not repeat a command that an election fails, and three nodes that share
-  // two cores with a package as it loads can miss heartbeats for longer than the default election timeout.
+  // One shard, as users have it by default. Most packages do not repeat a command that an election fails, and three
+  // nodes that share two cores with a package as it loads can miss heartbeats for longer than the default election
+  // timeout.
   const args = ["--raft-election-timeout-min=1s", "--raft-election-timeout-max=2s"];
   const cluster = await TestCluster.create(3, { shards: 1, args });
   let leaderFirst: readonly TestNode[] = [];

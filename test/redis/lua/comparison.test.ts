@@ -1,4 +1,7 @@
-/** Generated scripts on our engine and on Debian's lua5.1 or redis-server: results and error messages must be the same. */
+/**
+ * Generated scripts on our engine and on Debian's lua5.1 or redis-server: results and error messages must be the
+ * same.
+ */
 import { execFileSync } from "node:child_process";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { evaluate, inPieces } from "../../../src/data/lua/lua.testkit.ts";

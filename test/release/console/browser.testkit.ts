@@ -1,4 +1,7 @@
-/** A real browser for the tests of one file. A test fails if a page throws, violates its policy or asks another origin. */
+/**
+ * A real browser for the tests of one file. A test fails if a page throws, violates its policy or asks another
+ * origin.
+ */
 import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, expect, onTestFinished, TestRunner } from "vitest";

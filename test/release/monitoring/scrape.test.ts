@@ -1,4 +1,7 @@
-/** A real Prometheus with the shipped configuration scrapes real nodes, with TLS and a token. Two, since one has no replica lag. */
+/**
+ * A real Prometheus with the shipped configuration scrapes real nodes, with TLS and a token. Two, since one has no
+ * replica lag.
+ */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";

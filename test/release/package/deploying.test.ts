@@ -1,4 +1,7 @@
-/** The commands of docs/operating/deploying.md. Its machines are directories here, with ports of their own on loopback. */
+/**
+ * The commands of docs/operating/deploying.md. Its machines are directories here, with ports of their own on
+ * loopback.
+ */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";

@@ -1,4 +1,7 @@
-/** `kvorum init --next`, from the tarball through edits to a production build. It installs Next.js, so only the soak runs it. */
+/**
+ * `kvorum init --next`, from the tarball through edits to a production build. It installs Next.js, so only the soak
+ * runs it.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";

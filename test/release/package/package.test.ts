@@ -1,6 +1,7 @@
 /**
- * What those who install Kvorum get, tried in an empty folder: what they import, require and compile, and the command. The gate unpacks
- * the package beside the dependencies that are here; the soak has npm install it, from a file and from a git URL.
+ * What those who install Kvorum get, tried in an empty folder: what they import, require and compile, and the
+ * command. The gate unpacks the package beside the dependencies that are here; the soak has npm install it, from a
+ * file and from a git URL.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";

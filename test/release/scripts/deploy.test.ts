@@ -1,6 +1,6 @@
 /**
- * Real nodes, from the commands of docs/operating/deploying.md and the arguments, environment and probes in deploy/. A container is a process with a
- * loopback address of its own, which only Linux has at hand.
+ * Real nodes, from the commands of docs/operating/deploying.md and the arguments, environment and probes in deploy/.
+ * A container is a process with a loopback address of its own, which only Linux has at hand.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";

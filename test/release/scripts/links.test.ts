@@ -14,7 +14,10 @@ const PAGES = [
     .map((path) => join("docs", path)),
 ];
 
-/** What developers read in a clone. The others are read in the npm package as well, which has no sources and no experiments. */
+/**
+ * What developers read in a clone. The others are read in the npm package as well, which has no sources and no
+ * experiments.
+ */
 const FOR_DEVELOPERS = /internals|merging|experiments/;
 
 const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");

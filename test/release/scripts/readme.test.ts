@@ -1,7 +1,7 @@
 /**
- * README.md and the pages for users do what they say: their commands are typed into a cluster as `npm start` runs it, their TypeScript is
- * compiled and run. (What is no whole program in docs/guides/client.md, and docs/guides/http.md, have tests of their own: `guide.test.ts` beside the client and the
- * HTTP endpoint.)
+ * README.md and the pages for users do what they say: their commands are typed into a cluster as `npm start` runs it,
+ * their TypeScript is compiled and run. (What is no whole program in docs/guides/client.md, and docs/guides/http.md,
+ * have tests of their own: `guide.test.ts` beside the client and the HTTP endpoint.)
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -85,7 +85,10 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** What the command prints; null: it is tried elsewhere. Throws when it fails, or when nobody has decided how to try it. */
+/**
+ * What the command prints; null: it is tried elsewhere. Throws when it fails, or when nobody has decided how to try
+ * it.
+ */
 async function type(command: string): Promise<string | null> {
   if (ELSEWHERE.some(([pattern]) => pattern.test(command))) return null;
   const typed = splitLine(command);

@@ -65,8 +65,8 @@ const COMPILER_OPTIONS = {
 };
 
 /**
- * Type-checks blocks of TypeScript, each as a module of a project that has Kvorum installed, and runs them in turn. Throws with
- * what the compiler or the program said.
+ * Type-checks blocks of TypeScript, each as a module of a project that has Kvorum installed, and runs them in turn.
+ * Throws with what the compiler or the program said.
  */
 export function runTypeScript(blocks: readonly Block[], folder: string): void {
   if (blocks.length === 0) return;

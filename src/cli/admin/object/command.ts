@@ -185,9 +185,8 @@ function objectText(object: ShownObject, style: Style): string {
     const indexed = indexes.map(
       ({ field, built }) => `, indexed by ${oneLine(field)}${built ? "" : " (being built)"}`,
     );
-    parts.push(
-      `${style.bold(`TABLE ${oneLine(name)}`)}: ${plural(rows, "row")}, ${bytes(size)}${indexed.join("")}\n${rows > 0 ? rowsText(last, style) : ""}`,
-    );
+    const heading = `${style.bold(`TABLE ${oneLine(name)}`)}: ${plural(rows, "row")}, ${bytes(size)}`;
+    parts.push(`${heading}${indexed.join("")}\n${rows > 0 ? rowsText(last, style) : ""}`);
   }
   if (object.tables?.some(({ rows, last }) => rows > last.length))
     parts.push("For all rows: kvorum object rows\n");

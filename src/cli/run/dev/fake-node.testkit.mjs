@@ -1,6 +1,7 @@
 /**
- * Stands in for a node in tests of `kvorum dev`: takes the arguments of `kvorum serve`, answers /v1/status and /v1/members, ends on
- * SIGTERM. The leader is the node with the smallest number that answers, so a killed leader is replaced by another.
+ * Stands in for a node in tests of `kvorum dev`: takes the arguments of `kvorum serve`, answers /v1/status and
+ * /v1/members, ends on SIGTERM. The leader is the node with the smallest number that answers, so a killed leader is
+ * replaced by another.
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";

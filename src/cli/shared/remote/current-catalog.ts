@@ -5,7 +5,10 @@ import { fetchCurrentStatus, nodeUrls, type Reached, reachNode, urlOfHost } from
 /** Bounds the wait in an outage, when no node can confirm its catalog. */
 const MAX_OTHERS = 4;
 
-/** A node whose catalog is current; failing that, with a note, the first one that answers. `keyspace`: as in `reachNode`. */
+/**
+ * A node whose catalog is current; failing that, with a note, the first one that answers. `keyspace`: as in
+ * `reachNode`.
+ */
 export async function reachCurrent(
   flag: string | undefined,
   { env, stderr }: Pick<CliContext, "env" | "stderr">,

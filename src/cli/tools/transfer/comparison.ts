@@ -153,7 +153,10 @@ function difference(ours: Digest, theirs: Digest | undefined, toleranceMs: numbe
 /** Redis 6 tells only the time that is left, and clocks differ. */
 const EXPIRY_TOLERANCE_MS = 2_000;
 
-/** For each key of `items`, how the target differs; null if it does not. `partial` gets the keys that lack only what could not be copied. */
+/**
+ * For each key of `items`, how the target differs; null if it does not. `partial` gets the keys that lack only what
+ * could not be copied.
+ */
 export async function* compare(
   items: Items,
   target: Server,

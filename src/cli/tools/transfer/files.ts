@@ -20,8 +20,8 @@ const startOf = async (path: string): Promise<string> =>
   (await buffer(createReadStream(path, { end: 5 }))).toString("latin1");
 
 /**
- * Returns the source for each database. Detects the format from the content. A source is read several times, so pipes and gzip are first copied to
- * `scratch`.
+ * Returns the source for each database. Detects the format from the content. A source is read several times, so pipes
+ * and gzip are first copied to `scratch`.
  */
 export async function openFile(
   file: string,

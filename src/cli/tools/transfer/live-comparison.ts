@@ -1,6 +1,7 @@
 /**
  * Compares while a live import follows, so that little is left for the switch. A key that was found equal stays so
- * until the import reads it anew, or the target reports a write to it (CLIENT TRACKING). Keys have their names at the source.
+ * until the import reads it anew, or the target reports a write to it (CLIENT TRACKING). Keys have their names at the
+ * source.
  */
 import { promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
@@ -26,7 +27,9 @@ export class LiveComparison {
   readonly #transfer: Transfer;
   readonly #tracker: PipelineSender;
   readonly #changed = new KeyQueue();
-  /** For the switch: keys that differed, perhaps only by a change under way, and those that the target does not track. */
+  /**
+   * For the switch: keys that differed, perhaps only by a change under way, and those that the target does not track.
+   */
   readonly #undecided = new KeyQueue();
   #equal = new NameSet();
   /** Keys whose next report is of the expiry that the switch sets. */

@@ -1,6 +1,6 @@
 /**
- * Reads an RDB file of any size: "REDIS" or "VALKEY" | version | opcodes and keys | end | CRC-64. The value encodings are
- * in data/commands/rdb.
+ * Reads an RDB file of any size: "REDIS" or "VALKEY" | version | opcodes and keys | end | CRC-64. The value encodings
+ * are in data/commands/rdb.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { binaryString, ByteReader, CodecError } from "../../../core/bytes.ts";

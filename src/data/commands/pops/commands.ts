@@ -91,7 +91,9 @@ function formIn(args: Args): Form | undefined {
   return FORMS.find(({ name, arity }) => name === named && admitsArguments(arity, args.length - 2));
 }
 
-/** `.undeliver generation push key argument ...` returns what a waiter took before it left. A full shard takes it too. */
+/**
+ * `.undeliver generation push key argument ...` returns what a waiter took before it left. A full shard takes it too.
+ */
 const undeliverCommand = (named: (name: string) => CommandSpec): CommandSpec =>
   writeCommand({
     id: 880,

@@ -3,7 +3,9 @@ import { sameBytes } from "../../../core/bytes.ts";
 /** Longer input is not kept. */
 const MAX_KEPT_BYTES = 64 * 1024;
 
-/** Caches the last result of a pure function of bytes, for input that calls in a row share, such as a script's source. */
+/**
+ * Caches the last result of a pure function of bytes, for input that calls in a row share, such as a script's source.
+ */
 export function keepingLast<T>(compute: (bytes: Uint8Array) => T): (bytes: Uint8Array) => T {
   // One buffer for all inputs, so that a miss allocates none.
   let kept = new Uint8Array(0);

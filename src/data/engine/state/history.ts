@@ -320,7 +320,8 @@ export class History {
   }
 
   #clearPending(): void {
-    // `clear` would allocate in the old generation, and keep the changes alive there (`core/algorithms/pending-map.ts`).
+    // `clear` would allocate in the old generation, and keep the changes alive there
+    // (`core/algorithms/pending-map.ts`).
     this.#pending = new Map();
     if (this.#superseded.length > 0) this.#superseded = [];
   }

@@ -158,7 +158,10 @@ export class Receipts {
     return last === 0 ? NEVER : last;
   }
 
-  /** Forgets replies that are kept whole until they fit into `room`. A retry then learns only that its write was applied. */
+  /**
+   * Forgets replies that are kept whole until they fit into `room`. A retry then learns only that its write was
+   * applied.
+   */
   fitInto(room: number): void {
     if (this.#wholeBytes <= room) return;
     const fitted = (reply: Uint8Array): Uint8Array => {

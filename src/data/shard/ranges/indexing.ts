@@ -76,7 +76,10 @@ export const indexCommands: readonly CommandSpec[] = [
       return Number(page.more);
     },
   }),
-  /** `step` drops the index, and what was copied ahead in vain. It is a step of its own, so that a late mover cannot begin another. */
+  /**
+   * `step` drops the index, and what was copied ahead in vain. It is a step of its own, so that a late mover cannot
+   * begin another.
+   */
   writeCommand({
     ...SLOT_STEP,
     id: 615,

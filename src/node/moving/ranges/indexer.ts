@@ -15,7 +15,10 @@ const RUN_BYTES = 16 * 1024 * 1024;
 /** The size of one command. */
 const BATCH = { packs: 1000, bytes: 128 * 1024 } as const;
 
-/** Indexes a run of keys, unless it has to stop. Returns 0 if none was left, and null if the source awaits `.slot-order`. */
+/**
+ * Indexes a run of keys, unless it has to stop. Returns 0 if none was left, and null if the source awaits
+ * `.slot-order`.
+ */
 export function* indexRun(
   source: GroupId,
   step: number,

@@ -8,7 +8,9 @@ import { SILENT } from "../../../core/silent-logger.ts";
 const MIB = 1024 * 1024;
 const SYNC_MS = 1;
 
-/** Two writes of so many bytes, the second while the first is under way. `durableAt`: when the replica heard of each. */
+/**
+ * Two writes of so many bytes, the second while the first is under way. `durableAt`: when the replica heard of each.
+ */
 function twoWrites(bytes: number, lag: number, lagsUntil = Infinity) {
   const scheduler = new Scheduler();
   const clock = new SimulatedClock(scheduler);

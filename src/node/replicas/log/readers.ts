@@ -1,4 +1,6 @@
-/** Tells a replica's machine which read replicas to feed, and guards its answers (core/replication/read-replicas.ts). */
+/**
+ * Tells a replica's machine which read replicas to feed, and guards its answers (core/replication/read-replicas.ts).
+ */
 import type { NodeId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import { READER_GRACE_MS } from "../../../core/replication/read-replicas.ts";

@@ -44,7 +44,10 @@ export interface QuorumRead {
   readonly seen: Seen;
 }
 
-/** `anew`: the shared question was refused as too large, or the holders have changed, so the read starts over and asks alone. */
+/**
+ * `anew`: the shared question was refused as too large, or the holders have changed, so the read starts over and asks
+ * alone.
+ */
 type ReadAgain = (read: QuorumRead, anew: boolean) => void;
 
 /** Reads of one state, which have not been asked about yet. */

@@ -1,4 +1,7 @@
-/** A gateway runs the calls of a replicated class itself, so it checks their signatures as an owner does (../README.md). */
+/**
+ * A gateway runs the calls of a replicated class itself, so it checks their signatures as an owner does
+ * (../README.md).
+ */
 import type { Published } from "../../../api/objects/published.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { droppedInputs, ignoredIn } from "../classes/dropped-inputs.ts";

@@ -220,7 +220,10 @@ export class Visits {
     for (const record of await this.#records.membersOf(this.#owner)) this.#finish(record);
   }
 
-  /** Another gateway has taken this visit over. If its page is still here, that joins again, unless the object is gone. */
+  /**
+   * Another gateway has taken this visit over. If its page is still here, that joins again, unless the object is
+   * gone.
+   */
   #replace(record: string): void {
     const page = this.#joined.get(record);
     if (page === undefined) return;

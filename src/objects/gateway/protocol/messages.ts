@@ -52,7 +52,10 @@ export interface Open extends ViewName {
   readonly previousRows?: number | undefined;
 }
 
-/** After `welcome`, a page opens its objects, and then sends its unsettled calls again, in order. `view` has the prediction. */
+/**
+ * After `welcome`, a page opens its objects, and then sends its unsettled calls again, in order. `view` has the
+ * prediction.
+ */
 export interface Call extends ViewName {
   readonly type: "call";
   /** From 1, rising through the session. */
@@ -186,7 +189,10 @@ export type GatewayMessage =
     }
   /** Part of a streamed reply. A page that has had one does not repeat the call, but fails it as `unknown`. */
   | { readonly type: "item"; readonly sequence: number; readonly value: Wire }
-  /** The view in this frame takes the place of the call's prediction, as it does at the answer or first item at the latest. */
+  /**
+   * The view in this frame takes the place of the call's prediction, as it does at the answer or first item at the
+   * latest.
+   */
   | { readonly type: "shown"; readonly sequence: number }
   /** If the object is open, this comes in the frame of the view that shows the effect, or after it. */
   | { readonly type: "result"; readonly sequence: number; readonly value: Wire }

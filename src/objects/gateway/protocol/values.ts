@@ -89,7 +89,9 @@ export function wireOf(kind: Kind, slots: readonly Wire[]): Wire {
   return kind === "object" && !slots.includes("$") ? (join(kind, slots) as Wire) : { $: [kind, ...slots] };
 }
 
-/** Without getters. Throws a `TypeError` for what cannot travel, and a `RangeError` for a value that contains itself. */
+/**
+ * Without getters. Throws a `TypeError` for what cannot travel, and a `RangeError` for a value that contains itself.
+ */
 export function toWire(value: unknown): Wire {
   if (isScalar(value)) return value;
   const [kind, slots] = split(INSTANCES.get(value as object)?.[0] ?? value);

@@ -20,7 +20,10 @@ import {
 
 /** A follower that lags by more than this, and by more than the state's size, gets a snapshot. */
 const MIN_KEPT_LENGTH = 32 * 1024;
-/** A standing request ends after so many updates, which bounds what a slow follower is sent, or after a heartbeat's time. */
+/**
+ * A standing request ends after so many updates, which bounds what a slow follower is sent, or after a heartbeat's
+ * time.
+ */
 const MAX_UPDATES = 32;
 
 interface Waiting {

@@ -188,7 +188,9 @@ export class ChannelSender {
 export const describe = ({ method, object, keyspace }: Message, sender: string): string =>
   `The message ${method}() from ${JSON.stringify(sender)} to ${JSON.stringify(object)} of "${keyspace}"`;
 
-/** Orders the receiver's releases by the sender's of the same names, as for a replicated class, which has no servers. */
+/**
+ * Orders the receiver's releases by the sender's of the same names, as for a replicated class, which has no servers.
+ */
 async function areFromLater(messages: readonly Encoded[], host: Backend): Promise<(boolean | undefined)[]> {
   const own = host.definition.release;
   const releases = messages.map(({ signature }) => releaseIn(signature));

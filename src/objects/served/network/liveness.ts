@@ -1,6 +1,6 @@
 /**
- * A server's part in finding dead servers (src/node/network/call-relay/SPEC.md): it tells the nodes how long to wait for its
- * heartbeats, and which other servers hold leases.
+ * A server's part in finding dead servers (src/node/network/call-relay/SPEC.md): it tells the nodes how long to wait
+ * for its heartbeats, and which other servers hold leases.
  */
 import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import type { Timeouts } from "../../../api/wire/relay-messages.ts";

@@ -385,7 +385,9 @@ export class LiveObject implements OwnedObject, CommitListener {
     if (refused?.kind === "step") this.#triggers?.onRefused(refused);
   }
 
-  /** The loaded state is empty. The indexes must not load another at once, since the constructor may end the process. */
+  /**
+   * The loaded state is empty. The indexes must not load another at once, since the constructor may end the process.
+   */
   #onDeleted(): void {
     this.#failedAt = this.host.caller.driver.clock.now();
     this.#unload("its object was deleted");

@@ -154,7 +154,10 @@ export class TaskRunner {
     this.#end(task, running.loaded, failed("deadlock", detail));
   }
 
-  /** Ends a call whose key has a reply, that comes too late for its order, that is not allowed, or that opens a stream. */
+  /**
+   * Ends a call whose key has a reply, that comes too late for its order, that is not allowed, or that opens a
+   * stream.
+   */
   #endsWithoutRun(task: CallTask, loaded: LoadedState): boolean {
     if (task.verdict !== null) return false;
     const { host } = this.#object;

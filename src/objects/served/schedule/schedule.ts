@@ -1,4 +1,7 @@
-/** What an object stores beside its state and replies: timers, messages, background work, and the times of unfinished runs. */
+/**
+ * What an object stores beside its state and replies: timers, messages, background work, and the times of unfinished
+ * runs.
+ */
 import type { Alarm, Progress, Wake } from "../../../api/objects/served.ts";
 import { KeptField } from "../../compat/served/old-servers.ts";
 import { WorkTable } from "../background/table.ts";

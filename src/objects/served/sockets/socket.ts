@@ -19,7 +19,10 @@ export interface ObjectSocket {
   readonly headers: SocketRequest["headers"];
   /** Sends the message when the running call commits. */
   send(message: Message): void;
-  /** Closes the socket when the running call commits. Throws for a code that may not be sent, or a reason above 123 bytes. */
+  /**
+   * Closes the socket when the running call commits. Throws for a code that may not be sent, or a reason above 123
+   * bytes.
+   */
   close(code?: number, reason?: string): void;
 }
 

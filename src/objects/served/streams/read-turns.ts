@@ -1,4 +1,7 @@
-/** The turns of its object's queue in which a generator reads tables, so that no call falls between a read and a write. */
+/**
+ * The turns of its object's queue in which a generator reads tables, so that no call falls between a read and a
+ * write.
+ */
 import type { OwnedObject } from "../owner/owned-object.ts";
 import { stepTask } from "../owner/tasks.ts";
 

@@ -1,6 +1,7 @@
 /**
- * What the objects of a row held at one moment. Rows are ordinary objects, which `structuredClone` and libraries accept,
- * so their changes are found by comparing. That costs a fraction of encoding them, whatever the length of their strings.
+ * What the objects of a row held at one moment. Rows are ordinary objects, which `structuredClone` and libraries
+ * accept, so their changes are found by comparing. That costs a fraction of encoding them, whatever the length of
+ * their strings.
  */
 import { richKindOf } from "../../../client/schema/canonical-json.ts";
 import { sameBytes } from "../../../core/bytes.ts";
@@ -39,7 +40,10 @@ function slotsOf(source: object, kind: Kind): unknown[] {
   return slots;
 }
 
-/** The contents of a value that can be encoded, and so has no cycle. Leaves out the objects that it `skips`, with all in them. */
+/**
+ * The contents of a value that can be encoded, and so has no cycle. Leaves out the objects that it `skips`, with all
+ * in them.
+ */
 export function contentsOf(value: unknown, skips?: (object: object) => boolean, all: Noted[] = []): Contents {
   if (!isObject(value) || skips?.(value) === true) return all;
   const kind = kindOf(value);
@@ -75,7 +79,10 @@ export function hasChanged(contents: Contents): boolean {
   }
 }
 
-/** Puts the contents back into their objects, with `copies` in the place of their originals. Fields take back their own. */
+/**
+ * Puts the contents back into their objects, with `copies` in the place of their originals. Fields take back their
+ * own.
+ */
 export function restore(contents: Contents, copies = NO_COPIES): void {
   for (const noted of contents) {
     const { object, kind } = noted;

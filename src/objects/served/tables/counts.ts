@@ -1,4 +1,6 @@
-/** Counts the fields in spans. It remembers what it has read and follows each revision, so a count is read only once. */
+/**
+ * Counts the fields in spans. It remembers what it has read and follows each revision, so a count is read only once.
+ */
 import type { Span } from "../../../api/objects/tables.ts";
 import type { Text } from "./catalog.ts";
 import { compare, contains, positionOf, successor } from "./order.ts";

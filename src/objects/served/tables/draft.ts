@@ -69,7 +69,10 @@ export interface Stepping {
 export class TableDraft {
   readonly tables: Tables;
   readonly run: Drafting;
-  /** For a run that only reads: the revision of the state that it sees, and unless it streams, what it has read of that. */
+  /**
+   * For a run that only reads: the revision of the state that it sees, and unless it streams, what it has read of
+   * that.
+   */
   pinned: { readonly revision: Revision; readonly reads: TableReads | null } | null = null;
   stepping: Stepping | null = null;
   /** The pinned revision can no longer be read, so the run has to begin again, even if it has caught the error. */

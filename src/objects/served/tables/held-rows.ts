@@ -6,7 +6,9 @@ import { type Contents, contentsOf, hasChanged } from "./contents.ts";
 /** What a generator keeps of each table, besides the rows of its largest read. Each of its commits compares them. */
 const KEPT_ROWS = 1_000;
 const KEPT_LENGTH = 16 * 1024 * 1024;
-/** It keeps so many more that cannot be frozen, and as long. These are cold: most of its commits do not compare them. */
+/**
+ * It keeps so many more that cannot be frozen, and as long. These are cold: most of its commits do not compare them.
+ */
 const COLD_ROWS = 10_000;
 
 export interface HeldRow {

@@ -38,7 +38,10 @@ export class ReleasedRows {
 /** So many dropped objects are compared for each step, on average. */
 const COMPARED_PER_STEP = 1_000;
 
-/** What a generator has dropped and could not freeze. Held weakly, so an import or a scan of any length fits in memory. */
+/**
+ * What a generator has dropped and could not freeze. Held weakly, so an import or a scan of any length fits in
+ * memory.
+ */
 export class DroppedObjects {
   readonly #watched = new WeakMap<object, Watched>();
   #refs: WeakRef<Watched>[] = [];

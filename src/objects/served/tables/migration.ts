@@ -1,4 +1,7 @@
-/** Brings an object's tables in line with its class when it is loaded: renames, drops and fills them as `migrate` says. */
+/**
+ * Brings an object's tables in line with its class when it is loaded: renames, drops and fills them as `migrate`
+ * says.
+ */
 import { bytesOfText } from "../../../api/objects/messages.ts";
 import { rowText, type StoredTable, type StoredTables, tableField } from "../../../api/objects/tables.ts";
 import { isPlain } from "../../../client/schema/canonical-json.ts";

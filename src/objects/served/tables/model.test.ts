@@ -1,4 +1,6 @@
-/** Runs generated methods on a class with a table and on the same class with a `Map`, and compares all that they see. */
+/**
+ * Runs generated methods on a class with a table and on the same class with a `Map`, and compares all that they see.
+ */
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { served, servedContext, type Table, table } from "../../../entries/client.ts";

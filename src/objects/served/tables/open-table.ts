@@ -28,7 +28,10 @@ import { Written } from "./written.ts";
 
 /** Rows are fetched and counted in such parts, so that a read past the limit is refused early. */
 const ROWS_PER_FETCH = 100;
-/** The attempts of a generator's read that others keep overtaking. The last gives the keys that it has found, with their latest rows. */
+/**
+ * The attempts of a generator's read that others keep overtaking. The last gives the keys that it has found, with
+ * their latest rows.
+ */
 const MAX_TRIES = 4;
 
 /** What one read sees. `stored` is undefined if the table has only the run's own rows. */

@@ -23,7 +23,10 @@ export class TableReads {
     this.#revision = revision;
   }
 
-  /** Whether a call that has ended may have changed what was read. Ask after each commit: until then, its old rows are kept. */
+  /**
+   * Whether a call that has ended may have changed what was read. Ask after each commit: until then, its old rows are
+   * kept.
+   */
   isStale(): boolean {
     if (this.#revision === null) return true;
     const { stored } = this.#revision;

@@ -23,7 +23,9 @@ const MAX_FIELDS_PER_READ = 100;
 /** Only the rows that a call replaces are asked for in such numbers. They are in memory until it has committed. */
 const MAX_REPLACED_BYTES = 32 * 1024 * 1024;
 export const MAX_FIELDS_PER_PAGE = 1_000;
-/** So many revisions read the rows that they replace at once, so that they keep up with a generator that never yields. */
+/**
+ * So many revisions read the rows that they replace at once, so that they keep up with a generator that never yields.
+ */
 const MAX_READING_REVISIONS = 256;
 const BYTES_PER_STEP = 1024;
 const BYTES_PER_CHANGE = 128;

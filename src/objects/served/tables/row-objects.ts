@@ -1,4 +1,7 @@
-/** Gives a run that may write one object for each row, which is the same for all runs that hold the row at a time (T6). */
+/**
+ * Gives a run that may write one object for each row, which is the same for all runs that hold the row at a time
+ * (T6).
+ */
 import { versionOfRow } from "../../../api/objects/tables.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
@@ -34,7 +37,10 @@ export class RowObjects {
   readonly #held = new HeldRows();
   /** For a method: the rows of generators, as they were when it got them, and the holders that could still run. */
   readonly #borrowed = new Map<object, HeldRow & { readonly running: readonly RowObjects[] }>();
-  /** For a generator: by table, the keys that it has read since it last paused, and whether another run has replaced them. */
+  /**
+   * For a generator: by table, the keys that it has read since it last paused, and whether another run has replaced
+   * them.
+   */
   #recent: Map<string, Map<string, boolean>> | null = null;
   #isRunning = (): boolean => false;
   #dropped: DroppedObjects | null = null;
@@ -179,7 +185,9 @@ export class RowObjects {
           this.#held.hold(row);
   }
 
-  /** Tells the generators of this run's writes. As in a map, an object that was replaced no longer stands for its row. */
+  /**
+   * Tells the generators of this run's writes. As in a map, an object that was replaced no longer stands for its row.
+   */
   onCommit(name: string, { rows, isCleared }: Written): void {
     for (const other of this.#tables.generators) {
       if (other === this || !(isCleared || rows.size > 0)) continue;

@@ -1,4 +1,6 @@
-/** Tells `onError` of values that an index leaves out. Programs of 0.5.0 may store such rows, so their calls succeed. */
+/**
+ * Tells `onError` of values that an index leaves out. Programs of 0.5.0 may store such rows, so their calls succeed.
+ */
 import { sortable } from "../../../api/objects/indexes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Definition } from "../../classes/definition.ts";

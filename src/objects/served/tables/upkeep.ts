@@ -173,7 +173,10 @@ export class TableMaintenance {
     }
   }
 
-  /** One step takes all garbage up to the next id in use, so that it keeps up with calls that each clear a small table. */
+  /**
+   * One step takes all garbage up to the next id in use, so that it keeps up with calls that each clear a small
+   * table.
+   */
   async #removeGarbage(): Promise<void> {
     const revisions = this.#revisions;
     const at = revisions.latest;
@@ -215,7 +218,10 @@ export class TableMaintenance {
     return true;
   }
 
-  /** Runs `migrate` without storing rows, which takes a fraction of the pass, to find the indexes that need not wait for that. */
+  /**
+   * Runs `migrate` without storing rows, which takes a fraction of the pass, to find the indexes that need not wait
+   * for that.
+   */
   async #dryRun(from: StoredTable): Promise<void> {
     const [revisions, { host }] = [this.#revisions, this.#object];
     const { driver } = host.caller;

@@ -48,7 +48,10 @@ export function attach(stored: StoredTables, table: StoredTable, method: string,
   if (hasRows || earlier.length > 0) begin(stored, table, { kind: "added", next });
 }
 
-/** For a change that the trigger does not get in its commit: the id under which to keep the old row, if it has seen that. */
+/**
+ * For a change that the trigger does not get in its commit: the id under which to keep the old row, if it has seen
+ * that.
+ */
 export function marksFor(
   stored: StoredTables,
   table: StoredTable,

@@ -64,7 +64,9 @@ export interface Triggers {
   hold(changes: readonly HeldChanges[]): void;
   /** Before a write whose old row is unknown. Throws if this run keeps a commit from ever closing. */
   checkPace(run: Writer, name: string): void;
-  /** Null if readers find each change together with what its trigger has done. Otherwise, ask again when it resolves. */
+  /**
+   * Null if readers find each change together with what its trigger has done. Otherwise, ask again when it resolves.
+   */
   pending(): Promise<void> | null;
   /** Works off the backlog. */
   resume(retriesNow?: boolean): void;
@@ -313,7 +315,9 @@ export class TriggerDraft {
       throw badRequest(`${method}() has changed its copy of a row. Use ${name}.set(key, { ...row, … }).`);
   }
 
-  /** Sees to it that triggers later get what they have not got of the writes, which lead to `stored`. May add writes. */
+  /**
+   * Sees to it that triggers later get what they have not got of the writes, which lead to `stored`. May add writes.
+   */
   complete(stored: StoredTables, writes: RowWrite[]): void {
     const live = new Map([...this.#tables].map(([name, changes]) => [name, this.#isLive(name, changes)]));
     for (const write of writes)

@@ -1,4 +1,7 @@
-/** A gateway's side of named views: asks the owner for one update after another, for all watches of one method (SPEC.md). */
+/**
+ * A gateway's side of named views: asks the owner for one update after another, for all watches of one method
+ * (SPEC.md).
+ */
 import { type Answer, bytesOfText } from "../../../api/objects/messages.ts";
 import { notify } from "../../../client/user-code.ts";
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
@@ -151,7 +154,10 @@ export class ViewFeed {
     this.#isAskDue = true;
   }
 
-  /** An earlier request may still be under way. Its answer counts too, or a stream of openings would starve the updates. */
+  /**
+   * An earlier request may still be under way. Its answer counts too, or a stream of openings would starve the
+   * updates.
+   */
   #ask(): void {
     const { driver, requests, definition, name: object } = this.#followed;
     const { signal } = this.#closing;

@@ -1,4 +1,6 @@
-/** The owner's side of named views: keeps their results up to date, and sends each gateway the differences (SPEC.md). */
+/**
+ * The owner's side of named views: keeps their results up to date, and sends each gateway the differences (SPEC.md).
+ */
 import { AGAIN, type Answer, type Request } from "../../../api/objects/messages.ts";
 import { RETRY_MS } from "../../../client/directory/remote.ts";
 import type { TimerHandle } from "../../../core/world.ts";
@@ -273,7 +275,10 @@ export class Feeds {
     );
   }
 
-  /** Forgets the gateways that no longer ask, and tells the others that they miss nothing, which only the cluster knows. */
+  /**
+   * Forgets the gateways that no longer ask, and tells the others that they miss nothing, which only the cluster
+   * knows.
+   */
   async #heartbeat(): Promise<void> {
     for (const [id, feed] of this.#feeds) {
       if (!feed.wasAsked && feed.task === null) this.#drop(id);

@@ -1,6 +1,6 @@
 /**
- * A paged view. The keys of its table are divided into pages, each of which is computed by itself and ends where the next
- * begins, so no row is missed or shown twice. All its readers share the pages, and differ in how many they have.
+ * A paged view. The keys of its table are divided into pages, each of which is computed by itself and ends where the
+ * next begins, so no row is missed or shown twice. All its readers share the pages, and differ in how many they have.
  */
 import type { Span } from "../../../api/objects/tables.ts";
 import { PAGER, type Pager, type TablePage } from "../../classes/page.ts";
@@ -20,7 +20,10 @@ export type Unseen = "all" | "more" | "nothing";
 export interface Result {
   /** Forgets what the changes touch, and returns whether there was any. */
   invalidate(changes: Changes): boolean;
-  /** Computes what it lacks, and what is `unseen` by the reader and stems from an earlier snapshot (N7). Never rejects. */
+  /**
+   * Computes what it lacks, and what is `unseen` by the reader and stems from an earlier snapshot (N7). Never
+   * rejects.
+   */
   outcomeAt(snapshot: Snapshot, extent: Extent, unseen: Unseen): Promise<Outcome>;
 }
 
@@ -47,7 +50,10 @@ class Range {
 const REVERSED =
   "A paged view has to return its rows in the order in which it has read them. Reverse the list in the page.";
 
-/** Notices only rows that have their keys as `key` or `id`. One that stands in another row may be a key of another table. */
+/**
+ * Notices only rows that have their keys as `key` or `id`. One that stands in another row may be a key of another
+ * table.
+ */
 function isReversed({ slots }: Branch, read: readonly TableEntry<string>[]): boolean {
   const keys = read.map(({ key }) => key);
   const [first, last] = [slots[0], slots.at(-1)].map((row) => {
@@ -164,7 +170,10 @@ class Side implements Result {
     return { tree: new Branch("array", slots, size), end: { far, hasMore: next !== null, limit } };
   }
 
-  /** A page that has been read keeps its keys until it has twice its rows. It then passes the further ones to a new page. */
+  /**
+   * A page that has been read keeps its keys until it has twice its rows. It then passes the further ones to a new
+   * page.
+   */
   async #run(page: Range, snapshot: Snapshot): Promise<Computation> {
     let [isRead, hasEnded] = [false, false];
     let bound: Span | undefined;

@@ -94,7 +94,9 @@ export class Query {
       else if (result.invalidate(changes)) for (const reader of readers) reader.outcome = null;
   }
 
-  /** Takes their outcomes from the readers of results that were computed again for one of them. Not while it is read. */
+  /**
+   * Takes their outcomes from the readers of results that were computed again for one of them. Not while it is read.
+   */
   invalidateRenewed(): void {
     for (const { readers } of this.#renewed) for (const reader of readers) reader.outcome = null;
     this.#renewed.clear();

@@ -4,7 +4,9 @@ import type { Part } from "../parts/part.ts";
 import { ALL_KEYS } from "./overlap.ts";
 import { currentScope } from "./scope.ts";
 
-/** Fails the running view if the slot has changed since the state that it shows. It runs again after the next commit. */
+/**
+ * Fails the running view if the slot has changed since the state that it shows. It runs again after the next commit.
+ */
 export function refuseLaterState(part: Part, key: unknown): void {
   const scope = currentScope();
   const then = scope?.pin?.partAt(part) ?? part;

@@ -32,7 +32,10 @@ interface Original {
 export class Audit {
   /** The methods that it has refused. Copies run a replicated one again, unaudited. */
   readonly refusedMethods = new Set<string | undefined>();
-  /** The mirrors of methods that were aborted, with whether their code has ended too. Their writes are meant to be lost. */
+  /**
+   * The mirrors of methods that were aborted, with whether their code has ended too. Their writes are meant to be
+   * lost.
+   */
   readonly #aborted = new Map<Reached, boolean>();
   readonly #isReplicated: boolean;
   readonly #mirrors = new Set<Part>();
@@ -117,7 +120,8 @@ export class Audit {
       if (part.references === 0 || copies?.has(original) === true) continue;
       if (isSame(contents, contentsOf(original))) continue;
       this.#found ??= { part, step: changedStep(contents, original), how: THROUGH_ORIGINAL };
-      // A replicated call is tried several times, and has to fail each time. In a server, a dependency may own the object.
+      // A replicated call is tried several times, and has to fail each time. In a server, a dependency may own the
+      // object.
       if (this.#isReplicated) refill(original, contents);
       else entry.contents = contentsOf(original);
     }

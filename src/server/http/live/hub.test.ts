@@ -41,7 +41,8 @@ test("a topic is read once for all viewers, sent when it changes, and not read w
   const second = new Reader(feed);
   await pass(3);
   expect([reads, first.seen, second.seen]).toEqual([5, [1, 2, 3], [2, 3]]);
-  // Two heartbeats and the feed's own. Without a turn in between, in which other files of this process may set timers too.
+  // Two heartbeats and the feed's own. Without a turn in between, in which other files of this process may set timers
+  // too.
   const timers = vi.getTimerCount();
   first.emit("close");
   second.viewer.end("closing");

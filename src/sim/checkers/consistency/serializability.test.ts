@@ -3,7 +3,10 @@ import type { Operation } from "../../history/event.ts";
 import { formatVerdict } from "../verdict.ts";
 import { checkSerializability, type ListStep } from "./serializability.ts";
 
-/** `x+1` appends, `x=1,2` reads; `?` is an unknown outcome, `!` a failure. `|` separates concurrent transactions, `;` successive ones. */
+/**
+ * `x+1` appends, `x=1,2` reads; `?` is an unknown outcome, `!` a failure. `|` separates concurrent transactions, `;`
+ * successive ones.
+ */
 function judged(history: string): string {
   const operations = history.split(";").flatMap((phase, time) =>
     phase.split("|").map((text, process): Operation => {

@@ -4,7 +4,10 @@ import { pairOperations } from "../../history/pair.ts";
 import { formatVerdict } from "../verdict.ts";
 import { checkStreams } from "./streams.ts";
 
-/** After 1 and 2 were added. Steps are `f:input:entry`, with `?` for an unknown outcome; the stream holds `entry:consumer`. */
+/**
+ * After 1 and 2 were added. Steps are `f:input:entry`, with `?` for an unknown outcome; the stream holds
+ * `entry:consumer`.
+ */
 test.each([
   ["follow:1:2 take:7:1 ack:1 take:8:?", "1 2:8", /^ok/],
   ["add:3", "1 2", /lost/],

@@ -1,6 +1,6 @@
 /**
- * Named views of a channel. Its final log of changes gives every state that it has had. Each view that a page showed has to
- * be that of one such state, no older than its last view or any result that the page had got.
+ * Named views of a channel. Its final log of changes gives every state that it has had. Each view that a page showed
+ * has to be that of one such state, no older than its last view or any result that the page had got.
  */
 import { ACCEPTED, refused, type Verdict } from "../verdict.ts";
 

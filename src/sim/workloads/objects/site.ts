@@ -1,4 +1,7 @@
-/** The application that simulated visitors use: its users, their rights, its callbacks, and the record for the checker. */
+/**
+ * The application that simulated visitors use: its users, their rights, its callbacks, and the record for the
+ * checker.
+ */
 import type { StandardSchema } from "../../../client/schema/standard-schema.ts";
 import { type Gateway, gateway } from "../../../objects/gateway/gateway.ts";
 import type { LoginRequest, Visitor } from "../../../objects/gateway/options.ts";

@@ -1,4 +1,7 @@
-/** A journal for visitors, in two releases. Every text that is not for all is a secret of `checkers/features/visitors.ts`. */
+/**
+ * A journal for visitors, in two releases. Every text that is not for all is a secret of
+ * `checkers/features/visitors.ts`.
+ */
 import { context } from "../../../objects/classes/context.ts";
 import { BARRED, secretOf } from "../../checkers/features/visitors.ts";
 import { Journal, sleep } from "./journal.ts";

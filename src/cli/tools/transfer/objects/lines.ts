@@ -26,7 +26,10 @@ const row = z.strictObject({
   version: version.nullish(),
 });
 
-/** What the backlog of a trigger keeps outside the tables, as it is stored: removed rows, and the old texts of changed ones. */
+/**
+ * What the backlog of a trigger keeps outside the tables, as it is stored: removed rows, and the old texts of changed
+ * ones.
+ */
 const backlogged = z.strictObject({ ...address, backlogged: version, key: z.string(), text: z.string() });
 
 const unsettled = z.strictObject({

@@ -76,8 +76,9 @@ export class ObjectReader {
   }
 
   /**
-   * The object's line and those of its rows, in the keyspace with the prefix `as`; none if it does not exist. A small one
-   * is read at once, and a large one when it is iterated. Either throws `CodecError`, before any line, if it is no object.
+   * The object's line and those of its rows, in the keyspace with the prefix `as`; none if it does not exist. A small
+   * one is read at once, and a large one when it is iterated. Either throws `CodecError`, before any line, if it is
+   * no object.
    */
   async read(address: Address, as = address.prefix): Promise<Lines> {
     if (address.type === "replicated") return this.#replicated(address, as);

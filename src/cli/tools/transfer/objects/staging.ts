@@ -60,7 +60,8 @@ const termsOf = (object: IncomingObject, existing: string): string =>
 
 /**
  * An import neither takes back nor repeats what an object has told others by triggers and messages. An object that was
- * erased, or that no call has changed, does not exist, although it has a hash. A claim keeps `lines` until a server loads it.
+ * erased, or that no call has changed, does not exist, although it has a hash. A claim keeps `lines` until a server
+ * loads it.
  */
 const OBSTACLE = `
 local kind, new = redis.call('TYPE', KEYS[1]).ok, cjson.decode(ARGV[1])
