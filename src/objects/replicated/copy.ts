@@ -30,7 +30,7 @@ export interface CopyCallOptions {
 const CALL_OPTIONS: OptionNames<CopyCallOptions> = { idempotencyKey: "key id", timeout: "deadline" };
 const MAX_KEY_LENGTH = 256;
 
-export interface CopySetup<T extends object> {
+export interface CopySettings<T extends object> {
   readonly keyspace: string;
   readonly definition: Definition<T>;
   readonly transport: Pick<ClientDriver["transport"], "user">;
@@ -56,11 +56,11 @@ export class Copy<T extends object> {
   /** Like `call`, but `state` shows the predicted effect at once, on top of whatever arrives meanwhile. */
   readonly optimistic: Calls<T>;
   readonly #follower: Follower<T>;
-  readonly #setup: CopySetup<T>;
+  readonly #settings: CopySettings<T>;
 
-  constructor(name: string, setup: CopySetup<T>, follower: Follower<T>) {
+  constructor(name: string, settings: CopySettings<T>, follower: Follower<T>) {
     this.name = name;
-    this.#setup = setup;
+    this.#settings = settings;
     this.#follower = follower;
     this.call = this.#callsOf(false, null);
     this.optimistic = this.#callsOf(true, null);
@@ -75,7 +75,7 @@ export class Copy<T extends object> {
     if (key !== null && (key === "" || key.length > MAX_KEY_LENGTH))
       throw new KvorumError("bad-request", `An idempotency key has 1 to ${MAX_KEY_LENGTH} characters.`);
     const tag: CallTag | null =
-      key === null ? null : [["key", keyOfUser(this.#setup.transport.user, key), 1, 0, 0]];
+      key === null ? null : [["key", keyOfUser(this.#settings.transport.user, key), 1, 0, 0]];
     return { call: this.#callsOf(false, tag, timeout), optimistic: this.#callsOf(true, tag, timeout) };
   }
 
@@ -130,8 +130,8 @@ export class Copy<T extends object> {
   }
 
   #callsOf(isOptimistic: boolean, keyed: CallTag | null, given?: Millis): Calls<T> {
-    const { keyspace, definition, clock, requestTimeout } = this.#setup;
-    const timeout = given ?? (isOptimistic ? this.#setup.optimisticTimeout : this.#setup.timeout);
+    const { keyspace, definition, clock, requestTimeout } = this.#settings;
+    const timeout = given ?? (isOptimistic ? this.#settings.optimisticTimeout : this.#settings.timeout);
     const call = async (method: string, values: readonly unknown[]): Promise<unknown> => {
       const args = definition.encodeCall(method, values);
       // A served method that runs again makes its calls again.

@@ -1,6 +1,7 @@
 /**
  * The owner's side of named views: keeps their results up to date, and sends each gateway the differences (SPEC.md).
  */
+import { getOrInsert, pushAt } from "../../../core/algorithms/maps.ts";
 import { AGAIN, type Answer, type Request } from "../../../api/objects/messages.ts";
 import { RETRY_MS } from "../../../client/directory/remote.ts";
 import type { TimerHandle } from "../../../core/world.ts";
@@ -328,9 +329,9 @@ function changesOf(watches: ReadonlyMap<number, Watch>): Change[] {
     const { sent, current } = watch;
     if (current === undefined || current === sent || (sent === undefined && bytes > FULL_UPDATE_BYTES))
       continue;
-    const bySent = groups.get(current) ?? groups.set(current, new Map()).get(current)!;
+    const bySent = getOrInsert(groups, current, () => new Map());
     if (sent === undefined && !bySent.has(sent) && "tree" in current) bytes += sizeOf(current.tree);
-    (bySent.get(sent) ?? bySent.set(sent, []).get(sent)!).push(id);
+    pushAt(bySent, sent, id);
     watch.sent = current;
   }
   return [...groups].flatMap(([next, bySent]) =>

@@ -2,6 +2,7 @@
  * A paged view. The keys of its table are divided into pages, each of which is computed by itself and ends where the
  * next begins, so no row is missed or shown twice. All its readers share the pages, and differ in how many they have.
  */
+import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import type { Span } from "../../../api/objects/tables.ts";
 import { PAGER, type Pager, type TablePage } from "../../classes/page.ts";
 import type { TableEntry } from "../../classes/table.ts";
@@ -241,7 +242,7 @@ export class PagedResult implements Result {
     if ("error" in main || this.#main.around === undefined) return main;
     const previous = await read(this.#previous, extent.previous!);
     if ("error" in previous) return previous;
-    const joined = this.#joined.get(main) ?? this.#joined.set(main, new WeakMap()).get(main)!;
+    const joined = getOrInsert(this.#joined, main, () => new WeakMap());
     if (!joined.has(previous)) {
       const [own, other] = [main.tree as Branch, previous.tree as Branch];
       const size = own.size + other.size - 3;
