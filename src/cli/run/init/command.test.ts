@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../shared/context.testkit.ts";
 
@@ -47,12 +47,12 @@ test.each(["named", "installed"])(
   "init takes the client from the Kvorum that is %s, not from its own",
   async (kind) => {
     const other = folderWith({
-      "package.json": JSON.stringify({ dependencies: { kvorum: "file:../k.tgz" } }),
+      "package.json": JSON.stringify({ dependencies: { ...CLIENT, kvorum: "file:../k.tgz" } }),
       "node_modules/kvorum/package.json": JSON.stringify({ name: "kvorum", version: "9.0.0" }),
       "node_modules/kvorum/dist/package.json": JSON.stringify({ name: "kvorum-client", version: "9.0.0" }),
     });
     const folder = kind === "named" ? folderWith({}) : other;
-    const flags = kind === "named" ? ["--kvorum", join(other, "node_modules/kvorum")] : [];
+    const flags = kind === "named" ? ["--kvorum", relative(folder, join(other, "node_modules/kvorum"))] : [];
     expect(await fakeProcess().run("init", folder, ...flags)).toBe(0);
     expect(readdirSync(join(folder, "vendor"))).toEqual(["kvorum-client-9.0.0.tgz"]);
     expect(readFileSync(join(folder, "package.json"), "utf8")).toContain(
@@ -60,6 +60,30 @@ test.each(["named", "installed"])(
     );
   },
 );
+
+test("init writes the starter of a Kvorum that has no client", async () => {
+  const folder = folderWith({
+    "package.json": JSON.stringify({ devDependencies: { kvorum: "file:../k.tgz" } }),
+    "node_modules/kvorum/dist/cli/main.js": "",
+    "node_modules/kvorum/starter/next/package.json": "{}",
+    "node_modules/kvorum/starter/server/poll.ts": "earlier",
+  });
+  const read = (name: string): string => readFileSync(join(folder, name), "utf8");
+  expect(await fakeProcess().run("init", folder, "--next")).toBe(0);
+  expect(JSON.parse(read("package.json"))).toHaveProperty("dependencies", { kvorum: "file:../k.tgz" });
+  expect(read("server/poll.ts")).toBe("earlier");
+});
+
+test("init takes a source that npm cannot install, and warns that the client is its own", async () => {
+  const [folder, cli] = [folderWith({}), fakeProcess()];
+  expect(await cli.run("init", folder, "--kvorum", "workspace:*")).toBe(0);
+  expect(cli.err()).toContain("kvorum-client is not taken from workspace:*");
+  expect(JSON.parse(readFileSync(join(folder, "package.json"), "utf8"))).toMatchObject({
+    dependencies: { "kvorum-client": "file:vendor/kvorum-client" },
+    devDependencies: { kvorum: "workspace:*" },
+  });
+  expect(readdirSync(join(folder, "vendor/kvorum-client/import"))).toContain("gateway.js");
+});
 
 test.each(["index.html", "package.json"])("init writes nothing beside an unexpected %s", async (name) => {
   const [folder, cli] = [folderWith({ [name]: "<" }), fakeProcess()];

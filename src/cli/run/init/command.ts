@@ -1,25 +1,23 @@
 /** `kvorum init`: writes a small application to start from. */
-import { exec } from "node:child_process";
-import {
-  appendFileSync,
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { appendFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import type { Command } from "commander";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, messageOf, usage } from "../../shared/failure.ts";
 import { addHelp } from "../../shared/help.ts";
-import { okLine } from "../../shared/text/output.ts";
+import { okLine, warningLine } from "../../shared/text/output.ts";
+import {
+  copyOwnClient,
+  copyOwnPackage,
+  fetchPackage,
+  INSTALLED,
+  type Manifest,
+  OWN,
+  readManifest,
+  vendor,
+  writeManifest,
+} from "./packages.ts";
 
 export function defineInit(init: Command, context: CliContext): void {
   init
@@ -35,7 +33,13 @@ export function defineInit(init: Command, context: CliContext): void {
       ) => {
         const folder = resolve(directory ?? ".");
         const source = kvorum !== undefined && existsSync(kvorum) ? `file:${resolve(kvorum)}` : kvorum;
-        await writeProject(folder, next === true, source);
+        const project = { folder, before: prepare(folder), starter: next ? NEXT : "starter" };
+        const scratch = mkdtempSync(join(tmpdir(), "kvorum-init-"));
+        try {
+          writeProject(project, await packagesFor(project, source, scratch, context));
+        } finally {
+          rmSync(scratch, { recursive: true });
+        }
         const cd =
           folder === resolve() ? "" : `  cd ${/\s/.test(directory!) ? `"${directory}"` : directory}\n`;
         context.stdout.write(okLine(context.style, `wrote a project to ${folder}`));
@@ -49,12 +53,22 @@ export function defineInit(init: Command, context: CliContext): void {
   ]);
 }
 
-type Manifest = Partial<Record<"scripts" | "dependencies" | "devDependencies", Record<string, string>>>;
+interface Project {
+  readonly folder: string;
+  readonly before: Manifest;
+  readonly starter: string;
+}
+
+interface Packages {
+  /** The folder of the Kvorum whose starter fits them. */
+  readonly root: string;
+  readonly dependencies: Record<string, string | undefined>;
+  readonly devDependencies: Record<string, string | undefined>;
+}
 
 /** What a folder has after `git init`, `npm init` and the installation of Kvorum. */
 const PRELIMINARY = /^(\..*|package(-lock)?\.json|node_modules|.*\.(tgz|md)|.*lock(\.yaml)?|LICENSE)$/;
 const CLIENT = "kvorum-client";
-const INSTALLED_CLIENT = "node_modules/kvorum/dist";
 const NEXT = "starter/next";
 /** What the project of Next.js has from the other, and where if its path differs. */
 const SHARED: readonly (readonly [string, string?])[] = [
@@ -66,10 +80,6 @@ const SHARED: readonly (readonly [string, string?])[] = [
   ["page/style.css", "app/style.css"],
 ];
 const ADVICE = "Name a new folder: kvorum init my-app";
-
-const readManifest = (folder: string): Manifest => ({
-  ...(JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Manifest),
-});
 
 /** Returns what the folder's package.json has so far. Throws if there is a project already. */
 function prepare(folder: string): Manifest {
@@ -84,49 +94,69 @@ function prepare(folder: string): Manifest {
 }
 
 /**
- * Writes a new project from the package's folder `starter`. `source` says where npm gets Kvorum. Default:
- * where the folder has it from, or else a copy of this one. Unless the folder has a client, it gets that of the
- * same Kvorum, since different builds do not work together.
+ * `source` says where npm gets Kvorum. Default: where the folder has it from, or else a copy of this one. The client
+ * is that of the same Kvorum, since different builds do not work together. No source is refused: it may be meant for
+ * another package manager, or for later.
  */
-async function writeProject(folder: string, isNext: boolean, source?: string): Promise<void> {
-  const starter = readManifest(ownPath(isNext ? NEXT : "starter"));
-  const before = prepare(folder);
+async function packagesFor(
+  { folder, before, starter }: Project,
+  source: string | undefined,
+  scratch: string,
+  { stderr }: CliContext,
+): Promise<Packages> {
   const known = { ...before.devDependencies, ...before.dependencies };
-  const vendor = async (name: string, pack: (target: string) => Promise<string>): Promise<string> => {
-    try {
-      mkdirSync(join(folder, "vendor"), { recursive: true });
-      return `file:vendor/${await pack(join(folder, "vendor"))}`;
-    } catch (error) {
-      rmSync(join(folder, "vendor"), { recursive: true, force: true });
-      const advice = `This needs npm, and Kvorum 0.6 or later. Or install ${name} in the folder first.`;
+  const named = source ?? known["kvorum"];
+  const both = (kvorum: string, client: string): Packages => ({
+    root: OWN,
+    dependencies: { [CLIENT]: client, kvorum: undefined },
+    devDependencies: { [CLIENT]: undefined, kvorum },
+  });
+  const clientOf = (root: string): Promise<string> => vendor(join(root, "dist"), folder, scratch);
+  try {
+    if (named === undefined)
+      return both(await vendor(copyOwnPackage(scratch), folder, scratch), await clientOf(OWN));
+    const installed = join(folder, INSTALLED);
+    const root =
+      source === undefined && existsSync(installed) ? installed : await fetchPackage(named, folder, scratch);
+    // Before 0.6.0, Kvorum had no client inside it, and its starters needed none.
+    if (
+      !existsSync(join(root, "dist/package.json")) &&
+      existsSync(join(root, "dist")) &&
+      existsSync(join(root, starter))
+    )
+      return { root, dependencies: { kvorum: named }, devDependencies: { kvorum: undefined } };
+    return both(named, await clientOf(root));
+  } catch (error) {
+    if (named === undefined) {
+      const advice = "Name Kvorum's tarball or git URL with --kvorum.";
       throw new CliError(
-        `cannot pack ${name} for the project: ${messageOf(error)}`,
+        `cannot pack Kvorum for the project: ${messageOf(error)}`,
         advice,
         EXIT.failed,
         error,
       );
     }
-  };
-  const named = source ?? known["kvorum"];
-  const installed = join(folder, INSTALLED_CLIENT);
-  const packClient = (target: string): Promise<string> => {
-    if (named === undefined) return npmPack(ownPath("dist"), target);
-    if (source === undefined && existsSync(installed)) return npmPack(installed, target);
-    return packClientOf(
-      named.replace(/(?<=^file:).*/, (path) => resolve(folder, path)),
-      target,
-    );
-  };
-  const kvorum = named ?? (await vendor("kvorum", packOwnPackage));
-  const client = known[CLIENT] ?? (await vendor(CLIENT, packClient));
+    const advice = `If the builds differ, install the file that "npm pack ./${INSTALLED}/dist" writes.`;
+    stderr.write(warningLine(`${CLIENT} is not taken from ${named}. ${advice}\n${messageOf(error).trim()}`));
+    return both(named, known[CLIENT] ?? copyOwnClient(folder));
+  }
+}
+
+function writeProject(
+  { folder, before, starter: path }: Project,
+  { root, dependencies, devDependencies }: Packages,
+): void {
+  const [starter, isNext] = [readManifest(join(root, path)), path === NEXT];
   const copy = (from: string, to: string): void =>
-    cpSync(ownPath(from), join(folder, to), {
+    cpSync(join(root, from), join(folder, to), {
       recursive: true,
       force: false,
-      filter: (path) => isNext || path !== ownPath(NEXT),
+      filter: (file) => isNext || file !== join(root, NEXT),
     });
-  copy(isNext ? NEXT : "starter", ".");
-  if (isNext) for (const [from, to = from] of SHARED) copy(`starter/${from}`, to);
+  copy(path, ".");
+  if (isNext)
+    for (const [from, to = from] of SHARED)
+      if (existsSync(join(root, "starter", from))) copy(`starter/${from}`, to);
   const manifest = {
     name:
       basename(folder)
@@ -136,57 +166,14 @@ async function writeProject(folder: string, isNext: boolean, source?: string): P
     ...before,
     ...starter,
     scripts: { ...before.scripts, ...starter.scripts },
-    dependencies: { ...starter.dependencies, ...before.dependencies, [CLIENT]: client, kvorum: undefined },
-    devDependencies: { ...starter.devDependencies, ...before.devDependencies, [CLIENT]: undefined, kvorum },
+    dependencies: { ...starter.dependencies, ...before.dependencies, ...dependencies },
+    devDependencies: { ...starter.devDependencies, ...before.devDependencies, ...devDependencies },
   };
-  writeFileSync(join(folder, "package.json"), `${JSON.stringify(manifest, null, 2)}\n`);
+  writeManifest(folder, manifest);
   // npm leaves a file of this name out of packages.
   const ignored = join(folder, ".gitignore");
   appendFileSync(
     ignored,
     `${existsSync(ignored) ? "\n" : ""}node_modules\n${isNext ? ".next\nnext-env.d.ts" : "dist"}\n.kvorum\n`,
   );
-}
-
-// The package that this command belongs to. No registry has it, so a new project gets a copy.
-
-const ownPath = (path: string): string => fileURLToPath(new URL(`../../../../${path}`, import.meta.url));
-
-const npm = (command: string, cwd: string, env?: NodeJS.ProcessEnv) =>
-  promisify(exec)(`npm ${command} --prefix=. --loglevel=error --no-update-notifier`, {
-    cwd,
-    env: { ...process.env, ...env },
-  });
-
-/** Packs `cwd` into the folder `target`, and returns the file's name. A variable needs no quotes for the shell. */
-const npmPack = async (cwd: string, target: string): Promise<string> =>
-  (await npm("pack --no-json", cwd, { npm_config_pack_destination: target })).stdout.trim();
-
-async function inTemporaryPackage(
-  manifest: object,
-  use: (folder: string) => Promise<string>,
-): Promise<string> {
-  const folder = mkdtempSync(join(tmpdir(), "kvorum-init-"));
-  try {
-    writeFileSync(join(folder, "package.json"), JSON.stringify(manifest, null, 2));
-    return await use(folder);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
-}
-
-const packClientOf = (kvorum: string, target: string): Promise<string> =>
-  inTemporaryPackage({ dependencies: { kvorum } }, async (folder) => {
-    await npm("install --no-audit", folder);
-    return npmPack(join(folder, INSTALLED_CLIENT), target);
-  });
-
-function packOwnPackage(target: string): Promise<string> {
-  const manifest = JSON.parse(readFileSync(ownPath("package.json"), "utf8")) as { files: string[] };
-  // npm runs `prepare` even with --ignore-scripts, and an installed package lacks what that needs.
-  return inTemporaryPackage({ ...manifest, scripts: undefined, workspaces: undefined }, (copy) => {
-    for (const path of manifest.files)
-      if (existsSync(ownPath(path))) cpSync(ownPath(path), join(copy, path), { recursive: true });
-    return npmPack(copy, target);
-  });
 }
