@@ -73,11 +73,6 @@ export class ReservedStore implements Store {
     });
   }
 
-  /** Checks a write that is made below this wrapper, and that frees space as a deletion does. */
-  admit(operations: readonly StoreOperation[], done: Done): void {
-    this.#check(operations, true, done);
-  }
-
   snapshot(): StoreSnapshot {
     return this.#store.snapshot();
   }
@@ -97,14 +92,15 @@ export class ReservedStore implements Store {
       if (closing !== null) this.#store.close(closing);
       return;
     }
-    this.#check(write.operations, false, (error) => {
+    this.admit(write.operations, false, (error) => {
       if (error === null) this.#store.write(write.operations, write.done);
       else write.done(error);
       this.#checkNext();
     });
   }
 
-  #check(operations: readonly StoreOperation[], freesSpace: boolean, done: Done): void {
+  /** Also for writes below this wrapper. `freesSpace`: it counts as a deletion. */
+  admit(operations: readonly StoreOperation[], freesSpace: boolean, done: Done): void {
     this.#free((error, available = 0) => {
       const needed = this.#needs(operations, freesSpace);
       if (error !== null || available >= needed) done(error);

@@ -219,8 +219,8 @@ export class StateStore {
 
   /** See `FiledStore.share`. Versions before `SINCE.sharedValueFiles` cannot read the store afterwards. */
   shareFiles(room: Volume["room"]): void {
-    const admit: Volume["admit"] = (operations, done) =>
-      this.#reserved === null ? done(null) : this.#reserved.admit(operations, done);
+    const admit: Volume["admit"] = (operations, freesSpace, done) =>
+      this.#reserved === null ? done(null) : this.#reserved.admit(operations, freesSpace, done);
     if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand);
   }
 

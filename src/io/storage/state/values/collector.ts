@@ -9,7 +9,7 @@
  *     over twice the shared files    share files  down to `MAX_GROWTH`
  *     less                           do not       the same
  *     less than the shared files     do not       any file, and its values return to LevelDB
- *     none                           do not       any file with unused space
+ *     none                           do not       files with unused space into new ones; then as above
  */
 import { binaryString } from "../../../../core/bytes.ts";
 import { DiskError } from "../../../../core/world.ts";
@@ -32,9 +32,17 @@ const COLLECTED_PER_WRITTEN = 2.5;
 export interface Volume {
   /** Free bytes above the node's reserve; negative below it. */
   room(): number;
-  /** Fails with `full` unless the collector may write these. */
-  admit(operations: readonly StoreOperation[], done: Done): void;
+  /** Fails with `full` unless the collector may write these, as a deletion if it is sure to free space. */
+  admit(operations: readonly StoreOperation[], freesSpace: boolean, done: Done): void;
 }
+
+interface Step {
+  readonly files: readonly Reference[];
+  /** Their values return to LevelDB, which may or may not compress them. */
+  readonly inlines: boolean;
+}
+
+const NO_STEP: Step = { files: [], inlines: false };
 
 export interface Move {
   readonly operations: StoreOperation[];
@@ -77,7 +85,7 @@ export class Collector {
 
   /** Collects in the background, if that is due. */
   wake(): void {
-    if (this.#isBusy || this.#dueBelow() === 0) return;
+    if (this.#isBusy || this.#due().files.length === 0) return;
     this.#isBusy = true;
     this.#steps.run((finish) =>
       this.#run(0, () => {
@@ -90,7 +98,7 @@ export class Collector {
   /** A write has ended, and added so much to the shared files. */
   onWritten(bytes: number): void {
     if (bytes === 0) this.wake();
-    else if (this.#dueBelow() > 0) this.#run(COLLECTED_PER_WRITTEN * bytes, () => undefined);
+    else if (this.#due().files.length > 0) this.#run(COLLECTED_PER_WRITTEN * bytes, () => undefined);
   }
 
   #run(bytes: number, ended: () => void): void {
@@ -105,30 +113,30 @@ export class Collector {
     );
   }
 
-  /** Files are due if less than this share of them is in use. */
-  #dueBelow(): number {
-    const { sharedBytes, usedBytes } = this.#host.list;
-    if (sharedBytes === 0 || this.#host.isStopped()) return 0;
+  #due(): Step {
+    const { list, unneeded } = this.#host;
+    if (list.sharedBytes === 0 || this.#host.isStopped()) return NO_STEP;
     const room = this.#volume.room();
-    if (room >= sharedBytes) return usedBytes / sharedBytes < 1 / MAX_GROWTH ? 1 / MAX_GROWTH : 0;
-    // While a reader keeps the old files, moving their values only takes more room.
-    if (this.#host.unneeded.isHeldUp) return 0;
-    if (room > 0) return Infinity;
-    return usedBytes < sharedBytes ? 1 : 0;
+    if (room >= list.sharedBytes) {
+      if (list.sharedBytes <= MAX_GROWTH * list.usedBytes) return NO_STEP;
+      return { files: list.emptiest(FILES_PER_STEP, 1 / MAX_GROWTH), inlines: false };
+    }
+    // While a reader keeps a file, moving its values only takes more room.
+    const files = list.emptiest(room > 0 ? FILES_PER_STEP : 1, Infinity, unneeded.heldUpTo);
+    return { files, inlines: room > 0 || files.every((file) => list.shareOf(file) === 1) };
   }
 
   /** Takes one step, and more until files of `bytes` are collected. */
   #collect(bytes: number, done: Done): void {
-    const below = this.#dueBelow();
-    const files = this.#host.list.emptiest(this.#volume.room() > 0 ? FILES_PER_STEP : 1, below);
+    const { files, inlines } = this.#due();
     if (files.length === 0) return done(null);
     const left = files.reduce((rest, { length }) => rest - length, bytes);
     const move: Move = { operations: [], unlisted: [] };
     this.#gather(files, move, (readError) => {
       if (readError !== null || this.#host.isStopped()) return done(readError);
-      this.#volume.admit(move.operations, (refusal) => {
+      this.#volume.admit(move.operations, !inlines, (refusal) => {
         if (refusal !== null) return done(refusal);
-        this.#host.write(move, below !== Infinity, (error) =>
+        this.#host.write(move, !inlines, (error) =>
           error === null && left > 0 ? this.#collect(left, done) : done(error),
         );
       });

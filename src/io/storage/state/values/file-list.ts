@@ -56,15 +56,19 @@ export class FileList {
     );
   }
 
-  /** Up to `count` shared files of which the least is in use, and less than the share `below`. */
-  emptiest(count: number, below: number): Reference[] {
-    const shareOf = ({ file, length }: Reference): number => (this.#usedByFile.get(file) ?? 0) / length;
+  /** The share of a shared file that is in use. */
+  shareOf({ file, length }: Reference): number {
+    return (this.#usedByFile.get(file) ?? 0) / length;
+  }
+
+  /** Up to `count` shared files after the number `after`, of which the least is in use, and less than `below`. */
+  emptiest(count: number, below: number, after = 0): Reference[] {
     let found: Reference[] = [];
     let bound = below;
     for (const file of this.#shared) {
-      if (shareOf(file) >= bound) continue;
-      found = [...found, file].sort((a, b) => shareOf(a) - shareOf(b)).slice(0, count);
-      if (found.length === count) bound = shareOf(found.at(-1)!);
+      if (file.file <= after || this.shareOf(file) >= bound) continue;
+      found = [...found, file].sort((a, b) => this.shareOf(a) - this.shareOf(b)).slice(0, count);
+      if (found.length === count) bound = this.shareOf(found.at(-1)!);
     }
     return found;
   }

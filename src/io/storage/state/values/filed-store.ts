@@ -108,6 +108,8 @@ export class FiledStore implements Store {
   readonly #writes = new OperationQueue();
   /** Spreads the processing of a write's operations over several turns. */
   readonly #placing: Pacer;
+  /** No record refers to a later file, not even one of a write that is under way. */
+  #lastFile: number;
   #ranges = 0;
   #closing: Done | null = null;
   /** After a file could not be written, as after a failed write to LevelDB, no further write is taken. */
@@ -123,6 +125,7 @@ export class FiledStore implements Store {
     this.#references = options.references;
     this.#minBytes = options.minBytes;
     this.#list = options.list;
+    this.#lastFile = [...this.#list.files.keys()].reduce((last, file) => Math.max(last, file), 0);
     this.#announcement = options.announcement;
     const fail = (error: DiskError): void => this.#fail(error);
     this.#unneeded = new UnneededFiles(this.#clock, (file, done) => this.#folder.remove(file, done), fail);
@@ -218,14 +221,14 @@ export class FiledStore implements Store {
       return;
     }
     const snapshot = range.snapshot instanceof FiledSnapshot ? range.snapshot : null;
-    const moment = snapshot === null ? this.#unneeded.began() : null;
+    const reader = snapshot === null ? this.#unneeded.began() : null;
     snapshot?.use(1);
     const inner = snapshot === null ? range : { ...range, snapshot: snapshot.inner };
     this.#ranges++;
     const finish: Done<StorePage> = (error, page) => {
       this.#ranges--;
       snapshot?.use(-1);
-      if (moment !== null) this.#unneeded.ended(moment);
+      if (reader !== null) this.#unneeded.ended(reader);
       if (error === null) done(null, page!);
       else done(error);
       this.#closeIfIdle();
@@ -277,8 +280,8 @@ export class FiledStore implements Store {
   }
 
   snapshot(): StoreSnapshot {
-    const moment = this.#unneeded.began();
-    return new FiledSnapshot(this.#store.snapshot(), () => this.#unneeded.ended(moment));
+    const reader = this.#unneeded.began(this.#lastFile);
+    return new FiledSnapshot(this.#store.snapshot(), () => this.#unneeded.ended(reader));
   }
 
   close(done: Done): void {
@@ -328,6 +331,7 @@ export class FiledStore implements Store {
       this.#store.write(operations, done);
       return;
     }
+    this.#lastFile = made.files.at(-1) ?? this.#lastFile;
     const placement = new Placement();
     if (made.files.length > 0) placement.operations.push(...this.#announcement);
     for (const key of unlisted) this.#relist(placement, key, null);

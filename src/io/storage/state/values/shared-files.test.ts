@@ -197,6 +197,46 @@ test("a snapshot keeps its values while their files are collected, and its chunk
   expect(story.wrong()).toEqual([]);
 });
 
+test("a long snapshot keeps only the files that it can see, also once room is short", () => {
+  const story = new Sharing(500);
+  const { node } = story;
+  story.restart();
+  const seen = node.files.paths();
+  const handle = node.wait<SnapshotHandle>((done) => node.state.exportSnapshot(G1, done));
+  for (let round = 0; round < 6; round++) {
+    story.change(upTo(500));
+    story.settle();
+    expect(story.growth).toBeLessThan(3);
+  }
+  story.room = -1;
+  story.change(upTo(500), 0);
+  story.settle();
+  expect(node.files.paths()).toEqual(seen);
+  handle.release();
+  story.settle();
+  expect(node.files.paths()).toEqual([]);
+});
+
+test("a snapshot that is taken at any point of collecting keeps its values", () => {
+  for (const steps of upTo(25)) {
+    const story = new Sharing(140);
+    const { node } = story;
+    story.change(story.some(140, 0.7), 0);
+    node.flush();
+    const before = [...story.expected.values()];
+    const take = (): SnapshotHandle => node.wait((done) => node.state.exportSnapshot(G1, done));
+    const earlier = take();
+    for (let i = 0; i < steps; i++) node.clock.step();
+    const handle = take();
+    story.change(upTo(140), 0);
+    story.settle();
+    earlier.release();
+    story.settle();
+    const { data } = node.wait<ExportedChunk>((done) => handle.read(new Uint8Array(0), 1e6, done));
+    expect(readChunk(data)!.entries.map(({ value }) => text(value))).toEqual(before);
+  }
+});
+
 const PATH = "state/values/000001.value";
 const CORRUPT = expect.objectContaining({ kind: "corrupt" });
 
@@ -273,6 +313,18 @@ test("as room gets short, values return to the store, which compresses them; but
   story.settle();
   expect(node.disk.values().filter(({ length }) => length === VALUE_BYTES).length).toBeLessThan(400);
   handle.release();
+  story.settle();
+  expect([node.files.paths(), story.wrong()]).toEqual([[], []]);
+});
+
+test("below the reserve, values still return to the store, but not into the room of deletions", () => {
+  const story = new Sharing(1000);
+  const { node } = story;
+  const paths = node.files.paths();
+  [story.room, node.free] = [-1, 50_000];
+  story.settle();
+  expect(node.files.paths()).toEqual(paths);
+  node.free = 80_000;
   story.settle();
   expect([node.files.paths(), story.wrong()]).toEqual([[], []]);
 });

@@ -1,6 +1,6 @@
 /**
  * Removes files that no record refers to any more. A reader may still see an older state of the store, so a
- * file is removed only after all earlier readers have finished. Files left at exit are found by the next
+ * file is removed only after the readers that can see it have finished. Files left at exit are found by the next
  * process.
  */
 import type { Millis } from "../../../../core/replication/machine.ts";
@@ -8,8 +8,15 @@ import type { Clock, DiskError, Done, TimerHandle } from "../../../../core/world
 
 const RETRY: Millis = 1000;
 
-/** The logical time at which a reader began. */
+/** A logical time. */
 type Moment = number;
+
+interface Reader {
+  readonly began: Moment;
+  readonly lastFile: number;
+  /** The files that wait for it. */
+  readonly held: Unneeded[];
+}
 
 interface Unneeded {
   readonly file: number;
@@ -22,9 +29,9 @@ export class UnneededFiles {
   readonly #fail: (error: DiskError) => void;
   /** Rises whenever files are added. */
   #now: Moment = 0;
-  /** The number of readers that began at each moment, earliest first. */
-  readonly #readers = new Map<Moment, number>();
-  #files: Unneeded[] = [];
+  readonly #readers = new Set<Reader>();
+  /** Those that no reader can see. */
+  readonly #files: number[] = [];
   #busy = false;
   /** The retry after a removal failed because the disk is full. */
   #retry: TimerHandle | null = null;
@@ -36,32 +43,38 @@ export class UnneededFiles {
     this.#fail = fail;
   }
 
-  /** Registers a reader of the current state, until `ended` is called. */
-  began(): Moment {
-    const moment = this.#now;
-    this.#readers.set(moment, (this.#readers.get(moment) ?? 0) + 1);
-    return moment;
+  /** Registers a reader of the current state, until `ended` is called. It sees no file after `lastFile`. */
+  began(lastFile = Infinity): Reader {
+    const reader = { began: this.#now, lastFile, held: [] };
+    this.#readers.add(reader);
+    return reader;
   }
 
-  ended(moment: Moment): void {
-    const left = this.#readers.get(moment)! - 1;
-    if (left > 0) this.#readers.set(moment, left);
-    else {
-      this.#readers.delete(moment);
-      this.#next();
-    }
+  ended(reader: Reader): void {
+    this.#readers.delete(reader);
+    this.#holdOrRemove(reader.held);
   }
 
-  /** A reader keeps the next file from being removed. */
-  get isHeldUp(): boolean {
-    const [earliest = this.#now] = this.#readers.keys();
-    return earliest < (this.#files[0]?.since ?? 0);
+  /** Files up to this number would wait for a reader that holds up others already. */
+  get heldUpTo(): number {
+    let last = 0;
+    for (const { held, lastFile } of this.#readers) if (held.length > 0) last = Math.max(last, lastFile);
+    return last;
   }
 
   add(files: readonly number[]): void {
-    if (files.length === 0) return;
     const since = ++this.#now;
-    for (const file of files) this.#files.push({ file, since });
+    this.#holdOrRemove(files.map((file) => ({ file, since })));
+  }
+
+  #holdOrRemove(files: readonly Unneeded[]): void {
+    if (files.length === 0) return;
+    const readers = [...this.#readers];
+    for (const each of files) {
+      const reader = readers.find(({ began, lastFile }) => began < each.since && each.file <= lastFile);
+      if (reader === undefined) this.#files.push(each.file);
+      else reader.held.push(each);
+    }
     this.#next();
   }
 
@@ -75,9 +88,9 @@ export class UnneededFiles {
   #next(): void {
     if (this.#busy || this.#retry !== null || this.#stopped !== null) return;
     const first = this.#files[0];
-    if (first === undefined || this.isHeldUp) return;
+    if (first === undefined) return;
     this.#busy = true;
-    this.#remove(first.file, (error) => {
+    this.#remove(first, (error) => {
       this.#busy = false;
       if (error === null) this.#files.shift();
       if (this.#stopped !== null) this.#stopped();

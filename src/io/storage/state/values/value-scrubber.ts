@@ -64,9 +64,9 @@ export class ValueScrubber {
       return;
     }
     // Register as a reader, so that the file is not removed meanwhile.
-    const moment = this.#unneeded.began();
+    const reader = this.#unneeded.began(file);
     this.#folder.read(reference, (error) => {
-      this.#unneeded.ended(moment);
+      this.#unneeded.ended(reader);
       if (error === null) this.#look(bytes - reference.length);
       // The file is read in the next round.
       else if (error.kind === "descriptors") this.#look(0);
