@@ -148,10 +148,11 @@ const PROBABILITY = 0.25;
 export function turnKnobs(
   random: SimulatedRandom,
   base: Turned,
+  names = Object.keys(KNOBS) as KnobName[],
 ): { readonly turned: readonly string[]; readonly options: Turned } {
   const turned: string[] = [];
   let options = base;
-  for (const name of Object.keys(KNOBS) as KnobName[]) {
+  for (const name of names) {
     // Each knob has its own random stream, so that adding one does not change the others.
     const own = random.fork(name);
     if (!own.chance(PROBABILITY)) continue;

@@ -6,6 +6,7 @@ import { withVirtualGlobals } from "../application/globals.ts";
 import { Incarnation } from "../application/incarnation.ts";
 import { checkStalls } from "../checkers/stalls.ts";
 import { formatVerdict, worst } from "../checkers/verdict.ts";
+import { turnKnobs } from "../faults/knobs.ts";
 import { mixOf } from "../faults/mixes.ts";
 import type { HistoryEvent } from "../history/event.ts";
 import { compareReplicas } from "../oracle/compare-replicas.ts";
@@ -19,6 +20,7 @@ import {
   type SimulationResult,
 } from "../simulate.ts";
 import { SimulatedCluster } from "../simulated-cluster.ts";
+import { SimulatedRandom } from "../simulated-random.ts";
 import { MachineFaults } from "./faults.ts";
 import { databases } from "./features/databases.ts";
 import { following, type NewBackup } from "./features/following.ts";
@@ -80,13 +82,20 @@ class Swarm {
   readonly #scene: SwarmContext;
   readonly #faults: MachineFaults;
   readonly #operator: SwarmOperator;
+  readonly #knobs: readonly string[];
   #teams: readonly Team[] = [];
   #probes: readonly HistoryEvent[] = [];
 
   constructor(options: SimulationOptions, backupsOf: (scene: SwarmContext) => BackUp) {
     const { seed, nodes, mix, realLink = false, swarm = [] } = options;
+    const { turned, options: world } = turnKnobs(
+      new SimulatedRandom(seed).fork("knobs"),
+      mixOf(mix).world ?? {},
+      ["values-in-files", "small-cache"],
+    );
+    this.#knobs = turned;
     const cluster = new SimulatedCluster({
-      ...mixOf(mix).world,
+      ...world,
       defaultShards: 1,
       peerVersion: PEER_VERSION - Number(swarm.includes("upgrade")),
       ...(swarm.includes("pins") && { siteOf }),
@@ -197,7 +206,7 @@ class Swarm {
       actions: told,
       pairs: pairsOf([...actions, ...this.#teams.flatMap((team) => team.activities())]),
       strikes: this.#faults.done,
-      knobs: [],
+      knobs: this.#knobs,
       timeline: cluster.timeline.events,
       hosts: [...cluster.hosts, ...cluster.retired].map(({ name }) => name).sort(),
       hash: scheduler.hash,

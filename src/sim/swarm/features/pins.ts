@@ -44,8 +44,11 @@ export const pins: Feature = (team, scene) => {
   );
   return () => {
     if (team.hasEnded && !isSeenAtHome) return [refused("no log shows a pinned value, so none shows a leak")];
-    for (const { name, store } of [...cluster.hosts, ...cluster.retired])
+    for (const { name, store, disk } of [...cluster.hosts, ...cluster.retired]) {
       for (const value of store.values()) inspect(name, "state store", value);
+      for (const path of disk.paths())
+        if (path.endsWith(".value")) inspect(name, "value files", disk.peek(path));
+    }
     return [...leaks].map(([place, at]) =>
       refused(`a pinned value is in the ${place} at ${Math.round(at)} ms`),
     );
