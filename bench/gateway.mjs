@@ -2,7 +2,7 @@
  * Gateways on three nodes, with pages on real WebSockets. A run fails if a call is lost or done twice.
  *
  *   node bench/gateway.mjs [--only idle,rooms,field,kills] [--peers colyseus,rivet]
- *     [--visitors 10000] [--rooms 100x10,1x1000] [--pace 2] [--seconds 4] [--kind served] [--port 24600]
+ *     [--visitors 10000] [--rooms 100x10@50,1x1000@4] [--seconds 20] [--kind served] [--port 24600]
  *     [--profile FOLDER]
  *
  *   idle    the memory of a gateway with --visitors in rooms of 10, and their return to another after kill -9
@@ -10,7 +10,8 @@
  *   field   the bytes and the gateway's processor time for one changed field of a 1 MiB view
  *   kills   the longest such time around kill -9 of a gateway, an owner and the leading node
  *
- * Each room gets --pace calls a second, and all together at least 10. In `rooms`, one process is gateway and
+ * 100x10@50 are 100 rooms of 10 visitors, with 50 calls a second in all. The default rates leave two cores mostly
+ * idle: on a busy machine, the times are those of its queues. In `rooms`, one process is gateway and
  * owner, as the peers' servers are; RivetKit's includes its engine. Neither peer replicates. With --peers, all
  * servers and visitors run on Node.js 22. `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
@@ -20,6 +21,7 @@ import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster, profileFlags, sleep, ticks } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { NODE_22, versionOf } from "./lib/gateway/peers.mjs";
+import { untilQuiet, watchUtilization } from "./lib/machine.mjs";
 import { now, Remote } from "./lib/objects/remote.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
@@ -36,9 +38,8 @@ const flags = readFlags({
   only: "idle,rooms,field,kills",
   peers: undefined,
   visitors: 10_000,
-  rooms: "100x10,1x1000",
-  pace: 2,
-  seconds: 4,
+  rooms: "100x10@50,1x1000@4",
+  seconds: 20,
   kind: "served",
   port: 24600,
   profile: undefined,
@@ -51,6 +52,8 @@ const PEERS = {
   "colyseus-at-once": { product: "colyseus", name: "@colyseus/core", atOnce: true },
   rivet: { product: "rivet", name: "rivetkit" },
 };
+/** V8 compiles what runs often, so the warm-up has a multiple of the rate. */
+const WARM_UP_FACTOR = 4;
 const chosen = chosenNames(Object.keys(PARTS), flags.only);
 const peers =
   flags.peers === undefined ? [] : chosenNames(Object.keys(PEERS), flags.peers).filter(isInstalled);
@@ -162,17 +165,19 @@ function childrenOf(parent) {
 async function measureRooms(title, product, port, pids) {
   const cpu = () => pids.reduce((sum, pid) => sum + ticks(`/proc/${pid}/stat`), 0);
   for (const shape of flags.rooms.split(",")) {
-    const [count, size] = shape.split("x").map(Number);
-    const pace = Math.max(flags.pace, 10 / count);
+    const [count, size, rate] = shape.split(/[x@]/).map(Number);
+    if (!(count * size * rate > 0)) throw new Error(`--rooms takes shapes like 100x10@50, not ${shape}.`);
     const visitors = await startVisitors(product, port, shape, count, size);
-    await visitors.ask("play", flags.seconds, pace);
-    const [server, nodes] = [cpu(), cluster.cpuOfAll().all];
-    const times = (await visitors.ask("play", flags.seconds, pace)).sort((a, b) => a - b);
+    await visitors.ask("play", flags.seconds, (WARM_UP_FACTOR * rate) / count);
+    await untilQuiet();
+    const [server, nodes, began, utilization] = [cpu(), cluster.cpuOfAll().all, now(), watchUtilization()];
+    const times = (await visitors.ask("play", flags.seconds, rate / count)).sort((a, b) => a - b);
+    const load = `${whole((1e6 * times.length) / (now() - began))} calls/s, machine ${whole(100 * utilization())}% busy`;
     const seen = `median ${ms(median(times))}, 99% ${ms(times[Math.floor(0.99 * times.length)])}`;
     const ofNodes =
       product === "kvorum" ? `, nodes ${ms((cluster.cpuOfAll().all - nodes) / times.length)}` : "";
     console.log(
-      `${shape} ${title}: ${seen}; CPU a call: server ${ms((cpu() - server) / times.length)}${ofNodes}`,
+      `${shape} ${title}: ${seen}; CPU a call: server ${ms((cpu() - server) / times.length)}${ofNodes}; ${load}`,
     );
     await visitors.stop();
   }

@@ -10,7 +10,10 @@
  * a plain Redis client does; `kvorum-all` (only when asked for) through all three; `quorum` and `gossip` are keyspaces of Kvorum
  * that merge. scripts/install-peers.sh installs the others; what is missing is skipped.
  *
- * With `--after`, `kvorum` is first under all the loads for so many minutes, and says on the way what it takes of memory and disk.
+ * The load `documents` writes 1 KiB of text like JSON under keys drawn from a million, most of them new. Its rounds
+ * come after those of all other loads, and each turn waits until the store before it has ended its background work.
+ *
+ * With `--after`, `kvorum` is first under the other loads for so many minutes, and says on the way what it takes of memory and disk.
  * `kvorum-fresh` is a second cluster without that past.
  *
  * What a store promises stands in the table at the end. The clients are closed loops: with RESP each has a connection, with the
@@ -28,6 +31,7 @@ import { messageOf } from "../dist/cli/shared/failure.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags, say } from "./lib/flags.mjs";
 import { generate, measureLoad } from "./lib/generator.mjs";
+import { untilQuiet } from "./lib/machine.mjs";
 import { locate, PEERS } from "./lib/peers.mjs";
 import { present } from "./lib/present.mjs";
 import { Processes } from "./lib/processes.mjs";
@@ -49,6 +53,7 @@ import { mib, spread, table, times, whole } from "./lib/table.mjs";
  * @property {() => { memory: number, log: number, all: number }} [footprint]
  * @property {() => Promise<number> | number} ledElsewhere
  * @typedef {{ store: Store, shape: Omit<Load, "clients"> }} Running
+ * @typedef {Record<string, Omit<Load, "ports" | "keys"> & { title: string, keys?: number }>} Loads
  * @typedef {Record<string, Record<string, Record<string, number>>>} Round Figures by store, load and measure.
  */
 
@@ -85,8 +90,8 @@ const FILL_RATE = 2000;
 /** Of each load, again and again, with `--after`. */
 const AGEING_SECONDS = 60;
 
-/** @type {Record<string, Omit<Load, "ports" | "keys"> & { title: string }>} */
-const LOADS = {
+/** @type {Loads} */
+const SMALL_LOADS = {
   single: { title: "1 connection, writes", kind: "write", clients: 1, pipeline: 1 },
   many: { title: "64 connections, writes", kind: "write", clients: 64, pipeline: 1 },
   more: { title: "256 connections, writes", kind: "write", clients: 256, pipeline: 1 },
@@ -100,6 +105,19 @@ const LOADS = {
   },
   reads: { title: "64 connections, reads", kind: "read", clients: 64, pipeline: 1 },
 };
+/** @type {Loads} */
+const GROWING_LOADS = {
+  documents: {
+    title: "64 connections, writes of 1 KiB under a million keys",
+    kind: "upsert",
+    clients: 64,
+    pipeline: 1,
+    keys: 1_000_000,
+    valueBytes: 1024,
+    json: true,
+  },
+};
+const LOADS = { ...SMALL_LOADS, ...GROWING_LOADS };
 const MEASURES = ["perSecond", "p50", "p99", "cpu", "busy", "ownCpu"];
 
 /**
@@ -267,7 +285,7 @@ async function prepare(name) {
 /** @type {(running: Running, minutes: number) => Promise<void>} */
 async function age(running, minutes) {
   const from = performance.now();
-  const loads = Object.values(LOADS);
+  const loads = Object.values(SMALL_LOADS);
   for (let i = 0; i * AGEING_SECONDS < minutes * 60; i++) {
     const { title, ...load } = loads[i % loads.length];
     const { perSecond, p50, p99, cpu } = await measured(running, load, AGEING_SECONDS);
@@ -326,22 +344,21 @@ for (const name of names.toSorted((a, b) => Number(b === "kvorum") - Number(a ==
 }
 
 /** @type {Round[]} */
-const rounds = [];
-for (let round = 0; round < ROUNDS; round++) {
-  say(`round ${round + 1}`);
-  /** @type {Round} */
-  const results = Object.fromEntries(names.map((name) => [name, {}]));
-  for (const [key, { title: _title, ...load }] of Object.entries(LOADS)) {
-    const running = [...stores];
-    const at = round % running.length;
-    for (const [name, each] of [...running.slice(at), ...running.slice(0, at)]) {
-      await unlessItFails(name, async () => {
-        results[name][key] = await measured(each, load);
-      });
+const rounds = Array.from({ length: ROUNDS }, () => ({}));
+for (const loads of [SMALL_LOADS, GROWING_LOADS])
+  for (const [round, results] of rounds.entries()) {
+    say(`round ${round + 1}: ${Object.keys(loads).join(", ")}`);
+    for (const [key, { title: _title, ...load }] of Object.entries(loads)) {
+      const running = [...stores];
+      const at = round % running.length;
+      for (const [name, each] of [...running.slice(at), ...running.slice(0, at)]) {
+        if (loads === GROWING_LOADS) await untilQuiet();
+        await unlessItFails(name, async () => {
+          results[name] = { ...results[name], [key]: await measured(each, load) };
+        });
+      }
     }
   }
-  rounds.push(Object.fromEntries([...stores.keys()].map((name) => [name, results[name]])));
-}
 for (const { store } of stores.values()) await store.stop();
 
 /**
@@ -353,8 +370,8 @@ for (const { store } of stores.values()) await store.stop();
 function middle(name, load, measure) {
   /** @param {Round} results */
   const of = (results) => results[name][load][measure];
-  const own = rounds.filter((each) => each[name] !== undefined);
-  const both = name === "kvorum" ? [] : own.filter(({ kvorum: reference }) => reference !== undefined);
+  const own = rounds.filter((each) => each[name]?.[load] !== undefined);
+  const both = name === "kvorum" ? [] : own.filter(({ kvorum: reference }) => reference?.[load] !== undefined);
   const values = own.map(of);
   const ratios = both.map((each) => of(each) / each.kvorum[load][measure]);
   return { values, ratios, value: median(values), ratio: ratios.length === 0 ? null : median(ratios) };
@@ -424,11 +441,13 @@ say(
       "",
       "reads: ops/s",
       "",
+      "64, 1 KiB: ops/s",
+      "",
     ],
     results.map((result) => [
       titleOf(result),
       ...compared(result.loads.single.p50),
-      ...["many", "more", "pipelined", "reads"].flatMap((load) => compared(result.loads[load].perSecond)),
+      ...["many", "more", "pipelined", "reads", "documents"].flatMap((load) => compared(result.loads[load].perSecond)),
     ]),
   )}`,
 );

@@ -18,7 +18,8 @@ const MAX_WARM_SECONDS = unlessSmoke(Infinity, 0.01);
  * @typedef {object} Load
  * @property {"resp" | "etcd" | "nats" | "zookeeper"} [protocol] By default "resp".
  * @property {number[]} ports Connections go to them in turn.
- * @property {"write" | "read" | "fill"} [kind] By default "write". "fill" writes every key once.
+ * @property {"write" | "upsert" | "read" | "fill"} [kind] By default "write". "fill" writes every key once, and
+ *   "upsert" keys that may not exist.
  * @property {number} [from] The first key to fill.
  * @property {number} [reads] The share of writes that are reads instead.
  * @property {number} clients Closed loops.
@@ -29,6 +30,8 @@ const MAX_WARM_SECONDS = unlessSmoke(Infinity, 0.01);
  * @property {number} [requests]
  * @property {number} keys How many there are.
  * @property {string} [value] What is written.
+ * @property {number} [valueBytes] Each write has a new value of this size instead: random, or with `json` like JSON.
+ * @property {boolean} [json]
  * @property {boolean} [setUp] Does whatever the store needs before its first write.
  * @property {number} [generators] Among how many processes the clients are divided.
  * @property {(stop: () => void) => void} [onStart] Called when it begins to count.
@@ -36,7 +39,6 @@ const MAX_WARM_SECONDS = unlessSmoke(Infinity, 0.01);
  * @property {number} [beside] For `measureLoad`: so many more connections write meanwhile.
  * @property {number} [wait] This and the rest are explained in wire/resp.mjs.
  * @property {number} [replicas]
- * @property {number} [valueBytes]
  * @property {string} [prefix]
  * @property {"set" | "ledgers" | "ledger" | "incr" | "sadd"} [write]
  *

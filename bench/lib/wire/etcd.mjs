@@ -5,6 +5,7 @@
  */
 import { present } from "../present.mjs";
 import { Connection, PerKey, u32 } from "./connection.mjs";
+import { writesOf } from "./values.mjs";
 
 /**
  * @import { Load } from "../generator.mjs"
@@ -72,14 +73,14 @@ export class EtcdConnection extends Connection {
   #ranges;
 
   /** @param {Partial<Load>} options */
-  constructor({ value = "" }) {
+  constructor(options) {
     super();
-    this.#size = value.length;
+    this.#size = options.value?.length ?? 0;
     const common = METHOD_POST + SCHEME_HTTP + authority("127.0.0.1");
     const grpc = contentType("application/grpc") + field("te", "trailers");
     this.#headers.put = `${common}${path("/etcdserverpb.KV/Put")}${grpc}`;
     this.#headers.range = `${common}${path("/etcdserverpb.KV/Range")}${grpc}`;
-    this.#puts = new PerKey((key) => message(bytes(1, key) + bytes(2, value)));
+    this.#puts = writesOf(options, (key, value) => message(bytes(1, key) + bytes(2, value)));
     this.#ranges = new PerKey((key) => message(bytes(1, key)));
   }
 

@@ -4,6 +4,7 @@
  * Reads are direct gets, which any replica answers. Clients share connections, as NATS' client libraries make them.
  */
 import { Connection, PerKey } from "./connection.mjs";
+import { writesOf } from "./values.mjs";
 
 /**
  * @import { Load } from "../generator.mjs"
@@ -39,17 +40,17 @@ export class NatsConnection extends Connection {
   #greeted = null;
   /** @type {((text: string) => void) | null} */
   #reply = null;
-  #payload;
+  #payloads;
   #size;
   #subjects = new PerKey((key) => `PUB ${STREAM}.${key} `);
   #gets = new PerKey((key) => `PUB $JS.API.DIRECT.GET.${STREAM}.${STREAM}.${key} `);
   #inbox = `_INBOX.${process.pid}x${Math.random().toString(36).slice(2)}`;
 
   /** @param {Partial<Load>} options */
-  constructor({ value = "" }) {
+  constructor(options) {
     super();
-    this.#size = value.length;
-    this.#payload = ` ${value.length}${CRLF}${value}${CRLF}`;
+    this.#size = options.value?.length ?? 0;
+    this.#payloads = writesOf(options, (_key, value) => ` ${value.length}${CRLF}${value}${CRLF}`);
   }
 
   /**
@@ -94,7 +95,7 @@ export class NatsConnection extends Connection {
     const to = `${this.#inbox}.${number}`;
     for (const key of keys) {
       if (kind === "read") this.put(`${this.#gets.get(key) + to} 0${CRLF}${CRLF}`);
-      else this.put(this.#subjects.get(key) + to + this.#payload);
+      else this.put(this.#subjects.get(key) + to + this.#payloads.get(key));
     }
   }
 

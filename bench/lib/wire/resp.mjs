@@ -2,11 +2,10 @@
  * Redis and Kvorum. With `wait`, WAIT follows what is written at once, and nothing of that counts before it is
  * answered.
  */
-import { randomBytes } from "node:crypto";
 import { ReplyParser } from "../../../dist/cli/shared/resp/reply-parser.js";
 import { Failure } from "../../../dist/core/reply.js";
-import { present } from "../present.mjs";
-import { Connection, keyName, PerKey } from "./connection.mjs";
+import { Connection, PerKey } from "./connection.mjs";
+import { writesOf } from "./values.mjs";
 
 /**
  * @import { Load } from "../generator.mjs"
@@ -30,18 +29,6 @@ const WRITES = {
   sadd: (key) => command("SADD", key.slice(0, -3), key),
 };
 
-let block = "";
-
-/**
- * Values that differ, and do not compress to nothing: slices of one random block.
- * @param {number} bytes
- */
-function randomValue(bytes) {
-  if (block.length < 2 * bytes) block = randomBytes(Math.max(1 << 20, 2 * bytes)).toString("base64");
-  const at = Math.floor(Math.random() * (block.length - bytes));
-  return block.slice(at, at + bytes);
-}
-
 export class RespConnection extends Connection {
   static sharesConnections = false;
   #replies = new ReplyParser();
@@ -56,18 +43,13 @@ export class RespConnection extends Connection {
   #gets;
 
   /**
-   * `prefix`: of all keys, such as the name of a keyspace. With `valueBytes`, each write has a new value.
+   * `prefix`: of all keys, such as the name of a keyspace.
    * @param {Partial<Load>} options
    */
-  constructor({ value, valueBytes, wait = 0, write = "set", prefix = "" }) {
+  constructor({ wait = 0, write = "set", prefix = "", ...values }) {
     super();
     this.#wait = wait > 0 ? command("WAIT", String(wait), "0") : "";
-    /** @param {string} key */
-    const request = (key) => WRITES[write](prefix + key, value ?? randomValue(present(valueBytes)));
-    this.#sets =
-      value === undefined
-        ? { get: (/** @type {number} */ number) => request(keyName(number)) }
-        : new PerKey(request);
+    this.#sets = writesOf(values, (key, value) => WRITES[write](prefix + key, value));
     this.#gets = new PerKey((key) => command("GET", prefix + key));
   }
 

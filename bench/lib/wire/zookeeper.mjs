@@ -3,6 +3,7 @@
  * order of the requests. Clients share connections, as ZooKeeper's own client library makes them.
  */
 import { Connection, PerKey, u32 } from "./connection.mjs";
+import { writesOf } from "./values.mjs";
 
 /**
  * @import { Load } from "../generator.mjs"
@@ -26,7 +27,7 @@ const ZERO_64 = u32(0) + u32(0);
 export class ZooKeeperConnection extends Connection {
   static sharesConnections = true;
   #xid = 0;
-  /** @type {Caller[]} */
+  /** @type {{ client: Caller, key: number }[]} */
   #clients = [];
   #first = 0;
   /** @type {(() => void) | null} */
@@ -36,11 +37,11 @@ export class ZooKeeperConnection extends Connection {
   #gets;
 
   /** @param {Partial<Load>} options */
-  constructor({ value = "" }) {
+  constructor(options) {
     super();
     const acl = u32(1) + u32(ALL_PERMISSIONS) + string("world") + string("anyone");
-    this.#creates = new PerKey((key) => u32(CREATE) + string(`/${key}`) + string(value) + acl + u32(0));
-    this.#sets = new PerKey((key) => u32(SET_DATA) + string(`/${key}`) + string(value) + u32(ANY_VERSION));
+    this.#creates = writesOf(options, (key, value) => u32(CREATE) + string(`/${key}`) + string(value) + acl + u32(0));
+    this.#sets = writesOf(options, (key, value) => u32(SET_DATA) + string(`/${key}`) + string(value) + u32(ANY_VERSION));
     this.#gets = new PerKey((key) => `${u32(GET_DATA) + string(`/${key}`)}\0`);
   }
 
@@ -58,10 +59,10 @@ export class ZooKeeperConnection extends Connection {
 
   /** @type {Send} */
   request(client, kind, keys) {
-    const made = { fill: this.#creates, write: this.#sets, read: this.#gets }[kind];
+    const made = { fill: this.#creates, upsert: this.#creates, write: this.#sets, read: this.#gets }[kind];
     for (const key of keys) {
       this.put(string(u32(++this.#xid) + made.get(key)));
-      this.#clients.push(client);
+      this.#clients.push({ client, key });
     }
   }
 
@@ -79,9 +80,13 @@ export class ZooKeeperConnection extends Connection {
         this.#greeted = null;
       } else {
         const error = data.readInt32BE(at + REPLY_HEADER_BYTES - 4);
-        const failed = error !== 0 && error !== NODE_EXISTS;
-        if (failed) this.fail(`error ${error}`);
-        this.onAnswer(this.#next(), 1, failed ? 1 : 0);
+        const { client, key } = this.#next();
+        // ZooKeeper has no request that creates or overwrites.
+        if (error === NODE_EXISTS) this.request(client, "write", [key]);
+        else {
+          if (error !== 0) this.fail(`error ${error}`);
+          this.onAnswer(client, 1, error === 0 ? 0 : 1);
+        }
       }
       at = end;
     }

@@ -54,8 +54,8 @@ export const RUNS = {
     },
     {
       command:
-        "gateway.mjs --smoke --only idle,rooms,field --visitors 20 --rooms 2x3 --seconds 0.1 --port PORT",
-      prints: /20 idle visitors: \d+ MiB[^]*2x3 kvorum: median [^]*at most \d+ bytes/,
+        "gateway.mjs --smoke --only idle,rooms,field --visitors 20 --rooms 2x3@20 --seconds 0.1 --port PORT",
+      prints: /20 idle visitors: \d+ MiB[^]*2x3@20 kvorum: median .*% busy[^]*at most \d+ bytes/,
     },
     // The rows of BullMQ would install it from the registry.
     {
