@@ -383,13 +383,16 @@ async function loads() {
 async function memory() {
   const [server, caller] = await startClients(2);
   await server.ask("serve", { idle: 3_600_000 });
-  const empty = await server.ask("memory");
-  await caller.ask("createEach", flags.objects);
+  const empty = await server.ask("watchMemory");
+  const { seconds } = await caller.ask("createEach", flags.objects);
   await sleep(COMPACTION_MS);
-  const { objects, bytes, peakKiB } = await server.ask("memory");
+  const { objects, bytes, peakKiB, pauseMs, closeUs } = await server.ask("measureAndClose");
+  if (objects !== flags.objects)
+    throw new Error(`The server has kept only ${whole(objects)} of its objects.`);
   console.log(
-    `\na server with ${whole(objects)} live objects: ${whole((bytes - empty.bytes) / objects)} bytes each, ` +
-      `${whole(peakKiB / 1024)} MiB resident at most`,
+    `\na server with ${whole(objects)} live objects: ${whole((bytes - empty) / objects)} bytes each, ` +
+      `${whole(peakKiB / 1024)} MiB resident at most\n` +
+      `created ${whole(objects / seconds)} per second, with pauses of up to ${whole(pauseMs)} ms; closed in ${ms(closeUs)} ms`,
   );
   await stopAll([caller, server]);
 }

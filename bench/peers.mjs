@@ -371,7 +371,8 @@ function middle(name, load, measure) {
   /** @param {Round} results */
   const of = (results) => results[name][load][measure];
   const own = rounds.filter((each) => each[name]?.[load] !== undefined);
-  const both = name === "kvorum" ? [] : own.filter(({ kvorum: reference }) => reference?.[load] !== undefined);
+  const both =
+    name === "kvorum" ? [] : own.filter(({ kvorum: reference }) => reference?.[load] !== undefined);
   const values = own.map(of);
   const ratios = both.map((each) => of(each) / each.kvorum[load][measure]);
   return { values, ratios, value: median(values), ratio: ratios.length === 0 ? null : median(ratios) };
@@ -447,7 +448,9 @@ say(
     results.map((result) => [
       titleOf(result),
       ...compared(result.loads.single.p50),
-      ...["many", "more", "pipelined", "reads", "documents"].flatMap((load) => compared(result.loads[load].perSecond)),
+      ...["many", "more", "pipelined", "reads", "documents"].flatMap((load) =>
+        compared(result.loads[load].perSecond),
+      ),
     ]),
   )}`,
 );

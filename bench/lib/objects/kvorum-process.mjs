@@ -1,4 +1,5 @@
 /** A client of Kvorum in a process of its own. Its orders make it a copy, a server or a caller. */
+import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, register, replicated, served } from "../../../dist/entries/client.js";
 import { present } from "../present.mjs";
@@ -61,6 +62,7 @@ let copy;
 let server;
 /** @type {{ stop: AbortController, probes: Probe[], ended: Promise<unknown> }} */
 let probing;
+const pauses = monitorEventLoopDelay();
 const acknowledged = new Acknowledged();
 /** @type {number[]} */
 const delays = [];
@@ -98,6 +100,12 @@ async function follow(probe, signal) {
     if (owner !== probe.owner) Object.assign(probe, { owner, since: now() });
     await sleep(PROBE_PAUSE_MS);
   }
+}
+
+function retainedBytes() {
+  present(globalThis.gc)();
+  const { heapUsed, external } = process.memoryUsage();
+  return heapUsed + external;
 }
 
 const orders = {
@@ -139,14 +147,17 @@ const orders = {
 
   /** @param {Parameters<Db["passive"]["serve"]>[0]} options */
   serve: async (options) => void (server = await db.passive.serve({ ...options, onError })),
-  memory() {
-    present(globalThis.gc)();
-    const { heapUsed, external } = process.memoryUsage();
-    return {
-      objects: server.objects().length,
-      bytes: heapUsed + external,
-      peakKiB: process.resourceUsage().maxRSS,
-    };
+  watchMemory() {
+    const bytes = retainedBytes();
+    pauses.enable();
+    return bytes;
+  },
+  /** In one turn, since a forced collection of gigabytes may outlast the lease. */
+  async measureAndClose() {
+    const held = { pauseMs: pauses.max / 1e6, objects: server.objects().length, bytes: retainedBytes() };
+    const began = now();
+    await server.close();
+    return { ...held, closeUs: now() - began, peakKiB: process.resourceUsage().maxRSS };
   },
   /** @param {number} count */
   createEach: (count) => forEachBelow(count, 512, (i) => many.call(i)),

@@ -40,8 +40,14 @@ export class ZooKeeperConnection extends Connection {
   constructor(options) {
     super();
     const acl = u32(1) + u32(ALL_PERMISSIONS) + string("world") + string("anyone");
-    this.#creates = writesOf(options, (key, value) => u32(CREATE) + string(`/${key}`) + string(value) + acl + u32(0));
-    this.#sets = writesOf(options, (key, value) => u32(SET_DATA) + string(`/${key}`) + string(value) + u32(ANY_VERSION));
+    this.#creates = writesOf(
+      options,
+      (key, value) => u32(CREATE) + string(`/${key}`) + string(value) + acl + u32(0),
+    );
+    this.#sets = writesOf(
+      options,
+      (key, value) => u32(SET_DATA) + string(`/${key}`) + string(value) + u32(ANY_VERSION),
+    );
     this.#gets = new PerKey((key) => `${u32(GET_DATA) + string(`/${key}`)}\0`);
   }
 

@@ -306,6 +306,21 @@ describe("a key's owner", () => {
   );
 
   test(
+    "counts a key's idle time from the end of its last request or pin, whichever key came first",
+    play(async (scene) => {
+      const a = await scene.serve("a", { idle: 5000 });
+      for (const key of ["pinned", "slow", "idle"]) await scene.visit(a.rooms, key);
+      const unpin = a.serving.pin("pinned");
+      await a.serving.handle("slow", () => scene.sleep(4500));
+      unpin();
+      await scene.sleep(4000);
+      expect(a.log).toEqual(["idle forgotten"]);
+      await scene.sleep(4000);
+      expect(a.serving.keys()).toEqual([]);
+    }),
+  );
+
+  test(
     "shares a key while it is hot, and then only reads",
     play(async (scene) => {
       const share = { above: 40, keys: (key: string) => key === "model" };

@@ -11,6 +11,7 @@
  * a holding has a reason to end, it ends within the handover time, whatever the handlers do.
  */
 import type { Order } from "../../api/types/directory/replies.ts";
+import { type Linked, LinkedList } from "../../core/algorithms/linked-list.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
@@ -23,7 +24,7 @@ import type { ServerLease } from "./server-lease.ts";
  */
 export type ReleaseReason = "moved" | "drained" | "forgotten" | "lost" | "closed";
 
-export interface Holding {
+export interface Holding extends Linked<Holding> {
   readonly key: string;
   readonly token: number;
   readonly owners: number;
@@ -40,12 +41,14 @@ export interface Holding {
   pins: number;
   usedAt: Millis;
   timer: TimerHandle | null;
-  next: Holding | null;
+  successor: Holding | null;
+  /** What the service keeps for it. A weak map of millions would slow every garbage collection. */
+  attachment: unknown;
 }
 
 export interface Service {
   acquire(holding: Holding, done: (succeeded: boolean) => void): void;
-  /** Called once after each successful `acquire`. */
+  /** Called once after each successful `acquire`. It may call `done` at once. */
   release(holding: Holding, done: (state: Uint8Array | undefined) => void): void;
   onStopped(holding: Holding): void;
   /** The key is held now, or has left. */
@@ -62,6 +65,8 @@ export class Holdings {
   readonly #byKey = new Map<string, Holding>();
   /** The holdings that are not ending, by token. */
   readonly staying = new Map<number, Holding>();
+  /** The same, in the order of their `usedAt`. */
+  readonly byUse = new LinkedList<Holding>();
   readonly ending = new Set<Holding>();
 
   constructor(clock: ClientRuntime["clock"], handover: Millis, service: Service, onOver: () => void) {
@@ -91,12 +96,31 @@ export class Holdings {
       pins: 0,
       usedAt: now,
       timer: null,
+      successor: null,
+      previous: null,
       next: null,
+      attachment: undefined,
     };
     this.staying.set(token, holding);
+    this.byUse.add(holding);
     const previous = this.#byKey.get(key);
     if (previous === undefined) this.#acquire(holding);
-    else previous.next = holding;
+    else previous.successor = holding;
+  }
+
+  /** Its idle time begins anew. */
+  touch(holding: Holding, now = this.#clock.now()): void {
+    holding.usedAt = now;
+    if (this.byUse.delete(holding)) this.byUse.add(holding);
+  }
+
+  /** Looks only at the keys whose idle time is over, since a server may have millions. */
+  forgetIdle(idle: Millis, now: Millis): void {
+    for (let holding = this.byUse.first; holding !== null; holding = this.byUse.first) {
+      if (now - holding.usedAt < idle) return;
+      if (holding.running + holding.pins > 0 || holding.phase !== "held") this.touch(holding, now);
+      else this.end(holding, "forgotten");
+    }
   }
 
   /**
@@ -104,16 +128,18 @@ export class Holdings {
    * the state.
    */
   end(holding: Holding, reason: ReleaseReason): void {
-    if (!this.staying.delete(holding.token)) return;
+    if (!this.byUse.delete(holding)) return;
+    this.staying.delete(holding.token);
     holding.reason = reason;
     this.ending.add(holding);
     if (holding.phase === "queued") return this.#finish(holding, holding.state);
+    if (holding.phase === "held") holding.phase = "finishing";
+    this.#releaseIfQuiet(holding);
+    if (holding.phase === "over") return;
     holding.timer = this.#clock.setTimer(this.#handover / 2, () => {
       holding.timer = this.#clock.setTimer(this.#handover / 2, () => this.#giveUp(holding));
       if (holding.phase === "finishing") this.#release(holding);
     });
-    if (holding.phase === "held") holding.phase = "finishing";
-    this.#releaseIfQuiet(holding);
   }
 
   /** Ends all holdings without waiting, because the lease is over. */
@@ -141,6 +167,7 @@ export class Holdings {
         if (succeeded && !this.#byKey.has(holding.key)) this.#service.release(holding, () => undefined);
       } else if (succeeded) {
         holding.state = undefined;
+        this.touch(holding);
         holding.phase = holding.reason === null ? "held" : "finishing";
         this.#releaseIfQuiet(holding);
         this.#service.onSettled(holding.key);
@@ -178,17 +205,18 @@ export class Holdings {
 
   #finish(holding: Holding, state: Uint8Array | undefined, failed = false): void {
     if (holding.phase === "over") return;
-    const { key, token, lease, next } = holding;
+    const { key, token, lease, successor } = holding;
     holding.phase = "over";
     holding.timer?.cancel();
     this.staying.delete(token);
+    this.byUse.delete(holding);
     this.ending.delete(holding);
     this.#stop(holding);
     if (this.#byKey.get(key) === holding) this.#byKey.delete(key);
     if (!lease.isHeld()) this.#service.onSettled(key);
     if (holding.reason === "forgotten") lease.release(key, { token, forget: true });
     else lease.release(key, { token, state, failed }, holding.reason === "moved" && holding.owners === 1);
-    if (next?.lease.isHeld() === true && next.phase === "queued") this.#acquire(next);
+    if (successor?.lease.isHeld() === true && successor.phase === "queued") this.#acquire(successor);
     this.#onOver();
   }
 }

@@ -258,22 +258,21 @@ export class Member {
   }
 
   /** Forgets idle keys, and asks for more or fewer owners of hot ones. */
-  #review({ began, rateOf }: Period): void {
-    const { idle = Infinity, hotKeys } = this.#terms;
-    if (idle === Infinity && hotKeys === undefined) return;
-    const now = this.#remote.driver.clock.now();
+  #review({ began, rateOf, used }: Period): void {
+    const { idle, hotKeys } = this.#terms;
+    if (idle !== undefined) {
+      const now = this.#remote.driver.clock.now();
+      for (const holding of used) this.holdings.touch(holding, now);
+      this.holdings.forgetIdle(idle, now);
+    }
+    if (hotKeys === undefined) return;
     for (const holding of this.holdings.staying.values()) {
-      const { key, owners, phase, running, pins, since } = holding;
-      const rate = rateOf(holding);
-      if (rate + running + pins > 0 || phase !== "held") holding.usedAt = now;
-      if (now - holding.usedAt >= idle) this.holdings.end(holding, "forgotten");
-      else if (hotKeys !== undefined && since <= began) {
-        const needed = ownersNeeded(owners, rate, hotKeys.above);
-        if (needed === owners || hotKeys.keys?.(key) === false) continue;
-        this.#remote.send(directoryCalls.share(key, needed), (result) => {
-          if (!result.ok && this.#phase === "leased") this.#listener.onError(result.error);
-        });
-      }
+      const { key, owners, since } = holding;
+      const needed = ownersNeeded(owners, rateOf(holding), hotKeys.above);
+      if (since > began || needed === owners || hotKeys.keys?.(key) === false) continue;
+      this.#remote.send(directoryCalls.share(key, needed), (result) => {
+        if (!result.ok && this.#phase === "leased") this.#listener.onError(result.error);
+      });
     }
   }
 
@@ -320,18 +319,17 @@ export class Member {
   /** Returns false if the handlers used up their time slice, and work may remain. */
   #callHandlers(lease: ServerLease): boolean {
     const { clock } = this.#remote.driver;
-    const { staying, ending } = this.holdings;
+    const { byUse, ending } = this.holdings;
     const until = clock.now() + SLICE_MS;
-    const toDrain = staying.values();
     while (lease.isHeld()) {
       const order = this.#orders.shift();
       if (order === undefined) {
         this.#obeyed?.();
         this.#obeyed = null;
-        if (this.#standing === "up" || staying.size === 0) break;
+        if (this.#standing === "up" || byUse.first === null) break;
         // A batch at a time: the other keys are served until it is their turn.
         if (ending.size + lease.releasing >= BATCH || lease.isAhead) break;
-        this.holdings.end(toDrain.next().value!, "drained");
+        this.holdings.end(byUse.first, "drained");
       } else this.#obey(lease, order);
       if (clock.now() >= until) return false;
     }

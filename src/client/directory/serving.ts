@@ -5,7 +5,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import { deferred } from "../calls/batcher.ts";
 import type { Fence } from "../calls/options.ts";
 import type { Codec } from "../schema/codec.ts";
-import { logError, notify } from "../user-code.ts";
+import { isThenable, logError, notify } from "../user-code.ts";
 import { isTransient } from "../watch/waiting.ts";
 import { NotMineError } from "./errors.ts";
 import type { Holding } from "./holdings.ts";
@@ -47,6 +47,9 @@ class HeldKey implements Ownership {
 
 const mayAct = (holding: Holding): boolean => holding.lease.isHeld() && !holding.stopped;
 
+/** Undefined until the key is being acquired. */
+const ownershipOf = ({ attachment }: Holding) => attachment as HeldKey | undefined;
+
 type Waiter = (failure?: { readonly error: unknown }) => void;
 
 export class Serving {
@@ -57,7 +60,6 @@ export class Serving {
   readonly #codec: Codec<unknown>;
   readonly #member: Member;
   readonly #lookups: Lookups;
-  readonly #ownerships = new WeakMap<Holding, HeldKey>();
   readonly #waiters = new PendingMap<string, Set<Waiter>>();
   #over = deferred<KvorumError | null>();
 
@@ -101,8 +103,8 @@ export class Serving {
       { ...termsOf(options, (run) => this.#guarded(run), terms.instance), ...terms },
       {
         acquire: (holding, acquired) => void this.#acquire(holding).then(acquired),
-        release: (holding, released) => void this.#release(holding).then(released),
-        onStopped: (holding) => this.#ownerships.get(holding)?.abort(),
+        release: (holding, released) => this.#release(holding, released),
+        onStopped: (holding) => ownershipOf(holding)?.abort(),
         onSettled: (key) => this.#wake(key),
         onError: (error) => this.#report(error),
         onStatus: (status) => {
@@ -141,7 +143,7 @@ export class Serving {
    */
   use(key: string): Ownership | undefined {
     const holding = this.#member.use(key);
-    return holding && this.#ownerships.get(holding);
+    return holding && ownershipOf(holding);
   }
 
   /**
@@ -159,7 +161,7 @@ export class Serving {
     }
     holding.running++;
     try {
-      const result = await request(this.#ownerships.get(holding)!);
+      const result = await request(ownershipOf(holding)!);
       if (mayAct(holding)) return result;
       throw new KvorumError("unknown", `The ownership of ${JSON.stringify(key)} ended during the request.`);
     } finally {
@@ -177,7 +179,7 @@ export class Serving {
     return () => {
       if (holding === undefined) return;
       holding.pins--;
-      holding.usedAt = this.#remote.driver.clock.now();
+      this.#member.holdings.touch(holding);
       holding = undefined;
     };
   }
@@ -253,7 +255,7 @@ export class Serving {
   async #acquire(holding: Holding): Promise<boolean> {
     const { key, state } = holding;
     const ownership = new HeldKey(this.#remote.name, holding);
-    this.#ownerships.set(holding, ownership);
+    holding.attachment = ownership;
     try {
       await this.#handlers.acquired?.(key, state && this.#codec.decode(state), ownership);
       return true;
@@ -264,16 +266,16 @@ export class Serving {
     }
   }
 
-  async #release(holding: Holding): Promise<Uint8Array | undefined> {
+  /** Ends at once if the handler does: with a lease, all keys go in one turn, and each that waits takes memory. */
+  #release(holding: Holding, done: (state: Uint8Array | undefined) => void): void {
     const { key, reason } = holding;
-    try {
-      const state = await this.#handlers.released?.(key, reason!, this.#ownerships.get(holding)!);
-      if (state === undefined || reason === "forgotten" || reason === "closed") return undefined;
-      return this.#codec.encode(state);
-    } catch (error) {
-      this.#report(error);
-      return undefined;
-    }
+    const finish = (state: unknown): void => {
+      const isHandedOn = state !== undefined && reason !== "forgotten" && reason !== "closed";
+      done(isHandedOn ? this.#guarded(() => this.#codec.encode(state)) : undefined);
+    };
+    const state = this.#guarded(() => this.#handlers.released?.(key, reason!, ownershipOf(holding)!));
+    if (!isThenable(state)) return finish(state);
+    Promise.resolve(state).then(finish, (error: unknown) => finish(this.#report(error)));
   }
 
   #guarded<T>(run: () => T): T | undefined {

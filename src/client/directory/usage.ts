@@ -9,6 +9,8 @@ export interface Period {
   /** Requests per second: of all keys, and of one. */
   readonly rate: number;
   readonly rateOf: (holding: Holding) => number;
+  /** The keys whose requests began or ran in it. */
+  readonly used: Iterable<Holding>;
   readonly hot: readonly HotKey[];
 }
 
@@ -28,14 +30,19 @@ export class KeyTraffic {
   turn(now: Millis): Period {
     const [counts, began] = [this.#counts, this.#began];
     this.#counts = new Map();
+    for (const holding of counts.keys())
+      if (holding.running > 0 && holding.phase === "held") this.#counts.set(holding, 0);
     this.#began = now;
     const seconds = Math.max(1, now - began) / 1000;
-    const busiest = [...counts].filter(([{ phase }]) => phase === "held").sort((a, b) => b[1] - a[1]);
+    const busiest = [...counts]
+      .filter(([{ phase }, count]) => phase === "held" && count > 0)
+      .sort((a, b) => b[1] - a[1]);
     const total = busiest.reduce((sum, [, count]) => sum + count, 0);
     return {
       began,
       rate: total / seconds,
       rateOf: (holding) => (counts.get(holding) ?? 0) / seconds,
+      used: counts.keys(),
       hot: busiest.slice(0, MAX_HOT_KEYS).map(([{ token }, count]) => [token, count / total]),
     };
   }

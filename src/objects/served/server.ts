@@ -49,7 +49,7 @@ export class ObjectServer {
 
   /** The names of the objects that live here now. */
   objects(): string[] {
-    return this.#host.objects;
+    return [...this.#host.objects.keys()];
   }
 
   /**
@@ -64,7 +64,7 @@ export class ObjectServer {
     return {
       keyspace: names.keyspace,
       className: definition.name,
-      objects: objects.length,
+      objects: objects.size,
       methods: telemetry.methods,
     };
   }

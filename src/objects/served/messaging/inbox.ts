@@ -22,12 +22,12 @@ export class ChannelInbox {
   readonly #records: Records;
   readonly #senders = new Map<string, Sender>();
   /** The highest stamp of a released channel. */
-  #horizon = 0;
+  horizon = 0;
 
   constructor(records: Records, stored: StoredFields) {
     this.#records = records;
     for (const [origin, record] of recordsIn<Sender | number>(stored, "sender")) {
-      if (typeof record === "number") this.#horizon = record;
+      if (typeof record === "number") this.horizon = record;
       else this.#senders.set(origin, record);
     }
   }
@@ -40,7 +40,7 @@ export class ChannelInbox {
   verdictOn({ origin, sequence, acknowledged, stamp }: Delivery, floor: number): Verdict | null {
     const sender = this.#senders.get(origin);
     if (sender === undefined) {
-      const horizon = Math.max(this.#horizon, floor);
+      const horizon = Math.max(this.horizon, floor);
       if (stamp <= horizon) return { kind: "too-old", horizon };
       if (this.#senders.size >= MAX_CHANNELS)
         return { kind: "later", code: "overloaded", problem: `${MAX_CHANNELS} objects are sending to it.` };
@@ -66,9 +66,9 @@ export class ChannelInbox {
 
   release({ origin, stamp }: ChannelIdentity): void {
     if (!this.#senders.delete(origin)) return;
-    this.#horizon = Math.max(this.#horizon, stamp);
+    this.horizon = Math.max(this.horizon, stamp);
     this.#records.remove("sender", origin);
-    this.#records.put("sender", HORIZON, this.#horizon);
+    this.#records.put("sender", HORIZON, this.horizon);
   }
 }
 

@@ -211,11 +211,7 @@ export class ServerHost implements HostServices {
         // An object that moves waits for its running method, and for that method's commit.
         { url, name: this.server, weight, zone, ttl, idle, handover: methodTimeout + 2 * defaultTimeout },
         {
-          released: async (name, reason) => {
-            const live = this.#objects.get(name);
-            await live?.stop(reason === "moved" || reason === "drained");
-            if (this.#objects.get(name) === live) this.#objects.delete(name);
-          },
+          released: (name, reason) => this.#release(name, reason === "moved" || reason === "drained"),
           status: (status) => {
             if (status === "up") void announce();
             else announced = undefined;
@@ -241,9 +237,17 @@ export class ServerHost implements HostServices {
     await announce();
   }
 
-  /** The names of the objects that have been used since they came here. */
-  get objects(): string[] {
-    return [...this.#objects.keys()];
+  #release(name: string, isHandover: boolean): Promise<void> | void {
+    const live = this.#objects.get(name);
+    const forget = (): void => {
+      if (this.#objects.get(name) === live) this.#objects.delete(name);
+    };
+    return live?.stop(isHandover)?.then(forget) ?? forget();
+  }
+
+  /** The objects that have been used since they came here. */
+  get objects(): ReadonlyMap<string, OwnedObject> {
+    return this.#objects;
   }
 
   abandonCalls(): void {

@@ -1,9 +1,10 @@
 /** Reads, idempotency keys, followers and deploys of served objects, in virtual time. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClientDriver } from "../../../client/driver.ts";
-import { served } from "../../../entries/client.ts";
+import { served, servedContext } from "../../../entries/client.ts";
 import { simulate } from "../../../entries/testing.ts";
 import { ACCESS } from "../../classes/access.ts";
+import { ChannelInbox } from "../messaging/inbox.ts";
 import { codeOf, events, play, refuseNextCommit, Room } from "../room.testkit.ts";
 import { LoadedState } from "../storage/loaded-state.ts";
 import { ReplyTable } from "../storage/replies.ts";
@@ -34,6 +35,54 @@ test(
     expect(loads).toHaveBeenCalledOnce();
   }),
 );
+
+test(
+  "idle objects leave without waiting, also after a long read, and a running call moves on",
+  play(async ({ db, serve, sleep }) => {
+    const server = (await serve()).value!;
+    for (const name of ["idle", "read", "busy"]) await db.rooms.get(name).call.say(name);
+    await db.rooms.get("read").call.textsAfter(6500);
+    const slow = db.rooms.get("busy").call.saySlowly("slow", 8000);
+    await sleep(3000);
+    const closed = server.close();
+    expect(server.objects()).toEqual(["busy"]);
+    await Promise.all([closed, serve(), slow]);
+    expect(await db.rooms.get("busy").call.texts()).toEqual(["busy", "slow"]);
+  }),
+);
+
+test("an idle object drops only an empty schedule, and still refuses late copies of messages", () => {
+  class Relay {
+    got = 0;
+    pass(to: string): void {
+      const { send, db } = servedContext();
+      send(db.relays, to).take();
+    }
+    later(): void {
+      servedContext().timers.set("take", { after: 10_000 });
+    }
+    take(): number {
+      return ++this.got;
+    }
+  }
+  const keyspaces = { relays: served(Relay, { shards: 1 }) };
+  return simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db, spawn, sleep }) => {
+    await spawn("server", (own) => own.relays.serve()).ready();
+    const [loads, arrivals] = [vi.spyOn(LoadedState, "of"), vi.spyOn(ChannelInbox.prototype, "add")];
+    onTestFinished(() => [loads, arrivals].forEach((spy) => spy.mockRestore()));
+    const callOf = (name: string) => db.relays.get(name).call;
+    await callOf("timer").later();
+    await callOf("sender").pass("receiver");
+    await sleep(5000);
+    const states = await Promise.all(loads.mock.results.map(({ value }) => value as Promise<LoadedState>));
+    expect(states.map(({ schedule }) => schedule !== null)).toEqual([true, false, false]);
+    const [copy] = arrivals.mock.calls[0]!;
+    expect(states[2]!.needSchedule().inbox.verdictOn(copy, 0)).toMatchObject({ kind: "too-old" });
+    await callOf("sender").pass("receiver");
+    await sleep(10_000);
+    expect([await callOf("timer").take(), await callOf("receiver").take()]).toEqual([2, 3]);
+  });
+});
 
 test(
   "reads of live, sleeping and missing objects write nothing, and see later calls",

@@ -42,6 +42,9 @@ import type { CallTask, Task } from "./tasks.ts";
 
 /** The indexes wake an object several times a second. One that has failed to load waits this long. */
 const RELOAD_PAUSE_MS = 10_000;
+const HAS_LEFT = "its object has left the server";
+
+const nothing = (): void => undefined;
 
 export class LiveObject implements OwnedObject, CommitListener {
   readonly name: string;
@@ -103,11 +106,17 @@ export class LiveObject implements OwnedObject, CommitListener {
 
   /** Without tasks, frees what the next one can make again with neither a read nor the class's code. */
   compact(): void {
-    if (this.#isLoading || this.#triggers?.hasTurn === true) return;
-    if (this.#queue?.isIdle === false || this.#commitQueue?.isIdle === false) return;
+    const hasTasks = this.#queue?.isIdle === false || this.#commitQueue?.isIdle === false;
+    if (hasTasks || this.#isLoading || this.#triggers?.hasTurn === true) {
+      // A read may end without another step of the object.
+      if (this.#onGone === null) this.host.active.add(this);
+      return;
+    }
     this.#queue = this.#commitQueue = null;
     if (this.#runner?.isIdle) this.#runner = null;
-    if (this.#scheduler?.isIdle) this.#scheduler = null;
+    // Generators and background work keep the schedule with which they began.
+    if (this.#runner === null && this.generators === null) this.loaded?.dropEmptySchedule();
+    if (!this.loaded?.schedule) this.#scheduler = null;
     if (this.#connections?.isIdle) this.#connections = null;
     this.store.compact();
     this.loaded?.compact();
@@ -127,7 +136,7 @@ export class LiveObject implements OwnedObject, CommitListener {
     this.commitQueue.close();
     runner.requeue();
     const successor = this.#onGone === null ? host.renew(name, this.#token) : null;
-    (this.#onGone ??= () => undefined)();
+    (this.#onGone ??= nothing)();
     this.guard(() => this.queue.handOver(successor && successor.queue, culprit, problem));
     successor?.resume();
     // Later, since the step may still be on the stack.
@@ -144,10 +153,18 @@ export class LiveObject implements OwnedObject, CommitListener {
     this.resume();
   }
 
-  /** Starts no further call, and resolves when the running one has ended and all are committed. */
-  stop(isHandover: boolean): Promise<void> {
+  /**
+   * Starts no further call, and resolves when the running one has ended and all are committed. A compacted object
+   * stops at once and returns null. It makes none of its parts again, since a server may lose all objects together.
+   */
+  stop(isHandover: boolean): Promise<void> | null {
+    if ((this.#queue ?? this.#commitQueue ?? this.#runner ?? this.#connections ?? this.generators) === null) {
+      this.#onGone = nothing;
+      this.guard(() => this.#unload(HAS_LEFT));
+      return null;
+    }
     if (isHandover) this.connections.onMoving(this.queue.waiting, this);
-    this.generators?.interruptAll("its object has left the server");
+    this.generators?.interruptAll(HAS_LEFT);
     return new Promise((resolve) => {
       this.#onGone = resolve;
       this.resume();
@@ -332,10 +349,10 @@ export class LiveObject implements OwnedObject, CommitListener {
     if (this.loaded !== null) this.host.streams.onUnloaded(this.loaded, why);
     const held = [...(this.tables?.waits.release() ?? []), ...this.crashes.release()];
     this.loaded = this.tables = this.#triggers = null;
-    this.queue.waiting = [...held, ...this.queue.waiting];
-    this.runner.requeue();
-    this.scheduler.onUnloaded();
-    this.runner.background?.onUnloaded(why);
+    if (held.length > 0) this.queue.waiting = [...held, ...this.queue.waiting];
+    this.#runner?.requeue();
+    this.#scheduler?.onUnloaded();
+    this.#runner?.background?.onUnloaded(why);
     this.generators?.interruptAll(why);
     this.followers?.close();
     this.feeds?.close();
@@ -435,7 +452,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   }
 
   #leave(): void {
-    this.#unload("its object has left the server");
+    this.#unload(HAS_LEFT);
     this.#onGone!();
     this.#turnAway(AGAIN);
   }

@@ -31,6 +31,10 @@ export function recordsIn<T>(stored: StoredFields, kind: Kind): Map<string, T> {
 export class Records {
   readonly #changes: Fields = new Map();
 
+  get isEmpty(): boolean {
+    return this.#changes.size === 0;
+  }
+
   put(kind: Kind, id: string | number, value: unknown): void {
     this.#changes.set(PREFIXES[kind] + id, bytesOfText(JSON.stringify(value)));
   }

@@ -54,6 +54,16 @@ export class Schedule {
     return !this.sent.isEmpty || !this.inbox.isEmpty;
   }
 
+  /** Whether it holds nothing but its inbox's horizon. Work and upkeep have a wake (A2). */
+  get isEmpty(): boolean {
+    return (
+      !this.isKept &&
+      (this.wake ?? this.timers.next) === null &&
+      this.#times.size === 0 &&
+      this.#records.isEmpty
+    );
+  }
+
   /** Notes in `fields` what has changed since the last time. */
   save(fields: Fields, now: number, newId: () => string): void {
     this.#planWake(now, newId);

@@ -16,7 +16,7 @@ import type { LoadedState } from "../storage/loaded-state.ts";
 import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
 import type { IndexedHost } from "./due-index.ts";
-import { Schedule } from "./schedule.ts";
+import type { Schedule } from "./schedule.ts";
 
 const RETRIES: Backoff = { base: 1000, cap: 3_600_000 };
 /** The clock is set again after this long, in case the driver's has drifted from the cluster's. */
@@ -41,10 +41,6 @@ export class ObjectScheduler implements SendingObject {
 
   get name(): string {
     return this.#object.name;
-  }
-
-  get isIdle(): boolean {
-    return this.#schedule === null;
   }
 
   // The steps of a task
@@ -295,7 +291,7 @@ export class ObjectScheduler implements SendingObject {
   }
 
   #scheduleOf(loaded: LoadedState): Schedule {
-    return (this.#schedule = loaded.schedule ??= new Schedule());
+    return (this.#schedule = loaded.needSchedule());
   }
 
   #updateTask(change: () => void): Task {

@@ -75,6 +75,8 @@ export class LoadedState {
   format: number;
   readonly #backend: Backend;
   #replies: ReplyTable | string;
+  /** Outlasts a dropped schedule, so that a late copy of a message does not run (../schedule/SPEC.md, M3). */
+  #inboxHorizon = 0;
   #token = 0;
   /** As of the last call that ended. */
   #size: number;
@@ -140,6 +142,21 @@ export class LoadedState {
   compact(): void {
     this.kept = null;
     if (typeof this.#replies !== "string" && this.#replies.isSmall) this.#replies = this.#replies.pack();
+  }
+
+  /** An empty schedule takes as much memory as the rest of a small object. */
+  dropEmptySchedule(): void {
+    if (this.schedule?.isEmpty !== true) return;
+    this.#inboxHorizon = this.schedule.inbox.horizon;
+    this.schedule = null;
+  }
+
+  needSchedule(): Schedule {
+    if (this.schedule === null) {
+      this.schedule = new Schedule();
+      this.schedule.inbox.horizon = this.#inboxHorizon;
+    }
+    return this.schedule;
   }
 
   get progress(): Progress {
