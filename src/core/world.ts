@@ -7,6 +7,7 @@
  * method that takes it has returned.
  */
 import type { Bytes } from "./encoding/pieces.ts";
+import type { Bytes } from "./encoding/pieces.ts";
 import type { NodeId } from "./ids.ts";
 import type { Millis } from "./replication/machine.ts";
 
@@ -77,7 +78,7 @@ export interface DiskFile {
 export interface NewFile {
   /** The name must not exist yet. */
   readonly name: string;
-  readonly bytes: Uint8Array;
+  readonly bytes: Bytes;
 }
 
 /** One node's data directory. Paths are relative to it, with `/`. */
@@ -100,7 +101,7 @@ export interface Disk {
   replace(path: string, bytes: Uint8Array, done: Done): void;
   /** The whole content; `missing` when there is no such file. */
   readAll(path: string, done: Done<Uint8Array>): void;
-  /** Synchronous `readAll`, for reads within a command; or what the file has of `part`. Throws `DiskError`. */
+  /** Synchronous `readAll`, for commands; or what a file that never changes has of `part`. Throws `DiskError`. */
   readNow(path: string, part?: FilePart): Uint8Array;
   /** Names (not paths) in a folder, sorted; an empty list when it does not exist. */
   list(folder: string, done: Done<readonly string[]>): void;

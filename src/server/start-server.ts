@@ -119,7 +119,7 @@ export async function startServer(
     });
     // A stopping node waits for its log and store, but may still be writing a small file such as its
     // identity.
-    undo.push(() => new Promise((done) => disk.whenReplaced(done)));
+    undo.push(() => new Promise((done) => disk.release(done)));
     const world: World = {
       clock,
       random,

@@ -29,6 +29,10 @@ export function descriptorLimit(): number | null {
   return typeof soft === "number" ? soft : null;
 }
 
+/** How many value files are kept open, out of the `limit` of the process: up to 16 GiB of them. */
+export const valueDescriptors = (limit: number | null): number =>
+  Math.min(8192, Math.ceil((limit ?? Infinity) / 16));
+
 /** `limits`: as in Linux' /proc/self/limits. */
 export function limitIn(limits: string): number | null {
   const soft = /^Max open files\s+(\d+)/m.exec(limits)?.[1];

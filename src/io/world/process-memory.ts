@@ -1,4 +1,8 @@
 /** The memory that this process uses. */
+import { totalmem } from "node:os";
+
+/** The machine's memory, or the container's if that is less. */
+export const systemMemory = (): number => Math.min(totalmem(), process.constrainedMemory() || Infinity);
 
 let last: NodeJS.MemoryUsage = { rss: 0, heapTotal: 0, heapUsed: 0, external: 0, arrayBuffers: 0 };
 

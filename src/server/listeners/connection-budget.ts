@@ -1,19 +1,19 @@
 /**
  * Partitions the process's file descriptors, so that clients can never starve storage or peers.
  *
- *   | node's own files | LevelDB's tables | peers | overflow | clients: RESP, HTTP and WebSocket |
+ *   | node's own files | tables and value files | peers | overflow | clients: RESP, HTTP and WebSocket |
  *
  * A connection beyond the clients' share is held briefly in the overflow, to receive an error or make a
  * health check. A new one evicts the oldest, so idle connections cannot block a health probe.
  */
 import type { Socket } from "node:net";
-import { descriptorLimit } from "../../io/storage/descriptors.ts";
+import { descriptorLimit, valueDescriptors } from "../../io/storage/descriptors.ts";
 import { tableDescriptors } from "../../io/storage/leveldb/open-tables.ts";
 import { DEFAULT_TCP_OPTIONS } from "../../io/transport/options.ts";
 
 export type ClientKind = "resp" | "http";
 
-/** The runtime, listeners, log segments, value files, and what LevelDB writes: about 45 at most. */
+/** The runtime, listeners, log segments, new value files, and what LevelDB writes: about 45 at most. */
 const OWN_FILES = 64;
 const OVERFLOW = 32;
 const OVERFLOW_TIMEOUT_MS = 5000;
@@ -38,8 +38,9 @@ export class ConnectionBudget {
 
   constructor(limit: number) {
     const peers = Math.min(MAX_PEER_DESCRIPTORS, Math.floor(limit / 8));
+    const store = tableDescriptors(limit) + valueDescriptors(limit);
     this.limit = limit;
-    this.maxClients = Math.max(MIN_CLIENTS, limit - OWN_FILES - tableDescriptors(limit) - peers - OVERFLOW);
+    this.maxClients = Math.max(MIN_CLIENTS, limit - OWN_FILES - store - peers - OVERFLOW);
     this.maxOfOneKind = this.maxClients - Math.min(MAX_LEFT_TO_OTHERS, Math.floor(this.maxClients / 8));
     this.maxAnonymousPeers = Math.min(DEFAULT_TCP_OPTIONS.maxAnonymous, Math.ceil(peers / 2));
   }

@@ -3,6 +3,7 @@
  * source, so that one seed replays one history. It outlives its node: `crash` drops unsynced data and never
  * completes pending operations or calls on open handles, and the node's next incarnation finds what survived.
  */
+import { joined } from "../../core/encoding/pieces.ts";
 import { DiskError } from "../../core/world.ts";
 import type { Clock, Disk, DiskFile, Done, FilePart, NewFile, Random, Store } from "../../core/world.ts";
 import { NO_DISK_FAULTS } from "./disk-faults.ts";
@@ -76,7 +77,7 @@ export class SimulatedDisk implements Disk {
     const writes = files.map(({ name, bytes }) => {
       const path = `${folder}/${name}`;
       checkPath(path);
-      return { path, whole: { type: "write", position: 0, bytes: bytes.slice() } as const };
+      return { path, whole: { type: "write", position: 0, bytes: joined(bytes).slice() } as const };
     });
     const put = (path: string, parts: readonly Change[]): void => {
       const content = new SimulatedContent(0);

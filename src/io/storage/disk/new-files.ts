@@ -1,6 +1,7 @@
 /** Durable creation of files and directory entries on the real disk. */
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
+import { type Bytes, Pieces } from "../../../core/encoding/pieces.ts";
 import { DiskError } from "../../../core/world.ts";
 import type { Done, NewFile } from "../../../core/world.ts";
 import { HAS_DIRECT_WRITES, SYNCS_FOLDERS } from "../../world/platform/files.ts";
@@ -21,12 +22,27 @@ const PART_BYTES = 1024 * 1024;
 const FILES_AT_ONCE = 3;
 
 let zeros: Uint8Array | null = null;
+/** Unused buffers in which pieces are joined. New ones for each file would cause full garbage collections. */
+const spareBuffers: Uint8Array[] = [];
+
+function partOf(bytes: Bytes, position: number, buffer: Uint8Array): Uint8Array {
+  if (!(bytes instanceof Pieces)) return bytes.subarray(position, position + PART_BYTES);
+  let at = -position;
+  for (const piece of bytes.parts) {
+    const end = at + piece.length;
+    if (at >= 0 && end <= PART_BYTES) buffer.set(piece, at);
+    else if (end > 0) buffer.set(piece.subarray(Math.max(0, -at), PART_BYTES - at), Math.max(0, at));
+    if (end >= PART_BYTES) return buffer;
+    at = end;
+  }
+  return buffer.subarray(0, at);
+}
 
 /** Like `createFilled`, with zeros. They are never read, so they bypass the page cache. */
 export function createZeros(full: string, length: number, done: Done<number>): void {
   const slice = (zeros ??= alignedBytes(PART_BYTES));
   const zerosFrom = (position: number): Uint8Array => slice.subarray(0, length - position);
-  createFilled(full, zerosFrom, done, (then) => fillDirectly(full, zerosFrom, then));
+  createFilled(full, length, zerosFrom, done, (then) => fillDirectly(full, zerosFrom, then));
 }
 
 /**
@@ -62,6 +78,7 @@ function fillDirectly(full: string, partFrom: PartFrom, done: (filled: number) =
  */
 function createFilled(
   full: string,
+  length: number,
   partFrom: PartFrom,
   done: Done<number>,
   begin = (then: (filled: number) => void): void => then(0),
@@ -83,7 +100,7 @@ function createFilled(
       }
       fs.write(descriptor, part, 0, part.length, position, (cause, written) => {
         if (cause !== null) fail(diskError(full, cause));
-        else if (partFrom(position + written).length === 0) fill(position + written);
+        else if (position + written === length) fill(position + written);
         else {
           fs.fdatasync(descriptor, (syncCause) => {
             if (syncCause === null) fill(position + written);
@@ -157,8 +174,10 @@ export function writeFiles(folder: string, files: readonly NewFile[], done: Done
       return;
     }
     const full = join(folder, file.name);
-    const partFrom = (position: number): Uint8Array => file.bytes.subarray(position, position + PART_BYTES);
-    createFilled(full, partFrom, (error, descriptor) => {
+    const buffer = spareBuffers.pop() ?? Buffer.allocUnsafeSlow(PART_BYTES);
+    const partFrom: PartFrom = (position) => partOf(file.bytes, position, buffer);
+    createFilled(full, file.bytes.length, partFrom, (error, descriptor) => {
+      spareBuffers.push(buffer);
       if (error !== null) {
         fail(error);
         writeNext();

@@ -9,10 +9,12 @@ import { DiskError } from "../../../core/world.ts";
 import type { Disk, DiskFile, Done, FilePart, NewFile, Store } from "../../../core/world.ts";
 import { renameThen } from "../../world/platform/rename.ts";
 import { type Volume, volumeOf } from "../../world/platform/volume.ts";
+import { descriptorLimit, valueDescriptors } from "../descriptors.ts";
 import { PRIVATE_FOLDER } from "../private.ts";
 import { diskError } from "./disk-errors.ts";
 import { closeAndRemove, createZeros, syncFolder, syncFolders, writeFiles, writeWhole } from "./new-files.ts";
 import { NodeFile } from "./node-file.ts";
+import { OpenFiles } from "./open-files.ts";
 import { WritePace } from "./write-pace.ts";
 import { OperationQueue } from "./operation-queue.ts";
 import { checkPath } from "./paths.ts";
@@ -27,24 +29,10 @@ const TEMPORARY = ".tmp";
 
 const measureVolume = callbackify(volumeOf);
 
-function readPart(full: string, { offset, length }: FilePart): Uint8Array {
-  const bytes = Buffer.allocUnsafeSlow(length);
-  const descriptor = fs.openSync(full, "r");
-  try {
-    for (let at = 0; at < length;) {
-      const read = fs.readSync(descriptor, bytes, at, length - at, offset + at);
-      if (read === 0) return bytes.subarray(0, at);
-      at += read;
-    }
-    return bytes;
-  } finally {
-    fs.closeSync(descriptor);
-  }
-}
-
 export class NodeDisk implements Disk {
   readonly #syncedPace = new WritePace();
   readonly #root: string;
+  readonly #openFiles: OpenFiles;
   readonly #openStore: NodeDiskOptions["openStore"];
   /** Folders known to exist. */
   readonly #folders = new Set<string>();
@@ -54,6 +42,7 @@ export class NodeDisk implements Disk {
   /** `root` is absolute; it is created when the first file is. */
   constructor(root: string, options: NodeDiskOptions) {
     this.#root = root;
+    this.#openFiles = new OpenFiles((path) => this.#resolve(path), valueDescriptors(descriptorLimit()));
     this.#openStore = options.openStore;
   }
 
@@ -117,14 +106,15 @@ export class NodeDisk implements Disk {
     });
   }
 
-  /** Calls `done` once no `replace` is under way, so that the directory can be left to another process. */
-  whenReplaced(done: () => void): void {
+  /** Closes its files and awaits every `replace`, so that the directory can be left to another process. */
+  release(done: () => void): void {
+    this.#openFiles.closeAll();
     const busy = [...this.#replacing.values()].find((queue) => !queue.idle);
     if (busy === undefined) return done();
     busy.run((next) => {
       next();
       // After the callback of the last `replace`, which may start another.
-      queueMicrotask(() => this.whenReplaced(done));
+      queueMicrotask(() => this.release(done));
     });
   }
 
@@ -137,11 +127,10 @@ export class NodeDisk implements Disk {
   }
 
   readNow(path: string, part?: FilePart): Uint8Array {
-    const full = this.#resolve(path);
     try {
-      return part === undefined ? fs.readFileSync(full) : readPart(full, part);
+      return part === undefined ? fs.readFileSync(this.#resolve(path)) : this.#openFiles.read(path, part);
     } catch (cause) {
-      throw diskError(full, cause as NodeJS.ErrnoException);
+      throw diskError(this.#resolve(path), cause as NodeJS.ErrnoException);
     }
   }
 
@@ -155,6 +144,7 @@ export class NodeDisk implements Disk {
   }
 
   discard(path: string, done: Done): void {
+    this.#openFiles.close(path);
     const full = this.#resolve(path);
     fs.unlink(full, (cause) =>
       done(cause === null || cause.code === "ENOENT" ? null : diskError(full, cause)),
@@ -162,6 +152,7 @@ export class NodeDisk implements Disk {
   }
 
   remove(path: string, done: Done): void {
+    this.#openFiles.close(path);
     const full = this.#resolve(path);
     fs.unlink(full, (cause) => {
       if (cause === null) syncFolder(dirname(full), done);
@@ -251,6 +242,7 @@ export class NodeDisk implements Disk {
   }
 
   #forgetFolder(folder: string): void {
+    this.#openFiles.closeAll();
     for (const known of this.#folders)
       if (known === folder || known.startsWith(folder + sep)) this.#folders.delete(known);
   }

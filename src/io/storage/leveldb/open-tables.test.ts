@@ -7,8 +7,8 @@ const limits = (soft: number): string =>
   `Max processes             96000                96000                processes\n` +
   `Max open files            ${soft}                 1048576              files\n`;
 
-test("tables take an eighth of the descriptors at most, and bounded memory", () => {
-  expect([1024, 20_000, 1_048_576].map(limits).map(limitIn).map(openTablesUnder)).toEqual([1128, 3500, 8192]);
+test("tables take a sixteenth of the descriptors at most, and bounded memory", () => {
+  expect([1024, 20_000, 1_048_576].map(limits).map(limitIn).map(openTablesUnder)).toEqual([1064, 2250, 8192]);
   expect(openTablesUnder(limitIn(""))).toBe(1000);
 });
 

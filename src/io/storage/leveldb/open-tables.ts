@@ -7,8 +7,8 @@
 const MAPPED = 1000;
 /** Some 16 GiB of state. Each takes about 32 KiB of memory. */
 const MAX_OPEN_TABLES = 8192;
-/** The tables' share of the process's descriptors; the rest is for connections. */
-const SHARE = 1 / 8;
+/** The tables' share of the process's descriptors; value files take as many. */
+const SHARE = 1 / 16;
 
 /** How many descriptors tables may take, out of the `limit` of the process. */
 export const tableDescriptors = (limit: number): number =>

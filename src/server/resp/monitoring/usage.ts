@@ -1,5 +1,4 @@
 /** The node's figures in INFO that CONFIG RESETSTAT starts anew: the peak of its memory, and its keys' fates. */
-import { totalmem } from "node:os";
 import { processMemory } from "../../../io/world/process-memory.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 
@@ -10,9 +9,6 @@ const COUNTERS = {
   keyspace_hits: "keyspace_hits_total",
   keyspace_misses: "keyspace_misses_total",
 } as const;
-
-/** The machine's memory, or the container's if that is less. */
-export const systemMemory = (): number => Math.min(totalmem(), process.constrainedMemory() || Infinity);
 
 export class UsageFigures {
   readonly #node: KvorumNode;

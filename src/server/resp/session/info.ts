@@ -2,7 +2,7 @@
 import type { OrderedCommand, ServerContext, Session } from "../session.ts";
 import { bulk, textOf } from "../values.ts";
 import { describeDatabases } from "./info-keyspace.ts";
-import { systemMemory } from "../monitoring/usage.ts";
+import { systemMemory } from "../../../io/world/process-memory.ts";
 import { askSize, type Occupancy, sizeLimitOf } from "./size-limit.ts";
 import { describeSystem } from "../../../io/world/platform/system.ts";
 import { REDIS_VERSION } from "./version.ts";

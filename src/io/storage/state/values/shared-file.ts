@@ -5,9 +5,11 @@
  *
  * The entries are in key order, so a scan reads each file from front to back, and the system can read ahead.
  */
-import { crc32, uninitialized } from "../../../../api/socket/platform.ts";
+import { crc32, crc32OfPart } from "../../../../api/socket/platform.ts";
 import { binaryString } from "../../../../core/bytes.ts";
 import { readU32, writeU32 } from "../../../../core/encoding/big-endian.ts";
+import { Pieces } from "../../../../core/encoding/pieces.ts";
+import { Slabs } from "../../../../core/encoding/slabs.ts";
 import type { Random, StoreEntry } from "../../../../core/world.ts";
 import type { Reference } from "./reference.ts";
 
@@ -19,6 +21,8 @@ const MIN_SAMPLES = 8;
 const MAX_SAMPLES = 32;
 /** The more files are sorted together, the more neighbours a scan finds in each, and the longer that turn takes. */
 const SORTED_FILES = 4;
+
+const slabs = new Slabs(64 * 1024);
 
 const sizeOf = ({ key, value }: StoreEntry): number => HEADER_BYTES + key.length + value.length;
 const bytesOf = (entries: readonly StoreEntry[]): number =>
@@ -78,26 +82,29 @@ export function encodeShared(
   entries: readonly StoreEntry[],
   sampleBytes: number,
   random: Random,
-): { readonly bytes: Uint8Array; readonly references: readonly Reference[] } {
-  const bytes = uninitialized(bytesOf(entries));
+): { readonly bytes: Pieces; readonly checksum: number; readonly references: readonly Reference[] } {
+  const parts: Uint8Array[] = [];
   const references: Reference[] = [];
   let at = 0;
+  let checksum = 0;
   for (const run of runsOf(entries, sampleBytes)) {
     const runBytes = bytesOf(run);
     const drawn = at + Math.floor(random.next() * runBytes);
     for (const { key, value } of run) {
       const { length } = value;
-      const offset = at + HEADER_BYTES + key.length;
-      writeU32(bytes, at, key.length);
-      writeU32(bytes, at + 4, length);
-      bytes.set(key, at + HEADER_BYTES);
-      bytes.set(value, offset);
+      const head = slabs.take(HEADER_BYTES + key.length);
+      writeU32(head, 0, key.length);
+      writeU32(head, 4, length);
+      head.set(key, HEADER_BYTES);
+      parts.push(head, value);
+      checksum = crc32(value, crc32OfPart(head, 0, head.length, checksum));
+      const offset = at + head.length;
       const weight = at <= drawn && drawn < offset + length ? runBytes : 0;
       references.push({ file, length, checksum: crc32(value), offset, weight });
       at = offset + length;
     }
   }
-  return { bytes, references };
+  return { bytes: new Pieces(parts), checksum, references };
 }
 
 export interface SharedEntry extends StoreEntry {

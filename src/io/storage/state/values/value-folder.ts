@@ -68,7 +68,8 @@ export class ValueFolder {
         const file = ++this.#last;
         const shared = entries.length > 1 ? encodeShared(file, entries, sampleBytes, this.#random) : null;
         const bytes = shared?.bytes ?? entries[0]!.value;
-        const whole = { file, length: bytes.length, checksum: crc32(bytes), offset: 0, weight: bytes.length };
+        const checksum = shared?.checksum ?? crc32(entries[0]!.value);
+        const whole = { file, length: bytes.length, checksum, offset: 0, weight: bytes.length };
         entries.forEach((entry, i) => made.references.set(entry, shared?.references[i] ?? whole));
         if (shared !== null) made.shared.push(whole);
         made.files.push(file);

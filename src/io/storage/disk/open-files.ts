@@ -1,0 +1,88 @@
+/** Reads parts of immutable files synchronously. The files stay open, since opening costs more than such a read. */
+import * as fs from "node:fs";
+import { performance } from "node:perf_hooks";
+import type { Millis } from "../../../core/replication/machine.ts";
+import type { FilePart } from "../../../core/world.ts";
+import { systemMemory } from "../../world/process-memory.ts";
+
+/** A quicker read came from the page cache. */
+const MIN_DISK_MS: Millis = 0.03;
+/** The usual size of a shared value file, with room for its last value. */
+const PREFETCH_BYTES = 3 * 1024 * 1024;
+
+interface OpenFile {
+  readonly descriptor: number;
+  readonly bytes: number;
+}
+
+export class OpenFiles {
+  readonly #resolve: (path: string) => string;
+  readonly #limit: number;
+  readonly #memoryBytes = systemMemory();
+  /** By path, in the order of opening. */
+  readonly #files = new Map<string, OpenFile>();
+  #bytes = 0;
+  #blocksRead = process.resourceUsage().fsRead;
+  #prefetching: { readonly file: OpenFile; isClosed: boolean } | null = null;
+  #scratch: Uint8Array | null = null;
+
+  constructor(resolve: (path: string) => string, limit: number) {
+    this.#resolve = resolve;
+    this.#limit = limit;
+  }
+
+  /** Returns fewer bytes only at the end of the file. Throws the system's errors. */
+  read(path: string, { offset, length }: FilePart): Uint8Array {
+    const file = this.#files.get(path) ?? this.#open(path);
+    const bytes = Buffer.allocUnsafeSlow(length);
+    const began = performance.now();
+    for (let at = 0; at < length;) {
+      const count = fs.readSync(file.descriptor, bytes, at, length - at, offset + at);
+      if (count === 0) return bytes.subarray(0, at);
+      at += count;
+    }
+    if (performance.now() - began > MIN_DISK_MS) this.#prefetch(file);
+    return bytes;
+  }
+
+  /** Call it before a file is removed: an open one keeps its space. */
+  close(path: string): void {
+    const file = this.#files.get(path);
+    if (file === undefined) return;
+    this.#files.delete(path);
+    this.#bytes -= file.bytes;
+    if (this.#prefetching?.file === file) this.#prefetching.isClosed = true;
+    else fs.closeSync(file.descriptor);
+  }
+
+  closeAll(): void {
+    for (const path of this.#files.keys()) this.close(path);
+  }
+
+  #open(path: string): OpenFile {
+    if (this.#files.size >= this.#limit) this.close(this.#files.keys().next().value!);
+    const full = this.#resolve(path);
+    const file = { bytes: fs.statSync(full).size, descriptor: fs.openSync(full, "r") };
+    this.#files.set(path, file);
+    this.#bytes += file.bytes;
+    return file;
+  }
+
+  /**
+   * After a read that went to the disk, loads the file into the page cache in the background, so that its other
+   * parts do not block the event loop one by one. Files that do not all fit would only evict each other.
+   */
+  #prefetch(file: OpenFile): void {
+    if (this.#prefetching !== null || this.#files.size >= this.#limit) return;
+    const before = this.#blocksRead;
+    this.#blocksRead = process.resourceUsage().fsRead;
+    if (this.#blocksRead === before || this.#bytes > this.#memoryBytes / 4) return;
+    const prefetching = (this.#prefetching = { file, isClosed: false });
+    this.#scratch ??= Buffer.allocUnsafeSlow(PREFETCH_BYTES);
+    // An error is reported by the read or the scrubber that needs those bytes.
+    fs.read(file.descriptor, this.#scratch, 0, PREFETCH_BYTES, 0, () => {
+      this.#prefetching = null;
+      if (prefetching.isClosed) fs.closeSync(file.descriptor);
+    });
+  }
+}
