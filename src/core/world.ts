@@ -7,7 +7,6 @@
  * method that takes it has returned.
  */
 import type { Bytes } from "./encoding/pieces.ts";
-import type { Bytes } from "./encoding/pieces.ts";
 import type { NodeId } from "./ids.ts";
 import type { Millis } from "./replication/machine.ts";
 

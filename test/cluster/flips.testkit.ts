@@ -16,10 +16,12 @@ const SEED = Number(process.env["SEED"] ?? 1);
 
 const KEYSPACES = { default: "raft", named: "raft", gossip: "gossip", quorum: "quorum" } as const;
 /** Of each keyspace. Enough bytes for LevelDB to have tables on two levels after some restarts. */
-const KEYS = 500;
+const KEYS = 600;
 const VALUE_BYTES = 3500;
 const BATCH = 200;
-const PARTS = 5;
+/** For each part that a stop flushes: the first keep their values in tables, and the last in shared files. */
+const VALUE_FILE_KIB = [1024, 1024, 1024, 1024, 32];
+const PARTS = VALUE_FILE_KIB.length + 1;
 
 const nameOf = (keyspace: string, i: number): string =>
   keyspace === "default" ? `key-${i}` : `${keyspace}:key-${i}`;
@@ -56,8 +58,8 @@ async function fill(cluster: TestCluster): Promise<void> {
     httpPort: http,
     peerPort: peer,
   };
-  for (let part = 0; part < PARTS - 1; part++) {
-    const embedded = await createNode({ ...options, defaultShards: 8 });
+  for (const [part, kib] of VALUE_FILE_KIB.entries()) {
+    const embedded = await createNode({ ...options, defaultShards: 8, storage: { valueFileBytes: kib * 1024 } });
     await embedded.ready();
     if (part === 0) await createKeyspaces(node);
     await writePart(new Redis(resp, "127.0.0.1"), part);
@@ -159,6 +161,7 @@ class FilledNode {
     cpSync(filled.node.directory, filled.#whole, { recursive: true });
     const tables = filesIn(join(filled.#whole, "state")).filter((file) => file.endsWith(".ldb"));
     expect(tables.length).toBeGreaterThan(3);
+    expect(filesIn(join(filled.#whole, "state/values"))).not.toEqual([]);
     return filled;
   }
 

@@ -1,5 +1,6 @@
 /** What every disk must do, the real one and its twin. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { Pieces } from "../../../core/encoding/pieces.ts";
 import type { DiskError, DiskFile, Done } from "../../../core/world.ts";
 import { writeDurably } from "./durable-file.ts";
 import type { TestWorld } from "./test-world.testkit.ts";
@@ -139,6 +140,25 @@ export function describeDisk(name: string, makeWorld: () => TestWorld): void {
         expect([...disk.readNow("folder/a", { offset: 252, length: 2 })]).toEqual([1, 2]);
         expect(disk.readNow("folder/a", { offset: bytes.length - 1, length: 5 })).toHaveLength(1);
         expect(() => disk.readNow("folder/g")).toThrow("ENOENT");
+      });
+
+      test("a file is written from pieces of any size", async () => {
+        const parts = [7, 2 ** 20 - 7, 900_000, 2_500_000, 1].map((length, i) => Buffer.alloc(length, `${i}ab`));
+        await call((done) => disk.write("folder", [{ name: "a", bytes: new Pieces(parts) }], done));
+        expect(Buffer.compare(disk.readNow("folder/a"), Buffer.concat(parts))).toBe(0);
+      });
+
+      test.each<[string, (done: Done) => void]>([
+        ["discarded", (done) => disk.discard("folder/a", done)],
+        ["removed", (done) => disk.remove("folder/a", done)],
+        ["removed with its folder", (done) => disk.removeFolder("folder", done)],
+        ["moved with its folder", (done) => disk.move("folder", "other", done)],
+      ])("no part is read from a file that was %s", async (_, takeAway) => {
+        const read = (): Uint8Array => disk.readNow("folder/a", { offset: 1, length: 2 });
+        await call((done) => disk.write("folder", [{ name: "a", bytes: text("old") }], done));
+        expect(read()).toHaveLength(2);
+        await call(takeAway);
+        expect(read).toThrow("ENOENT");
       });
 
       test("of files of which one cannot be written none is left, and no other one is replaced", async () => {

@@ -4,6 +4,7 @@ import { performance } from "node:perf_hooks";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { FilePart } from "../../../core/world.ts";
 import { systemMemory } from "../../world/process-memory.ts";
+import { lacksDescriptors } from "../descriptors.ts";
 
 /** A quicker read came from the page cache. */
 const MIN_DISK_MS: Millis = 0.03;
@@ -59,10 +60,16 @@ export class OpenFiles {
     for (const path of this.#files.keys()) this.close(path);
   }
 
-  #open(path: string): OpenFile {
-    if (this.#files.size >= this.#limit) this.close(this.#files.keys().next().value!);
+  #open(path: string, limit = this.#limit): OpenFile {
+    if (this.#files.size >= limit) this.close(this.#files.keys().next().value!);
     const full = this.#resolve(path);
-    const file = { bytes: fs.statSync(full).size, descriptor: fs.openSync(full, "r") };
+    let file: OpenFile;
+    try {
+      file = { bytes: fs.statSync(full).size, descriptor: fs.openSync(full, "r") };
+    } catch (error) {
+      if (!lacksDescriptors(error) || this.#files.size === 0) throw error;
+      return this.#open(path, this.#files.size);
+    }
     this.#files.set(path, file);
     this.#bytes += file.bytes;
     return file;

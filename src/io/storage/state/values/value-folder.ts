@@ -82,6 +82,7 @@ export class ValueFolder {
       }
       this.#disk.write(FOLDER, files, (error) => {
         if (error === null) done(null, made);
+        else if (error.kind === "missing") done(new DiskError("corrupt", FOLDER, "the folder is missing"));
         else done(error);
       });
     };
@@ -132,14 +133,14 @@ function verified(reference: Reference, value: Uint8Array): Uint8Array {
   return value;
 }
 
-function damageOf({ file, length, checksum }: Reference, value: Uint8Array): DiskError | null {
+function damageOf({ file, offset, length, checksum }: Reference, value: Uint8Array): DiskError | null {
   const why =
     value.length !== length
       ? `the file has ${value.length} bytes where it had ${length}`
       : crc32(value) === checksum
         ? null
         : "checksum mismatch";
-  return why === null ? null : new DiskError("corrupt", pathOf(file), why);
+  return why === null ? null : new DiskError("corrupt", pathOf(file), `offset ${offset}: ${why}`);
 }
 
 /** A missing file is corruption, because a record refers to it. */
