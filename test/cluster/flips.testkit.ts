@@ -59,7 +59,11 @@ async function fill(cluster: TestCluster): Promise<void> {
     peerPort: peer,
   };
   for (const [part, kib] of VALUE_FILE_KIB.entries()) {
-    const embedded = await createNode({ ...options, defaultShards: 8, storage: { valueFileBytes: kib * 1024 } });
+    const embedded = await createNode({
+      ...options,
+      defaultShards: 8,
+      storage: { valueFileBytes: kib * 1024 },
+    });
     await embedded.ready();
     if (part === 0) await createKeyspaces(node);
     await writePart(new Redis(resp, "127.0.0.1"), part);

@@ -23,7 +23,10 @@ export const RUNS = {
     { command: "micro/planner.mjs --smoke", prints: /one node is lost( +\d+){3}/, inGate: true },
     { command: "micro/scripts.mjs --smoke", prints: /add a job, drop one( +[\d.]+){4}/ },
     { command: "micro/scripts.mjs --smoke --limits", prints: /long source +\d+ +\d+/ },
-    { command: "micro/values.mjs --smoke --sizes 4 --mib 1 --rounds 1", prints: /4 KiB( +[\d.]+ → [\d.]+){5}/ },
+    {
+      command: "micro/values.mjs --smoke --sizes 4 --mib 1 --rounds 1",
+      prints: /4 KiB( +[\d.]+ → [\d.]+){5}/,
+    },
   ],
   features: [
     {

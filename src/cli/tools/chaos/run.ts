@@ -176,8 +176,11 @@ async function observe(
   operator.start();
   await sleepUnlessAborted(duration, signal);
   await nemesis.untilEachHasStruck();
-  const acknowledged = (): number => acknowledgedBefore(clients.events, Infinity);
-  await retry(acknowledged, (count) => count >= minAcknowledged, { timeoutMs: OVERTIME_LIMIT_MS, signal });
+  // A change fails if a fault hits the node that was asked, so each may need further turns.
+  const hasEnough = (): boolean =>
+    changes.every((change) => operator.changed.has(change)) &&
+    acknowledgedBefore(clients.events, Infinity) >= minAcknowledged;
+  await retry(hasEnough, (enough) => enough, { timeoutMs: OVERTIME_LIMIT_MS, signal });
   const endedAt = now();
   nemesis.heal();
   await Promise.all([struck, operator.stop()]);

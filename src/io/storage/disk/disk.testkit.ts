@@ -143,7 +143,9 @@ export function describeDisk(name: string, makeWorld: () => TestWorld): void {
       });
 
       test("a file is written from pieces of any size", async () => {
-        const parts = [7, 2 ** 20 - 7, 900_000, 2_500_000, 1].map((length, i) => Buffer.alloc(length, `${i}ab`));
+        const parts = [7, 2 ** 20 - 7, 900_000, 2_500_000, 1].map((length, i) =>
+          Buffer.alloc(length, `${i}ab`),
+        );
         await call((done) => disk.write("folder", [{ name: "a", bytes: new Pieces(parts) }], done));
         expect(Buffer.compare(disk.readNow("folder/a"), Buffer.concat(parts))).toBe(0);
       });

@@ -14,7 +14,11 @@ function given(limit: number) {
   vi.spyOn(process, "resourceUsage").mockReturnValue(usage);
   vi.spyOn(performance, "now").mockImplementation(() => now++);
   const files = new OpenFiles((name) => join(folder, name), limit);
-  const calls = { open: vi.spyOn(fs, "openSync"), close: vi.spyOn(fs, "closeSync"), prefetch: vi.spyOn(fs, "read") };
+  const calls = {
+    open: vi.spyOn(fs, "openSync"),
+    close: vi.spyOn(fs, "closeSync"),
+    prefetch: vi.spyOn(fs, "read"),
+  };
   syncBuiltinESMExports();
   onTestFinished(() => {
     vi.restoreAllMocks();
