@@ -214,7 +214,7 @@ export interface NodeSettings {
      */
     readonly maxOverlayBytes?: Size;
     /**
-     * Memory for the index of records, which saves overwrites a look-up in the store; 16 to 32 bytes per key.
+     * Memory for each of two indexes that speed up writes: of keys (16–32 bytes each), and of value files.
      * Default: 268435456.
      */
     readonly recordIndexBytes?: Size;

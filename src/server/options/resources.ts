@@ -75,7 +75,7 @@ export const limits = z.strictObject({
   recordIndexBytes: byteCount(
     DEFAULT_NODE_LIMITS.recordIndexBytes,
     0,
-    "Memory for the index of records, which saves overwrites a look-up in the store; 16 to 32 bytes per key.",
+    "Memory for each of two indexes that speed up writes: of keys (16–32 bytes each), and of value files.",
   ),
   recordCacheBytes: byteCount(
     DEFAULT_NODE_LIMITS.recordCacheBytes,

@@ -43,7 +43,10 @@ export interface StateLimits {
   readonly overlayBytes: number;
   /** Records of the store that are also kept in memory, for all groups together. */
   readonly cacheBytes: number;
-  /** Memory limit of the record index. An entry takes 12 bytes, and the tables are 3/8 to 6/8 full. */
+  /**
+   * Memory limit of the record index. An entry takes 12 bytes, and the tables are 3/8 to 6/8 full. The list of shared
+   * value files may take as much again.
+   */
   readonly indexBytes: number;
   /**
    * Changes of several groups share a write up to this size. It is synced, and syncs of the log wait for
@@ -221,7 +224,7 @@ export class StateStore {
   shareFiles(room: Volume["room"]): void {
     const admit: Volume["admit"] = (operations, freesSpace, done) =>
       this.#reserved === null ? done(null) : this.#reserved.admit(operations, freesSpace, done);
-    if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand);
+    if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand, this.#limits.indexBytes);
   }
 
   latencyOf(kind: "writes" | "scans"): Latency {

@@ -9,6 +9,9 @@ import { binaryString } from "../../../../core/bytes.ts";
 import { isSharedFileId, RECORD_PREFIX_LENGTH } from "../keys.ts";
 import { isWhole, type Reference } from "./reference.ts";
 
+/** The heap that an entry takes beside its key. */
+const ENTRY_BYTES = 150;
+
 function add<K>(sums: Map<K, number>, key: K, added: number): void {
   const sum = (sums.get(key) ?? 0) + added;
   if (sum === 0) sums.delete(key);
@@ -21,6 +24,8 @@ export class FileList {
   /** The size of all shared files, and the estimate of how much of it is in use. */
   sharedBytes = 0;
   usedBytes = 0;
+  /** The heap that the list takes: about 3 MiB for each GiB of shared files. */
+  memoryBytes = 0;
   /** By the sample's key or by `sharedFileKey`, as binary strings. */
   readonly #entries = new Map<string, Reference>();
   readonly #shared = new Set<Reference>();
@@ -74,6 +79,7 @@ export class FileList {
   }
 
   #count(id: string, reference: Reference, sign: 1 | -1): void {
+    this.memoryBytes += sign * (ENTRY_BYTES + id.length);
     const bytes = sign * reference.weight;
     if (!isWhole(reference)) {
       this.usedBytes += bytes;

@@ -65,7 +65,11 @@ async function openFiled(disk: ValueDisk, store: Store): Promise<Store> {
     const filed = await call<FiledStore>((done) =>
       openFiledStore({ store, disk, clock: realClock, random, minBytes: 33 }, done),
     );
-    filed.share({ room: () => Infinity, admit: (_operations, _freesSpace, done) => done(null) }, { uses: 0 });
+    filed.share(
+      { room: () => Infinity, admit: (_operations, _freesSpace, done) => done(null) },
+      { uses: 0 },
+      Infinity,
+    );
     return asRecords(filed);
   } catch (error) {
     await call<void>((done) => store.close(done));

@@ -97,6 +97,7 @@ export class FiledStore implements Store {
   readonly #list: FileList;
   /** Null until values may share files. */
   #collector: Collector | null = null;
+  #maxListBytes = 0;
   /** The ranges that `clear` has begun and not finished: their starts by their ends. */
   readonly #clearing = new Map<string, string>();
   #announcement: readonly StoreOperation[];
@@ -147,8 +148,12 @@ export class FiledStore implements Store {
     return this.#list.bytesOf(prefix);
   }
 
-  /** Lets values share files from now on. Call it periodically, so that collecting follows the volume's room. */
-  share(volume: Volume, demand: Readonly<Demand>): void {
+  /**
+   * Lets values share files from now on, while the list of files takes less memory than `maxListBytes`. Call it
+   * periodically, so that collecting follows the volume's room.
+   */
+  share(volume: Volume, demand: Readonly<Demand>, maxListBytes: number): void {
+    this.#maxListBytes = maxListBytes;
     this.#collector ??= new Collector(
       {
         store: this.#store,
@@ -196,9 +201,11 @@ export class FiledStore implements Store {
       return;
     }
     this.#writes.run((next) => {
-      const { sharedBytes } = this.#list;
-      this.#write(operations, [], this.#collector?.hasRoomToShare === true, (error) => {
+      const { sharedBytes, memoryBytes } = this.#list;
+      const shares = memoryBytes < this.#maxListBytes && this.#collector?.hasRoomToShare === true;
+      this.#write(operations, [], shares, (error) => {
         if (error === null) this.#collector?.onWritten(this.#list.sharedBytes - sharedBytes);
+        else if (error.kind !== "full") this.#failed ??= error;
         next();
         done(error);
         this.#closeIfIdle();
@@ -314,10 +321,7 @@ export class FiledStore implements Store {
     const large = operations.filter((operation) => this.#isLarge(operation));
     this.#folder.write(intoFiles(large, this.#minBytes, shares), this.#minBytes, (error, made) => {
       if (error === null) this.#writeRecords(operations, unlisted, made!, done);
-      else {
-        if (error.kind !== "full") this.#failed ??= error;
-        done(error);
-      }
+      else done(error);
     });
   }
 

@@ -28,6 +28,9 @@ const sizeOf = ({ key, value }: StoreEntry): number => HEADER_BYTES + key.length
 const bytesOf = (entries: readonly StoreEntry[]): number =>
   entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
 
+/** A key is stored in both the file and its record. Longer ones would take the total beyond twice the live size. */
+const hasShortKey = ({ key, value }: StoreEntry): boolean => key.length <= Math.max(128, value.length / 8);
+
 const inKeyOrder = (entries: readonly StoreEntry[]): StoreEntry[] =>
   entries
     .map((entry) => ({ id: binaryString(entry.key), entry }))
@@ -61,13 +64,12 @@ export function* intoFiles(
   shares: boolean,
 ): Generator<StoreEntry[], void> {
   const minBytes = MIN_SAMPLES * fileBytes;
-  const alone = (from: number): StoreEntry[][] =>
-    entries.filter(({ value }) => value.length >= from).map((entry) => [entry]);
-  const sharing =
-    shares && minBytes <= MAX_BYTES ? entries.filter(({ value }) => value.length < minBytes) : [];
-  const bytes = bytesOf(sharing);
-  if (bytes < minBytes) return yield* alone(fileBytes);
-  yield* alone(minBytes);
+  const mayShare = (entry: StoreEntry): boolean => entry.value.length < minBytes && hasShortKey(entry);
+  const sharing = shares && minBytes <= MAX_BYTES ? entries.filter(mayShare) : [];
+  const areFew = bytesOf(sharing) < minBytes;
+  for (const entry of entries)
+    if (entry.value.length >= fileBytes && (areFew || !mayShare(entry))) yield [entry];
+  if (areFew) return;
   const maxBytes = Math.min(MAX_BYTES, MAX_SAMPLES * fileBytes);
   for (const run of evenRunsOf(sharing, SORTED_FILES * maxBytes))
     yield* evenRunsOf(inKeyOrder(run), maxBytes);

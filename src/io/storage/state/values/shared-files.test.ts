@@ -1,11 +1,15 @@
 /** Values that share files: their space, crashes, damage, snapshots and full disks, in virtual time. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { extent, seeds } from "../../../../../test/extent.ts";
+import { DiskError } from "../../../../core/world.ts";
 import { RECORDS_RANGE, sharedFileKey, VALUE_FILES_RANGE, valueFileKey } from "../keys.ts";
 import { readChunk } from "../snapshot-chunk.ts";
 import type { ExportedChunk, SnapshotHandle } from "../snapshot-export.ts";
 import { apply, applyDrop, everything, G1, TestNode } from "../state.testkit.ts";
 import { text } from "../world.testkit.ts";
+import { UnneededFiles } from "./unneeded-files.ts";
+import { ValueFolder } from "./value-folder.ts";
+import { ValueScrubber } from "./value-scrubber.ts";
 
 const VALUE_BYTES = 200;
 /** With its key and lengths. */
@@ -352,4 +356,66 @@ test("the collector writes no record of a range that is being purged", () => {
   const { puts } = node.disk.counts;
   story.settle();
   expect([node.disk.counts.puts, node.files.paths()]).toEqual([puts, []]);
+});
+
+test("a value with a long key shares no file, which would hold the key a second time", () => {
+  const story = new Sharing(0);
+  const { node } = story;
+  const sizes = [...upTo(100).map(() => VALUE_BYTES), 600];
+  story.change(upTo(40));
+  for (const [key, size] of sizes.entries()) {
+    const [id, value] = [idOf(key).padEnd(400), "v".repeat(size)];
+    apply(node.state.openGroup(G1), ["s", id, value]);
+    story.expected.set(id, value);
+  }
+  story.settle();
+  expect(node.files.paths().map((path) => node.files.sizeOf(path))).toEqual([600, 40 * ENTRY_BYTES]);
+  expect(story.wrong()).toEqual([]);
+});
+
+test("values stop sharing files while the list of files is at its memory limit", () => {
+  const story = new Sharing(300);
+  const { node } = story;
+  const paths = node.files.paths();
+  Object.assign(node.limits, { indexBytes: 10_000 });
+  story.restart();
+  story.change(upTo(600).slice(300));
+  story.settle();
+  expect([node.files.paths(), story.wrong()]).toEqual([paths, []]);
+  story.change(upTo(300), 0);
+  story.settle();
+  story.change(upTo(40));
+  story.settle();
+  expect([node.files.used(), story.wrong()]).toEqual([40 * ENTRY_BYTES, []]);
+});
+
+test("collecting and writing go on after the collector has lacked a file descriptor", () => {
+  const story = new Sharing(600);
+  const { node } = story;
+  const write = vi
+    .spyOn(node.files, "write")
+    .mockImplementationOnce((folder, _, done) =>
+      node.clock.defer(() => done(new DiskError("descriptors", folder, "EMFILE"))),
+    );
+  story.change(story.some(600, 0.7), 0);
+  story.settle();
+  expect(write).toHaveBeenCalled();
+  story.change([0]);
+  story.settle();
+  expect(story.growth).toBeLessThan(2);
+  expect(story.wrong()).toEqual([]);
+});
+
+test("the scrubber skips any number of files that were removed during its round", () => {
+  const { clock, files, random } = new TestNode();
+  const bytes = new Uint8Array(2 * 1024 * 1024);
+  const folder = new ValueFolder(files, clock, random);
+  const read = vi.spyOn(folder, "read").mockImplementation((_, done) => clock.defer(() => done(null, bytes)));
+  const whole = { length: bytes.length, checksum: 0, offset: 0, weight: bytes.length };
+  const listed = new Map(upTo(50_000).map((file) => [file, { ...whole, file }]));
+  new ValueScrubber(clock, folder, listed, new UnneededFiles(clock, vi.fn(), vi.fn()), vi.fn()).start();
+  clock.runUntil(() => read.mock.calls.length === 1);
+  for (const file of listed.keys()) if (file > 0) listed.delete(file);
+  clock.runUntil(() => read.mock.calls.length === 2);
+  expect(read.mock.calls.map(([{ file }]) => file)).toEqual([49_999, 0]);
 });

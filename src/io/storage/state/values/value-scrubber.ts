@@ -51,20 +51,19 @@ export class ValueScrubber {
     this.#timer?.cancel();
   }
 
+  /** Skips the files that were removed since the round began. */
+  #takeNext(): Reference | undefined {
+    let next: Reference | undefined;
+    while (next === undefined && this.#left.length > 0) next = this.#files.get(this.#left.pop()!);
+    return next;
+  }
+
   #look(bytes: number): void {
     if (this.#stopped) return;
-    const file = bytes > 0 ? this.#left.pop() : undefined;
-    if (file === undefined) {
-      this.start();
-      return;
-    }
-    const reference = this.#files.get(file);
-    if (reference === undefined) {
-      this.#look(bytes);
-      return;
-    }
+    const reference = bytes > 0 ? this.#takeNext() : undefined;
+    if (reference === undefined) return this.start();
     // Register as a reader, so that the file is not removed meanwhile.
-    const reader = this.#unneeded.began(file);
+    const reader = this.#unneeded.began(reference.file);
     this.#folder.read(reference, (error) => {
       this.#unneeded.ended(reader);
       if (error === null) this.#look(bytes - reference.length);
