@@ -10,10 +10,15 @@ import { lacksDescriptors } from "../descriptors.ts";
 const MIN_DISK_MS: Millis = 0.03;
 /** The usual size of a shared value file, with room for its last value. */
 const PREFETCH_BYTES = 3 * 1024 * 1024;
+/** Longer reads use the disk well enough by themselves. */
+const SHORT_READ_BYTES = 64 * 1024;
+/** Half of libuv's threads. With one, the disk idles until the next turn. */
+const MAX_PREFETCHES = 2;
 
 interface OpenFile {
   readonly descriptor: number;
   readonly bytes: number;
+  isClosed: boolean;
 }
 
 export class OpenFiles {
@@ -24,7 +29,7 @@ export class OpenFiles {
   readonly #files = new Map<string, OpenFile>();
   #bytes = 0;
   #blocksRead = process.resourceUsage().fsRead;
-  #prefetching: { readonly file: OpenFile; isClosed: boolean } | null = null;
+  readonly #prefetching = new Set<OpenFile>();
   #scratch: Uint8Array | null = null;
 
   constructor(resolve: (path: string) => string, limit: number) {
@@ -42,7 +47,7 @@ export class OpenFiles {
       if (count === 0) return bytes.subarray(0, at);
       at += count;
     }
-    if (performance.now() - began > MIN_DISK_MS) this.#prefetch(file);
+    if (length < SHORT_READ_BYTES && performance.now() - began > MIN_DISK_MS) this.#prefetch(file);
     return bytes;
   }
 
@@ -52,8 +57,8 @@ export class OpenFiles {
     if (file === undefined) return;
     this.#files.delete(path);
     this.#bytes -= file.bytes;
-    if (this.#prefetching?.file === file) this.#prefetching.isClosed = true;
-    else fs.closeSync(file.descriptor);
+    file.isClosed = true;
+    if (!this.#prefetching.has(file)) fs.closeSync(file.descriptor);
   }
 
   closeAll(): void {
@@ -65,7 +70,7 @@ export class OpenFiles {
     const full = this.#resolve(path);
     let file: OpenFile;
     try {
-      file = { bytes: fs.statSync(full).size, descriptor: fs.openSync(full, "r") };
+      file = { bytes: fs.statSync(full).size, descriptor: fs.openSync(full, "r"), isClosed: false };
     } catch (error) {
       if (!lacksDescriptors(error) || this.#files.size === 0) throw error;
       return this.#open(path, this.#files.size);
@@ -80,16 +85,17 @@ export class OpenFiles {
    * parts do not block the event loop one by one. Files that do not all fit would only evict each other.
    */
   #prefetch(file: OpenFile): void {
-    if (this.#prefetching !== null || this.#files.size >= this.#limit) return;
+    if (this.#prefetching.size >= MAX_PREFETCHES || this.#prefetching.has(file)) return;
+    if (this.#files.size >= this.#limit || this.#bytes > this.#memoryBytes / 4) return;
     const before = this.#blocksRead;
     this.#blocksRead = process.resourceUsage().fsRead;
-    if (this.#blocksRead === before || this.#bytes > this.#memoryBytes / 4) return;
-    const prefetching = (this.#prefetching = { file, isClosed: false });
+    if (this.#blocksRead === before) return;
+    this.#prefetching.add(file);
     this.#scratch ??= Buffer.allocUnsafeSlow(PREFETCH_BYTES);
     // An error is reported by the read or the scrubber that needs those bytes.
     fs.read(file.descriptor, this.#scratch, 0, PREFETCH_BYTES, 0, () => {
-      this.#prefetching = null;
-      if (prefetching.isClosed) fs.closeSync(file.descriptor);
+      this.#prefetching.delete(file);
+      if (file.isClosed) fs.closeSync(file.descriptor);
     });
   }
 }
