@@ -74,6 +74,18 @@ test("init writes the starter of a Kvorum that has no client", async () => {
   expect(read("server/poll.ts")).toBe("earlier");
 });
 
+test("init takes a folder that pnpm has prepared, and names pnpm's commands", async () => {
+  const folder = folderWith({
+    "package.json": JSON.stringify({ dependencies: { kvorum: "file:vendor/k.tgz" } }),
+    "pnpm-workspace.yaml": "",
+    "vendor/k.tgz": "",
+    "node_modules/kvorum/dist/package.json": JSON.stringify({ name: "kvorum-client", version: "9.0.0" }),
+  });
+  const cli = fakeProcess({ env: { npm_config_user_agent: "pnpm/10.0.0 npm/? node/v24.0.0" } });
+  expect(await cli.run("init", folder)).toBe(0);
+  expect(cli.out()).toContain("  pnpm install\n");
+});
+
 test("init takes a source that npm cannot install, and warns that the client is its own", async () => {
   const [folder, cli] = [folderWith({}), fakeProcess()];
   expect(await cli.run("init", folder, "--kvorum", "workspace:*")).toBe(0);

@@ -43,7 +43,9 @@ export function defineInit(init: Command, context: CliContext): void {
         const cd =
           folder === resolve() ? "" : `  cd ${/\s/.test(directory!) ? `"${directory}"` : directory}\n`;
         context.stdout.write(okLine(context.style, `wrote a project to ${folder}`));
-        context.stdout.write(`\nTo run it:\n${cd}  npm install\n  npm run dev\n`);
+        // The package manager that runs this command. npm may fail on a `node_modules` of another.
+        const manager = /^(pnpm|yarn|bun)\//.exec(context.env["npm_config_user_agent"] ?? "")?.[1] ?? "npm";
+        context.stdout.write(`\nTo run it:\n${cd}  ${manager} install\n  ${manager} run dev\n`);
       },
     );
   addHelp(init, [
@@ -67,7 +69,8 @@ interface Packages {
 }
 
 /** What a folder has after `git init`, `npm init` and the installation of Kvorum. */
-const PRELIMINARY = /^(\..*|package(-lock)?\.json|node_modules|.*\.(tgz|md)|.*lock(\.yaml)?|LICENSE)$/;
+const PRELIMINARY =
+  /^(\..*|package(-lock)?\.json|node_modules|vendor|.*\.(tgz|md)|.*lock(b|\.yaml)?|pnpm-.*|LICENSE)$/;
 const CLIENT = "kvorum-client";
 const NEXT = "starter/next";
 /** What the project of Next.js has from the other, and where if its path differs. */
