@@ -19,6 +19,7 @@ import * as globals from "./commonjs-globals.mjs";
 import { copyDeclarations, declarationsOf } from "./commonjs-types.mjs";
 import { withConstantBindings } from "./constant-bindings.mjs";
 import { evaluatedOnce, ONCE } from "./once-plugin.mjs";
+import { WS_FILES, wsWithRequire } from "./ws-plugin.mjs";
 
 const DIST = fileURLToPath(new URL("../dist", import.meta.url));
 const BUNDLE = join(DIST, "import");
@@ -154,12 +155,17 @@ const outputTo = (dir) => ({
   codeSplitting: { includeDependenciesRecursively: false, groups: [{ name: clientChunks() }] },
 });
 
-/** @type {Plugin} */
+/**
+ * The first line keeps a copy from being equal to its original. pnpm stores equal files as hard links, `npm pack` keeps
+ * those, and they are missing or empty once the tarball is installed.
+ *
+ * @type {Plugin}
+ */
 const copyForWeb = {
   name: "copy-for-web",
   generateBundle(_, bundle) {
     for (const { fileName, code } of chunksFor(bundle, WEB_ENTRIES))
-      this.emitFile({ type: "asset", fileName: `web/${fileName}`, source: code });
+      this.emitFile({ type: "asset", fileName: `web/${fileName}`, source: `// For web pages.\n${code}` });
   },
 };
 
@@ -177,10 +183,14 @@ const clientFiles = (folder, bundle) =>
 async function writeModules() {
   const { output } = await build({
     ...inputOf({ ...ENTRIES, ...PROGRAMS }),
-    plugins: [relocate, dropUnusedHelpers, constantBindings, copyForWeb, once],
+    plugins: [relocate, dropUnusedHelpers, constantBindings, copyForWeb, once, wsWithRequire],
     output: outputTo(BUNDLE),
   });
-  return ["import/web", ...clientFiles("import", output)];
+  return [
+    "import/web",
+    ...Object.keys(WS_FILES).map((name) => `import/${name}`),
+    ...clientFiles("import", output),
+  ];
 }
 
 const GLOBALS = fileURLToPath(new URL("commonjs-globals.mjs", import.meta.url));

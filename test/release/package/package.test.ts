@@ -73,6 +73,26 @@ async function bundles(): Promise<void> {
   ).toBeGreaterThan(10_000);
 }
 
+/** Into an ES module that has no `require`, as esbuild writes it. */
+async function bundlesGateway(): Promise<void> {
+  write(
+    "server.js",
+    `export { gateway } from "kvorum-client/gateway"; console.log("require" in globalThis);`,
+  );
+  const output = { file: join(folder, "server.mjs"), polyfillRequire: false };
+  await build({ input: join(folder, "server.js"), platform: "node", output });
+  expect(await run("node", "server.mjs")).toEqual({ stdout: "false\n", stderr: "" });
+}
+
+/** pnpm links equal files, and npm drops such links from a tarball that was packed there. */
+function hasNoEqualFiles(path: string): void {
+  const files = readdirSync(join(folder, path), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name));
+  const texts = files.map((file) => readFileSync(file, "utf8"));
+  expect(files.filter((_, index) => texts.indexOf(texts[index]!) !== index)).toEqual([]);
+}
+
 const MODERN: readonly Settings[] = [
   ["node16", "node16", "module"],
   ["node16", "node16", "commonjs"],
@@ -246,6 +266,8 @@ test("the client is also a package of its own, which needs only ws", async () =>
   const page = `require("kvorum-client/gateway"); require("kvorum-client/page").connectPage().status`;
   for (const flags of [[], ["--no-experimental-require-module"]])
     expect((await run("node", ...flags, "-p", page)).stdout).toBe("connecting\n");
+  await bundlesGateway();
+  hasNoEqualFiles("node_modules/kvorum-client");
   await compiles(join(ROOT, "node_modules/.bin/tsc"), SETTINGS, "kvorum-client");
   expect(await pageBytes(`export { connectPage } from "kvorum-client/page";`)).toBeLessThan(
     1.05 *
