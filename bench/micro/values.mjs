@@ -56,7 +56,8 @@ async function open(folder, shares) {
   checked.convert(() => true);
   const options = { store: checked, disk, clock, random: createNodeRandom(), minBytes: 64 * 1024 };
   const store = await call(openFiledStore.bind(null, options));
-  if (shares) store.share({ room: () => Infinity, admit: (_, __, done) => done(null) }, { uses: 0 }, Infinity);
+  if (shares)
+    store.share({ room: () => Infinity, admit: (_, __, done) => done(null) }, { uses: 0 }, Infinity);
   return { store, close: () => call((done) => store.close((error) => disk.release(() => done(error)))) };
 }
 

@@ -30,7 +30,8 @@ test.each(CASES)(
     const options: SimulationOptions = { seed, application, workload: "idle", ...size, ...variant };
     const { problems, acknowledged, hash } = await trySimulationWithApplication(options);
     expect(problems.length === 0 ? "" : [...problems, describeReplay(options)].join("\n")).toBe("");
-    expect(acknowledged).toBeGreaterThan(20);
+    // In a deploy, calls wait for a server of their release, and their caller is often killed before it comes.
+    expect(acknowledged).toBeGreaterThan(application === "served-deploys" ? 10 : 20);
     expect((await trySimulationWithApplication(options)).hash).toBe(hash);
   },
 );
