@@ -133,7 +133,7 @@ export class FiledStore implements Store {
     this.#scrubber = new ValueScrubber(this.#clock, this.#folder, this.#list.files, this.#unneeded, fail);
     const { store, clock, folder, references } = options;
     const refusal = (): DiskError | null => (this.#closing === null ? null : closedError());
-    this.#pages = new PageReader({ store, clock, folder, references, refusal });
+    this.#pages = new PageReader({ store, clock, folder, references, refusal, fail });
     this.#leftOver = options.leftOver;
   }
 

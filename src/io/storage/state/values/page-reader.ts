@@ -18,6 +18,8 @@ interface Source {
   readonly references: References;
   /** Why reading must end, if it must. */
   refusal(): DiskError | null;
+  /** Reports a damaged file. A backup or a comparison only passes its error on, which starts no repair. */
+  fail(error: DiskError): void;
 }
 
 interface Wanted {
@@ -77,9 +79,11 @@ export class PageReader {
       const isCut = at < entries.length;
       if (isCut) this.#recordsPerByte = at / bytes;
       const filled = entries.slice(0, at);
-      readValues(this.#source, wanted, filled, (failure) =>
-        failure === null ? done(null, { entries: filled, more: more || isCut }) : done(failure),
-      );
+      readValues(this.#source, wanted, filled, (failure) => {
+        if (failure === null) return done(null, { entries: filled, more: more || isCut });
+        done(failure);
+        if (failure.kind === "corrupt") this.#source.fail(failure);
+      });
     });
   }
 }

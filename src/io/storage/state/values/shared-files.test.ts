@@ -251,7 +251,7 @@ test.each<[string, (node: TestNode) => void]>([
     (node) => node.wait<void>((done) => node.files.replace(PATH, node.files.peek(PATH).slice(0, -1), done)),
   ],
   ["a missing file", (node) => node.wait<void>((done) => node.files.remove(PATH, done))],
-])("%s is found at the start, and by a look-up, a scan, the scrubber and the collector", (_, damage) => {
+])("%s is found at the start, and by a look-up, a scan, a snapshot and background work", (_, damage) => {
   const damaged = (): Sharing => {
     const story = new Sharing(40);
     damage(story.node);
@@ -262,6 +262,10 @@ test.each<[string, (node: TestNode) => void]>([
   expect(() => upTo(40).map((key) => records.get("s", idOf(key)))).toThrow(CORRUPT);
   const { node } = damaged();
   expect(() => node.load(node.state.openGroup(G1), everything("s"))).toThrow(CORRUPT);
+  const copied = damaged().node;
+  const handle = copied.wait<SnapshotHandle>((done) => copied.state.exportSnapshot(G1, done));
+  expect(() => copied.wait((done) => handle.read(new Uint8Array(0), 1e6, done))).toThrow(CORRUPT);
+  expect(copied.failure).toEqual(CORRUPT);
   const idle = damaged().node;
   idle.clock.run(10_000);
   const collected = damaged();
