@@ -45,8 +45,8 @@ export function openStorage(host: StorageHost, done: (storage: OpenStorage) => v
   const { clock, disk, random } = host.world;
   const fatal = (error: DiskError | null): void =>
     host.onFailed(error ?? new DiskError("io", "", "no result"));
-  /** Leave nothing open, so that damaged files can be moved aside. */
-  const closing = (store: Store, log: WriteAheadLog | null, error: DiskError | null): void =>
+  /** Leave nothing open or running, so that damaged files can be moved aside. */
+  const closing = (store: Store | StateStore, log: WriteAheadLog | null, error: DiskError | null): void =>
     store.close(() => (log === null ? fatal(error) : log.close(() => fatal(error))));
   const recovered = new RecoveredLog();
   const logOptions = (sizes: StorageSizes) => ({
@@ -82,12 +82,12 @@ export function openStorage(host: StorageHost, done: (storage: OpenStorage) => v
       }
       const applied = (group: GroupId): LogIndex => state.storedIndex(group);
       const catalog = storedCatalog(state);
-      if (catalog instanceof DiskError) return closing(store, log, catalog);
+      if (catalog instanceof DiskError) return closing(state, log, catalog);
       const misfit =
         (hasServed ? checkLeft(recovered, applied) : null) ??
         checkTogether(recovered, applied, heldBy(instance, catalog));
       if (misfit === null) done({ log, state, recovered, sizes, catalog });
-      else closing(store, log, misfit);
+      else closing(state, log, misfit);
     });
   };
   host.waitFor("the state store to be recovered");

@@ -1,5 +1,5 @@
 /** Shared value files in a cluster, in virtual time. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { SINCE } from "../../../core/versions.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
@@ -48,5 +48,26 @@ test("a running node finds a flipped bit in a shared file, and is repaired from 
   const host = story.host("n1");
   host.disk.flipBit(filesOf(story)[0]!, 5000, 1);
   story.until("the repair", () => host.node?.ready === true && host.node.status().id !== id);
+  expect(read(story)).toEqual(KEYS.map(valueOf));
+});
+
+test("a node that has lost its log stops reading its value files, and is repaired", () => {
+  const story = new Story({ ...OPTIONS, peerVersion: PEER_VERSION });
+  write(story);
+  const { id } = story.statusOf("n1");
+  const host = story.host("n1");
+  host.crash("process");
+  host.disk.removeFolder("log", (error) => expect(error).toBeNull());
+  story.pass(1000);
+  const reads = vi.spyOn(host.disk, "readAll");
+  story.isolate(host);
+  host.start();
+  story.pass(2000);
+  reads.mockClear();
+  story.pass(6000);
+  expect([host.refusal, reads.mock.calls.map(([path]) => path)]).toEqual([null, []]);
+  story.cluster.network.heal();
+  story.ready();
+  expect(story.statusOf("n1").id).not.toBe(id);
   expect(read(story)).toEqual(KEYS.map(valueOf));
 });
