@@ -388,6 +388,7 @@ export class FiledStore implements Store {
     if (error !== null) {
       // After any other error it is unknown whether records refer to the files; the next start decides.
       if (error.kind === "full" && !this.isStuck) this.#unneeded.add(made.files);
+      else if (error.kind !== "full") this.#failed ??= error;
       return;
     }
     if (made.files.length > 0) this.#announcement = [];
