@@ -25,7 +25,7 @@ test("a corrupt quarantine file fails its checksum, and is ignored by a new node
   expect(open().keep("a", "promise")).toBe(true);
   expect(open().kept("a")).toBe("promise");
   const path = join(directory, "quarantine-a");
-  writeFileSync(path, readFileSync(path, "utf8").replace("pl", "sl"));
+  writeFileSync(path, readFileSync(path, "utf8").replace("promise", "premise"));
   expect(() => open().kept("a")).toThrow("checksum");
   expect(open().kept("b")).toBe(null);
 });
