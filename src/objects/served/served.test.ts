@@ -505,27 +505,18 @@ describe("owners", () => {
         await Promise.all([serve(), serve()]);
         const account = (name: string) => db.accounts.get(name, { timeout: 600_000 }).call;
         await account("source").add(1000);
-        // Servers are killed so often that a slow call can be taken for the cause (C5 of crashes/SPEC.md).
-        let aborted = 0;
-        const onAborted = (error: Error): void => {
-          expect(error.message).toContain("deaths of its server");
-          aborted++;
-        };
         const work = async (name: string): Promise<void> => {
           for (let round = 0; round < 8; round++) {
             const sums = await Promise.all([account(name).add(1), account(name).slowly(1, 200)]);
             expect(sums).toEqual([2 * round + 1, 2 * round + 2]);
-            await account("source").transfer("sink", 1, 50).catch(onAborted);
+            await account("source").transfer("sink", 1, 50);
             await account("source").pay(1);
           }
         };
         await Promise.all(["a", "b"].map(work));
         await heal();
         const sums = [account("source").add(0), account("sink").add(0), db.totals.get("paid")];
-        const [source, sink, paid] = await Promise.all(sums);
-        expect([source, paid]).toEqual([968 + aborted, 16]);
-        // A method that fails does not take back its calls of other objects.
-        expect(sink).toBeOneOf(Array.from({ length: aborted + 1 }, (_, lacking) => 16 - lacking));
+        expect(await Promise.all(sums)).toEqual([968, 16, 16]);
       },
       extent({ gate: 2, soak: 20 }),
     ),

@@ -68,6 +68,8 @@ const MEAN_TURNS: readonly number[] = [10, 40, 160];
 const MEAN_WAIT_MS: Millis = 1_000;
 /** The longest time after a fault has begun in which no other begins. */
 const MAX_RESPITE_MS: Millis = 1_000;
+/** The faults under way end within this time, and a failover after them. */
+const RECOVERY_MS: Millis = 12_000;
 
 export class ApplicationFaults {
   /** The faults so far, such as `1.204 s: kill for 830 ms, process worker`. */
@@ -84,6 +86,7 @@ export class ApplicationFaults {
   #next: ScheduledEvent | null = null;
   #turnsLeft = Infinity;
   #strikes = 0;
+  #suspendedUntil: Millis = 0;
   #isHealed = false;
 
   /** Without a nemesis, only the application's processes and their connections are affected. */
@@ -152,6 +155,11 @@ export class ApplicationFaults {
     for (const process of this.#ends.keys()) this.#restore(process);
   }
 
+  /** Draws no fault for `duration`, and then until the application has had time to recover. */
+  suspend(duration: Millis = 0): void {
+    this.#suspendedUntil = Math.max(this.#suspendedUntil, this.#application.elapsed + duration + RECOVERY_MS);
+  }
+
   #arm(): void {
     const exponential = (mean: number): number => -Math.log(1 - this.#random.next()) * mean;
     this.#turnsLeft = exponential(this.#meanTurns);
@@ -180,7 +188,7 @@ export class ApplicationFaults {
       : [];
     if (online.length > 0)
       choices.push(...OF_LINES.map((fault) => () => this.#strikeLine(fault, random.pick(online))));
-    if (choices.length > 0) random.pick(choices)();
+    if (choices.length > 0 && this.#application.elapsed >= this.#suspendedUntil) random.pick(choices)();
     // Squared, so that faults often come close together.
     const respite = MAX_RESPITE_MS * random.next() ** 2;
     this.#next = this.#application.cluster.scheduler.after(respite, () => this.#arm());

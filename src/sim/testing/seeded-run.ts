@@ -19,6 +19,8 @@ export interface Outcome extends Run {
 }
 
 const START_LIMIT_MS = 30_000;
+/** Faults without a break could keep a call from ending within its timeout of 60 s. */
+const SUSPEND_EVERY_MS = 35_000;
 
 export async function runWithSeed<K extends Keyspaces>(
   { client, faults, nodes, timeLimit }: Settings<K>,
@@ -33,7 +35,15 @@ export async function runWithSeed<K extends Keyspaces>(
   const lastingPauses = new Set<string>();
   const stopWatching = watchObjects(application, (sentence, remainingMs) => {
     if (scheduler.now() + remainingMs >= limit) lastingPauses.add(sentence);
+    // After further random kills, the crash guard would abort work that has done no harm.
+    stage.faults.suspend(remainingMs);
   });
+  const suspendLater = (): void =>
+    void scheduler.after(SUSPEND_EVERY_MS, () => {
+      stage.faults.suspend();
+      if (!stage.faults.isHealed) suspendLater();
+    });
+  suspendLater();
   scheduler.after(timeLimit / 2, () => stage.faults.heal());
   await application.runUntil(() => stage.isReady, limit);
   stage.begin(test);
