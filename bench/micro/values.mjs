@@ -89,7 +89,7 @@ async function scan(store) {
 async function measure(bytes, shares) {
   const folder = temporaryFolder("kvorum-values-");
   const keys = Math.ceil((flags.mib * MIB) / bytes);
-  const values = Array.from({ length: Math.min(keys, (8 * MIB) / bytes) }, () => document(bytes));
+  const values = Array.from({ length: Math.min(keys, (2 * MIB) / bytes) }, () => document(bytes));
   let { store, close } = await open(folder, shares);
   for (let at = 0; at < keys; at += values.length) {
     const puts = values.map((value, i) => /** @type {const} */ ({ type: "put", key: keyOf(at + i), value }));

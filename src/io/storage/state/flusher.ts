@@ -64,6 +64,12 @@ interface Batch {
 const newBatch = (): Batch => ({ parts: [], bytes: 0, source: null });
 
 const BACKOFF: Backoff = { base: 250, cap: 2000 };
+/**
+ * Waiting for `flushBytes` pays only if records are overwritten meanwhile. Others are flushed at this size, while
+ * V8 can still free them without a full collection.
+ */
+const EARLY_FLUSH_BYTES = 2 * 1024 * 1024;
+const MIN_OVERWRITTEN_SHARE = 1 / 16;
 
 export class Flusher {
   /** Bytes in all overlays, and in all layers being flushed. */
@@ -82,6 +88,8 @@ export class Flusher {
   readonly #pacer: Pacer;
   #sealed: GroupState[] = [];
   #busy = false;
+  /** The present overlays have had enough overwrites to wait for `flushBytes`. */
+  #isWorthWaiting = false;
   #timer: TimerHandle | null = null;
   /** Groups whose layers did not fit on the disk, until the retry. */
   readonly #refused = new Set<GroupState>();
@@ -98,8 +106,20 @@ export class Flusher {
   /** An entry was applied as a whole. */
   entryDone(state: GroupState): void {
     if (state.wantsFlush) this.want(state);
-    if (this.overlayBytes < this.#host.limits.flushBytes) this.#watchAge();
-    else if (!this.#busy) this.#wantAll();
+    if (!this.#busy) this.#flushIfDue();
+  }
+
+  #flushIfDue(): void {
+    if (this.overlayBytes >= this.#host.limits.flushBytes || this.#isDueEarly()) this.#wantAll();
+    else this.#watchAge();
+  }
+
+  #isDueEarly(): boolean {
+    if (this.overlayBytes < EARLY_FLUSH_BYTES || this.#isWorthWaiting) return false;
+    let overwritten = 0;
+    for (const { overlay } of this.#host.groups()) overwritten += overlay.overwrittenBytes;
+    this.#isWorthWaiting = overwritten >= MIN_OVERWRITTEN_SHARE * this.overlayBytes;
+    return !this.#isWorthWaiting;
   }
 
   /**
@@ -183,6 +203,7 @@ export class Flusher {
   }
 
   #wantAll(): void {
+    this.#isWorthWaiting = false;
     for (const state of this.#host.groups()) {
       if (state.dirty || state.midEntry) this.want(state);
     }
@@ -235,8 +256,7 @@ export class Flusher {
       this.problem = null;
       this.#retries = 0;
     }
-    if (this.overlayBytes >= this.#host.limits.flushBytes) this.#wantAll();
-    else this.#watchAge();
+    this.#flushIfDue();
   }
 
   #nextSource(batch: Batch): Iterator<StoreOperation> | null {

@@ -136,6 +136,8 @@ export class Layer {
   readonly dropped = new Set<string>();
   bytes = 0;
   records = 0;
+  /** The cost of the changes that replaced an earlier one, and so saved a write to the store. */
+  overwrittenBytes = 0;
   /** The space that was asked for last, and its entry in `spaces`: most accesses in a row go to one. */
   #lastSpace = "";
   #lastChanges: SpaceChanges | undefined;
@@ -171,7 +173,8 @@ export class Layer {
     }
     const records = changes.size;
     grown += changes.set(id, value);
-    this.records += changes.size - records;
+    if (changes.size > records) this.records++;
+    else this.overwrittenBytes += recordCost(id, value);
     this.bytes += grown;
     return grown;
   }

@@ -49,6 +49,17 @@ test("a store is flushed by itself after a while, or when enough has changed", (
   expect(node.state.overlayBytes()).toBe(0);
 });
 
+test("new records are flushed early, and those that are being overwritten wait", () => {
+  const node = new TestNode(1, { flushAge: 60_000 });
+  const records = node.state.openGroup(G1);
+  const write = (ids: string): number => {
+    for (const id of ids) apply(records, ["s", id, "x".repeat(800_000)]);
+    node.clock.run(1000);
+    return records.flushedIndex;
+  };
+  expect(["abc", "aabcdef", "ghijk", "lmn"].map(write)).toEqual([3, 3, 15, 18]);
+});
+
 test("entries without changes move the applied index too, once in a while", () => {
   const node = new TestNode(1, { flushAge: 1000 });
   const records = node.state.openGroup(G1);
