@@ -16,6 +16,8 @@ import type { Reference } from "./reference.ts";
 const HEADER_BYTES = 8;
 /** A file is assembled in one turn of the event loop. */
 const MAX_BYTES = 2 * 1024 * 1024;
+/** For a larger value, a file of its own costs less than being copied by the collector. */
+const MAX_VALUE_BYTES = 64 * 1024;
 /** Fewer samples would say too little about a file. */
 const MIN_SAMPLES = 8;
 const MAX_SAMPLES = 32;
@@ -64,7 +66,8 @@ export function* intoFiles(
   shares: boolean,
 ): Generator<StoreEntry[], void> {
   const minBytes = MIN_SAMPLES * fileBytes;
-  const mayShare = (entry: StoreEntry): boolean => entry.value.length < minBytes && hasShortKey(entry);
+  const mayShare = (entry: StoreEntry): boolean =>
+    entry.value.length < Math.min(minBytes, MAX_VALUE_BYTES) && hasShortKey(entry);
   const sharing = shares && minBytes <= MAX_BYTES ? entries.filter(mayShare) : [];
   const areFew = bytesOf(sharing) < minBytes;
   for (const entry of entries)
