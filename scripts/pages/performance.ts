@@ -5,7 +5,7 @@ import { escape, round, stylesheet } from "../../src/cli/tools/bench/plot/plot-s
 /** Relative to the repository's root, where npm runs scripts and tests. */
 const PAGE = "docs/reference/performance.md";
 /** The rows of the table that get a panel. */
-const LOADS = ["writes, 64 connections", "writes, 256 connections", "reads, 64 connections"];
+const LOADS = ["writes, 64 connections", "writes of 1 KiB, 64 connections", "reads, 64 connections"];
 const LABEL = "Operations per second of Kvorum and other stores";
 
 const NAMES_WIDTH = 130;
