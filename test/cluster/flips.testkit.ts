@@ -107,9 +107,10 @@ async function readEverything(node: TestNode): Promise<Answers> {
   return { right, wrong };
 }
 
+/** Without temporary files, which a running node renames at any moment. */
 const filesIn = (folder: string): string[] =>
   readdirSync(folder, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
+    .filter((entry) => entry.isFile() && !entry.name.endsWith(".tmp"))
     .map((entry) => join(entry.parentPath, entry.name))
     .sort();
 
