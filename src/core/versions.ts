@@ -215,4 +215,6 @@ export const SINCE = {
   reshardedScans: 8,
   /** Served objects of format 3, whose tables have triggers. */
   triggers: 8,
+
+  // Release 0.7.
 } as const;
