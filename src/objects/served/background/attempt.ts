@@ -7,7 +7,7 @@ import type { TimerHandle } from "../../../core/world.ts";
 import type { Overlap } from "../../state/calls/overlap.ts";
 import type { Scope } from "../../state/calls/scope.ts";
 import { recordOf, refusal } from "../../state/errors.ts";
-import type { OwnedObject } from "../owner/owned-object.ts";
+import type { StreamingObject } from "../streams/streaming-object.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WritingSource } from "../streams/sources.ts";
 import type { TableDraft } from "../tables/draft.ts";
@@ -46,7 +46,7 @@ export class WorkAttempt extends WritingSource {
   #timer: TimerHandle | null = null;
   #steppedAt: Millis = 0;
 
-  constructor(object: OwnedObject, loaded: LoadedState, work: Work, listener: Listener) {
+  constructor(object: StreamingObject, loaded: LoadedState, work: Work, listener: Listener) {
     const call = { ...work, id: causeOf(work), attempt: work.attempts };
     super(object, call, (error) => this.#end({ kind: "threw", error }));
     this.#loaded = loaded;

@@ -8,7 +8,7 @@ import type { Applied } from "../../state/calls/applied.ts";
 import type { Overlap } from "../../state/calls/overlap.ts";
 import { recordOf } from "../../state/errors.ts";
 import type { Committed } from "../../state/graph.ts";
-import type { OwnedObject } from "../owner/owned-object.ts";
+import type { StreamingObject } from "../streams/streaming-object.ts";
 import type { Run } from "../owner/run.ts";
 import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -33,14 +33,14 @@ interface Entry {
 }
 
 export class BackgroundRunner {
-  readonly #object: OwnedObject;
+  readonly #object: StreamingObject;
   readonly #entries = new Map<string, Entry>();
   /** The attempts whose triggers have failed a commit. Their work is removed once the object is loaded again. */
   readonly #failed = new Set<string>();
   #unpin: (() => void) | null = null;
   #overlap: Overlap | null = null;
 
-  constructor(object: OwnedObject) {
+  constructor(object: StreamingObject) {
     this.#object = object;
   }
 

@@ -10,10 +10,15 @@ import { KvorumError } from "../../../core/errors.ts";
 import { decodeValue } from "../../classes/encoding.ts";
 import { RECEIVER, type Receiver } from "../../classes/receiver.ts";
 import { errorOf, refusal } from "../../state/errors.ts";
-import type { Schedule } from "../schedule/schedule.ts";
 import { type Drafting } from "../timers/draft.ts";
-import { timerOfRefused } from "../timers/table.ts";
-import type { Refused, Unsent } from "./sent.ts";
+import { timerOfRefused, type TimerTable } from "../timers/table.ts";
+import type { Refused, SentMessages, Unsent } from "./sent.ts";
+
+/** The parts of an object's schedule that a draft reads. */
+interface Schedule {
+  readonly sent: SentMessages;
+  readonly timers: TimerTable;
+}
 
 export interface SendOptions {
   /**

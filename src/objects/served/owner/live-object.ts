@@ -24,12 +24,14 @@ import type { Followers } from "../following/followers.ts";
 import { positioned } from "../network/answers.ts";
 import { ObjectScheduler } from "../schedule/scheduler.ts";
 import { ObjectSockets } from "../sockets/object-sockets.ts";
+import type { SocketIndex } from "../sockets/socket-index.ts";
 import type { ObjectSocket } from "../sockets/socket.ts";
 import type { Backend } from "../storage/backend.ts";
 import { type CommitListener, CommitQueue, type Ended } from "../storage/commit-queue.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { ObjectStore, OutdatedError } from "../storage/store.ts";
 import type { Generators } from "../streams/generators.ts";
+import type { OpenStreams } from "../streams/streams.ts";
 import { ObjectTables } from "../tables/tables.ts";
 import { TriggerRunner } from "../triggers/runner.ts";
 import type { Feeds } from "../views/feeds.ts";
@@ -46,9 +48,11 @@ const HAS_LEFT = "its object has left the server";
 
 const nothing = (): void => undefined;
 
+type Host = HostServices & { readonly socketIndex: SocketIndex; readonly streams: OpenStreams };
+
 export class LiveObject implements OwnedObject, CommitListener {
   readonly name: string;
-  readonly host: HostServices;
+  readonly host: Host;
   readonly store: ObjectStore;
   readonly crashes: CrashGuard;
   loaded: LoadedState | null = null;
@@ -74,7 +78,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   #suspect: { readonly task: Task; readonly error: Error; readonly version: number } | null = null;
   #onGone: (() => void) | null = null;
 
-  constructor(host: HostServices, name: string, token: number) {
+  constructor(host: Host, name: string, token: number) {
     this.name = name;
     this.host = host;
     this.#token = token;

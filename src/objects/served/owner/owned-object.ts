@@ -3,13 +3,9 @@ import type { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Applied } from "../../state/calls/applied.ts";
 import type { ObjectScheduler } from "../schedule/scheduler.ts";
-import type { ObjectSockets } from "../sockets/object-sockets.ts";
-import type { SocketIndex } from "../sockets/socket-index.ts";
 import type { CommitQueue } from "../storage/commit-queue.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import type { ObjectStore, StoreBackend } from "../storage/store.ts";
-import type { Generators } from "../streams/generators.ts";
-import type { OpenStreams } from "../streams/streams.ts";
 import type { ObjectTables } from "../tables/tables.ts";
 import type { Deploys } from "./deploys.ts";
 import type { RecentCalls } from "./recent-calls.ts";
@@ -23,8 +19,6 @@ export interface HostServices extends ObjectHost, StoreBackend {
   readonly running: Map<OwnedObject, Millis>;
   /** The objects that have had work lately. The others are compacted. */
   readonly active: Set<OwnedObject>;
-  readonly socketIndex: SocketIndex;
-  readonly streams: OpenStreams;
   readonly deploys: Deploys;
   readonly telemetry: Telemetry;
   readonly recentCalls: RecentCalls;
@@ -40,7 +34,6 @@ export interface OwnedObject extends RunHost, QueueOwner {
   readonly store: ObjectStore;
   readonly commitQueue: CommitQueue;
   readonly scheduler: ObjectScheduler;
-  readonly connections: ObjectSockets;
   readonly runner: {
     /** The task whose method has begun and not ended, and that method's name. */
     readonly running: object | null;
@@ -49,7 +42,6 @@ export interface OwnedObject extends RunHost, QueueOwner {
     finish(task: Task, run: Run, loaded: LoadedState, applied: Applied): Applied;
     abort(reason: KvorumError): void;
   };
-  generators: Generators | null;
   readonly tables: ObjectTables | null;
   guard(step: () => unknown, task?: Task): void;
   onBroken(error: unknown, task?: Task): void;

@@ -16,13 +16,16 @@ import { type FollowedObject, Followers } from "../following/followers.ts";
 import { errorFor, returned, threw } from "../network/answers.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { readingSource } from "../streams/sources.ts";
+import type { StreamingObject } from "../streams/streaming-object.ts";
 import { waitOfRead } from "../tables/unbuilt-index.ts";
 import { Feeds, type ViewedObject } from "../views/feeds.ts";
 import { Run } from "./run.ts";
 import type { CallTask } from "./tasks.ts";
 
+type ReadObject = FollowedObject & ViewedObject & StreamingObject;
+
 export async function serveReads(
-  object: FollowedObject & ViewedObject,
+  object: ReadObject,
   loaded: LoadedState,
   reads: readonly CallTask[],
 ): Promise<void> {
@@ -46,7 +49,7 @@ export async function serveReads(
   }
 }
 
-async function serve(object: FollowedObject, loaded: LoadedState, task: CallTask): Promise<void> {
+async function serve(object: ReadObject, loaded: LoadedState, task: CallTask): Promise<void> {
   // The read sees the calls that have ended, and their commits may be under way.
   const committed = object.committed();
   const { kind } = task.request;
@@ -60,7 +63,7 @@ async function serve(object: FollowedObject, loaded: LoadedState, task: CallTask
 }
 
 /** Null if it has to begin again. */
-async function read(object: FollowedObject, loaded: LoadedState, task: CallTask): Promise<Answer | null> {
+async function read(object: ReadObject, loaded: LoadedState, task: CallTask): Promise<Answer | null> {
   const { host } = object;
   const { method } = task.request;
   const refused = refusalOf(host.definition, loaded.state, task.request);
@@ -86,7 +89,7 @@ async function read(object: FollowedObject, loaded: LoadedState, task: CallTask)
   return outcome.ok ? returned(outcome.result) : threw(errorFor(task, outcome, host));
 }
 
-async function runRead({ host }: FollowedObject, state: ObjectState, task: CallTask, run: Run) {
+async function runRead({ host }: ReadObject, state: ObjectState, task: CallTask, run: Run) {
   const { method } = task.request;
   let unpin: (() => void) | undefined;
   const bounded = (result: PromiseLike<unknown>): unknown => {
@@ -109,7 +112,7 @@ async function runRead({ host }: FollowedObject, state: ObjectState, task: CallT
 
 const MAX_INSPECTED_TIMERS = 100;
 
-function inspect(object: FollowedObject, loaded: LoadedState): Answer {
+function inspect(object: ReadObject, loaded: LoadedState): Answer {
   const { host, name, queue, runner } = object;
   const { timers } = new Run(object, { id: "", stamp: null }, host.time(), loaded.schedule);
   const inspection: Inspection = {

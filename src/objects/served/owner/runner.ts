@@ -9,9 +9,11 @@ import { refusal } from "../../state/errors.ts";
 import { BackgroundRunner } from "../background/runner.ts";
 import type { FollowedObject } from "../following/followers.ts";
 import { errorFor, failed, returned, threw } from "../network/answers.ts";
+import type { ObjectSockets } from "../sockets/object-sockets.ts";
 import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WritingSource } from "../streams/sources.ts";
+import type { StreamingObject } from "../streams/streaming-object.ts";
 import { mustWait } from "../tables/index-waits.ts";
 import { waitOfCall } from "../tables/unbuilt-index.ts";
 import { Run } from "./run.ts";
@@ -20,6 +22,8 @@ import { type CallTask, methodOf, type Task } from "./tasks.ts";
 const NONE: readonly never[] = [];
 const nothing = (): void => undefined;
 const unchanged = (result: string): Applied => ({ ok: true, result, patch: null, undo: nothing });
+
+type RunningObject = FollowedObject & StreamingObject & { readonly connections: ObjectSockets };
 
 /** What a task comes to. */
 type Plan = { readonly method: string; readonly args: string | readonly unknown[] } | Applied;
@@ -37,9 +41,9 @@ export class TaskRunner {
     null;
   /** Null until the object has background work. */
   background: BackgroundRunner | null = null;
-  readonly #object: FollowedObject;
+  readonly #object: RunningObject;
 
-  constructor(object: FollowedObject) {
+  constructor(object: RunningObject) {
     this.#object = object;
   }
 

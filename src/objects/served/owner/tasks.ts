@@ -6,6 +6,7 @@ import type { Definition } from "../../classes/definition.ts";
 import type { MethodMetrics } from "../../classes/telemetry/metrics.ts";
 import type { TracedEnd } from "../../classes/telemetry/trace.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
+import type { DueIndex } from "../schedule/due-index.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import type { SocketConnection, SocketHook } from "../sockets/connection.ts";
 import type { Backend } from "../storage/backend.ts";
@@ -121,6 +122,7 @@ export interface ObjectHost extends Backend {
   /** The methods that have returned a promise. */
   readonly awaitingMethods: Set<string>;
   readonly methodTimeout: Millis;
+  readonly dueIndex: DueIndex;
   pin(name: string): () => void;
   /** The latest time at which a server may have died, as of a second ago. `checkForLoss` asks the directory now. */
   readonly lostAt: number;

@@ -16,7 +16,6 @@ import type { Caller } from "../../../client/calls/caller.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { canMakeRoom } from "../../compat/served/old-nodes.ts";
-import type { ObjectHost } from "../owner/tasks.ts";
 
 /** The owners of one page can be looked up at once. */
 const PAGE = BATCH;
@@ -153,5 +152,3 @@ export class DueIndex {
     return { kind: "command", name, args: [...this.#target.keys, ...rest] } as const;
   }
 }
-
-export type IndexedHost = ObjectHost & { readonly dueIndex: DueIndex };

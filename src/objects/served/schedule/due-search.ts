@@ -4,9 +4,9 @@
  */
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { takeFromOldServers } from "../../compat/served/old-servers.ts";
-import { event } from "../owner/tasks.ts";
+import { event, type ObjectHost } from "../owner/tasks.ts";
 import { ALARM } from "../timers/table.ts";
-import type { DueKind, IndexedHost } from "./due-index.ts";
+import type { DueKind } from "./due-index.ts";
 
 /** By then the owner of a loaded object has run its timer, and removed the entry. */
 const GRACE_MS = 100;
@@ -15,14 +15,14 @@ const TICKS_PER_READ = 4;
 const NEAR_MS = 2000;
 
 export class DueSearch {
-  readonly #host: IndexedHost;
+  readonly #host: ObjectHost;
   readonly #kinds: readonly DueKind[];
   readonly #onError: (error: unknown) => void;
   readonly #earliest: Record<DueKind, number> = { alarm: Infinity, wake: Infinity };
   #ticksUntilRead = 0;
   #isSearching = false;
 
-  constructor(host: IndexedHost, onError: (error: unknown) => void) {
+  constructor(host: ObjectHost, onError: (error: unknown) => void) {
     this.#host = host;
     this.#kinds = host.definition.has(ALARM) ? ["alarm", "wake"] : ["wake"];
     this.#onError = onError;

@@ -10,12 +10,11 @@ import { ChannelSender, describe, type SendingObject } from "../messaging/channe
 import type { Channel, Refused } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
 import { Run, type RunHost } from "../owner/run.ts";
-import { type CallTask, event, type Task } from "../owner/tasks.ts";
+import { type CallTask, event, type ObjectHost, type Task } from "../owner/tasks.ts";
 import type { Fields } from "../storage/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
-import type { IndexedHost } from "./due-index.ts";
 import type { Schedule } from "./schedule.ts";
 
 const RETRIES: Backoff = { base: 1000, cap: 3_600_000 };
@@ -25,7 +24,7 @@ const MAX_DELAY_MS = 60_000;
 const NONE: readonly never[] = [];
 
 export class ObjectScheduler implements SendingObject {
-  readonly host: IndexedHost;
+  readonly host: ObjectHost;
   readonly #object: RunHost;
   /** That of the loaded state. */
   #schedule: Schedule | null = null;
@@ -34,7 +33,7 @@ export class ObjectScheduler implements SendingObject {
   /** The timers that are due, but wait for the crash guard or an index. */
   #paused: readonly Timer[] = NONE;
 
-  constructor(host: IndexedHost, object: RunHost) {
+  constructor(host: ObjectHost, object: RunHost) {
     this.host = host;
     this.#object = object;
   }

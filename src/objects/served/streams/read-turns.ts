@@ -2,7 +2,7 @@
  * The turns of its object's queue in which a generator reads tables, so that no call falls between a read and a
  * write.
  */
-import type { OwnedObject } from "../owner/owned-object.ts";
+import type { StreamingObject } from "./streaming-object.ts";
 import { stepTask } from "../owner/tasks.ts";
 
 /** A scan lets the waiting calls run after this many reads in a row. */
@@ -22,11 +22,11 @@ interface Listener {
 }
 
 export class ReadTurns {
-  readonly #object: OwnedObject;
+  readonly #object: StreamingObject;
   readonly #listener: Listener;
   #turn: Turn | null = null;
 
-  constructor(object: OwnedObject, listener: Listener) {
+  constructor(object: StreamingObject, listener: Listener) {
     this.#object = object;
     this.#listener = listener;
   }

@@ -4,7 +4,7 @@ import type { InContext } from "../../../client/process/contexts.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { GeneratorRun, type Step } from "../../classes/generator-run.ts";
 import { dataGetters } from "../../state/patches/adoption.ts";
-import type { OwnedObject } from "../owner/owned-object.ts";
+import type { StreamingObject } from "./streaming-object.ts";
 import type { Run } from "../owner/run.ts";
 import { type CallTask, stepTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -77,7 +77,7 @@ export class WritingSource implements Source, Writer {
   readonly delaysMethods: boolean = true;
   position = 0;
   readonly callerReads = new CallerReads();
-  protected readonly object: OwnedObject;
+  protected readonly object: StreamingObject;
   readonly #call: WritingCall;
   readonly #fail: (error: unknown) => void;
   readonly #generators: Generators;
@@ -95,7 +95,7 @@ export class WritingSource implements Source, Writer {
   protected hasEnded = false;
   protected inSpan: InContext | undefined;
 
-  constructor(object: OwnedObject, call: WritingCall, fail: (error: unknown) => void) {
+  constructor(object: StreamingObject, call: WritingCall, fail: (error: unknown) => void) {
     this.object = object;
     this.#call = call;
     this.#fail = fail;

@@ -12,11 +12,10 @@ import {
 import type { Call } from "../../../api/types/call.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Fields } from "../storage/fields.ts";
-import type { LoadedState } from "../storage/loaded-state.ts";
 import { allEntriesOf, bytesOfRow, copyOf, idsInUse, type Text, tooLarge } from "./catalog.ts";
 import { Counts } from "./counts.ts";
 import { compare, contains, successor } from "./order.ts";
-import { readConfirmed, SupersededError, type TableOwner } from "./stored-fields.ts";
+import { readConfirmed, SupersededError, type LoadedTables, type TableOwner } from "./stored-fields.ts";
 
 /** The fields of one request. With rows of the largest size, its answer still fits into a reply. */
 const MAX_FIELDS_PER_READ = 100;
@@ -84,7 +83,7 @@ export class Revisions {
   /** The runs that keep an earlier revision. */
   readonly readers = new Set<{ readonly revision: Revision }>();
   readonly #owner: TableOwner;
-  readonly #loaded: LoadedState;
+  readonly #loaded: LoadedTables;
   readonly #counts = new Counts();
   #uncommitted: Step[] = [];
   /** The writes of rows with a trigger, since the last commit. Reading them again would keep the next one open. */
@@ -93,7 +92,7 @@ export class Revisions {
   #firstReadable = 0;
   #lastDrop = 0;
 
-  constructor(owner: TableOwner, loaded: LoadedState) {
+  constructor(owner: TableOwner, loaded: LoadedTables) {
     this.#owner = owner;
     this.#loaded = loaded;
     const stored = copyOf(loaded.tables);

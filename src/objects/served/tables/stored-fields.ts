@@ -1,11 +1,17 @@
 /** Reads the fields of tables from the cluster, and makes sure that this owner wrote or loaded what it finds (T2). */
+import type { StoredTables } from "../../../api/objects/tables.ts";
 import type { Call } from "../../../api/types/call.ts";
 import { RETRY_MS } from "../../../client/directory/remote.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { refusal } from "../../state/errors.ts";
 import type { Backend } from "../storage/backend.ts";
-import type { LoadedState } from "../storage/loaded-state.ts";
+
+/** The loaded state of an object, as its tables use it. */
+export interface LoadedTables {
+  tables: StoredTables | undefined;
+  saveAfter(ready: Promise<void>): void;
+}
 
 /** The object, as its tables see it. */
 export interface TableOwner {
@@ -16,9 +22,9 @@ export interface TableOwner {
     isWorthRewriting(garbage: readonly number[]): Promise<boolean>;
     read<R>(call: Call<R>): Promise<readonly [version: number, R]>;
   };
-  readonly loaded: LoadedState | null;
+  readonly loaded: LoadedTables | null;
   committed(): Promise<boolean>;
-  confirm(loaded: LoadedState): Promise<boolean>;
+  confirm(loaded: LoadedTables): Promise<boolean>;
 }
 
 /** What a run has seen no longer exists. One that only reads begins again. */
@@ -29,7 +35,7 @@ export class SupersededError extends KvorumError {
   }
 }
 
-export async function readConfirmed<R>(owner: TableOwner, loaded: LoadedState, call: Call<R>): Promise<R> {
+export async function readConfirmed<R>(owner: TableOwner, loaded: LoadedTables, call: Call<R>): Promise<R> {
   const { store, backend } = owner;
   while (owner.loaded === loaded) {
     const wasAbsent = store.version % 2 === 1;

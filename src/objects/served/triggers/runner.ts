@@ -5,7 +5,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { ObjectState } from "../../classes/object-state.ts";
 import type { Applied } from "../../state/calls/applied.ts";
 import { recordOf, refusal } from "../../state/errors.ts";
-import type { OwnedObject } from "../owner/owned-object.ts";
+import type { StreamingObject } from "../streams/streaming-object.ts";
 import { type StepTask, stepTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { copyOf, named } from "../tables/catalog.ts";
@@ -41,7 +41,7 @@ export class TriggerRunner implements Triggers {
   /** Whether a step of the backlog is running. No other task starts meanwhile. */
   hasTurn = false;
   failure: Error | null = null;
-  readonly #object: OwnedObject;
+  readonly #object: StreamingObject;
   readonly #loaded: LoadedState;
   /** The changes whose triggers have yet to run, with the state and the id of the table that they were made on. */
   #held: (HeldChanges & { readonly state: ObjectState; readonly id: number | undefined })[] = [];
@@ -50,7 +50,7 @@ export class TriggerRunner implements Triggers {
   readonly #paces = new Map<string, Pace>();
   #erased: ErasedState | null = null;
 
-  constructor(object: OwnedObject, loaded: LoadedState) {
+  constructor(object: StreamingObject, loaded: LoadedState) {
     this.#object = object;
     this.#loaded = loaded;
   }
