@@ -206,12 +206,12 @@ export { served, type ServedOf, type ServedOptions } from "../objects/served/dec
 export type { ServedCallOptions, ServedKeyspace, ServedObject } from "../objects/served/keyspace.ts";
 export type { ObjectServerOptions } from "../objects/served/options.ts";
 export { type Messages, type ServedContext, servedContext } from "../objects/served/context.ts";
-export type { BackgroundWork } from "../objects/served/background/draft.ts";
+export type { BackgroundWork } from "../objects/served/schedule/work-draft.ts";
 export type { MessageRefusal, RefusedMessage, SendOptions } from "../objects/served/messaging/draft.ts";
 export type { TimerInfo, TimerOptions, Timers } from "../objects/served/timers/draft.ts";
 export type { TracedCall, TracedEnd } from "../objects/classes/telemetry/trace.ts";
 export type { UpgradeReport } from "../objects/classes/upgrade.ts";
 export type { ObjectServer } from "../objects/served/server.ts";
-export type { WebSocketLike } from "../objects/served/sockets/connection.ts";
-export type { ObjectSocket } from "../objects/served/sockets/socket.ts";
+export type { WebSocketLike } from "../objects/served/owner/socket-connection.ts";
+export type { ObjectSocket } from "../objects/served/base/socket.ts";
 export type { LiveStatus } from "../client/watch/status.ts";

@@ -65,7 +65,7 @@ export const SAMPLE: readonly string[] = [
   "src/objects/page/kept/outbox.test.ts",
   "src/objects/replicated/calls.test.ts",
   "src/objects/replicated/deploys.test.ts",
-  "src/objects/served/owner/live-object.test.ts",
+  "src/objects/served/host/live-object.test.ts",
   "src/objects/served/schedule/schedule.test.ts",
   "src/objects/served/streams/streams.test.ts",
   "src/objects/served/tables/tables.test.ts",

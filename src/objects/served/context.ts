@@ -5,9 +5,9 @@ import { KvorumError } from "../../core/errors.ts";
 import { context } from "../classes/context.ts";
 import { IS_RUN } from "../classes/maker.ts";
 import type { CallContext } from "../state/calls/call-context.ts";
-import type { BackgroundWork } from "./background/draft.ts";
+import type { BackgroundWork } from "./schedule/work-draft.ts";
 import type { MessageRefusal, RefusedMessage, SendOptions } from "./messaging/draft.ts";
-import type { ObjectSocket } from "./sockets/socket.ts";
+import type { ObjectSocket } from "./base/socket.ts";
 import type { Timers } from "./timers/draft.ts";
 
 export type Writes<Db> = unknown extends Db

@@ -23,7 +23,7 @@ import type { AnyDependencies, Calls } from "../classes/types.ts";
 import { upgradeAll, type UpgradeReport } from "../classes/upgrade.ts";
 import { containRejections } from "../state/calls/floating.ts";
 import { errorOf } from "../state/errors.ts";
-import { ServedAccess } from "./caller/access.ts";
+import { ServedAccess } from "./access.ts";
 import { Inventory } from "./caller/inventory.ts";
 import type { Outgoing } from "./caller/outgoing.ts";
 import { RequestSender } from "./caller/requests.ts";
@@ -39,7 +39,7 @@ import {
   type ObjectServerOptions,
   termsOf,
 } from "./options.ts";
-import { ServerHost } from "./owner/host.ts";
+import { ServerHost } from "./host/host.ts";
 import { currentRun, isInAbortedRun } from "./owner/run.ts";
 import { ObjectServer } from "./server.ts";
 import { iterable, readStream } from "./streams/reader.ts";

@@ -13,10 +13,10 @@ import type { ServingStatus } from "../../client/directory/member.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type ClassMetrics, METRICS, type MetricsSource, metricsText } from "../classes/telemetry/metrics.ts";
 import { checkedName } from "./options.ts";
-import type { ServerHost } from "./owner/host.ts";
+import type { ServerHost } from "./host/host.ts";
 import { closeTask, event } from "./owner/tasks.ts";
-import { SocketConnection, type SocketHook, type WebSocketLike } from "./sockets/connection.ts";
-import type { SocketRequest } from "./sockets/socket.ts";
+import { SocketConnection, type SocketHook, type WebSocketLike } from "./owner/socket-connection.ts";
+import type { SocketRequest } from "./base/socket.ts";
 import { uniqueId } from "./unique-id.ts";
 
 /** The connection of a request to upgrade. Node's `Duplex` fits. */

@@ -15,8 +15,8 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Outgoing } from "../../served/caller/outgoing.ts";
 import type { PeerNetwork } from "../../served/network/network.ts";
-import type { Backend } from "../../served/storage/backend.ts";
-import type { Fields, StoredFields } from "../../served/storage/fields.ts";
+import type { Backend } from "../../served/base/backend.ts";
+import type { Fields, StoredFields } from "../../served/base/fields.ts";
 import { avoidsOlderServer, checksSignatures } from "./signatures.ts";
 
 /** False for a server of 0.3.0, which reads only plain calls, without a trace context. */

@@ -18,7 +18,7 @@ import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { TimerHandle } from "../../../core/world.ts";
-import type { Backend } from "../../served/storage/backend.ts";
+import type { Backend } from "../../served/base/backend.ts";
 import { hasRelay } from "./old-nodes.ts";
 
 /** The least silence that counts. */

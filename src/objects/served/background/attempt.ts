@@ -11,7 +11,7 @@ import type { StreamingObject } from "../streams/streaming-object.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WritingSource } from "../streams/sources.ts";
 import type { TableDraft } from "../tables/draft.ts";
-import type { Work } from "./table.ts";
+import type { Work } from "../schedule/work-table.ts";
 
 /** After an interruption, the work is still stored. */
 export type Ending =

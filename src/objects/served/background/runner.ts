@@ -13,7 +13,7 @@ import type { Run } from "../owner/run.ts";
 import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WorkAttempt, CAUSE_PREFIX, causeOf, type Ending } from "./attempt.ts";
-import type { Work } from "./table.ts";
+import type { Work } from "../schedule/work-table.ts";
 
 /** From one try at this owner to the next, from the third on. */
 const PAUSES: Backoff = { base: 500, cap: 60_000 };

@@ -13,7 +13,7 @@ import { bodyOf } from "../messaging/wire.ts";
 import { failed } from "../network/answers.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask, ObjectHost, Task } from "../owner/tasks.ts";
-import { PausedError } from "./paused-error.ts";
+import { PausedError } from "../owner/paused-error.ts";
 import { CrashRecord } from "./record.ts";
 
 /** Each crash doubles it twice, since each attempt costs a server. */

@@ -6,7 +6,7 @@ import * as keyCalls from "../../../api/types/key/calls.ts";
 import * as stringCalls from "../../../api/types/string/calls.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 
 /** How long a suspect is remembered after its run began, or its pause ended. */
 const LIFETIME_MS = 3_600_000;

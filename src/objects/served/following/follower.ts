@@ -12,7 +12,15 @@ import { signatureOfVersion } from "../../compat/classes/signature.ts";
 import { followUsage } from "../../state/view-run.ts";
 import type { RequestSender } from "../caller/requests.ts";
 import { DEFAULT_CALL_TIMEOUT_MS } from "../options.ts";
-import { HEARTBEAT_MS, cursorBytes, markOf, MAX_CALLERS, placeOf, type Update, updateOf } from "./wire.ts";
+import {
+  HEARTBEAT_MS,
+  cursorBytes,
+  markOf,
+  MAX_CALLERS,
+  placeOf,
+  type Update,
+  updateOf,
+} from "../network/follow-wire.ts";
 
 export const MAX_SILENCE_MS = HEARTBEAT_MS + 3_000;
 export const RETRY_MS = 1_000;

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ACCESS } from "../../classes/access.ts";
 import { RequestSender } from "../caller/requests.ts";
-import { ServerHost } from "../owner/host.ts";
+import { ServerHost } from "../host/host.ts";
 import { play, type Room } from "../room.testkit.ts";
 
 type Scene = Parameters<Parameters<typeof play>[0]>[0];

@@ -16,7 +16,7 @@ import {
   MAX_CALLERS,
   placeOf,
   type Update,
-} from "./wire.ts";
+} from "../network/follow-wire.ts";
 
 /** A follower that lags by more than this, and by more than the state's size, gets a snapshot. */
 const MIN_KEPT_LENGTH = 32 * 1024;

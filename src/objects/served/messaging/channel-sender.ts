@@ -14,7 +14,7 @@ import { firstServed, published } from "../../classes/releases/published.ts";
 import { isNamed } from "../../classes/releases/release.ts";
 import { releaseIn, withRelease } from "../../compat/classes/signature.ts";
 import { type ErrorRecord, recordOf } from "../../state/errors.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 import { receiverOf } from "./draft.ts";
 import type { Channel, Message, Refused, SentMessages } from "./sent.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Delivery } from "../../classes/receiver.ts";
-import { Records } from "../schedule/records.ts";
+import { Records } from "../base/records.ts";
 import { ChannelInbox } from "./inbox.ts";
 
 const FIRST: Delivery = {

@@ -1,8 +1,8 @@
 /** How far each open channel to an object has got, so that no message runs twice (../schedule/SPEC.md). */
 import type { ChannelIdentity, Delivery } from "../../classes/receiver.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
-import { type Records, recordsIn } from "../schedule/records.ts";
-import type { StoredFields } from "../storage/fields.ts";
+import { type Records, recordsIn } from "../base/records.ts";
+import type { StoredFields } from "../base/fields.ts";
 import type { Verdict } from "./wire.ts";
 
 /** Further senders wait, and keep their messages. */

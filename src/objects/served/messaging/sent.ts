@@ -1,8 +1,8 @@
 /** The messages that an object has sent, until their receivers have run them (../schedule/SPEC.md). */
 import type { Encoded } from "../../classes/receiver.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
-import { type Records, recordsIn } from "../schedule/records.ts";
-import type { StoredFields } from "../storage/fields.ts";
+import { type Records, recordsIn } from "../base/records.ts";
+import type { StoredFields } from "../base/fields.ts";
 
 interface Address {
   readonly keyspace: string;

@@ -8,7 +8,7 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { PulseDetector } from "../../compat/served/pulse.ts";
 import type { ServerTerms } from "../options.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 import { HEARTBEAT_MS, type Heartbeats } from "./relay-link.ts";
 
 /**

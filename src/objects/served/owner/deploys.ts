@@ -24,12 +24,12 @@ import { releaseIn } from "../../compat/classes/signature.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
 import { recordOf, refusal } from "../../state/errors.ts";
 import { sharedRead } from "../../views/shared-read.ts";
-import type { Work } from "../background/table.ts";
+import type { Work } from "../schedule/work-table.ts";
 import { bodyOf } from "../messaging/wire.ts";
 import { threw } from "../network/answers.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 import { NO_ARGUMENTS } from "../timers/table.ts";
-import { inputsOf } from "../views/wire.ts";
+import { inputsOf } from "../network/view-wire.ts";
 import type { QueueOwner, TaskQueue } from "./task-queue.ts";
 import type { CallTask, TimerTask } from "./tasks.ts";
 

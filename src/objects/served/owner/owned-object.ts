@@ -1,12 +1,12 @@
-/** A live object and its server, as the parts that run its tasks see them. `live-object.ts` puts those together. */
+/** A live object and its server, as the parts that run its tasks see them. `../host/live-object.ts` puts those together. */
 import type { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Applied } from "../../state/calls/applied.ts";
-import type { ObjectScheduler } from "../schedule/scheduler.ts";
-import type { CommitQueue } from "../storage/commit-queue.ts";
+import type { ObjectScheduler } from "./scheduler.ts";
+import type { CommitQueue } from "./commit-queue.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import type { ObjectStore, StoreBackend } from "../storage/store.ts";
-import type { ObjectTables } from "../tables/tables.ts";
+import type { ObjectStore, StoreBackend } from "./store.ts";
+import type { ObjectTables } from "./tables/tables.ts";
 import type { Deploys } from "./deploys.ts";
 import type { RecentCalls } from "./recent-calls.ts";
 import type { Run, RunHost } from "./run.ts";

@@ -5,7 +5,7 @@ import { MethodMetrics } from "../../classes/telemetry/metrics.ts";
 import { traced, type TracedEnd, type TraceHook } from "../../classes/telemetry/trace.ts";
 import { wellFormed } from "../../classes/telemetry/traceparent.ts";
 import { outcomeOf } from "../network/answers.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 import type { Measurement, Task } from "./tasks.ts";
 
 export class Telemetry {

@@ -13,7 +13,7 @@ import {
   type TimerOptions,
 } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
-import { ObjectStore } from "../storage/store.ts";
+import { ObjectStore } from "../owner/store.ts";
 import { DueIndex } from "./due-index.ts";
 
 const seen = { errors: [] as string[], times: [] as number[] };

@@ -4,12 +4,12 @@
  */
 import type { Alarm, Progress, Wake } from "../../../api/objects/served.ts";
 import { KeptField } from "../../compat/served/old-servers.ts";
-import { WorkTable } from "../background/table.ts";
+import { WorkTable } from "./work-table.ts";
 import { ChannelInbox } from "../messaging/inbox.ts";
 import { SentMessages } from "../messaging/sent.ts";
-import type { Fields, StoredFields } from "../storage/fields.ts";
+import type { Fields, StoredFields } from "../base/fields.ts";
 import { TimerTable } from "../timers/table.ts";
-import { hasRecords, Records, recordsIn } from "./records.ts";
+import { hasRecords, Records, recordsIn } from "../base/records.ts";
 
 /** How soon another server takes up the messages and the work of an owner that died. Grows with their age. */
 const MIN_WAKE_MS = 1500;

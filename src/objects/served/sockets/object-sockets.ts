@@ -16,13 +16,13 @@ import { bytesOfText } from "../../../api/objects/messages.ts";
 import { notify } from "../../../client/user-code.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { closeTask, type ObjectHost, type SocketTask, type Task } from "../owner/tasks.ts";
-import type { Fields } from "../storage/fields.ts";
+import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { uniqueId } from "../unique-id.ts";
-import { CLOSE, type SocketConnection, type SocketEffect } from "./connection.ts";
+import { CLOSE, type SocketConnection, type SocketEffect } from "../owner/socket-connection.ts";
 import type { SocketIndex } from "./socket-index.ts";
-import type { ObjectSocket } from "./socket.ts";
-import { SOCKET_FIELD, StoredSockets } from "./stored-sockets.ts";
+import type { ObjectSocket } from "../base/socket.ts";
+import { SOCKET_FIELD, StoredSockets } from "../storage/stored-sockets.ts";
 
 /** How long the queued events of its sockets may delay an object's move. */
 const MAX_MOVE_DELAY_MS = 5_000;

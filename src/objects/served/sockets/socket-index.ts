@@ -8,7 +8,7 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { NOBODY, OwnedSet, ownerNumber } from "../../classes/owned-set.ts";
 import { closeTask, type ObjectHost } from "../owner/tasks.ts";
-import { CLOSE, type SocketConnection } from "./connection.ts";
+import { CLOSE, type SocketConnection } from "../owner/socket-connection.ts";
 
 const SEARCH_MS = 2_000;
 

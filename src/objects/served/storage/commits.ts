@@ -20,7 +20,7 @@ import { canMakeRoom, commitAllOrNone, hasHashCommit } from "../../compat/served
 import { KEPT_REPLY_LIFETIME_MS } from "../options.ts";
 import type { DueChange, DueIndex } from "../schedule/due-index.ts";
 import { CommitBatches } from "./commit-batches.ts";
-import type { Fields } from "./fields.ts";
+import type { Fields } from "../base/fields.ts";
 import { USUAL_FIELDS } from "./loaded-state.ts";
 
 /** Gets the new version of the hash, or the error: `conflict` if it had another version. */

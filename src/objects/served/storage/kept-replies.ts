@@ -16,7 +16,7 @@ import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { murmur128 } from "../../../core/encoding/hash64.ts";
 import { failed } from "../network/answers.ts";
 import { KEPT_REPLY_LIFETIME_MS } from "../options.ts";
-import type { Backend } from "./backend.ts";
+import type { Backend } from "../base/backend.ts";
 
 interface KeyedCall {
   readonly request: Request;

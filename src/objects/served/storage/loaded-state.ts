@@ -17,11 +17,11 @@ import { ByteWriter } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { Schedule } from "../schedule/schedule.ts";
-import { SOCKET_FIELD, StoredSockets } from "../sockets/stored-sockets.ts";
+import { SOCKET_FIELD, StoredSockets } from "./stored-sockets.ts";
 import { migrated } from "../tables/migration.ts";
-import { eraseTables } from "../triggers/erased-state.ts";
-import type { Backend } from "./backend.ts";
-import { type Fields, pooledBytes, type StoredFields } from "./fields.ts";
+import { eraseTables } from "../tables/triggers/erased-state.ts";
+import type { Backend } from "../base/backend.ts";
+import { type Fields, pooledBytes, type StoredFields } from "../base/fields.ts";
 import type { KeptReplies } from "./kept-replies.ts";
 import { REPLY_PREFIX, ReplyTable } from "./replies.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type Answer, bytesOfText } from "../../../api/objects/messages.ts";
 import { PAIRED_VISIT } from "../../classes/visit-calls.ts";
-import type { Fields } from "./fields.ts";
+import type { Fields } from "../base/fields.ts";
 import { type ReplyLimits, ReplyTable } from "./replies.ts";
 
 const LIMITS: ReplyLimits = { replies: 3, bytes: 100, age: 1000 };

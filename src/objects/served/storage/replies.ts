@@ -13,7 +13,7 @@ import { type Linked, LinkedList } from "../../../core/algorithms/linked-list.ts
 import { search } from "../../../core/algorithms/search.ts";
 import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { isPairedJoin, isPairedLeave } from "../../classes/visit-calls.ts";
-import type { Fields } from "./fields.ts";
+import type { Fields } from "../base/fields.ts";
 
 export const REPLY_PREFIX = "r";
 

@@ -14,7 +14,7 @@ import { decodeValue, encodeValue } from "../../classes/encoding.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import { refusal } from "../../state/errors.ts";
 import { utf8Length } from "../../state/values/storable.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 import { badRequest, entriesOf } from "./order.ts";
 import { rowClasses } from "./row-classes.ts";
 

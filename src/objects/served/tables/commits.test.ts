@@ -4,7 +4,7 @@ import { Caller } from "../../../client/calls/caller.ts";
 import { servedContext } from "../../../entries/client.ts";
 import { currentRun } from "../owner/run.ts";
 import { Commits } from "../storage/commits.ts";
-import { CommitQueue } from "../storage/commit-queue.ts";
+import { CommitQueue } from "../owner/commit-queue.ts";
 import { blogWith, fill, indexed, play, type Script, scripts, sleep, textsOf } from "./scene.testkit.ts";
 
 test("a call waits for an earlier call's writes of other keys, also behind a step of upkeep", () => {

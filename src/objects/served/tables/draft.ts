@@ -1,8 +1,8 @@
 /** The tables as one run sees them: its writes, which commit with its call, and the limits of a run. */
 import type { StoredTable, StoredTables } from "../../../api/objects/tables.ts";
 import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
-import type { Backend } from "../storage/backend.ts";
-import { TriggerDraft, type Triggers, type Writer } from "../triggers/draft.ts";
+import type { Backend } from "../base/backend.ts";
+import { TriggerDraft, type Triggers, type Writer } from "./triggers/draft.ts";
 import {
   allEntriesOf,
   bytesOfRow,

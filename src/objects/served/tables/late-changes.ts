@@ -1,7 +1,7 @@
 /** Finds changes of rows that their run no longer holds, and that nothing stores. */
 import { KvorumError } from "../../../core/errors.ts";
 import { partOf } from "../../state/parts/part.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 import { type Contents, hasChanged } from "./contents.ts";
 import type { HeldRow } from "./held-rows.ts";
 

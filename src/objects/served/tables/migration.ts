@@ -8,9 +8,9 @@ import { isPlain } from "../../../client/schema/canonical-json.ts";
 import { encodeValue } from "../../classes/encoding.ts";
 import type { ObjectState } from "../../classes/object-state.ts";
 import { table as newTable, tablesIn } from "../../classes/table.ts";
-import type { Backend } from "../storage/backend.ts";
-import type { Fields } from "../storage/fields.ts";
-import { redeclareTriggers } from "../triggers/backlog.ts";
+import type { Backend } from "../base/backend.ts";
+import type { Fields } from "../base/fields.ts";
+import { redeclareTriggers } from "./triggers/backlog.ts";
 import {
   addedKey,
   allEntriesOf,

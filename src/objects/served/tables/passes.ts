@@ -1,7 +1,7 @@
 /** When a table needs a pass over its rows, and what the end of one proves (SPEC.md, T9). */
 import type { StoredTable, StoredTables } from "../../../api/objects/tables.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 import { named } from "./catalog.ts";
 import { badRequest, successor } from "./order.ts";
 

@@ -11,7 +11,7 @@ import {
 } from "../../../api/objects/tables.ts";
 import type { Call } from "../../../api/types/call.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
-import type { Fields } from "../storage/fields.ts";
+import type { Fields } from "../base/fields.ts";
 import { allEntriesOf, bytesOfRow, copyOf, idsInUse, type Text, tooLarge } from "./catalog.ts";
 import { Counts } from "./counts.ts";
 import { compare, contains, successor } from "./order.ts";

@@ -3,7 +3,7 @@ import { type StoredIndex, type StoredTable, valueInRow, versionOfRow } from "..
 import { decodeValue } from "../../classes/encoding.ts";
 import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 import { decodeRow } from "./catalog.ts";
 import { badRequest, entriesOf } from "./order.ts";
 

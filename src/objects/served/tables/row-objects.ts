@@ -10,7 +10,7 @@ import { timelessContext } from "../../state/calls/call-context.ts";
 import { within } from "../../state/calls/scope.ts";
 import { refusal } from "../../state/errors.ts";
 import { isObject } from "../../state/originals/relinking.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 import { decodeRow, encodeRow, type Text } from "./catalog.ts";
 import { type Contents, contentsOf, freeze, hasChanged, isFrozen, restore } from "./contents.ts";
 import { type HeldRow, HeldRows } from "./held-rows.ts";

@@ -5,7 +5,7 @@ import { RETRY_MS } from "../../../client/directory/remote.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { refusal } from "../../state/errors.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { Backend } from "../base/backend.ts";
 
 /** The loaded state of an object, as its tables use it. */
 export interface LoadedTables {

@@ -1,7 +1,7 @@
 /** The stored timers of one object. */
 import type { Alarm } from "../../../api/objects/served.ts";
-import { type Records, recordsIn } from "../schedule/records.ts";
-import type { StoredFields } from "../storage/fields.ts";
+import { type Records, recordsIn } from "../base/records.ts";
+import type { StoredFields } from "../base/fields.ts";
 import type { Recurrence } from "./due-times.ts";
 
 /** The name and the method of the timer that `setAlarm` sets. It is stored in the progress. */

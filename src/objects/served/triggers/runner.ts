@@ -12,11 +12,11 @@ import { copyOf, named } from "../tables/catalog.ts";
 import { compare } from "../tables/order.ts";
 import { stepsSince } from "../tables/revisions.ts";
 import { SupersededError } from "../tables/stored-fields.ts";
-import type { ObjectTables } from "../tables/tables.ts";
-import { MAX_PROBLEM_LENGTH, MAX_STEP_MS } from "../tables/upkeep.ts";
-import { canPass, endBacklog, isUnseen, nextBacklog } from "./backlog.ts";
-import type { HeldChanges, RowChange, TriggerDraft, Triggers, Writer } from "./draft.ts";
-import { ErasedState } from "./erased-state.ts";
+import type { ObjectTables } from "../owner/tables/tables.ts";
+import { MAX_PROBLEM_LENGTH, MAX_STEP_MS } from "../owner/tables/upkeep.ts";
+import { canPass, endBacklog, isUnseen, nextBacklog } from "../tables/triggers/backlog.ts";
+import type { HeldChanges, RowChange, TriggerDraft, Triggers, Writer } from "../tables/triggers/draft.ts";
+import { ErasedState } from "../tables/triggers/erased-state.ts";
 
 const MAX_ROWS_PER_STEP = 128;
 const RETRIES: Backoff = { base: 1_000, cap: 60_000 };

@@ -12,7 +12,7 @@ import {
   type TableOptions,
 } from "../../../entries/client.ts";
 import { simulate } from "../../../entries/testing.ts";
-import { ObjectStore } from "../storage/store.ts";
+import { ObjectStore } from "../owner/store.ts";
 import { sleep } from "../tables/scene.testkit.ts";
 
 type Row = { boxes?: number; units?: number };

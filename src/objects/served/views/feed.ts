@@ -14,11 +14,18 @@ import { errorOf } from "../../state/errors.ts";
 import { sharedRead } from "../../views/shared-read.ts";
 import { isEqual, treeOf } from "../../views/tree.ts";
 import { type Followed, MAX_SILENCE_MS, passes, RETRY_MS } from "../following/follower.ts";
-import { MAX_CALLERS } from "../following/wire.ts";
+import { MAX_CALLERS } from "../network/follow-wire.ts";
 import { outcomeOf } from "../network/answers.ts";
 import { DEFAULT_CALL_TIMEOUT_MS } from "../options.ts";
 import { uniqueId } from "../unique-id.ts";
-import { type Change, type Extent, type Opening, type Poll, reached, type ViewUpdate } from "./wire.ts";
+import {
+  type Change,
+  type Extent,
+  type Opening,
+  type Poll,
+  reached,
+  type ViewUpdate,
+} from "../network/view-wire.ts";
 
 /** What the watches of a feed have in common. */
 type FeedTerms = Pick<WatchRequest, "method" | "allow" | "maxBytes">;

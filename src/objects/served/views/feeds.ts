@@ -12,7 +12,7 @@ import { diff } from "../../views/diff.ts";
 import { type Visitor, VisitorIdentity } from "../../views/identity.ts";
 import { Instances } from "../../views/instances.ts";
 import { sizeOf } from "../../views/tree.ts";
-import { HEARTBEAT_MS, MAX_CALLERS } from "../following/wire.ts";
+import { HEARTBEAT_MS, MAX_CALLERS } from "../network/follow-wire.ts";
 import { returned } from "../network/answers.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask } from "../owner/tasks.ts";
@@ -29,7 +29,7 @@ import {
   pollOf,
   reached,
   type ViewUpdate,
-} from "./wire.ts";
+} from "../network/view-wire.ts";
 
 /** An update of this size takes no further first result. */
 const FULL_UPDATE_BYTES = 4 * 1024 * 1024;

@@ -10,7 +10,7 @@ import { recordOf } from "../../state/errors.ts";
 import { Branch, isBranch, type Tree } from "../../views/tree.ts";
 import { badRequest, compare } from "../tables/order.ts";
 import type { Changes, Computation, Outcome, Snapshot } from "./snapshot.ts";
-import type { Extent } from "./wire.ts";
+import type { Extent } from "../network/view-wire.ts";
 
 const MAX_PAGES = 200;
 

@@ -7,7 +7,7 @@ import type { Instances } from "../../views/instances.ts";
 import { Copier, sizeOf, tooLarge, type Tree } from "../../views/tree.ts";
 import { PagedResult, type Result, type Unseen } from "./list.ts";
 import type { Changes, Computation, Outcome, Snapshot } from "./snapshot.ts";
-import type { Extent } from "./wire.ts";
+import type { Extent } from "../network/view-wire.ts";
 
 export interface QueryTerms {
   readonly method: string;

@@ -20,7 +20,7 @@ import { Run } from "../owner/run.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import type { TableReads } from "../tables/reads.ts";
 import type { Revision } from "../tables/revisions.ts";
-import type { ListEnd } from "./wire.ts";
+import type { ListEnd } from "../network/view-wire.ts";
 
 /** The other views of its object wait meanwhile. After that, it runs again when the index is built. */
 const MAX_INDEX_WAIT_MS = 100;

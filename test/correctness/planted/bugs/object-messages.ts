@@ -45,7 +45,7 @@ export const OBJECT_MESSAGE_BUGS: readonly PlantedBug[] = [
   {
     name: "work-ends-in-its-own-commit",
     breaks: "The last changes of background work commit before its end, so the next owner makes them again.",
-    file: "storage/commit-queue.ts",
+    file: "owner/commit-queue.ts",
     find: `joinsNext: this.#holds > 0,`,
     replace: `joinsNext: false,`,
     scenarios: ["background-work"],

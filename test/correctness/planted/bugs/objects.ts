@@ -85,7 +85,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
   {
     name: "served-key-is-not-stored",
     breaks: "Only the open calls of an object know an idempotency key.",
-    file: "storage/commit-queue.ts",
+    file: "owner/commit-queue.ts",
     find: `{ writes, kept, traceparent, drops }`,
     replace: `{ writes, kept: kept.slice(0, 0), traceparent, drops }`,
     scenarios: ["served-objects"],
@@ -125,7 +125,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
   {
     name: "alarm-has-no-hint",
     breaks: "Only the owner that set an alarm knows of it.",
-    file: "storage/store.ts",
+    file: "owner/store.ts",
     find: `const due = dueChange(this.#name, stored, progress);`,
     replace: `const due = dueChange(this.#name, progress, progress);`,
     scenarios: ["served-objects"],

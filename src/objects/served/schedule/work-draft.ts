@@ -4,7 +4,7 @@ import { encodeArguments, encodeValue } from "../../classes/encoding.ts";
 import type { Identity } from "../../state/calls/call-context.ts";
 import { refusal } from "../../state/errors.ts";
 import { type Drafting } from "../timers/draft.ts";
-import type { Work, WorkTable } from "./table.ts";
+import type { Work, WorkTable } from "./work-table.ts";
 
 /** Work that was started, and has neither ended nor been cancelled. */
 export interface BackgroundWork {

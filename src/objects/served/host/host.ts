@@ -36,20 +36,20 @@ import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
 import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
-import { DueSearch } from "../schedule/due-search.ts";
-import { CLOSE } from "../sockets/connection.ts";
+import { DueSearch } from "./due-search.ts";
+import { CLOSE } from "../owner/socket-connection.ts";
 import { SocketIndex } from "../sockets/socket-index.ts";
 import { Commits } from "../storage/commits.ts";
 import { VersionReader } from "../storage/versions.ts";
 import { OpenStreams } from "../streams/streams.ts";
 import { lacksTables } from "../tables/catalog.ts";
 import { uniqueId } from "../unique-id.ts";
-import { Deploys } from "./deploys.ts";
+import { Deploys } from "../owner/deploys.ts";
 import { LiveObject } from "./live-object.ts";
-import type { HostServices, OwnedObject } from "./owned-object.ts";
-import { RecentCalls } from "./recent-calls.ts";
-import { callTask, mayBeRefused, type Task } from "./tasks.ts";
-import { Telemetry } from "./telemetry.ts";
+import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
+import { RecentCalls } from "../owner/recent-calls.ts";
+import { callTask, mayBeRefused, type Task } from "../owner/tasks.ts";
+import { Telemetry } from "../owner/telemetry.ts";
 
 /** After a server's death, the objects that are called move first. The others have nobody waiting. */
 const SETTLE_DELAY_MS = 500;

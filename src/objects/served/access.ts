@@ -1,8 +1,8 @@
 /** Served objects as a gateway uses them. */
-import { bytesOfText } from "../../../api/objects/messages.ts";
-import type { Caller } from "../../../client/calls/caller.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
-import { KvorumError } from "../../../core/errors.ts";
+import { bytesOfText } from "../../api/objects/messages.ts";
+import type { Caller } from "../../client/calls/caller.ts";
+import type { Names } from "../../client/keyspaces/names.ts";
+import { KvorumError } from "../../core/errors.ts";
 import type {
   AccessCall,
   CallOutcome,
@@ -11,16 +11,16 @@ import type {
   OnCallerRead,
   ViewWatch,
   WatchRequest,
-} from "../../classes/access.ts";
-import type { Definition } from "../../classes/definition.ts";
-import { type Followed, ServedFollower } from "../following/follower.ts";
-import { outcomeOf } from "../network/answers.ts";
-import { checkedName } from "../options.ts";
-import { pullItems } from "../streams/reader.ts";
-import { streamOf } from "../streams/wire.ts";
-import { ViewFeed } from "../views/feed.ts";
-import { Inventory } from "./inventory.ts";
-import type { RequestSender } from "./requests.ts";
+} from "../classes/access.ts";
+import type { Definition } from "../classes/definition.ts";
+import { type Followed, ServedFollower } from "./following/follower.ts";
+import { outcomeOf } from "./network/answers.ts";
+import { checkedName } from "./options.ts";
+import { pullItems } from "./streams/reader.ts";
+import { streamOf } from "./streams/wire.ts";
+import { ViewFeed } from "./views/feed.ts";
+import { Inventory } from "./caller/inventory.ts";
+import type { RequestSender } from "./caller/requests.ts";
 
 export class ServedAccess implements ObjectAccess {
   readonly caller: Caller;

@@ -1,9 +1,9 @@
-/** What a gateway and an owner exchange about named views, as JSON (SPEC.md). */
+/** What a gateway and an owner exchange about named views, as JSON (../views/SPEC.md). */
 import { textOf } from "../../../api/objects/messages.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
 import type { Delta } from "../../gateway/protocol/delta.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
-import type { Update } from "../following/wire.ts";
+import type { Update } from "./follow-wire.ts";
 
 /** How much of a list a page has. */
 export interface Extent {

@@ -1,10 +1,10 @@
-/** What waits for an index that cannot answer yet, without holding up its object (SPEC.md, T10). */
-import type { StoredTables } from "../../../api/objects/tables.ts";
-import type { Millis } from "../../../core/replication/machine.ts";
-import { isLeave } from "../../classes/visit-calls.ts";
-import type { ObjectHost, Task } from "../owner/tasks.ts";
-import type { Timer } from "../timers/table.ts";
-import { MAX_INDEX_WAIT_MS, type UnbuiltIndexError } from "./unbuilt-index.ts";
+/** What waits for an index that cannot answer yet, without holding up its object (../../tables/SPEC.md, T10). */
+import type { StoredTables } from "../../../../api/objects/tables.ts";
+import type { Millis } from "../../../../core/replication/machine.ts";
+import { isLeave } from "../../../classes/visit-calls.ts";
+import type { ObjectHost, Task } from "../tasks.ts";
+import type { Timer } from "../../timers/table.ts";
+import { MAX_INDEX_WAIT_MS, type UnbuiltIndexError } from "../../tables/unbuilt-index.ts";
 
 /** Whether the task is put off: if nobody could be told to try it again, or if the index may be right. */
 export function mustWait(task: Task, { isInDryRun }: UnbuiltIndexError): boolean {

@@ -6,7 +6,7 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { takeFromOldServers } from "../../compat/served/old-servers.ts";
 import { event, type ObjectHost } from "../owner/tasks.ts";
 import { ALARM } from "../timers/table.ts";
-import type { DueKind } from "./due-index.ts";
+import type { DueKind } from "../schedule/due-index.ts";
 
 /** By then the owner of a loaded object has run its timer, and removed the entry. */
 const GRACE_MS = 100;

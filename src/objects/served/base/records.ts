@@ -1,6 +1,6 @@
-/** The fields of an object's hash that hold its schedule, each a JSON value (SPEC.md, "Fields"). */
+/** The fields of an object's hash that hold its schedule, each a JSON value (../schedule/SPEC.md, "Fields"). */
 import { bytesOfText, textOf } from "../../../api/objects/messages.ts";
-import type { Fields, StoredFields } from "../storage/fields.ts";
+import type { Fields, StoredFields } from "./fields.ts";
 
 const PREFIXES = {
   timer: "t",

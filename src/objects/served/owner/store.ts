@@ -30,15 +30,21 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { UNOWNED } from "../caller/read-targets.ts";
 import { returned } from "../network/answers.ts";
-import type { CallTask } from "../owner/tasks.ts";
+import type { CallTask } from "./tasks.ts";
 import { dueChange, type DueIndex } from "../schedule/due-index.ts";
 import { whileImporting } from "../tables/migration.ts";
 import { uniqueId } from "../unique-id.ts";
-import type { Backend } from "./backend.ts";
-import { type Commits, type Extras, NO_EXTRAS } from "./commits.ts";
-import { type Fields, pooledBytes, type StoredFields } from "./fields.ts";
-import { BLANK_LIFETIME_MS, LoadedState, storedClaim, USUAL_FIELDS, withProgress } from "./loaded-state.ts";
-import type { VersionReader } from "./versions.ts";
+import type { Backend } from "../base/backend.ts";
+import { type Commits, type Extras, NO_EXTRAS } from "../storage/commits.ts";
+import { type Fields, pooledBytes, type StoredFields } from "../base/fields.ts";
+import {
+  BLANK_LIFETIME_MS,
+  LoadedState,
+  storedClaim,
+  USUAL_FIELDS,
+  withProgress,
+} from "../storage/loaded-state.ts";
+import type { VersionReader } from "../storage/versions.ts";
 
 export interface StoreBackend extends Backend {
   /** Assigns none. */

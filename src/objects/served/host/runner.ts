@@ -10,14 +10,14 @@ import { BackgroundRunner } from "../background/runner.ts";
 import type { FollowedObject } from "../following/followers.ts";
 import { errorFor, failed, returned, threw } from "../network/answers.ts";
 import type { ObjectSockets } from "../sockets/object-sockets.ts";
-import type { Fields } from "../storage/fields.ts";
+import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WritingSource } from "../streams/sources.ts";
 import type { StreamingObject } from "../streams/streaming-object.ts";
-import { mustWait } from "../tables/index-waits.ts";
+import { mustWait } from "../owner/tables/index-waits.ts";
 import { waitOfCall } from "../tables/unbuilt-index.ts";
-import { Run } from "./run.ts";
-import { type CallTask, methodOf, type Task } from "./tasks.ts";
+import { Run } from "../owner/run.ts";
+import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
 
 const NONE: readonly never[] = [];
 const nothing = (): void => undefined;

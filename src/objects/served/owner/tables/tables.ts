@@ -1,18 +1,18 @@
 /** The tables of one loaded object. */
-import type { ObjectState } from "../../classes/object-state.ts";
-import { tablesIn, type TableDeclaration } from "../../classes/table.ts";
-import type { Backend } from "../storage/backend.ts";
-import type { Fields } from "../storage/fields.ts";
-import type { LoadedState } from "../storage/loaded-state.ts";
-import type { Triggers } from "../triggers/draft.ts";
-import { eraseTables } from "../triggers/erased-state.ts";
-import { copyOf } from "./catalog.ts";
-import type { TableDraft } from "./draft.ts";
-import { ReleasedRows } from "./late-changes.ts";
+import type { ObjectState } from "../../../classes/object-state.ts";
+import { tablesIn, type TableDeclaration } from "../../../classes/table.ts";
+import type { Backend } from "../../base/backend.ts";
+import type { Fields } from "../../base/fields.ts";
+import type { LoadedState } from "../../storage/loaded-state.ts";
+import type { Triggers } from "../../tables/triggers/draft.ts";
+import { eraseTables } from "../../tables/triggers/erased-state.ts";
+import { copyOf } from "../../tables/catalog.ts";
+import type { TableDraft } from "../../tables/draft.ts";
+import { ReleasedRows } from "../../tables/late-changes.ts";
 import { IndexWaits, type WaitingObject } from "./index-waits.ts";
-import { withOwedMigrations } from "./passes.ts";
-import { Revisions } from "./revisions.ts";
-import type { RowObjects } from "./row-objects.ts";
+import { withOwedMigrations } from "../../tables/passes.ts";
+import { Revisions } from "../../tables/revisions.ts";
+import type { RowObjects } from "../../tables/row-objects.ts";
 import { TableMaintenance, type UpkeptObject } from "./upkeep.ts";
 
 export class ObjectTables {

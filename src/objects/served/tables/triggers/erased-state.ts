@@ -1,8 +1,8 @@
-/** Keeps the fields of an erased object until its triggers have got the removal of all its rows (SPEC.md, R5). */
-import { type StoredTables, tableField } from "../../../api/objects/tables.ts";
-import { ObjectState } from "../../classes/object-state.ts";
-import type { Backend } from "../storage/backend.ts";
-import { addedKey, dropTables } from "../tables/catalog.ts";
+/** Keeps the fields of an erased object until its triggers have got the removal of all its rows (../../triggers/SPEC.md, R5). */
+import { type StoredTables, tableField } from "../../../../api/objects/tables.ts";
+import { ObjectState } from "../../../classes/object-state.ts";
+import type { Backend } from "../../base/backend.ts";
+import { addedKey, dropTables } from "../catalog.ts";
 import { endBacklog } from "./backlog.ts";
 
 const MAX_PIECE_LENGTH = 32 * 1024;

@@ -1,5 +1,5 @@
 /** Builds indexes, migrates rows and removes what was dropped, in small commits between the calls of the object. */
-import { AGAIN } from "../../../api/objects/messages.ts";
+import { AGAIN } from "../../../../api/objects/messages.ts";
 import {
   indexesInDryRun,
   keyIn,
@@ -9,25 +9,31 @@ import {
   type StoredTables,
   tableField,
   valueInRow,
-} from "../../../api/objects/tables.ts";
-import { isTransient } from "../../../client/watch/waiting.ts";
-import { KvorumError } from "../../../core/errors.ts";
-import type { Millis } from "../../../core/replication/machine.ts";
-import type { TableDeclaration, TableEntry } from "../../classes/table.ts";
-import { recordOf } from "../../state/errors.ts";
-import type { ObjectHost, StepTask, Task } from "../owner/tasks.ts";
-import type { CommitQueue } from "../storage/commit-queue.ts";
-import type { Fields } from "../storage/fields.ts";
-import type { LoadedState } from "../storage/loaded-state.ts";
-import { marksFor } from "../triggers/backlog.ts";
-import type { Triggers } from "../triggers/draft.ts";
-import { uniqueId } from "../unique-id.ts";
-import { allEntriesOf, copyOf, encodeRow, idsInUse } from "./catalog.ts";
-import { compare } from "./order.ts";
-import { endPass, retryFailed, withOwedMigrations } from "./passes.ts";
-import { type Page, type Revision, type Revisions, type RowWrite, stepsSince } from "./revisions.ts";
-import { needsMigration, noteMigration, withMigrated } from "./row-migration.ts";
-import { SupersededError, type TableOwner } from "./stored-fields.ts";
+} from "../../../../api/objects/tables.ts";
+import { isTransient } from "../../../../client/watch/waiting.ts";
+import { KvorumError } from "../../../../core/errors.ts";
+import type { Millis } from "../../../../core/replication/machine.ts";
+import type { TableDeclaration, TableEntry } from "../../../classes/table.ts";
+import { recordOf } from "../../../state/errors.ts";
+import type { ObjectHost, StepTask, Task } from "../tasks.ts";
+import type { CommitQueue } from "../commit-queue.ts";
+import type { Fields } from "../../base/fields.ts";
+import type { LoadedState } from "../../storage/loaded-state.ts";
+import { marksFor } from "../../tables/triggers/backlog.ts";
+import type { Triggers } from "../../tables/triggers/draft.ts";
+import { uniqueId } from "../../unique-id.ts";
+import { allEntriesOf, copyOf, encodeRow, idsInUse } from "../../tables/catalog.ts";
+import { compare } from "../../tables/order.ts";
+import { endPass, retryFailed, withOwedMigrations } from "../../tables/passes.ts";
+import {
+  type Page,
+  type Revision,
+  type Revisions,
+  type RowWrite,
+  stepsSince,
+} from "../../tables/revisions.ts";
+import { needsMigration, noteMigration, withMigrated } from "../../tables/row-migration.ts";
+import { SupersededError, type TableOwner } from "../../tables/stored-fields.ts";
 
 /** Each step holds up its shard for a few milliseconds. */
 const FIELDS_PER_STEP = 500;

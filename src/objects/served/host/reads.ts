@@ -19,8 +19,8 @@ import { readingSource } from "../streams/sources.ts";
 import type { StreamingObject } from "../streams/streaming-object.ts";
 import { waitOfRead } from "../tables/unbuilt-index.ts";
 import { Feeds, type ViewedObject } from "../views/feeds.ts";
-import { Run } from "./run.ts";
-import type { CallTask } from "./tasks.ts";
+import { Run } from "../owner/run.ts";
+import type { CallTask } from "../owner/tasks.ts";
 
 type ReadObject = FollowedObject & ViewedObject & StreamingObject;
 

@@ -1,12 +1,12 @@
 /** Keeps a trigger from mistaking a row of an earlier version for one of its own (R6). */
-import { versionOfRow } from "../../../api/objects/tables.ts";
-import type { TableDeclaration } from "../../classes/table.ts";
-import { isObject } from "../../state/originals/relinking.ts";
-import { dataGetters } from "../../state/patches/adoption.ts";
-import type { Backend } from "../storage/backend.ts";
-import { decodeRow } from "../tables/catalog.ts";
-import { badRequest } from "../tables/order.ts";
-import { owedMigrations } from "../tables/passes.ts";
+import { versionOfRow } from "../../../../api/objects/tables.ts";
+import type { TableDeclaration } from "../../../classes/table.ts";
+import { isObject } from "../../../state/originals/relinking.ts";
+import { dataGetters } from "../../../state/patches/adoption.ts";
+import type { Backend } from "../../base/backend.ts";
+import { decodeRow } from "../catalog.ts";
+import { badRequest } from "../order.ts";
+import { owedMigrations } from "../passes.ts";
 
 const typeOf = (value: unknown): unknown => (isObject(value) ? Object.getPrototypeOf(value) : typeof value);
 const isCollection = (value: unknown): value is Iterable<unknown> =>

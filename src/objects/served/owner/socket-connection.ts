@@ -2,8 +2,14 @@
 import { KvorumError } from "../../../core/errors.ts";
 import type { Clock, TimerHandle } from "../../../core/world.ts";
 import { bytesIn } from "../../state/values/binary.ts";
-import { currentRun } from "../owner/run.ts";
-import { checkClose, checkMessage, type Message, type ObjectSocket, type SocketRequest } from "./socket.ts";
+import { currentRun } from "./run.ts";
+import {
+  checkClose,
+  checkMessage,
+  type Message,
+  type ObjectSocket,
+  type SocketRequest,
+} from "../base/socket.ts";
 
 /** The part of the standard `WebSocket` that is used. */
 export interface WebSocketLike {

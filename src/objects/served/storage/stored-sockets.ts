@@ -1,7 +1,7 @@
 /** What the hash of an object says of its sockets (../SPEC.md, "Sockets"). */
 import { bytesOfText, textOf } from "../../../api/objects/messages.ts";
-import type { Fields } from "../storage/fields.ts";
-import type { ObjectSocket } from "./socket.ts";
+import type { Fields } from "../base/fields.ts";
+import type { ObjectSocket } from "../base/socket.ts";
 
 /** Holds the mark. A socket's field is this with its id. */
 export const SOCKET_FIELD = "w";

@@ -1,12 +1,12 @@
-/** What the catalog says of triggers: which rows they have seen, and which they have yet to get (SPEC.md). */
-import type { Backlog, StoredTable, StoredTables } from "../../../api/objects/tables.ts";
-import { KvorumError } from "../../../core/errors.ts";
-import { SINCE } from "../../../core/versions.ts";
-import type { TableDeclaration } from "../../classes/table.ts";
-import { refusal } from "../../state/errors.ts";
-import type { Backend } from "../storage/backend.ts";
-import { named, nextAfter } from "../tables/catalog.ts";
-import { compare } from "../tables/order.ts";
+/** What the catalog says of triggers: which rows they have seen, and which they have yet to get (../../triggers/SPEC.md). */
+import type { Backlog, StoredTable, StoredTables } from "../../../../api/objects/tables.ts";
+import { KvorumError } from "../../../../core/errors.ts";
+import { SINCE } from "../../../../core/versions.ts";
+import type { TableDeclaration } from "../../../classes/table.ts";
+import { refusal } from "../../../state/errors.ts";
+import type { Backend } from "../../base/backend.ts";
+import { named, nextAfter } from "../catalog.ts";
+import { compare } from "../order.ts";
 
 export function checkCluster({ caller }: Backend): void {
   if ((caller.driver.topology?.clusterVersion ?? 0) < SINCE.triggers)

@@ -1,6 +1,6 @@
 /** The background work that one object has stored: what was started, and has neither ended nor been cancelled. */
-import { type Records, recordsIn } from "../schedule/records.ts";
-import type { StoredFields } from "../storage/fields.ts";
+import { type Records, recordsIn } from "../base/records.ts";
+import type { StoredFields } from "../base/fields.ts";
 
 export interface Work {
   readonly id: string;

@@ -1,21 +1,21 @@
-/** Works off the schedule of one live object: rings its timers, and sends and receives its messages (SPEC.md). */
+/** Works off the schedule of one live object: rings its timers, and sends and receives its messages (../schedule/SPEC.md). */
 import { AGAIN, type Answer } from "../../../api/objects/messages.ts";
 import type { Progress } from "../../../api/objects/served.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
-import { PausedError } from "../crashes/paused-error.ts";
+import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
 import type { Channel, Refused } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
-import { Run, type RunHost } from "../owner/run.ts";
-import { type CallTask, event, type ObjectHost, type Task } from "../owner/tasks.ts";
-import type { Fields } from "../storage/fields.ts";
+import { Run, type RunHost } from "./run.ts";
+import { type CallTask, event, type ObjectHost, type Task } from "./tasks.ts";
+import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
-import type { Schedule } from "./schedule.ts";
+import type { Schedule } from "../schedule/schedule.ts";
 
 const RETRIES: Backoff = { base: 1000, cap: 3_600_000 };
 /** The clock is set again after this long, in case the driver's has drifted from the cluster's. */

@@ -1,28 +1,20 @@
-/** Passes the rows that one run has changed to their triggers, before its call commits (SPEC.md). */
+/** Passes the rows that one run has changed to their triggers, before its call commits (../../triggers/SPEC.md). */
 import {
   type StoredTable,
   type StoredTables,
   tableField,
   valueInRow,
   versionOfRow,
-} from "../../../api/objects/tables.ts";
-import { synchronous } from "../../../client/user-code.ts";
-import type { TableDeclaration } from "../../classes/table.ts";
-import type { Identity } from "../../state/calls/call-context.ts";
-import type { Backend } from "../storage/backend.ts";
-import {
-  copyOf,
-  createTable,
-  decodeRow,
-  dropTables,
-  named,
-  nextAfter,
-  type Text,
-} from "../tables/catalog.ts";
-import { contentsOf, hasChanged } from "../tables/contents.ts";
-import { badRequest } from "../tables/order.ts";
-import type { Revision, Revisions, RowWrite } from "../tables/revisions.ts";
-import type { Written } from "../tables/written.ts";
+} from "../../../../api/objects/tables.ts";
+import { synchronous } from "../../../../client/user-code.ts";
+import type { TableDeclaration } from "../../../classes/table.ts";
+import type { Identity } from "../../../state/calls/call-context.ts";
+import type { Backend } from "../../base/backend.ts";
+import { copyOf, createTable, decodeRow, dropTables, named, nextAfter, type Text } from "../catalog.ts";
+import { contentsOf, hasChanged } from "../contents.ts";
+import { badRequest } from "../order.ts";
+import type { Revision, Revisions, RowWrite } from "../revisions.ts";
+import type { Written } from "../written.ts";
 import { attach, backlogOf, checkCluster, endBacklog, isUnseen, marksFor, nextBacklog } from "./backlog.ts";
 import { oldRow } from "./old-row.ts";
 

@@ -1,8 +1,8 @@
 /** Says which work is paused because it has ended its servers, and until when. */
 import { pauseText, type Suspect } from "../../../api/objects/crashes.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import type { CallTask } from "../owner/tasks.ts";
-import type { Backend } from "../storage/backend.ts";
+import type { CallTask } from "./tasks.ts";
+import type { Backend } from "../base/backend.ts";
 
 /** A call waits out the first two pauses, which innocent work may get. */
 const MAX_WAIT_MS = 15_000;

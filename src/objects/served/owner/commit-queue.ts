@@ -5,9 +5,9 @@ import type { Answer } from "../../../api/objects/messages.ts";
 import type { Progress } from "../../../api/objects/served.ts";
 import type { Operation } from "../../../client/calls/operation.ts";
 import { sharedTrace } from "../../classes/telemetry/traceparent.ts";
-import type { Task } from "../owner/tasks.ts";
-import type { Extras } from "./commits.ts";
-import type { Fields } from "./fields.ts";
+import type { Task } from "./tasks.ts";
+import type { Extras } from "../storage/commits.ts";
+import type { Fields } from "../base/fields.ts";
 import type { ObjectStore } from "./store.ts";
 
 /** A commit of this size takes no further call, and an object with twice as much to commit starts none. */
