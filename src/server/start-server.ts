@@ -110,6 +110,8 @@ export async function startServer(
         openLevelStore(path, done, {
           cacheBytes: Math.min(LEVEL_DEFAULTS.cacheBytes, memoryShare(options, 32)),
           writeBufferBytes: Math.min(LEVEL_DEFAULTS.writeBufferBytes, memoryShare(options, 48)),
+          onMaintenanceFailed: ({ message }) =>
+            log.warn({ problem: message }, "the store could not shrink its files, and will try again later"),
           onUnwatched: ({ message }) =>
             log.warn(
               { problem: message },

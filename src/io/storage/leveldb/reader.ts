@@ -42,9 +42,9 @@ export class LevelReader {
     throw new CodecError("a number that is too long");
   }
 
-  /** Reads length-prefixed bytes. */
-  slice(): Buffer {
-    return this.take(this.varint());
+  /** Passes length-prefixed bytes. */
+  skipSlice(): void {
+    this.#skip(this.varint());
   }
 
   /** Returns a view, not a copy. */

@@ -1,5 +1,5 @@
 /**
- * Reads the records of a log of LevelDB: its write-ahead logs (`000006.log`) and its list of files
+ * Reads and writes the records of a log of LevelDB: its write-ahead logs (`000006.log`) and its list of files
  * (`MANIFEST-000004`).
  *
  * The file is divided into blocks of 32 KiB. A record that does not fit into what is left of a block is
@@ -13,7 +13,7 @@
 import { maskedCrc32c } from "./crc32c.ts";
 import type { Damage } from "./table.ts";
 
-const BLOCK_BYTES = 32 * 1024;
+export const BLOCK_BYTES = 32 * 1024;
 const HEADER_BYTES = 7;
 const FULL = 1;
 const FIRST = 2;
@@ -22,6 +22,8 @@ const LAST = 4;
 
 export interface LevelRecords {
   readonly records: readonly Uint8Array[];
+  /** Where the last of them ends. */
+  readonly end: number;
   /** Where the readable part ends before the file does. */
   readonly torn: Damage | null;
   /** An intact record follows the damage, so the damaged data was durable. */
@@ -34,14 +36,17 @@ interface Fragment {
   readonly end: number;
 }
 
-export function readRecords(file: Uint8Array): LevelRecords {
+/** `file` begins with a block, and a record begins at `from`. */
+export function readRecords(file: Uint8Array, from = 0): LevelRecords {
   const records: Uint8Array[] = [];
   let parts: Uint8Array[] = [];
-  let at = 0;
+  let at = from;
+  let whole = from;
   /** Where the record begins whose fragments are in `parts`. */
-  let begin = 0;
+  let begin = from;
   const stop = (offset: number, why: string): LevelRecords => ({
     records,
+    end: whole,
     torn: { offset, why },
     isDamaged: beginsAfter(file, offset + 1),
   });
@@ -59,12 +64,28 @@ export function readRecords(file: Uint8Array): LevelRecords {
     if (kind === FULL || kind === LAST) {
       records.push(parts.length === 1 ? content : Buffer.concat(parts));
       parts = [];
+      whole = end;
     }
     at = end;
   }
   return parts.length === 0
-    ? { records, torn: null, isDamaged: false }
+    ? { records, end: whole, torn: null, isDamaged: false }
     : stop(begin, "the last record is incomplete");
+}
+
+/** A file that holds one record. */
+export function fileOfRecord(record: Uint8Array): Buffer {
+  const room = BLOCK_BYTES - HEADER_BYTES;
+  const blocks: Buffer[] = [];
+  for (let at = 0; at < record.length; at += room) {
+    const block = Buffer.concat([Buffer.alloc(HEADER_BYTES), record.subarray(at, at + room)]);
+    const [ending, continued] = at === 0 ? [FULL, FIRST] : [LAST, MIDDLE];
+    block[6] = at + room >= record.length ? ending : continued;
+    block.writeUInt16LE(block.length - HEADER_BYTES, 4);
+    block.writeUInt32LE(maskedCrc32c(block, 6, block.length));
+    blocks.push(block);
+  }
+  return Buffer.concat(blocks);
 }
 
 function fragmentAt(file: Uint8Array, at: number): Fragment | null {

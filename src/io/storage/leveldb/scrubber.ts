@@ -3,13 +3,14 @@
  * compacted into a new table. One table (2 MiB, 3 to 6 ms of work) every five seconds: under 0.1% of a core,
  * and 35 GB a day.
  */
-import { stat } from "node:fs/promises";
+import { readdir, stat } from "node:fs/promises";
 import { untilNextPeriod } from "../../../core/algorithms/periods.ts";
 import { isHeldByOthers } from "../../world/platform/files.ts";
 import { lacksDescriptors } from "../descriptors.ts";
 import { restrictFolder } from "../private.ts";
+import { fileNumber } from "./manifest.ts";
 import { damageOfTableFile, tablesInUse } from "./verify.ts";
-import type { FileDamage } from "./verify.ts";
+import type { FileDamage } from "./errors.ts";
 
 const PAUSE_MS = 5000;
 /** A folder modified less than this before it was listed may have changed again with the same timestamp. */
@@ -63,7 +64,7 @@ export class Scrubber {
     const file = this.#left.shift();
     const damage = file === undefined ? null : await damageOfTableFile(this.#folder, file);
     if (damage === null) return null;
-    // A table that became obsolete meanwhile may be partly removed.
+    // A table may be unfinished, or obsolete and partly removed. Only then is the manifest read.
     const isInUse = (await tablesInUse(this.#folder))?.includes(damage.file) ?? false;
     return isInUse ? damageOfTableFile(this.#folder, damage.file) : null;
   }
@@ -75,8 +76,8 @@ export class Scrubber {
     const isSettled = Date.now() - at > SETTLED_MS;
     // LevelDB makes its files as the umask says.
     await restrictFolder(this.#folder);
-    const tables = await tablesInUse(this.#folder);
-    this.#listed = isSettled && tables !== null ? { at, tables } : null;
-    return tables ?? [];
+    const tables = (await readdir(this.#folder)).filter((name) => fileNumber(name, "table") !== null).sort();
+    this.#listed = isSettled ? { at, tables } : null;
+    return tables;
   }
 }

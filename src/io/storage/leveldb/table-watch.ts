@@ -22,7 +22,7 @@ import { lacksDescriptors } from "../descriptors.ts";
 import { fileNumber } from "./manifest.ts";
 import { damageOfTable, endsAsTable, MAGIC_BYTES } from "./table.ts";
 import type { Damage } from "./table.ts";
-import type { FileDamage } from "./verify.ts";
+import type { FileDamage } from "./errors.ts";
 
 interface Seen {
   readonly size: number;
@@ -58,9 +58,9 @@ export class TableWatch {
    * Call before LevelDB opens the store. A process may have died between finishing a table and adding it to
    * the manifest. LevelDB reuses the number of such a leftover, which is not corruption.
    */
-  forgetAllBut(inUse: readonly string[]): void {
-    const kept = new Set(inUse);
-    for (const name of this.#finished.keys()) if (!kept.has(name)) this.#finished.delete(name);
+  forgetAllBut(inUse: ReadonlyMap<number, unknown>): void {
+    for (const name of this.#finished.keys())
+      if (!inUse.has(fileNumber(name, "table")!)) this.#finished.delete(name);
   }
 
   close(): void {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { TableWatch } from "./table-watch.ts";
-import type { FileDamage } from "./verify.ts";
+import type { FileDamage } from "./errors.ts";
 
 /** Test files share their modules, so the mocks apply to fresh copies, and are removed afterwards. */
 async function tableWatchOnWindows(code: string): Promise<typeof TableWatch> {

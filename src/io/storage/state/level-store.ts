@@ -12,8 +12,7 @@
  * lower thread priority did not improve latencies.
  */
 import { type FileHandle, open } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { ClassicLevel } from "classic-level";
+import { dirname } from "node:path";
 import type { Snapshot } from "classic-level";
 import { DiskError, type StorePage } from "../../../core/world.ts";
 import type {
@@ -24,21 +23,23 @@ import type {
   StoreRange,
   StoreSnapshot,
 } from "../../../core/world.ts";
-import { demandDescriptors, descriptorLimit } from "../descriptors.ts";
+import { descriptorLimit } from "../descriptors.ts";
+import { ALL_KEYS, Compactor, type Span } from "../leveldb/compactor.ts";
+import { Database, type Level, type Reader } from "../leveldb/database.ts";
+import { diskError, errorOf, type FileDamage } from "../leveldb/errors.ts";
+import { Maintenance, type MaintenanceOptions } from "../leveldb/maintenance.ts";
 import { openTablesUnder } from "../leveldb/open-tables.ts";
 import { Scrubber } from "../leveldb/scrubber.ts";
 import { TableWatch } from "../leveldb/table-watch.ts";
-import { findDamage, findTornList, noteDamage, tablesInUse } from "../leveldb/verify.ts";
-import type { FileDamage } from "../leveldb/verify.ts";
+import { noteDamage } from "../leveldb/verify.ts";
 import { Pacer, weightOf } from "../pacer.ts";
 import { NodeClock } from "../../world/node-clock.ts";
 import { LEVELDB_FLUSHES_DRIVE } from "../../world/platform/files.ts";
 import { volumeOf } from "../../world/platform/volume.ts";
-import { restrictFolder } from "../private.ts";
 import { EMPTY } from "./group-state.ts";
 import { successor } from "./keys.ts";
 
-export interface LevelOptions {
+export interface LevelOptions extends MaintenanceOptions {
   /** Uncompressed blocks kept in memory. */
   readonly cacheBytes: number;
   /** LevelDB's write buffer; up to two of them are in memory. Larger ones make fewer, larger tables. */
@@ -68,7 +69,10 @@ export const LEVEL_DEFAULTS: LevelOptions = {
   writeBufferBytes: 16 * 1024 * 1024,
   maxFileBytes: 2 * 1024 * 1024,
   flushesDrive: LEVELDB_FLUSHES_DRIVE,
+  maxHistoryBytes: 4 * 1024 * 1024,
+  historyCheckMs: 30_000,
   onUnwatched: () => undefined,
+  onMaintenanceFailed: () => undefined,
 };
 
 /** Entries taken from an iterator at once. */
@@ -77,23 +81,11 @@ const PAGE = 1024;
 const CLEAR_PAGE = 8192;
 /** How many records, and bytes with their values, one step of reclaiming spans. */
 const RECLAIM = { records: 10_000, bytes: 2 * 1024 * 1024 };
-/** Sorts after every key. */
-const END = new Uint8Array(8).fill(0xff);
 /**
  * The write buffer is at most 1/128 of a small volume, since up to twelve tables of its size are compacted at
  * once.
  */
 const BUFFER_SHARE = 128;
-
-/** More than LevelDB and the write-ahead log open together. */
-const OPENING_DESCRIPTORS = 16;
-
-interface Span {
-  readonly from: Uint8Array;
-  readonly to: Uint8Array;
-}
-
-type Level = ClassicLevel<Uint8Array, Uint8Array>;
 
 interface QueuedWrite {
   readonly operations: readonly StoreOperation[];
@@ -110,15 +102,23 @@ export function openLevelStore(path: string, done: Done<Store>, options: Partial
 
 async function openWatched(path: string, options: LevelOptions): Promise<Store> {
   const tables = new TableWatch(path, options.onUnwatched);
-  let db: Level | null = null;
+  let db: Database | null = null;
   let folder: FileHandle | null = null;
   try {
-    db = await openVerified(path, options, tables);
+    const { totalBytes } = await volumeOf(dirname(path));
+    const writeBufferBytes = Math.min(options.writeBufferBytes, Math.ceil(totalBytes / BUFFER_SHARE));
+    const settings = {
+      cacheSize: options.cacheBytes,
+      writeBufferSize: writeBufferBytes,
+      maxFileSize: options.maxFileBytes,
+      maxOpenFiles: openTablesUnder(descriptorLimit()),
+    };
+    db = await Database.open(path, settings, tables);
     if (!options.flushesDrive) folder = await open(path, "r");
     // What was recovered counts as durable from now on, also a write whose process died before it flushed the
     // drive.
     await folder?.sync();
-    return new LevelStore(db, path, tables, folder);
+    return new LevelStore(db, path, tables, folder, { ...options, writeBufferBytes });
   } catch (error) {
     tables.close();
     // Report the first error, which is the cause.
@@ -127,58 +127,27 @@ async function openWatched(path: string, options: LevelOptions): Promise<Store> 
   }
 }
 
-async function openVerified(path: string, options: LevelOptions, tables: TableWatch): Promise<Level> {
-  const damage = await findDamage(path);
-  if (damage === null) tables.forgetAllBut((await tablesInUse(path)) ?? []);
-  const { totalBytes } = await volumeOf(dirname(path));
-  // LevelDB skips a log that it cannot open, and then deletes it.
-  await demandDescriptors(dirname(path), OPENING_DESCRIPTORS);
-  // Constructed only now, because it opens automatically.
-  const db: Level = new ClassicLevel<Uint8Array, Uint8Array>(path, {
-    keyEncoding: "view",
-    valueEncoding: "view",
-    cacheSize: options.cacheBytes,
-    writeBufferSize: Math.min(options.writeBufferBytes, Math.ceil(totalBytes / BUFFER_SHARE)),
-    maxFileSize: options.maxFileBytes,
-    maxOpenFiles: openTablesUnder(descriptorLimit()),
-    // Apparent corruption may be another process writing. LevelDB takes its lock before rejecting an existing
-    // store, and changes nothing.
-    ...(damage === null ? {} : { createIfMissing: false, errorIfExists: true }),
-  });
-  try {
-    await db.open();
-  } catch (error) {
-    const { kind } = diskError(error, path);
-    const torn = damage === null && kind === "corrupt" ? await findTornList(path) : null;
-    if (torn !== null) throw errorOf(path, torn);
-    if (damage === null || kind === "locked") throw error;
-  }
-  if (damage !== null) throw errorOf(path, damage);
-  await restrictFolder(path);
-  return db;
-}
-
-const errorOf = (path: string, { file, offset, why }: FileDamage): DiskError =>
-  new DiskError("corrupt", join(path, file), `offset ${offset}: ${why}`);
-
 class LevelSnapshot implements StoreSnapshot {
+  readonly reader: Reader;
   readonly level: Snapshot;
   readonly #path: string;
 
-  constructor(level: Snapshot, path: string) {
-    this.level = level;
+  constructor(reader: Reader, path: string) {
+    this.reader = reader;
+    this.level = reader.level.snapshot();
     this.#path = path;
   }
 
   release(): void {
-    void settle(this.level.close(), this.#path, rethrow);
+    void settle(this.level.close().finally(this.reader.release), this.#path, rethrow);
   }
 }
 
 class LevelStore implements Store {
-  readonly #db: Level;
+  readonly #db: Database;
   readonly #path: string;
-  /** Queued writes. LevelDB's worker threads run batches in any order, so it is given one at a time. */
+  readonly #compactor: Compactor;
+  readonly #maintenance: Maintenance;
   readonly #writes: QueuedWrite[] = [];
   #writing = false;
   /** This pacer never pauses, because other writes wait for the one being fed. */
@@ -186,20 +155,14 @@ class LevelStore implements Store {
   /** Iterators that are open: the store is not closed under them. */
   #reading = 0;
   #closing: Done | null = null;
-  /**
-   * After a failed write the end of LevelDB's own log is unknown, and another write could make what it has
-   * unreadable. Only opening the store anew helps, also when the disk was full and is not any more
-   * (`isStuck`).
-   */
-  #failed: DiskError | null = null;
+  #isClosed = false;
   /** The range that is being cleared, step by step. */
   #clearing: Span | null = null;
   /**
    * The span with deleted records whose space was not reclaimed. Initially everything: earlier deletions are
    * unknown.
    */
-  #deleted: Span | null = { from: Uint8Array.of(0), to: END };
-  #reclaiming = false;
+  #deleted: Span | null = ALL_KEYS;
   /** Corruption found while the store is open. No read can be trusted afterwards. */
   #damage: DiskError | null = null;
   #onDamaged: ((error: DiskError) => void) | null = null;
@@ -211,7 +174,15 @@ class LevelStore implements Store {
    */
   readonly #folder: FileHandle | null;
 
-  constructor(db: Level, path: string, tables: TableWatch, folder: FileHandle | null) {
+  constructor(
+    db: Database,
+    path: string,
+    tables: TableWatch,
+    folder: FileHandle | null,
+    options: LevelOptions,
+  ) {
+    this.#compactor = new Compactor(db, options.writeBufferBytes);
+    this.#maintenance = new Maintenance(db, this.#compactor, options);
     this.#folder = folder;
     this.#db = db;
     this.#path = path;
@@ -240,18 +211,18 @@ class LevelStore implements Store {
 
   #unreadable(error: DiskError): void {
     this.#damage = error;
-    this.#failed ??= error;
+    this.#db.failure ??= error;
     this.#onDamaged?.(error);
   }
 
   get isStuck(): boolean {
-    return this.#failed?.kind === "full";
+    return this.#db.failure?.kind === "full";
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
     if (this.#damage !== null) throw this.#damage;
     try {
-      return this.#db.getSync(key);
+      return this.#db.level.getSync(key);
     } catch (error) {
       throw diskError(error, this.#path);
     }
@@ -274,15 +245,19 @@ class LevelStore implements Store {
 
   /** Reclaims one piece per call. */
   reclaim(done: Done): void {
-    void settle(this.#reclaim(), this.#path, done);
+    void settle(
+      this.#maintenance.run("reclaim", () => this.#reclaim()),
+      this.#path,
+      done,
+    );
   }
 
   sizeOf(from: Uint8Array, to: Uint8Array, done: Done<number>): void {
-    void settle(this.#db.approximateSize(from, to), this.#path, done);
+    void settle(this.#db.level.approximateSize(from, to), this.#path, done);
   }
 
   snapshot(): StoreSnapshot {
-    return new LevelSnapshot(this.#db.snapshot(), this.#path);
+    return new LevelSnapshot(this.#db.reader(), this.#path);
   }
 
   close(done: Done): void {
@@ -298,8 +273,12 @@ class LevelStore implements Store {
     this.#scrubber.stop();
     this.#tables.close();
     this.#closing = null;
-    this.#failed ??= new DiskError("io", this.#path, "the store is closed");
-    const closed = this.#db.close().finally(() => this.#folder?.close());
+    const closed = this.#maintenance
+      .stop()
+      .then(() => this.#db.close())
+      .finally(() => this.#folder?.close());
+    this.#db.failure ??= new DiskError("io", this.#path, "the store is closed");
+    this.#isClosed = true;
     void settle(closed, this.#path, done);
   }
 
@@ -314,23 +293,21 @@ class LevelStore implements Store {
       write.done(error);
       this.#startWrite();
     };
-    const failed = this.#failed;
+    const failed = this.#db.failure;
     if (failed !== null) {
       setImmediate(() => finish(failed));
       return;
     }
-    void settle(this.#feed(write.operations), this.#path, (error) => {
-      if (error !== null) this.#failed = error;
-      finish(error);
-    });
+    const written = this.#db.write((level) => this.#feed(level, write.operations));
+    void settle(written, this.#path, finish);
   }
 
   /**
    * A chained batch costs a tenth of the array form per operation, and can be filled over several turns of
    * the event loop.
    */
-  async #feed(operations: readonly StoreOperation[]): Promise<void> {
-    const batch = this.#db.batch();
+  async #feed(level: Level, operations: readonly StoreOperation[]): Promise<void> {
+    const batch = level.batch();
     for (let at = 0; at < operations.length;) {
       const { finish, records } = await this.#nextPiece();
       for (let left = records; left > 0 && at < operations.length; at++) {
@@ -339,9 +316,11 @@ class LevelStore implements Store {
           // Read once: a `CheckedPut` computes its value.
           const { key, value } = operation;
           batch.put(key, value);
+          this.#compactor.written(key, value.length);
           left -= weightOf(value);
         } else {
           batch.del(operation.key);
+          this.#compactor.written(operation.key, 0);
           this.#noteDeleted(operation.key);
           left--;
         }
@@ -370,30 +349,24 @@ class LevelStore implements Store {
 
   async #reclaim(): Promise<void> {
     const span = this.#deleted;
-    if (span === null || this.#reclaiming || this.#failed !== null) return;
-    this.#reclaiming = true;
+    if (span === null) return;
     this.#deleted = null;
     const { from, to } = span;
-    try {
-      const { entries, more } = await this.#range({
-        from,
-        to,
-        limit: RECLAIM.records,
-        limitBytes: RECLAIM.bytes,
-      });
-      const last = more ? entries.at(-1)!.key : to;
-      // LevelDB picks the levels to compact before it flushes its buffers, whose tables may land deeper. So
-      // flush first.
-      await this.#db.compactRange(from, from);
-      await this.#db.compactRange(from, last);
-      if (more) for (const key of [last, to]) this.#noteDeleted(key);
-    } finally {
-      this.#reclaiming = false;
-    }
+    const { entries, more } = await this.#range({
+      from,
+      to,
+      limit: RECLAIM.records,
+      limitBytes: RECLAIM.bytes,
+    });
+    const last = more ? entries.at(-1)!.key : to;
+    await this.#compactor.compact({ from, to: last });
+    if (more) for (const key of [last, to]) this.#noteDeleted(key);
   }
 
   async #range(range: StoreRange): Promise<StorePage> {
+    const began = performance.now();
     const found = await this.#read(range);
+    this.#maintenance.scanned(range, found.entries.length, performance.now() - began);
     // Yield, so that any file change during LevelDB's read has been reported.
     await nextTurn();
     if (this.#damage !== null) throw this.#damage;
@@ -403,15 +376,16 @@ class LevelStore implements Store {
   async #read(range: StoreRange): Promise<StorePage> {
     if (this.#damage !== null) throw this.#damage;
     this.#refuseIfClosing();
-    const iterator = this.#db.iterator({
+    const snapshot = range.snapshot instanceof LevelSnapshot ? range.snapshot : null;
+    const iterator = (snapshot?.reader ?? this.#db).level.iterator({
       gte: range.from,
       lt: range.to,
       reverse: range.reverse === true,
       values: range.valueless !== true,
       highWaterMarkBytes: Math.min(range.limitBytes, 0x7fffffff),
-      ...(range.snapshot instanceof LevelSnapshot ? { snapshot: range.snapshot.level } : {}),
+      ...(snapshot === null ? {} : { snapshot: snapshot.level }),
     });
-    this.#reading++;
+    const ended = this.#beginRead();
     const entries: StoreEntry[] = [];
     let bytes = 0;
     try {
@@ -433,17 +407,24 @@ class LevelStore implements Store {
       }
     } finally {
       await iterator.close();
-      this.#ended();
+      ended();
     }
   }
 
   #refuseIfClosing(): void {
-    if (this.#closing !== null) throw new DiskError("io", this.#path, "the store is being closed");
+    if (this.#closing !== null || this.#isClosed)
+      throw new DiskError("io", this.#path, "the store is being closed");
   }
 
-  #ended(): void {
-    this.#reading--;
-    this.#closeIfIdle();
+  /** Returns the function that ends the read. */
+  #beginRead(): () => void {
+    const { release } = this.#db.reader();
+    this.#reading++;
+    return () => {
+      release();
+      this.#reading--;
+      this.#closeIfIdle();
+    };
   }
 
   /**
@@ -452,19 +433,22 @@ class LevelStore implements Store {
    */
   async #clear(from: Uint8Array, to: Uint8Array): Promise<Uint8Array | null> {
     this.#refuseIfClosing();
-    const iterator = this.#db.keys({ gte: from, lt: to, highWaterMarkBytes: 1024 * 1024 });
-    this.#reading++;
+    const began = performance.now();
+    const iterator = this.#db.level.keys({ gte: from, lt: to, highWaterMarkBytes: 1024 * 1024 });
+    const ended = this.#beginRead();
     const keys = await iterator
       .nextv(CLEAR_PAGE)
       .finally(() => iterator.close())
-      .finally(() => this.#ended());
+      .finally(ended);
     const last = keys.at(-1);
     if (this.#clearing === null || !Buffer.from(to).equals(this.#clearing.to)) this.#clearing = { from, to };
     if (last === undefined) {
-      // Deleted records occupy space until their tables are compacted, which LevelDB may never do.
-      const { from: start } = this.#clearing;
+      // This step went on through the deleted ranges that follow.
+      this.#maintenance.scanned({ from, to }, 0, performance.now() - began);
+      const span = this.#clearing;
       this.#clearing = null;
-      if (!Buffer.from(from).equals(start)) await this.#db.compactRange(start, to);
+      this.#compactor.cleared(span, await this.#db.level.approximateSize(span.from, span.to));
+      this.#maintenance.freeCleared();
       return null;
     }
     const operations = keys.map((key) => ({ type: "delete", key }) as const);
@@ -496,31 +480,4 @@ async function settle<T>(promise: Promise<T>, path: string, done: Done<T>): Prom
 
 function rethrow(error: DiskError | null): void {
   if (error !== null) throw error;
-}
-
-/**
- * classic-level wraps the reason of a failed open in a `cause`; LevelDB has a code for some kinds and words
- * for the others.
- */
-function diskError(error: unknown, path: string): DiskError {
-  if (error instanceof DiskError) return error;
-  const parts: string[] = [];
-  let code = "";
-  let rest: unknown = error;
-  while (rest instanceof Error) {
-    parts.push(rest.message);
-    if ("code" in rest && typeof rest.code === "string") code = rest.code;
-    rest = rest.cause;
-  }
-  const text = parts.join(": ");
-  return new DiskError(kindOf(code, text), path, text);
-}
-
-function kindOf(code: string, text: string): DiskError["kind"] {
-  if (code === "LEVEL_LOCKED") return "locked";
-  if (code === "LEVEL_CORRUPTION") return "corrupt";
-  if (/No space left on device|ENOSPC|Disk quota exceeded|EDQUOT/.test(text)) return "full";
-  if (/too many open files|file table overflow|No file descriptors available/i.test(text))
-    return "descriptors";
-  return "io";
 }

@@ -1,0 +1,147 @@
+/**
+ * Compacts ranges of deleted records, which LevelDB may never do: it goes by the sizes of its levels alone.
+ * Until then the records take space, and scans step over each of them. Even the smallest compaction flushes
+ * the write buffer and rewrites tables on every level, so one begins only where it gains about what it costs.
+ */
+import type { StoreRange } from "../../../core/world.ts";
+import type { Database } from "./database.ts";
+
+export type Scan = Pick<StoreRange, "from" | "to" | "reverse">;
+
+export interface Span {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+}
+
+/** A compaction for space frees at least this much, and rewrites at most `MAX_SPAN_RATIO` times as much. */
+const MIN_FREED_BYTES = 2 * 1024 * 1024;
+const MAX_SPAN_RATIO = 4;
+/** Small cleared ranges are sampled: one stands for this many bytes. */
+const CLEARED_SAMPLE_BYTES = 64 * 1024;
+/** Beyond this many, the oldest are left to LevelDB. */
+const MAX_CLEARED = 8192;
+
+/** On average, one of this many written keys is remembered while it may be in the write buffer. */
+const WRITES_PER_SAMPLE = 256;
+/** What the write buffer needs for a record, besides its key and value. */
+const ENTRY_BYTES = 32;
+/** A scan may step over this many dead records in the write buffer, which takes about a millisecond. */
+const MAX_DEAD_RECORDS = 4096;
+/** The same for tables. It exceeds a table's index and filter, which count for a range that spans its end. */
+const MAX_DEAD_BYTES = 256 * 1024;
+const MAX_INSPECTED = { records: 1024, bytes: 1024 * 1024 };
+
+/** Sort before and after every key. */
+export const ALL_KEYS: Span = { from: Uint8Array.of(0), to: new Uint8Array(8).fill(0xff) };
+
+export class Compactor {
+  readonly #database: Database;
+  readonly #bufferBytes: number;
+  /** Oldest first. */
+  #cleared: (Span & { readonly bytes: number })[] = [];
+  #unsampledBytes = 0;
+  #newlyClearedBytes = 0;
+  /** Oldest first; `at` is in terms of `#writtenBytes`. */
+  readonly #samples: { readonly key: Buffer; readonly at: number }[] = [];
+  #writtenBytes = 0;
+  #untilSample = 0;
+
+  constructor(database: Database, writeBufferBytes: number) {
+    this.#database = database;
+    this.#bufferBytes = writeBufferBytes;
+  }
+
+  /** Call for each put and deletion. Sizes on disk say nothing of the write buffer, so it is sampled. */
+  written(key: Uint8Array, valueBytes: number): void {
+    this.#writtenBytes += key.length + valueBytes + ENTRY_BYTES;
+    if (--this.#untilSample > 0) return;
+    // A fixed step could keep missing one part of regular writes.
+    this.#untilSample = WRITES_PER_SAMPLE * (0.5 + Math.random());
+    // A copy of its own, so that it keeps no shared slab alive.
+    this.#samples.push({ key: Buffer.from(new Uint8Array(key).buffer), at: this.#writtenBytes });
+    while (this.#samples[0]!.at < this.#writtenBytes - this.#bufferBytes) this.#samples.shift();
+  }
+
+  /** Notes a range without records, which takes `bytes` on disk. */
+  cleared({ from, to }: Span, bytes: number): void {
+    this.#unsampledBytes += bytes;
+    if (this.#unsampledBytes < CLEARED_SAMPLE_BYTES) return;
+    this.#cleared.push({ from: new Uint8Array(from), to: new Uint8Array(to), bytes: this.#unsampledBytes });
+    if (this.#cleared.length > MAX_CLEARED) this.#cleared.shift();
+    this.#newlyClearedBytes += this.#unsampledBytes;
+    this.#unsampledBytes = 0;
+  }
+
+  /** Compacts where enough cleared ranges lie close together. */
+  async freeCleared(): Promise<void> {
+    const database = this.#database;
+    if (this.#newlyClearedBytes < MIN_FREED_BYTES) return;
+    const sorted = this.#cleared.toSorted((a, b) => Buffer.compare(a.from, b.from));
+    const noted = this.#newlyClearedBytes;
+    // An old snapshot would keep the records through the compaction.
+    if (!(await database.drain())) return;
+    this.#newlyClearedBytes -= noted;
+    let first = 0;
+    let bytes = 0;
+    for (const [last, range] of sorted.entries()) {
+      if (!database.isWorking) return;
+      bytes += range.bytes;
+      if (bytes < MIN_FREED_BYTES) continue;
+      while (bytes - sorted[first]!.bytes >= MIN_FREED_BYTES) bytes -= sorted[first++]!.bytes;
+      const span = { from: sorted[first]!.from, to: range.to };
+      if ((await database.level.approximateSize(span.from, span.to)) <= MAX_SPAN_RATIO * bytes) {
+        if (!(await database.hasWorkingSpace())) return;
+        await this.compact(span);
+        const freed = new Set(sorted.slice(first, last + 1));
+        this.#cleared = this.#cleared.filter((each) => !freed.has(each));
+      }
+      first = last + 1;
+      bytes = 0;
+    }
+  }
+
+  /** Repeats a scan that found `count` records. Returns the keys that it passes, if most of them are dead. */
+  async deadSpanOf({ from, to, reverse = false }: Scan, count: number): Promise<Span | null> {
+    const { level } = this.#database;
+    // LevelDB knows no bounds: it stops at the first live record beyond the range. A scan looks one ahead.
+    const limit = Math.min(count + 1, MAX_INSPECTED.records);
+    const start = reverse ? { lt: to } : { gte: from };
+    const iterator = level.iterator({ ...start, reverse, highWaterMarkBytes: MAX_INSPECTED.bytes });
+    const live = await iterator.nextv(limit).finally(() => iterator.close());
+    const liveBytes = live.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    const last = live.length === limit || liveBytes > MAX_INSPECTED.bytes ? live.at(-1)![0] : undefined;
+    // A scan downwards first seeks upwards.
+    const upper = reverse ? (await level.keys({ gte: to, limit: 1 }).all())[0] : last;
+    const span = { from: reverse ? (last ?? ALL_KEYS.from) : from, to: upper ?? ALL_KEYS.to };
+    const sampled = this.#samples.filter(
+      ({ key }) => key.compare(span.from) >= 0 && key.compare(span.to) < 0,
+    );
+    const isDead =
+      sampled.length * WRITES_PER_SAMPLE > 2 * live.length + MAX_DEAD_RECORDS ||
+      (await level.approximateSize(span.from, span.to)) > 2 * liveBytes + MAX_DEAD_BYTES;
+    return isDead ? span : null;
+  }
+
+  /**
+   * LevelDB rewrites a table of the deepest level only to merge another into it, and the write buffer may be
+   * flushed straight to that level. So the buffer is flushed first, and then a table is made that spans the
+   * range: it deletes an absent key at each end.
+   */
+  async compact({ from, to }: Span): Promise<void> {
+    const database = this.#database;
+    this.#samples.length = 0;
+    const flush = (): Promise<void> => database.level.compactRange(ALL_KEYS.to, ALL_KEYS.to);
+    await flush();
+    await database.write((level) => {
+      const batch = level.batch();
+      for (let key of [from, to]) {
+        while (level.getSync(key) !== undefined) key = Buffer.concat([key, Uint8Array.of(0)]);
+        batch.del(key);
+      }
+      return batch.write({ sync: true });
+    });
+    await database.level.compactRange(from, to);
+    // Replaced tables that a scan was still reading are removed only with the next flush.
+    if (await database.drain()) await flush();
+  }
+}

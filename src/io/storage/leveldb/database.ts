@@ -1,0 +1,266 @@
+/**
+ * An open LevelDB whose own files stay small. LevelDB appends to its manifest and to its diagnostic `LOG` with
+ * every compaction, and begins new ones only when it opens. So it is reopened once they have grown.
+ *
+ * Look-ups are synchronous and cannot wait for that. They are served by a *checkpoint*: a second LevelDB in a
+ * subfolder, made of hard links to the tables and a copy of the log. Writes wait meanwhile, so both have the
+ * same records. Nothing is ever recovered from a checkpoint, so a crash is like one during any other start.
+ */
+import { copyFile, link, mkdir, readdir, rm, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ClassicLevel, type DatabaseOptions } from "classic-level";
+import { DiskError } from "../../../core/world.ts";
+import { volumeOf } from "../../world/platform/volume.ts";
+import { demandDescriptors } from "../descriptors.ts";
+import { PRIVATE_FOLDER, restrictFolder } from "../private.ts";
+import { diskError, errorOf, type FileDamage } from "./errors.ts";
+import { fileNumber, Manifest } from "./manifest.ts";
+import type { TableWatch } from "./table-watch.ts";
+import { damageOfManifest, findDamage, nullIfMissing, verifyLogs } from "./verify.ts";
+
+export type Level = ClassicLevel<Uint8Array, Uint8Array>;
+
+export type Settings = DatabaseOptions<Uint8Array, Uint8Array> & { readonly writeBufferSize: number };
+
+/** Keeps `level` open until it is released. */
+export interface Reader {
+  readonly level: Level;
+  readonly release: () => void;
+}
+
+const CHECKPOINT = "checkpoint";
+/** More than LevelDB and the write-ahead log open together. */
+const OPENING_DESCRIPTORS = 16;
+/** How long writes may wait for earlier reads to end. The export of a snapshot can take hours. */
+const MAX_DRAIN_MS = 250;
+/** LevelDB's minimum. */
+const CHECKPOINT_OPEN_FILES = 74;
+/** In write buffers: what reopening or one compaction may write before it frees anything. */
+const WORKING_SPACE = 12;
+
+export class Database {
+  /** Where look-ups go: the checkpoint while the store is reopened, and for good if that fails. */
+  level: Level;
+  /**
+   * After a failed write the end of LevelDB's own log is unknown, and another write could make what it has
+   * unreadable. Only opening the store anew helps, also when the disk was full and is not any more.
+   */
+  failure: DiskError | null = null;
+  readonly #path: string;
+  readonly #settings: Settings;
+  readonly #tables: TableWatch;
+  readonly #readers = new Set<Promise<void>>();
+  #lastWriter: Promise<unknown> = Promise.resolve();
+  /** The size of the manifest and `LOG` after opening, which follows the number of tables. */
+  #openedBytes = 0;
+  #checkpoint: Level | null = null;
+
+  private constructor(level: Level, path: string, settings: Settings, tables: TableWatch) {
+    this.level = level;
+    this.#path = path;
+    this.#settings = settings;
+    this.#tables = tables;
+  }
+
+  /** Opens or creates the store, after verifying all of it. */
+  static async open(path: string, settings: Settings, tables: TableWatch): Promise<Database> {
+    const manifest = new Manifest(path);
+    const damage = await findDamage(path, manifest);
+    if (damage !== null) {
+      // Apparent corruption may be another process writing.
+      const refusal = await probeLock(path);
+      throw refusal?.kind === "locked" ? refusal : errorOf(path, damage);
+    }
+    tables.forgetAllBut(manifest.tables);
+    const database = new Database(await openLevel(path, settings, manifest), path, settings, tables);
+    try {
+      await restrictFolder(path);
+      await database.#removeCheckpoint();
+      database.#openedBytes = await database.#historyBytes();
+    } catch (error) {
+      await database.close();
+      throw error;
+    }
+    return database;
+  }
+
+  /** For whatever outlasts its turn of the event loop: an iterator or a snapshot. */
+  reader(): Reader {
+    let end: () => void;
+    const ended = new Promise<void>((resolve) => (end = resolve));
+    this.#readers.add(ended);
+    const release = (): void => {
+      this.#readers.delete(ended);
+      end();
+    };
+    return { level: this.level, release };
+  }
+
+  /** Waits briefly for the present readers. Returns whether they have ended, and work may go on. */
+  drain(): Promise<boolean> {
+    const ended = Promise.all(this.#readers).then(() => this.isWorking);
+    return Promise.race([ended, sleep(MAX_DRAIN_MS, false)]);
+  }
+
+  /** Runs writes one at a time, as LevelDB's threads keep no order. If one fails, so do all later ones. */
+  write(work: (level: Level) => Promise<void>): Promise<void> {
+    return this.#exclusively(() => this.#orFail(work(this.level)));
+  }
+
+  /** Whether work in the background may go on. Closing sets `failure` as well. */
+  get isWorking(): boolean {
+    return this.failure === null;
+  }
+
+  async hasWorkingSpace(): Promise<boolean> {
+    return (await volumeOf(this.#path)).freeBytes >= WORKING_SPACE * this.#settings.writeBufferSize;
+  }
+
+  /** Reopens the store if its manifest and `LOG` have doubled, and have grown by `maxHistoryBytes`. */
+  async trimHistory(maxHistoryBytes: number): Promise<void> {
+    if (this.#checkpoint !== null && !(await this.drain())) return;
+    await this.#removeCheckpoint();
+    const grown = (await this.#historyBytes()) - this.#openedBytes;
+    if (grown < Math.max(maxHistoryBytes, this.#openedBytes)) return;
+    if (!(await this.drain()) || !(await this.hasWorkingSpace())) return;
+    const manifest = new Manifest(this.#path);
+    try {
+      await mkdir(join(this.#path, CHECKPOINT), PRIVATE_FOLDER);
+      // Most of the work is done before writes have to wait.
+      await this.#linkTables(manifest);
+      await this.#exclusively(() => this.#reopenBesideCheckpoint(manifest));
+    } finally {
+      // A snapshot of the checkpoint keeps it until a later call.
+      if (await this.drain()) await this.#removeCheckpoint();
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#removeCheckpoint().finally(() => this.level.close());
+  }
+
+  #exclusively(work: () => Promise<void>): Promise<void> {
+    const done = this.#lastWriter.then(() => (this.failure === null ? work() : Promise.reject(this.failure)));
+    this.#lastWriter = Promise.allSettled([done]);
+    return done;
+  }
+
+  #orFail(work: Promise<void>): Promise<void> {
+    return work.catch((error: unknown) => Promise.reject((this.failure ??= diskError(error, this.#path))));
+  }
+
+  async #historyBytes(): Promise<number> {
+    const names = (await readdir(this.#path)).filter((name) => /^(LOG$|MANIFEST-)/.test(name));
+    const files = await Promise.all(names.map((name) => stat(join(this.#path, name))));
+    return files.reduce((sum, { size }) => sum + size, 0);
+  }
+
+  /** Links no table that the manifest lacks: the checkpoint could reuse its number, and overwrite it. */
+  async #linkTables(manifest: Manifest): Promise<void> {
+    const folder = join(this.#path, CHECKPOINT);
+    const linked = new Set(await readdir(folder));
+    this.#refuse(await manifest.read());
+    for (const name of manifest.tablesAmong(await readdir(this.#path)))
+      if (!linked.has(name)) await link(join(this.#path, name), join(folder, name)).catch(nullIfMissing);
+  }
+
+  /** Returns the number of the last write, or null if LevelDB was just replacing a log or a table. */
+  async #completeCheckpoint(manifest: Manifest): Promise<number | null> {
+    const folder = join(this.#path, CHECKPOINT);
+    const logs = (await readdir(this.#path)).filter((name) => fileNumber(name, "log") !== null);
+    if (logs.length !== 1) return null;
+    await this.#linkTables(manifest);
+    await copyFile(join(this.#path, logs[0]!), join(folder, logs[0]!));
+    await writeFile(join(folder, manifest.name), manifest.condensed());
+    await writeFile(join(folder, "CURRENT"), `${manifest.name}\n`);
+    if (manifest.missingFrom(await readdir(folder)) !== null) return null;
+    const { damage, torn, lastSequence } = await verifyLogs(folder, logs, manifest);
+    // No write is under way, so even the last record must be whole.
+    this.#refuse(damage ?? torn);
+    return lastSequence;
+  }
+
+  async #reopenBesideCheckpoint(manifest: Manifest): Promise<void> {
+    const lastSequence = await this.#completeCheckpoint(manifest);
+    if (lastSequence === null || !this.isWorking) return;
+    const folder = join(this.#path, CHECKPOINT);
+    const settings = { ...this.#settings, maxOpenFiles: CHECKPOINT_OPEN_FILES };
+    const original = this.level;
+    this.#checkpoint = await openComplete(folder, settings, new Manifest(folder), lastSequence);
+    await demandDescriptors(this.#path, OPENING_DESCRIPTORS);
+    this.level = this.#checkpoint;
+    if (await this.drain()) await this.#orFail(this.#reopen(original, manifest, lastSequence));
+    else this.level = original;
+  }
+
+  async #reopen(original: Level, manifest: Manifest, lastSequence: number): Promise<void> {
+    await original.close();
+    const names = await readdir(this.#path);
+    this.#refuse(await damageOfManifest(manifest, names));
+    // Closing abandons a compaction. LevelDB reuses the numbers of its tables, which would look like damage.
+    for (const name of names) {
+      const table = fileNumber(name, "table");
+      if (table !== null && !manifest.tables.has(table)) await rm(join(this.#path, name));
+    }
+    this.#tables.forgetAllBut(manifest.tables);
+    this.level = await openComplete(this.#path, this.#settings, manifest, lastSequence);
+    this.#openedBytes = await this.#historyBytes();
+  }
+
+  async #removeCheckpoint(): Promise<void> {
+    await this.#checkpoint?.close();
+    this.#checkpoint = null;
+    await rm(join(this.#path, CHECKPOINT), { recursive: true, force: true });
+  }
+
+  #refuse(damage: FileDamage | null): void {
+    if (damage !== null) throw errorOf(this.#path, damage);
+  }
+}
+
+/** Why LevelDB cannot take the store's lock, or null. It does that before it rejects an existing store. */
+async function probeLock(path: string): Promise<DiskError | null> {
+  const probe = new ClassicLevel(path, { createIfMissing: false, errorIfExists: true });
+  const refusal = await probe.open().catch((error: unknown) => diskError(error, path));
+  return refusal === undefined || refusal.message.includes("error_if_exists") ? null : refusal;
+}
+
+async function openLevel(path: string, settings: Settings, manifest: Manifest): Promise<Level> {
+  if (manifest.isBloated) {
+    const refusal = await probeLock(path);
+    if (refusal !== null) throw refusal;
+    await manifest.condense();
+  }
+  // LevelDB skips a log that it cannot open, and then deletes it.
+  await demandDescriptors(join(path, ".."), OPENING_DESCRIPTORS);
+  const level: Level = new ClassicLevel(path, { ...settings, keyEncoding: "view", valueEncoding: "view" });
+  try {
+    await level.open();
+  } catch (error) {
+    // LevelDB refuses some ends that a crash leaves in the manifest, and does not say where they are.
+    const { torn } = manifest;
+    throw torn !== null && diskError(error, path).kind === "corrupt" ? errorOf(path, torn) : error;
+  }
+  return level;
+}
+
+/** Opens a store that must have all writes up to `sequence`, as LevelDB ignores errors in reading its log. */
+async function openComplete(
+  path: string,
+  settings: Settings,
+  manifest: Manifest,
+  sequence: number,
+): Promise<Level> {
+  const level = await openLevel(path, settings, manifest);
+  try {
+    const recovered = new Manifest(path);
+    const damage = await recovered.read();
+    if (damage !== null) throw errorOf(path, damage);
+    if (recovered.lastSequence === sequence) return level;
+    throw new DiskError("io", path, `LevelDB recovered write ${recovered.lastSequence}, not ${sequence}`);
+  } catch (error) {
+    await level.close();
+    throw error;
+  }
+}
