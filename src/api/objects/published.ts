@@ -2,21 +2,46 @@
 import { textOf } from "./messages.ts";
 
 export const RENEW_MS = 60_000;
+/** For so long after its last program has gone, a release is expected back. */
+export const GRACE_MS = 600_000;
 
 /** An entry, with the cluster's times at which it was first and last published. */
 export interface Published {
   readonly entry: string;
   readonly first: number;
   readonly last: number;
+  /** When a program up to 0.6.0 last published it, or 0. Those write only the two times above. */
+  readonly lastByOlder: number;
+  /** Has no space, and is empty for most kinds of entries. */
+  readonly content: string;
 }
 
-export function publishedOf([entry, times]: readonly [Uint8Array, Uint8Array]): Published {
-  const [first = 0, last = first] = textOf(times).split(" ").map(Number);
-  return { entry: textOf(entry), first, last };
+export function publishedOf([entry, value]: readonly [Uint8Array, Uint8Array]): Published {
+  const words = textOf(value).split(" ");
+  const [first = 0, last = first, lastByOlder = last] = words.slice(0, 3).map(Number);
+  return { entry: textOf(entry), first, last, lastByOlder, content: words[3] ?? "" };
 }
+
+/** The reverse of `publishedOf`. */
+export const fieldOf = ({
+  entry,
+  first,
+  last,
+  lastByOlder,
+  content,
+}: Published): readonly [string, string] => [entry, `${first} ${last} ${lastByOlder} ${content}`.trimEnd()];
+
+export const isRecent = ({ last }: Published, now: number): boolean => now - last < GRACE_MS;
 
 /** Whether a program that publishes it is likely to be up. */
 export const isRunning = ({ last }: Published, now: number): boolean => now - last < 1.5 * RENEW_MS;
+
+/** Begins a server's entry, which ends with the id of its release. */
+export const SERVES = "serves=";
+/** Begins a gateway's entry, which ends with the release of its pages. */
+export const RELEASE = "release=";
+/** Begins a gateway's entry, which ends with the ids of the releases of its class and of its pages. */
+export const PAGES = "pages=";
 
 /** Begins a server's entry, which ends with its `ClassOutline` as JSON. */
 export const OUTLINE = "class=";

@@ -2,11 +2,12 @@
  * What a gateway knows of other releases: which of them run, and which calls of pages are meant for another release
  * of a class (../classes/releases/SPEC.md).
  */
-import { ALLOWS, isRunning } from "../../api/objects/published.ts";
+import { ALLOWS, GRACE_MS, isRecent, isRunning, RELEASE } from "../../api/objects/published.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { ObjectAccess } from "../classes/access.ts";
 import type { Definition } from "../classes/definition.ts";
-import { GRACE_MS, isRecent, pagesEntryOf, published, Publisher } from "../classes/releases/published.ts";
+import { firstPublished } from "../classes/releases/pruning.ts";
+import { pagesEntryOf, published, Publisher } from "../classes/releases/published.ts";
 import { isNamed } from "../classes/releases/release.ts";
 import { entriesOf, hasMethod } from "../compat/classes/dropped-inputs.ts";
 import { ArgumentCheck } from "../compat/gateway/argument-check.ts";
@@ -18,7 +19,7 @@ const ANNOUNCE_EVERY_MS = 3_000;
 const RUNNING_MS = 8_000;
 
 /** Has no space, so that it is taken for no method's entry. */
-const entryOf = (release: string): string => `release=${release.replaceAll(" ", "%20")}`;
+const entryOf = (release: string): string => RELEASE + release.replaceAll(" ", "%20");
 const exposureOf = (method: string): string => `${method} exposed`;
 const viewingOf = (method: string): string => `${method} viewed`;
 
@@ -70,8 +71,7 @@ export class Releases {
   async checkKeptCall(asked: string, own = asked): Promise<void> {
     if (asked === own || !isNamed(this.#definition.release)) return;
     const all = await this.#published();
-    const firstRun = (release: string): number =>
-      all.find(({ entry }) => entry === entryOf(release))?.first ?? Infinity;
+    const firstRun = (release: string): number => firstPublished(all, entryOf(release));
     if (firstRun(asked) > firstRun(own))
       throw new Refusal("incompatible", `A page of the later release ${asked} has made this call.`);
   }

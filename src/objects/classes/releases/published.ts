@@ -1,5 +1,14 @@
 /** What the servers and gateways of a keyspace have published of themselves, and the order of their releases. */
-import { type Published, publishedOf, RENEW_MS } from "../../../api/objects/published.ts";
+import {
+  fieldOf,
+  GRACE_MS,
+  PAGES,
+  type Published,
+  publishedOf,
+  RENEW_MS,
+  SERVES,
+} from "../../../api/objects/published.ts";
+import { bytesOfText } from "../../../api/objects/messages.ts";
 import { SIGNATURES_KEY } from "../../../api/objects/served.ts";
 import type { Call } from "../../../api/types/call.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
@@ -7,11 +16,10 @@ import type { Caller } from "../../../client/calls/caller.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { TimerHandle } from "../../../core/world.ts";
+import { firstPublished, pruningOf } from "./pruning.ts";
 import { idOfName, type Release } from "./release.ts";
 
 const RETRY_MS = 1_000;
-/** For so long after its last program has gone, a release is expected back. */
-export const GRACE_MS = 600_000;
 
 interface Keyspace {
   readonly caller: Caller;
@@ -19,19 +27,12 @@ interface Keyspace {
 }
 
 export async function published(keyspace: Keyspace): Promise<Published[]> {
-  const all = hashCalls.getAll();
-  const reply = await keyspace.caller.read(...request(keyspace, all), { consistency: "linearizable" });
-  return all.decode(reply).map(publishedOf);
+  return (await read(keyspace, hashCalls.getAll())).map(publishedOf);
 }
-
-export const isRecent = ({ last }: Published, now: number): boolean => now - last < GRACE_MS;
-
-/** Begins a server's entry, which ends with the id of its release. */
-export const SERVES = "serves=";
 
 /** When a server first ran this release. Infinite if none has. */
 export const firstServed = (all: readonly Published[], { id }: Release): number =>
-  all.find(({ entry }) => entry === SERVES + id)?.first ?? Infinity;
+  firstPublished(all, SERVES + id);
 
 /** Whether code of the release `own` is at least as late as `asked`. */
 export function covers(all: readonly Published[], own: Release, asked: Release): boolean {
@@ -41,7 +42,7 @@ export function covers(all: readonly Published[], own: Release, asked: Release):
 }
 
 /** The entry of a gateway that has this release of the class, and takes the pages of the release `pages`. */
-export const pagesEntryOf = ({ id }: Release, pages: string): string => `pages=${id}${idOfName(pages)}`;
+export const pagesEntryOf = ({ id }: Release, pages: string): string => PAGES + id + idOfName(pages);
 
 /** Whether gateways have had both releases of the class, but never for the same pages. */
 export function haveOtherPages(all: readonly Published[], one: Release, other: Release): boolean {
@@ -53,7 +54,7 @@ export function haveOtherPages(all: readonly Published[], one: Release, other: R
   return ones.length > 0 && others.length > 0 && !ones.some((pages) => others.includes(pages));
 }
 
-/** Keeps the entries of a server or a gateway recent. */
+/** Keeps the entries of a server or a gateway recent, and prunes those of programs that have gone. */
 export class Publisher {
   readonly #keyspace: Keyspace;
   readonly #entries: readonly string[];
@@ -63,6 +64,7 @@ export class Publisher {
   #timer: TimerHandle | undefined;
   #stopFollowing: (() => void) | undefined;
   #isStopped = false;
+  #prunedAt = -Infinity;
   /** The cluster's time of its first publication. */
   startedAt = Infinity;
 
@@ -117,21 +119,47 @@ export class Publisher {
   }
 
   async #write(): Promise<void> {
-    const [time, all] = await Promise.all([this.#time(), published(this.#keyspace)]);
-    const now = Math.floor(time);
+    const own = this.#prunedAt === -Infinity ? [] : await this.#ownEntries();
+    const now = Math.floor(await this.#time());
     this.startedAt = Math.min(this.startedAt, now);
-    const firsts = new Map(all.map(({ entry, first }) => [entry, first]));
-    // Clocks differ a little, and a new release has to follow all that it finds.
-    const next = all.reduce(
-      (at, { entry, first }) => (entry.startsWith(SERVES) ? Math.max(at, first + 1) : at),
-      now,
+    // Most renewals read no other entry, so their cost does not depend on the history.
+    const readsAll = own.length < this.#entries.length || now - this.#prunedAt >= GRACE_MS;
+    const all = readsAll ? await published(this.#keyspace) : own;
+    const renewed = this.#entries.map((entry) => renewal(all, entry, now));
+    await write(this.#keyspace, hashCalls.set(renewed.map(fieldOf)));
+    if (!readsAll) return;
+    const others = all.filter(({ entry }) => !this.#entries.includes(entry));
+    const { history, deleted } = pruningOf([...others, ...renewed], now);
+    if (history !== null) await write(this.#keyspace, hashCalls.set([fieldOf(history)]));
+    if (deleted.length > 0) await write(this.#keyspace, hashCalls.remove(deleted));
+    this.#prunedAt = now;
+  }
+
+  async #ownEntries(): Promise<Published[]> {
+    const values = await read(this.#keyspace, hashCalls.getMany(this.#entries));
+    return values.flatMap((value, at) =>
+      value === null ? [] : publishedOf([bytesOfText(this.#entries[at]!), value]),
     );
-    const fields = this.#entries.map(
-      (entry) => [entry, `${firsts.get(entry) ?? (entry.startsWith(SERVES) ? next : now)} ${now}`] as const,
-    );
-    await this.#keyspace.caller.write(...request(this.#keyspace, hashCalls.set(fields)), "harmless");
   }
 }
+
+function renewal(all: readonly Published[], entry: string, now: number): Published {
+  const present = all.find((each) => each.entry === entry);
+  if (present !== undefined) return { ...present, last: now };
+  let first = firstPublished(all, entry);
+  if (first === Infinity) {
+    // Clocks differ a little, and a new release has to follow all that it finds.
+    const earlier = entry.startsWith(SERVES) ? all.filter((each) => each.entry.startsWith(SERVES)) : [];
+    first = earlier.reduce((at, each) => Math.max(at, each.first + 1), now);
+  }
+  return { entry, first, last: now, lastByOlder: 0, content: "" };
+}
+
+const read = async <R>(keyspace: Keyspace, call: Call<R>): Promise<R> =>
+  call.decode(await keyspace.caller.read(...request(keyspace, call), { consistency: "linearizable" }));
+
+const write = (keyspace: Keyspace, call: Call<unknown>): Promise<unknown> =>
+  keyspace.caller.write(...request(keyspace, call), "harmless");
 
 function request({ names }: Keyspace, { name, rest }: Call<unknown>) {
   const key = names.inside(SIGNATURES_KEY);

@@ -1,11 +1,15 @@
 /** Releases side by side that differ only where no source shows it, and one source from two compilers. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
+import { GRACE_MS, SERVES } from "../../../api/objects/published.ts";
 import { context, replicated, served, servedContext } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
 import { keepCalls } from "../../../entries/page.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
 import { ReplicatedAccess } from "../../replicated/access.ts";
+import { ACCESS } from "../access.ts";
+import { MAX_HISTORY_ITEMS } from "./pruning.ts";
+import { published, Publisher } from "./published.ts";
 import { idOfCode } from "./release.ts";
 
 const classOf = (mark: string) =>
@@ -21,6 +25,9 @@ const classOf = (mark: string) =>
       const { timers, send, db } = servedContext();
       timers.set("post", { after: 5000, args: [{ text: "timer" }] });
       send((db as Sim["db"])[keyspace as "rooms"], "b").post({ text: "message" });
+    }
+    remind(after: number): void {
+      servedContext().timers.set("post", { after, args: [{ text: "reminder" }] });
     }
     all(): string[] {
       return this.lines;
@@ -69,7 +76,9 @@ function sceneOf(sim: Sim) {
 }
 
 const play = (story: (scene: ReturnType<typeof sceneOf>) => Promise<void>): Promise<void> =>
-  simulate({ keyspaces: named("1"), nodes: 1, seed: 1, faults: [] }, (sim) => story(sceneOf(sim)));
+  simulate({ keyspaces: named("1"), nodes: 1, seed: 1, faults: [], timeLimit: 2 * GRACE_MS }, (sim) =>
+    story(sceneOf(sim)),
+  );
 
 test("a named release is answered by itself or a later one, also after an earlier one has started again", () =>
   play(async ({ serve, room }) => {
@@ -86,6 +95,37 @@ test("a named release is answered by itself or a later one, also after an earlie
     await serve(named("3"));
     expect(await next.post(HI)).toBe("3");
   }));
+
+test.each([
+  [0, "4", "incompatible"],
+  [MAX_HISTORY_ITEMS, "incompatible", "2"],
+])("the timer of a pruned release runs; after %i more, its caller gets %s", (more, oldCall, rolledBack) =>
+  play(async ({ sim, serve, room }) => {
+    const access = sim.db.rooms[ACCESS]();
+    const post = async (release: string) =>
+      (await room(named(release), "b")).post(HI).catch(({ code }: { code: string }) => code);
+    for (const release of ["1", "2", "3"]) {
+      const server = await serve(named(release));
+      if (release === "2") await (await room(named("2"))).remind(GRACE_MS + 30_000);
+      await server.started.drain();
+      server.kill();
+    }
+    const entries = Array.from({ length: more }, (_, at) => `${SERVES}@other-${at}`);
+    const others = new Publisher(access, entries, () => 0, quiet.onError);
+    await others.publish();
+    others.stop();
+    await sim.sleep(GRACE_MS + 1000);
+    const last = await serve(named("4"));
+    await sim.sleep(40_000);
+    const left = (await published(access)).filter(({ entry }) => entry.startsWith(SERVES));
+    expect(left.map(({ entry }) => entry).sort()).toEqual(["serves=@1", "serves=@4"]);
+    expect(await sim.db.rooms.get("a").call.all()).toEqual(["reminder by 4"]);
+    expect([await post("2"), await post("5")]).toEqual([oldCall, "incompatible"]);
+    await serve(named("2"));
+    await last.started.drain();
+    expect(await post("4")).toBe(rolledBack);
+  }),
+);
 
 test("after a rollback, a timer and a message to a replicated object wait for the next release", () =>
   play(async ({ sim, serve, room }) => {

@@ -1,8 +1,7 @@
 /** Whether a call loses an input on code that ignores it, for programs without the option `release` (../README.md). */
-import type { Published } from "../../../api/objects/published.ts";
+import { isRecent, type Published } from "../../../api/objects/published.ts";
 import type { KvorumError } from "../../../core/errors.ts";
 import type { Definition } from "../../classes/definition.ts";
-import { isRecent } from "../../classes/releases/published.ts";
 import { incompatible, isNamed, type Release } from "../../classes/releases/release.ts";
 import { ignoredBy, type Input, parseSignature, type Signature, takes } from "./signature.ts";
 

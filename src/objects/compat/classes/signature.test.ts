@@ -8,7 +8,7 @@ import { simulate, type Simulation } from "../../../entries/testing.ts";
 import { SimulatedCluster } from "../../../sim/simulated-cluster.ts";
 import * as compat from "../served/signatures.ts";
 import { ReplicatedAccess } from "../../replicated/access.ts";
-import { GRACE_MS } from "../../classes/releases/published.ts";
+import { GRACE_MS } from "../../../api/objects/published.ts";
 
 const line = (text: string, onlyFor = "all"): string => `${text} for ${onlyFor}`;
 

@@ -2,7 +2,7 @@
  * A gateway runs the calls of a replicated class itself, so it checks their signatures as an owner does
  * (../README.md).
  */
-import type { Published } from "../../../api/objects/published.ts";
+import { isRecent, type Published } from "../../../api/objects/published.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { droppedInputs, ignoredIn } from "../classes/dropped-inputs.ts";
 
@@ -31,7 +31,9 @@ export class ArgumentCheck {
     if (now >= this.#harmless.until) this.#harmless = { keys: new Set(), until: now + HARMLESS_MS };
     const [key, { keys }] = [`${method} ${signature} ${ignored.join()}`, this.#harmless];
     if (keys.has(key)) return;
-    for (const each of await this.#published()) this.#seen.set(each.entry, each);
+    const published = await this.#published();
+    for (const [entry, each] of this.#seen) if (!isRecent(each, now)) this.#seen.delete(entry);
+    for (const each of published) this.#seen.set(each.entry, each);
     const all = [...this.#seen.values()];
     // Gateways have no leases. One that has published since this one started is taken to run.
     const running = all.flatMap(({ entry, last }) => (last > this.#startedAt() ? entry : []));

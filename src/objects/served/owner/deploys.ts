@@ -1,5 +1,5 @@
 /** Moves an object to a server whose release may answer a task (../../classes/releases/SPEC.md). */
-import { type ClassOutline, OUTLINE } from "../../../api/objects/published.ts";
+import { type ClassOutline, OUTLINE, SERVES } from "../../../api/objects/published.ts";
 import { AGAIN, bytesOfText, textOf } from "../../../api/objects/messages.ts";
 import { METHODS_KEY, versionOf } from "../../../api/objects/served.ts";
 import type { Call } from "../../../api/types/call.ts";
@@ -9,13 +9,13 @@ import { InvalidValueError } from "../../../client/errors.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Delivery } from "../../classes/receiver.ts";
+import { mayBeForgotten } from "../../classes/releases/pruning.ts";
 import {
   covers,
   firstServed,
   haveOtherPages,
   published,
   Publisher,
-  SERVES,
 } from "../../classes/releases/published.ts";
 import { incompatible, isNamed, type Release, tooEarly } from "../../classes/releases/release.ts";
 import { isVisit } from "../../classes/visit-calls.ts";
@@ -46,6 +46,7 @@ interface Needs {
   readonly asked: Release;
   readonly isView: boolean;
   readonly isOfPage: boolean;
+  readonly isTimer: boolean;
   /** Stored without arguments, like a heartbeat, which a rollback must not stop. */
   readonly runsAnyway: boolean;
   /** Whether a server with these entries has the task's method, and the one that has to allow it. */
@@ -184,7 +185,18 @@ export class Deploys {
       (request ? method === "" || entries.includes(method) : hasMethod(entries, method)) &&
       (allow === undefined || hasMethod(entries, allow));
     const isOfPage = request?.caller !== undefined;
-    return { ...call, asked, isView, isOfPage, runsAnyway, isKnownTo, lacksMethod, mismatch, onHarmless };
+    return {
+      ...call,
+      asked,
+      isView,
+      isOfPage,
+      isTimer: !request,
+      runsAnyway,
+      isKnownTo,
+      lacksMethod,
+      mismatch,
+      onHarmless,
+    };
   }
 
   #mismatchOf({ method, args }: Pick<Needs, "method" | "args">): KvorumError | null {
@@ -251,7 +263,9 @@ export class Deploys {
         runnable.every((each) => canRun(server, each)),
     );
     const lateEnough = able.filter((server) => covers(all, server, asked));
-    const isEarlier = !covers(all, own, asked);
+    // A server has set the timer, so its release has run, and is unknown only if that was very long ago.
+    const isForgotten = needs.isTimer && mayBeForgotten(all, SERVES + asked.id);
+    const isEarlier = !covers(all, own, isForgotten ? { ...asked, id: "" } : asked);
     if (lacksMethod || dropped.error !== null) {
       if (await this.#move(object, lateEnough.length > 0 || isNamed(asked) ? lateEnough : able)) return true;
     } else if (isEarlier && (await this.#move(object, lateEnough))) return true;

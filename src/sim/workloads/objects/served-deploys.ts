@@ -4,7 +4,8 @@
  */
 import type { Database } from "../../../client/connect.ts";
 import { ACCESS } from "../../../objects/classes/access.ts";
-import { published, SERVES } from "../../../objects/classes/releases/published.ts";
+import { SERVES } from "../../../api/objects/published.ts";
+import { published } from "../../../objects/classes/releases/published.ts";
 import { servedContext } from "../../../objects/served/context.ts";
 import { served, type ServedOf } from "../../../objects/served/declare.ts";
 import { checkedChoice } from "../../checkers/checked-choice.ts";

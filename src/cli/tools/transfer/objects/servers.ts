@@ -1,8 +1,13 @@
 /** What the servers of a keyspace have published, and whether their class can load an imported object. */
-import { type ClassOutline, OUTLINE, publishedOf } from "../../../../api/objects/published.ts";
+import {
+  type ClassOutline,
+  isRecent,
+  OUTLINE,
+  publishedOf,
+  SERVES,
+} from "../../../../api/objects/published.ts";
 import { SIGNATURES_KEY } from "../../../../api/objects/served.ts";
 import { check } from "../../../../data/commands/rdb/input.ts";
-import { isRecent, SERVES } from "../../../../objects/classes/releases/published.ts";
 import { listOf, pairsOf, type PipelineSender, textOf } from "../link.ts";
 import type { Address } from "./address.ts";
 import type { IncomingObject } from "./incoming.ts";
