@@ -217,4 +217,6 @@ export const SINCE = {
   triggers: 8,
 
   // Release 0.7.
+  /** Of the former replicas of a group, the catalog lists only its founders. */
+  departedFounders: 9,
 } as const;

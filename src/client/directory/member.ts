@@ -54,6 +54,8 @@ export interface MemberListener extends Service {
 const REFUSED_MS = 1000;
 /** A time slice, so that CPU-bound handlers do not block requests and renewals for a whole batch of keys. */
 const SLICE_MS = 10;
+/** A server that loses its lease every hour still recognizes the one in a backup that is a year old. */
+const MAX_LOST_IDS = 10_000;
 
 export class Member {
   readonly holdings: Holdings;
@@ -66,7 +68,7 @@ export class Member {
   #lease: ServerLease | null = null;
   /** Lost leases whose keys are to be handed back, oldest first. */
   readonly #former = new Set<ServerLease>();
-  /** The ids of all its lost leases, any of which a restore may bring back. */
+  /** The ids of its latest lost leases, any of which a restore may bring back. */
   readonly #lostIds = new Set<number>();
   #isHandingBack = false;
   /** A drain without a lease gives up at this timer. */
@@ -224,6 +226,7 @@ export class Member {
 
   #lost(lease: ServerLease, reason: KvorumError): void {
     this.#lostIds.add(lease.id);
+    if (this.#lostIds.size > MAX_LOST_IDS) this.#lostIds.delete(this.#lostIds.values().next().value!);
     // A server that was replaced must not take its name back.
     if (this.#terms.resumes !== false && this.#standing !== "replaced") this.#former.add(lease);
     if (this.#terms.watchedTtl !== undefined) this.#endLost(lease.id);

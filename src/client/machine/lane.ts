@@ -54,6 +54,10 @@ export class Lane {
     return this.#writes.size + this.#others.size;
   }
 
+  get isIdle(): boolean {
+    return this.waiting + this.inFlight === 0 && this.opening === null;
+  }
+
   get wantsSession(): boolean {
     return this.#writes.size > 0 && this.session === null;
   }

@@ -64,6 +64,19 @@ describe("the client's machine", () => {
     expect(driver.status()).toMatchObject({ calls: 0, waiting: 0, inFlight: 0, attempts: 0, alarms: 0 });
   });
 
+  test("the sessions of dropped keyspaces are forgotten", () => {
+    const cluster = new FakeCluster(2, { default: 1, hits: 1 });
+    const driver = cluster.driver();
+    for (let round = 0; round < 10; round++) {
+      cluster.dropKeyspace("hits");
+      cluster.createKeyspace({ name: "hits", shards: 1 });
+      const write = new Watched(driver, writeTo("hits:a", driver.clock.now()));
+      cluster.scheduler.run(driver.clock.now() + 1_000);
+      expect(write.result).toBe("ok");
+    }
+    expect(driver.status().sessions).toBe(1);
+  });
+
   test("an idempotency key needs no session, and survives lost replies", () => {
     const cluster = new FakeCluster(3);
     cluster.faults = { ...NO_FAULTS, dropReply: 0.6 };

@@ -102,6 +102,7 @@ export class ClientMachine {
   readonly #random: () => number;
   readonly #calls = new PendingMap<number, Call>();
   readonly #attempts = new PendingMap<number, Attempt>();
+  /** One for each shard that was used, until the shard has been dropped or merged. */
   readonly #lanes = new Map<GroupId, Lane>();
   /** Calls made before the topology was known. */
   readonly #unrouted = new Set<Call>();
@@ -599,9 +600,13 @@ export class ClientMachine {
     for (const group of before === null ? [] : this.#routes.reshardedSince(before))
       this.#lane(group).unseenUpTo = this.#lastOrder;
     this.#topologyAt = this.#now;
-    if (topology.catalog?.isCurrent !== false) this.#confirmedAt = this.#now;
+    const isCurrent = topology.catalog?.isCurrent !== false;
+    if (isCurrent) this.#confirmedAt = this.#now;
     this.#reach.follow(topology);
-    for (const lane of this.#lanes.values()) this.#place(lane);
+    for (const lane of this.#lanes.values()) {
+      if (isCurrent && lane.isIdle && this.#routes.hasEnded(lane.group)) this.#lanes.delete(lane.group);
+      else this.#place(lane);
+    }
     const unrouted = [...this.#unrouted];
     this.#unrouted.clear();
     for (const call of unrouted) this.#route(call);

@@ -23,6 +23,7 @@ export class Routes {
   readonly nodes: readonly NodeId[];
   /** The cluster has reached `SINCE.catalogChecks`. */
   readonly checksCatalog: boolean;
+  readonly #newestGroup: number;
   readonly #declared: ReadonlySet<string>;
 
   constructor(topology: Topology, declared: ReadonlySet<string>) {
@@ -33,6 +34,7 @@ export class Routes {
     this.#shards = new Map(
       topology.keyspaces.flatMap(({ shardList }) => shardList).map((shard) => [shard.group, shard]),
     );
+    this.#newestGroup = [...this.#shards.keys()].reduce<number>((a, b) => Math.max(a, b), 0);
     const groupsOf = (which: (keyspace: KeyspaceInfo) => boolean): ReadonlySet<GroupId> =>
       new Set(
         topology.keyspaces.filter(which).flatMap(({ shardList }) => shardList.map(({ group }) => group)),
@@ -44,6 +46,11 @@ export class Routes {
 
   shard(group: GroupId): ShardInfo | undefined {
     return this.#shards.get(group);
+  }
+
+  /** Groups are numbered in the order of their creation, so a missing one above all others may only be too new. */
+  hasEnded(group: GroupId): boolean {
+    return group < this.#newestGroup && !this.#shards.has(group);
   }
 
   /** Whether the shard's replicas merge: it has no leader, and any replica takes writes. */
@@ -193,6 +200,8 @@ export class Outages {
   }
 
   note(node: NodeId, now: Millis): void {
+    // A node that was replaced never answers again, so `end` does not remove it.
+    for (const [other, until] of this.#until) if (until <= now) this.#until.delete(other);
     this.#until.set(node, now + this.#pause);
   }
 

@@ -156,6 +156,21 @@ describe("nodes", () => {
     }
   });
 
+  test.each([
+    [8, [3, 4, 5]],
+    [9, [3]],
+  ])(
+    "in version %i, a group whose node was replaced three times lists %j as departed",
+    (peerVersion, departed) => {
+      const story = new Story()
+        .do({ type: "cluster-found", nodes: [1, 2, 3].map((id) => ({ ...founder(id), peerVersion })) })
+        .do({ type: "keyspace-create", spec: { name: "default" } });
+      for (const instance of ["a", "b", "c"])
+        story.do({ type: "node-join", name: "n3", instance, addresses: { ...addresses(8000), peerVersion } });
+      expect(story.catalog.groups[0]!.departed).toEqual(departed);
+    },
+  );
+
   test("a removed node's shards go to a free node, and it is forgotten only once empty", () => {
     const story = cluster(3)
       .do({ type: "keyspace-create", spec: { name: "default" } })

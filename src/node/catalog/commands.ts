@@ -7,6 +7,7 @@ import { unreachable } from "../../core/assert.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
 import { type Acceptors, aimedAt, moved } from "../../core/replication/per-key.ts";
+import { SINCE } from "../../core/versions.ts";
 import {
   changeQuarantineState,
   EMPTY_QUARANTINE,
@@ -53,6 +54,7 @@ import { withoutUnaskedKeyGroups } from "./splitting.ts";
 import { isShadow, shadowOf } from "./shadow.ts";
 import {
   type Catalog,
+  clusterVersion,
   type CatalogGroup,
   type CatalogKeyspace,
   isPlanned,
@@ -68,13 +70,24 @@ function conclude(catalog: Catalog, outcome: Outcome): CatalogChange {
   const { changes, ...answer } = outcome;
   const groups = changes.groups === undefined ? catalog.groups : withMovesBegun(changes.groups);
   const changed = withMembersOnly({ ...catalog, ...changes, groups, version: catalog.version + 1 });
+  const placed = withQuorums(
+    catalog,
+    withoutLostHolders(withHoldersMoved(catalog, withoutUnaskedKeyGroups(changed))),
+  );
   return {
-    catalog: withNewHistories(
-      catalog,
-      withQuorums(catalog, withoutLostHolders(withHoldersMoved(catalog, withoutUnaskedKeyGroups(changed)))),
-    ),
+    catalog: withNewHistories(catalog, withOnlyFoundersDeparted(placed)),
     result: { ok: true, ...answer },
   };
+}
+
+/** Bounds `departed`, which would grow with each replaced node, and is only asked about founders. */
+function withOnlyFoundersDeparted(catalog: Catalog): Catalog {
+  if (clusterVersion(catalog) < SINCE.departedFounders) return catalog;
+  const groups = catalog.groups.map((group) => {
+    const departed = group.founders.filter((node) => group.departed.includes(node));
+    return departed.length === group.departed.length ? group : { ...group, departed };
+  });
+  return groups.every((group, at) => group === catalog.groups[at]) ? catalog : { ...catalog, groups };
 }
 
 export const createKeyspace = (catalog: Catalog, declared: KeyspaceDeclaration): CatalogChange =>

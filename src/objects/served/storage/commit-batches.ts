@@ -13,6 +13,8 @@ const MAX_BATCH_BYTES = 256 * 1024;
 const BUSY_COMMITS = 4;
 /** So that a distant shard does not cost a second round trip. */
 const MAX_WAIT_MS = 10;
+/** Shards come and go as a keyspace is resharded, and each gets a lane. */
+const MAX_LANES = 4096;
 
 interface Lane<Commit> {
   waiting: Commit[];
@@ -35,8 +37,12 @@ export class CommitBatches<Commit extends { readonly key: Uint8Array; readonly b
   add(commit: Commit): void {
     const group = this.#driver.groupOfKey(commit.key);
     let lane = this.#lanes.get(group);
-    if (lane === undefined)
-      this.#lanes.set(group, (lane = { waiting: [], bytes: 0, underWay: 0, isDeferred: false, timer: null }));
+    if (lane === undefined) {
+      lane = { waiting: [], bytes: 0, underWay: 0, isDeferred: false, timer: null };
+      // Lanes in use still send what they hold.
+      if (this.#lanes.size >= MAX_LANES) this.#lanes.clear();
+      this.#lanes.set(group, lane);
+    }
     lane.bytes += commit.bytes;
     if (lane.waiting.push(commit) === MAX_BATCH_COMMITS || lane.bytes >= MAX_BATCH_BYTES)
       void this.#send(lane);

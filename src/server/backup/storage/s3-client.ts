@@ -63,6 +63,8 @@ const BLIND_RENEWALS = 3;
 const REPORT_EVERY_MS = 5000;
 const MAX_ANSWER_BYTES = 1024 * 1024 * 1024;
 const MAX_REASON_LENGTH = 300;
+/** Each day and each renewal of the credentials brings a new key. */
+const MAX_SIGNING_KEYS = 4;
 
 const VERBS = { GET: "read", HEAD: "read", PUT: "write", POST: "write", DELETE: "remove" } as const;
 
@@ -227,6 +229,7 @@ export class S3Client {
     const checksum = createHash("sha256")
       .update(body ?? "")
       .digest("hex");
+    if (this.#signingKeys.size >= MAX_SIGNING_KEYS) this.#signingKeys.clear();
     const signed = await new AwsV4Signer({
       ...credentials,
       service: "s3",
