@@ -18,8 +18,8 @@ export interface Receiver {
 const CANCELLED_WORTH_A_SWEEP = 64;
 
 class Entry implements ScheduledEvent {
-  readonly time: Millis;
-  readonly sequence: number;
+  time: Millis;
+  sequence: number;
   task: (() => void) | null;
   readonly receiver: Receiver | null;
   /** Also set if the entry was cancelled after it came due. */
@@ -60,6 +60,7 @@ class Entry implements ScheduledEvent {
  */
 export class Scheduler {
   #now: Millis;
+  #skipped: Millis = 0;
   #sequence = 0;
   #events = 0;
   #pending = 0;
@@ -75,6 +76,24 @@ export class Scheduler {
 
   now(): Millis {
     return this.#now;
+  }
+
+  /** The time that `skip` has added to the clocks of all processes. `now` leaves it out. */
+  get skipped(): Millis {
+    return this.#skipped;
+  }
+
+  /**
+   * Lets `duration` pass for all processes in one instant. Their timers come that much sooner, in their order. Events
+   * without a receiver, such as packets and faults, keep their time.
+   */
+  skip(duration: Millis): void {
+    this.#skipped += duration;
+    for (const entry of this.#heap.splice(0).sort((a, b) => (isBefore(a, b) ? -1 : 1))) {
+      if (entry.receiver !== null) entry.time = Math.max(this.#now, entry.time - duration);
+      entry.sequence = ++this.#sequence;
+      this.#insert(entry);
+    }
   }
 
   /** How many events have run. */

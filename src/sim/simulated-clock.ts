@@ -48,7 +48,7 @@ const DEFAULT_WALL_START = Date.UTC(2026, 0, 1);
 export class SimulatedClock implements Clock, Receiver {
   readonly #scheduler: Scheduler;
   #rate: number;
-  /** `now` is #localBase at virtual time #virtualBase and goes on from there at #rate. */
+  /** `#local` is #localBase at virtual time #virtualBase and goes on from there at #rate. */
   #localBase: Millis;
   #virtualBase: Millis;
   #wallOffset: Millis;
@@ -70,10 +70,15 @@ export class SimulatedClock implements Clock, Receiver {
     this.#localBase = options.skew ?? 0;
     this.#virtualBase = scheduler.now();
     this.#wallStart = options.wallStart ?? DEFAULT_WALL_START;
-    this.#wallOffset = this.#wallStart + scheduler.now() - this.now();
+    this.#wallOffset = this.#wallStart + scheduler.now() - this.#local;
   }
 
   now(): Millis {
+    return this.#local + this.#scheduler.skipped;
+  }
+
+  /** Leaves out skipped time, in which clocks do not drift apart. */
+  get #local(): Millis {
     if (this.#isSuspended) return this.#localBase;
     return this.#localBase + (this.#scheduler.now() - this.#virtualBase) * this.#rate;
   }
@@ -149,7 +154,7 @@ export class SimulatedClock implements Clock, Receiver {
   suspend(): void {
     if (this.#state !== "running") return;
     this.pause();
-    this.#localBase = this.now();
+    this.#localBase = this.#local;
     this.#isSuspended = true;
   }
 
@@ -186,7 +191,7 @@ export class SimulatedClock implements Clock, Receiver {
   /** The clock goes faster or slower from now on; timers that are set keep the moment they were set for. */
   setRate(rate: number): void {
     invariant(rate > 0, "a clock goes forward");
-    this.#localBase = this.now();
+    this.#localBase = this.#local;
     this.#virtualBase = this.#scheduler.now();
     this.#rate = rate;
   }
@@ -200,7 +205,7 @@ export class SimulatedClock implements Clock, Receiver {
 
   /** Offsets the wall clock from its correct value by this amount from now on. */
   setWallOffset(by: Millis): void {
-    this.#wallOffset = this.#wallStart + this.#scheduler.now() - this.now() + by;
+    this.#wallOffset = this.#wallStart + this.#scheduler.now() - this.#local + by;
   }
 
   /** One event of the scheduler for each held task, so that each is counted and can be stopped at. */

@@ -67,7 +67,7 @@ function describeFailure(outcome: Outcome, failure: ApplicationFailure, repeats:
 
 const ADVICE_ON_HANGING = [
   "A promise never settles if its process was killed, and virtual time does not wait for files or sockets.",
-  "If the test only needs longer, raise timeLimit.",
+  "If the test only needs longer, raise timeLimit. To let minutes or days pass, use fastForward.",
 ];
 
 const NOT_REPEATABLE = [

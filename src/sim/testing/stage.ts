@@ -38,6 +38,10 @@ const VISIT_OPTIONS: OptionNames<VisitOptions> = {
   onError: "",
 };
 
+/** The ends of a `fastForward` are simulated: first open calls end, and last the processes catch up on what is due. */
+const BEFORE_SKIP_MS = 2_000;
+const AFTER_SKIP_MS = 8_000;
+
 export class Stage<K extends Keyspaces> {
   readonly application: Application;
   readonly faults: ApplicationFaults;
@@ -111,15 +115,28 @@ export class Stage<K extends Keyspaces> {
         demandNamedFunction("until", name, condition);
         return this.#conditions.until(name, condition);
       },
-      sleep: (milliseconds) => {
-        // On the clock of the calling process, so that one that was killed never wakes.
-        const { clock } = currentRuntime() ?? this.#test;
-        if (milliseconds >= 0)
-          return new Promise((resolve) => void clock.setTimer(Math.max(1, milliseconds), resolve));
-        throw new KvorumError("bad-request", `sleep takes milliseconds from 0, not ${milliseconds}.`);
-      },
+      sleep: (milliseconds) => this.#sleep(milliseconds),
+      fastForward: (milliseconds) => this.#fastForward(milliseconds),
       heal: () => this.#heal(),
     };
+  }
+
+  #sleep(milliseconds: number): Promise<void> {
+    // On the clock of the calling process, so that one that was killed never wakes.
+    const { clock } = currentRuntime() ?? this.#test;
+    if (milliseconds >= 0)
+      return new Promise((resolve) => void clock.setTimer(Math.max(1, milliseconds), resolve));
+    throw new KvorumError("bad-request", `sleep takes milliseconds from 0, not ${milliseconds}.`);
+  }
+
+  async #fastForward(milliseconds: number): Promise<void> {
+    if (!Number.isFinite(milliseconds) || milliseconds < 0)
+      throw new KvorumError("bad-request", `fastForward takes milliseconds from 0, not ${milliseconds}.`);
+    const skipped = milliseconds - BEFORE_SKIP_MS - AFTER_SKIP_MS;
+    if (skipped <= 0) return this.#sleep(milliseconds);
+    await this.#sleep(BEFORE_SKIP_MS);
+    this.application.cluster.scheduler.skip(skipped);
+    await this.#sleep(AFTER_SKIP_MS);
   }
 
   #start<Other extends Keyspaces, T>(setup: ProcessSetup<Other, T>): ApplicationProcess<Other, T> {

@@ -75,7 +75,13 @@ export interface Simulation<K extends Keyspaces> {
   always(name: string, check: () => unknown): void;
   /** Resolves once `condition` returns a truthy value. `name` is shown if the test hangs here. */
   until(name: string, condition: () => unknown): Promise<void>;
+  /** Simulates every heartbeat of this time. For minutes or days, use `fastForward`. */
   sleep(milliseconds: number): Promise<void>;
+  /**
+   * Like `sleep`, but all clocks jump over all but ten seconds of the time, as if every machine had been paused. What
+   * has become due runs once after the jump, and leases run out. The jump does not count towards `timeLimit`.
+   */
+  fastForward(milliseconds: number): Promise<void>;
   /** Ends all drawn faults for good, and resolves when all nodes serve. */
   heal(): Promise<void>;
 }
