@@ -33,19 +33,22 @@ class NotAllowed extends Error {
   override readonly name = NOT_ALLOWED;
 }
 
-/** `method` is undefined for opening the object. Only `true` allows. Throws what `allow` throws. */
+/**
+ * `method` is undefined for opening the object, or its named `view`. Only `true` allows. Throws what `allow` throws.
+ */
 export function isAllowed(
   definition: Definition,
   instance: object,
   allow: string,
   visitor: object,
   method: string | undefined,
+  view?: string,
 ): boolean {
   if (!definition.has(allow))
     throw refusal(new KvorumError("incompatible", `${definition.name} has no method ${allow}() here.`));
   try {
     // A verdict is kept until what it has read changes, so a right that ends by `Date.now()` would never end.
-    const verdict = guarded(() => definition.functionOf(allow).call(instance, visitor, method));
+    const verdict = guarded(() => definition.functionOf(allow).call(instance, visitor, method, view));
     return synchronous(verdict, () => misuse("returned a promise, but it cannot await")) === true;
   } catch (error) {
     if (error instanceof KvorumError && error.code === "nondeterministic") refuseClock();
@@ -54,13 +57,21 @@ export function isAllowed(
 }
 
 /**
- * Whether the visitor may open the object, asked within the run of a named view. That could read a table, and the
+ * Whether the visitor may open the object or its `view`. `allow` gets a context without tables, because the
  * promise of a row would pass for a row.
  */
-export function mayOpen(definition: Definition, instance: object, allow: string, visitor: Identity): boolean {
+export function mayOpen(
+  definition: Definition,
+  instance: object,
+  allow: string,
+  visitor: Identity,
+  view: string | undefined,
+): boolean {
   const scope = currentScope()!;
   const context = new AllowContext(scope.context.name, visitor);
-  return within({ ...scope, context }, () => isAllowed(definition, instance, allow, visitor, undefined));
+  return within({ ...scope, context }, () =>
+    isAllowed(definition, instance, allow, visitor, undefined, view),
+  );
 }
 
 /**

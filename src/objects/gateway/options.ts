@@ -41,14 +41,15 @@ export interface Exposure<T, V> {
   readonly callsPerMinute?: { readonly [Name in MethodName<T>]?: number };
   /**
    * Whether the visitor may call `method` of this object, or open it if `method` is undefined. Only `true` allows.
-   * - The name of a method of the class that takes the visitor and `method`. It reads only fields, and cannot await.
-   *   It decides within each call, and again for views, presence and streams with each commit.
+   * When a page opens a named view, `method` is undefined too, and `view` is the name of that view.
+   * - The name of a method of the class that takes the visitor, `method` and `view`. It reads only fields, and cannot
+   *   await. It decides within each call, and again for views, presence and streams with each commit.
    * - A function, which may await for 10 s. Asked before each call, and again for open objects and running streams
    *   whenever the login is renewed.
    */
   readonly allow:
     | MethodName<T>
-    | ((visitor: V, name: string, method: string | undefined) => boolean | Promise<boolean>);
+    | ((visitor: V, name: string, method: string | undefined, view?: string) => boolean | Promise<boolean>);
   /**
    * What a visitor sees: the name of a method that takes the visitor, or a function. It runs in the gateway
    * after each change, cannot await, and depends on its arguments alone. Default: nothing.
@@ -201,9 +202,9 @@ type CheckedVerdict<Result> = [Result] extends [boolean | undefined]
 
 type CheckedAllow<T, Allow, All = Allow> = Allow extends keyof T
   ? [All] extends [Allow]
-    ? T[Allow] extends (visitor: infer Needed, method: undefined) => infer Result
+    ? T[Allow] extends (visitor: infer Needed, method: undefined, view: undefined) => infer Result
       ? CheckedVisitor<Needed> & CheckedVerdict<Result>
-      : Refused<"The method that is named in allow takes the visitor, and perhaps method?: string.">
+      : Refused<"The method that is named in allow takes the visitor, and perhaps method?: string and view?: string.">
     : unknown
   : unknown;
 

@@ -104,9 +104,14 @@ export class Session {
   }
 
   /** Rejects with a `Refusal`, or with what `allow` throws. */
-  async checkAllowed({ allow }: Exposed, name: string, method: string | undefined): Promise<void> {
+  async checkAllowed(
+    { allow }: Exposed,
+    name: string,
+    method: string | undefined,
+    view?: string,
+  ): Promise<void> {
     const verdict: unknown = await this.link.inTime("allow", () =>
-      allow(this.identity.visitor, name, method),
+      allow(this.identity.visitor, name, method, view),
     );
     if (verdict !== true) throw forbidden();
   }

@@ -130,7 +130,7 @@ export class ViewSubscription implements Viewer {
   async #isAllowed(): Promise<boolean> {
     this.#askAgainAt = Infinity;
     try {
-      await this.#session.checkAllowed(this.#exposed, this.request.name, undefined);
+      await this.#session.checkAllowed(this.#exposed, this.request.name, undefined, this.request.view);
       if (this.request.view !== undefined) this.#args ??= await this.#encodeArguments(this.request.view);
       return !this.#isClosed();
     } catch (error) {

@@ -36,7 +36,6 @@ const FULL_UPDATE_BYTES = 4 * 1024 * 1024;
 
 const REFUSED: Outcome = { error: null };
 const NOTHING: Outcome = { tree: null };
-const NO_ARGUMENTS = encodeValue(undefined);
 
 export type ViewedObject = OwnedObject & { feeds: Feeds | null };
 
@@ -171,7 +170,7 @@ export class Feeds {
       allowed:
         allow === undefined
           ? null
-          : this.#join({ method: allow, args: NO_ARGUMENTS, kind: "allow", maxBytes }),
+          : this.#join({ method: allow, args: encodeValue(method || undefined), kind: "allow", maxBytes }),
       view:
         method === ""
           ? null

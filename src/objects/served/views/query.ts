@@ -13,7 +13,7 @@ export interface QueryTerms {
   readonly method: string;
   /** From `encodeValue`. */
   readonly args: string;
-  /** `allow`: the method says whether the visitor may open the object. */
+  /** `allow`: the method says whether the visitor may open the object, or the view that `args` names. */
   readonly kind: "single" | "list" | "allow";
   readonly maxBytes: number;
 }
@@ -134,7 +134,7 @@ export class Query {
         visitor,
         (instance, definition) =>
           kind === "allow"
-            ? mayOpen(definition, instance, method, visitor)
+            ? mayOpen(definition, instance, method, visitor, decodeValue(args) as string | undefined)
             : definition
                 .functionOf(method)
                 .call(instance, visitor, ...page, decodeValue(args, definition.classes)),
