@@ -2,7 +2,7 @@
 import type { ReactNode } from "react";
 import { HexView, JsonView } from "../data/key/viewers.tsx";
 import type { Bytes } from "../data/text/bytes.ts";
-import { isJsonDocument } from "../data/text/json.ts";
+import { isJsonDocument, type JsonLine } from "../data/text/json.ts";
 import { formatCount } from "../ui/index.ts";
 
 export { inUrl as base64url } from "../data/text/bytes.ts";
@@ -39,9 +39,11 @@ export const Line = ({ value }: { readonly value: JsonBytes }): ReactNode => <co
 export function Block({
   title,
   value,
+  format,
 }: {
   readonly title: string;
   readonly value: JsonBytes | null;
+  readonly format?: (json: string) => JsonLine[];
 }): ReactNode {
   if (value === null) return null;
   return (
@@ -50,7 +52,7 @@ export function Block({
       {typeof value !== "string" ? (
         <HexView label={title} bytes={value} />
       ) : value.length <= MAX_JSON_CHARACTERS && isJsonDocument(value) ? (
-        <JsonView label={title} json={value} />
+        <JsonView label={title} json={value} format={format} />
       ) : (
         <Text value={value} />
       )}

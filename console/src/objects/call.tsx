@@ -3,6 +3,7 @@ import { type ReactNode, useEffect, useRef, useState } from "react";
 import { eventParser, hasCode, type Input, request } from "../api/index.ts";
 import { Block, FormButton } from "../listing/index.ts";
 import { Card, Field } from "../ui/index.ts";
+import { valueLines } from "./value-text.ts";
 
 const CALL = "POST /v1/keyspaces/{keyspace}/objects/{name}/call";
 const MAX_SHOWN_LENGTH = 65_536;
@@ -103,7 +104,7 @@ export function CallMethod(input: Pick<Input<typeof CALL>, "params" | "query">):
   );
   return (
     <Card title="Call" description="Runs a method at the object's owner." actions={button}>
-      {last && <Block title={`Result of ${last.method}()`} value={last.text} />}
+      {last && <Block title={`Result of ${last.method}()`} value={last.text} format={valueLines} />}
     </Card>
   );
 }

@@ -24,6 +24,7 @@ import { Activity, Visitors } from "./activity.tsx";
 import { CallMethod } from "./call.tsx";
 import { Migrations } from "./migrations.tsx";
 import { TableRows } from "./rows.tsx";
+import { valueLines } from "./value-text.ts";
 
 type Summary = Output<"GET /v1/keyspaces/{keyspace}/objects">["objects"][number];
 type Shown = Output<"GET /v1/keyspaces/{keyspace}/objects/{name}">;
@@ -164,7 +165,7 @@ function State({ state, size, problem }: Shown): ReactNode {
     return (
       <p className="muted">{size === null ? "It has no snapshot yet." : "Its state is too large to show."}</p>
     );
-  return <Block title="State" value={state.text} />;
+  return <Block title="State" value={state.text} format={valueLines} />;
 }
 
 function Log({ log, entries }: Shown): ReactNode {

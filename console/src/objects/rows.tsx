@@ -3,15 +3,30 @@ import { type ReactNode, useState } from "react";
 import { call, type Input, type Output } from "../api/index.ts";
 import { Block, Line, lineOf, PAGE_ROWS, Paged } from "../listing/index.ts";
 import { Button, Card, type Column, Dialog, Empty, Field, formatBytes, plural, Select } from "../ui/index.ts";
+import { fieldTexts, valueLines } from "./value-text.ts";
 
 const OBJECT = "GET /v1/keyspaces/{keyspace}/objects/{name}";
 const ROWS = "GET /v1/keyspaces/{keyspace}/objects/{name}/rows";
+const MAX_LISTED_FIELDS = 16;
 const ALL_ROWS = { by: "", equals: "", from: "", to: "" };
 
 type Row = Output<typeof ROWS>["rows"][number];
 
 interface RowsProps extends Pick<Input<typeof OBJECT>, "params" | "query"> {
   readonly table: Output<typeof OBJECT>["tables"][number];
+}
+
+function RowFields({ value }: { readonly value: unknown }): ReactNode {
+  const texts = fieldTexts(value);
+  const more = texts.splice(MAX_LISTED_FIELDS).length;
+  return (
+    <div className="row-fields">
+      {texts.map((text) => (
+        <Line key={text} value={text} />
+      ))}
+      {more > 0 && <span className="muted">and {plural(more, "more field")}</span>}
+    </div>
+  );
 }
 
 export function TableRows({ table: { name, rows, bytes, indexes }, params, query }: RowsProps): ReactNode {
@@ -42,7 +57,7 @@ export function TableRows({ table: { name, rows, bytes, indexes }, params, query
   }));
   const columns: Column<Row>[] = [
     { header: "Key", cell: ({ key }) => <Line value={key} /> },
-    { header: "Value", cell: ({ value }) => <Line value={JSON.stringify(value)} /> },
+    { header: "Value", cell: ({ value }) => <RowFields value={value} /> },
     {
       header: "Details",
       end: true,
@@ -86,7 +101,7 @@ export function TableRows({ table: { name, rows, bytes, indexes }, params, query
       {opened && (
         <Dialog title={`Row ${lineOf(opened.key, Infinity)}`} closeLabel="Close" onClose={() => open(null)}>
           <p className="muted">Written by version {opened.version} of its class.</p>
-          <Block title="Row" value={JSON.stringify(opened.value)} />
+          <Block title="Row" value={JSON.stringify(opened.value)} format={valueLines} />
         </Dialog>
       )}
     </Card>

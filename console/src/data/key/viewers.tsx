@@ -22,9 +22,16 @@ const coloured = ({ tokens }: JsonLine): ReactNode =>
     </span>
   ));
 
-/** `json` must be valid. Its numbers and strings are shown as they are written. */
-export function JsonView({ label, json }: { readonly label: string; readonly json: string }): ReactNode {
-  const lines = useMemo(() => linesOf(json), [json]);
+interface JsonProps {
+  readonly label: string;
+  /** It must be valid. */
+  readonly json: string;
+  /** By default, numbers and strings are shown as they are written. */
+  readonly format?: typeof linesOf | undefined;
+}
+
+export function JsonView({ label, json, format = linesOf }: JsonProps): ReactNode {
+  const lines = useMemo(() => format(json), [json, format]);
   const [folded, setFolded] = useState<ReadonlySet<number>>(new Set());
   const visible: number[] = [];
   for (let at = 0; at < lines.length; at++) {
@@ -60,7 +67,7 @@ export function JsonView({ label, json }: { readonly label: string; readonly jso
                 <>
                   <span className="muted">
                     {" "}
-                    {plural(block.size, tokens.at(-1) === "[" ? "item" : "field")}{" "}
+                    {plural(block.size, tokens.at(-1) === "{" ? "field" : "item")}{" "}
                   </span>
                   {coloured(lines[block.end]!)}
                 </>

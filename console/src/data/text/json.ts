@@ -4,7 +4,7 @@
 
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
 /** Indenting without a bound would take quadratic space. */
-const MAX_INDENT = 20;
+export const MAX_INDENT = 20;
 
 /** Returns why the text is not JSON, or null if it is. */
 export function jsonProblem(text: string): string | null {
