@@ -24,7 +24,11 @@ import { isOutdated } from "./topology.ts";
 
 /** The client's clock and random source. Those of a `World` fit. */
 export interface ClientRuntime {
-  readonly clock: Pick<Clock, "now" | "setTimer"> & Partial<Pick<Clock, "defer" | "wall">>;
+  readonly clock: Pick<Clock, "now" | "setTimer"> &
+    Partial<Pick<Clock, "defer" | "wall">> & {
+      /** Set if this clock stops at breakpoints (process/breakpoints.ts): the one that goes on. */
+      readonly real?: Pick<Clock, "now" | "setTimer">;
+    };
   readonly random: Pick<Random, "next">;
   /** Names the process as the owner of locks. Default: its host and process id. */
   readonly name?: string;
@@ -37,6 +41,8 @@ const CLOSE_GRACE_MS = 1_000;
 
 export class ClientDriver {
   readonly clock: ClientRuntime["clock"];
+  /** For what goes on in the cluster while this process is at a breakpoint: its time, and leases. */
+  readonly realClock: ClientRuntime["clock"];
   readonly random: ClientRuntime["random"];
   readonly name: string | undefined;
   /** Exposed for watches and channels, which do their own routing. */
@@ -62,6 +68,7 @@ export class ClientDriver {
     options?: Partial<MachineOptions>,
   ) {
     this.clock = clock;
+    this.realClock = clock.real ?? clock;
     this.random = random;
     this.name = name;
     this.transport = transport;

@@ -20,7 +20,7 @@ import { closedError } from "../errors.ts";
 import { isTransient, STOP_WAIT_MS } from "../watch/waiting.ts";
 import { type Holding, Holdings, type Service } from "./holdings.ts";
 import { type Remote, RETRY_MS } from "./remote.ts";
-import { type LeaseTimes, ServerLease } from "./server-lease.ts";
+import { leaseClock, type LeaseTimes, ServerLease } from "./server-lease.ts";
 import { ownersNeeded, type Period, KeyTraffic } from "./usage.ts";
 
 export interface HotKeys {
@@ -96,7 +96,7 @@ export class Member {
 
   start(): void {
     const { driver, key, timeout } = this.#remote;
-    this.#join(driver.clock.now() + timeout);
+    this.#join(leaseClock(this.#remote, this.#terms).now() + timeout);
     if (this.#phase === "over") return;
     this.#forgetClient = driver.onClose(() => {
       this.close(closedError());
@@ -165,7 +165,7 @@ export class Member {
   }
 
   #join(deadline: Millis, lostId = this.#lease?.id): void {
-    const { clock } = this.#remote.driver;
+    const clock = leaseClock(this.#remote, this.#terms);
     const { ttl, margin, load } = this.#terms;
     const sentAt = clock.now();
     const lost = this.#lease;

@@ -30,6 +30,10 @@ export interface LeaseTimes {
   readonly watchedTtl?: () => Millis | undefined;
 }
 
+/** A watched lease outlasts a breakpoint, and no write relies on it. Any other runs out meanwhile. */
+export const leaseClock = ({ driver }: Remote, { watchedTtl }: LeaseTimes): Remote["driver"]["clock"] =>
+  watchedTtl === undefined ? driver.realClock : driver.clock;
+
 /** The pause per order by which the backlog exceeds its limit. */
 const PAUSE_PER_ORDER_MS = 1;
 
@@ -280,7 +284,7 @@ export class ServerLease {
   }
 
   #at(time: Millis, task: () => void): void {
-    const timer = this.#remote.driver.clock.setTimer(Math.max(0, time - this.#now()), () => {
+    const timer = leaseClock(this.#remote, this.#times).setTimer(Math.max(0, time - this.#now()), () => {
       this.#timers.delete(timer);
       if (this.isHeld()) task();
     });
@@ -293,6 +297,6 @@ export class ServerLease {
   }
 
   #now(): Millis {
-    return this.#remote.driver.clock.now();
+    return leaseClock(this.#remote, this.#times).now();
   }
 }

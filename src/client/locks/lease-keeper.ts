@@ -104,7 +104,7 @@ export class LeaseKeeper {
    * Checks the clock, since timers fire late after a pause. Notifies the listener if the lease has expired.
    */
   isHeld(): boolean {
-    if (this.#state === "holding" && this.#driver.clock.now() >= this.#validUntil) this.#lapse();
+    if (this.#state === "holding" && this.#driver.realClock.now() >= this.#validUntil) this.#lapse();
     return this.#state === "holding";
   }
 
@@ -140,8 +140,11 @@ export class LeaseKeeper {
   #claim(deadline: Millis, tried: (notYet: NotYet | null) => void): void {
     const { owner, ttl, permits, value, waits } = this.#terms;
     const claim = lockCalls.claim(owner, ttl, { permits, value, wait: waits ? 0 : undefined });
-    const sentAt = this.#driver.clock.now();
-    const timeout = Math.min(REQUEST_TIMEOUT_MS, Math.max(MIN_REQUEST_MS, deadline - sentAt));
+    const sentAt = this.#driver.realClock.now();
+    const timeout = Math.min(
+      REQUEST_TIMEOUT_MS,
+      Math.max(MIN_REQUEST_MS, deadline - this.#driver.clock.now()),
+    );
     // Exactly once: a duplicate that arrived after the release would take the lock again, with no holder.
     this.#send(claim, "exactly-once", timeout, (outcome) => {
       if (outcome.ok) tried(this.#claimed(claim.decode(outcome.reply), sentAt));
@@ -163,7 +166,7 @@ export class LeaseKeeper {
       this.#listener.onQueued?.(standing.token);
       return claimAgain(standing, ttl);
     }
-    if (this.#driver.clock.now() - sentAt > this.#trusted / 2) {
+    if (this.#driver.realClock.now() - sentAt > this.#trusted / 2) {
       const detail = `The lock was granted too late to use its lease of ${ttl} ms.`;
       this.#blocker = new KvorumError("timeout", detail);
       return { retryAfter: 0, refreshAfter: 0, rank: standing.token };
@@ -191,7 +194,7 @@ export class LeaseKeeper {
   }
 
   #extend(sentAt: Millis): void {
-    const { clock } = this.#driver;
+    const { realClock: clock } = this.#driver;
     this.#validUntil = sentAt + this.#trusted;
     this.#expiry?.cancel();
     this.#expiry = clock.setTimer(this.#validUntil - clock.now(), () => this.#lapse());
@@ -199,7 +202,7 @@ export class LeaseKeeper {
   }
 
   #renewIn(delay: Millis): void {
-    const { clock } = this.#driver;
+    const { realClock: clock } = this.#driver;
     this.#renewal = clock.setTimer(Math.max(0, delay), () => {
       if (!this.isHeld()) return;
       const sentAt = clock.now();

@@ -317,7 +317,7 @@ export class Consumer<Data, Result = unknown, Tx = unknown> implements AsyncIter
 
   async #take(): Promise<{ readonly value: null } | NotYet> {
     const worker = this.#worker;
-    const { clock } = this.#driver;
+    const { realClock: clock } = this.#driver;
     const count = Math.min(MAX_JOBS_PER_COMMAND, this.#concurrency - this.#working.size);
     let askedAt = clock.now();
     const taken = await this.#acknowledgeAndTake({ count, lease: this.#lease });

@@ -32,7 +32,7 @@ export class JobLeases {
   #trouble = "";
 
   constructor(remote: RemoteQueue, duration: Millis) {
-    this.#clock = remote.caller.driver.clock;
+    this.#clock = remote.caller.driver.realClock;
     this.#duration = duration;
     this.#renewals = new Batcher(remote.caller.driver, MAX_JOBS_PER_COMMAND, (receipts) =>
       remote.write(queueCalls.renew(duration, receipts), { delivery: "at-least-once" }),

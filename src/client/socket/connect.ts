@@ -6,7 +6,9 @@ import { parseTarget } from "./address.ts";
 import { dialSocket } from "./attached-socket.ts";
 import type { SocketAddress } from "./channel.ts";
 import { openByWeb } from "./connect-web.ts";
+import { stoppingAtBreakpoints } from "../process/breakpoints.ts";
 import { type ConnectionOptions, loginOf, openTransport } from "./open-transport.ts";
+import { systemClock } from "./system-clock.ts";
 import type { TlsOptions } from "./tls-options.ts";
 
 export type ConnectOptions<K extends Keyspaces> = ClientOptions<K> &
@@ -47,5 +49,6 @@ export async function connect<const K extends Keyspaces = Record<never, never>>(
   return openTransport(
     { user: login.user, seeds: target.seeds, dial, ...(route === undefined ? {} : { route }) },
     options,
+    stoppingAtBreakpoints(systemClock),
   );
 }

@@ -42,6 +42,7 @@ export function loginOf(
 export async function openTransport<const K extends Keyspaces>(
   way: Pick<SocketOptions, "user" | "seeds" | "dial" | "route" | "seedsOnly">,
   options: ClientOptions<K> & ConnectionOptions,
+  clock = systemClock,
 ): Promise<Database<K>> {
   const transport = new SocketTransport({
     ...way,
@@ -52,7 +53,7 @@ export async function openTransport<const K extends Keyspaces>(
   try {
     // Randomness is used only for jitter.
     const random = { next: () => Math.random() };
-    return await openClient(transport, { clock: systemClock, random }, options, SOCKET_OPTIONS);
+    return await openClient(transport, { clock, random }, options, SOCKET_OPTIONS);
   } catch (error) {
     throw explained(error, transport);
   }

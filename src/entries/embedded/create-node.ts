@@ -3,6 +3,7 @@ import type { NodeStatus } from "../../api/status.ts";
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../../client/connect.ts";
 import { hasSignOfDevelopment } from "../../client/development.ts";
 import { directories } from "../../client/directory/directory.ts";
+import { stoppingAtBreakpoints } from "../../client/process/breakpoints.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { SILENT } from "../../core/silent-logger.ts";
 import type { Address, Logger } from "../../core/world.ts";
@@ -86,7 +87,7 @@ export async function createNode({
         else node.whenReady(() => end());
       }),
     connect: async (clientOptions) => {
-      const runtime = { clock, random: createNodeRandom() };
+      const runtime = { clock: stoppingAtBreakpoints(clock), random: createNodeRandom() };
       const database = await openClient(new NodeTransport(node, clock), runtime, {
         directories,
         ...clientOptions,

@@ -50,7 +50,7 @@ class ClusterClock {
   }
 
   /** Known once `sync` has succeeded. */
-  readonly now = (): number => Math.floor(this.#access.caller.driver.clock.now() + this.#offset);
+  readonly now = (): number => Math.floor(this.#access.caller.driver.realClock.now() + this.#offset);
 
   /** Reads the time, unless that was done lately. */
   async sync(): Promise<void> {
@@ -60,7 +60,7 @@ class ClusterClock {
     const wall = clock.wall?.() ?? clock.now();
     if (Math.abs(wall - this.#readAt) < READ_TIME_EVERY_MS) return;
     const read = async (): Promise<void> => {
-      this.#offset = (await readClusterTime(caller, names)) - clock.now();
+      this.#offset = (await readClusterTime(caller, names)) - caller.driver.realClock.now();
       this.#readAt = wall;
     };
     await (this.#reading ??= read().finally(() => (this.#reading = null)));

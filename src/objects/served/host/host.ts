@@ -31,7 +31,7 @@ import { SERVER_SUFFIX } from "../../compat/served/signatures.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
 import { UNOWNED } from "../caller/read-targets.ts";
 import { directoryOf } from "../caller/requests.ts";
-import { Liveness, WATCHED_LEASE_MS } from "../network/liveness.ts";
+import { Liveness } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
 import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
@@ -224,7 +224,7 @@ export class ServerHost implements HostServices {
           instance: this.server,
           settleDelay: SETTLE_DELAY_MS,
           resumes: false,
-          watchedTtl: () => (hasRelay(driver) ? WATCHED_LEASE_MS : undefined),
+          watchedTtl: () => (hasRelay(driver) ? this.#liveness.leaseMs : undefined),
         },
       );
     } catch (error) {

@@ -15,7 +15,9 @@ import { HEARTBEAT_MS, type Heartbeats } from "./relay-link.ts";
  * The lease of a server that nodes watch. It runs out only if the server dies together with the whole cluster,
  * and nobody calls or serves afterwards.
  */
-export const WATCHED_LEASE_MS = 300_000;
+const WATCHED_LEASE_MS = 300_000;
+/** For so long a server that is alone keeps its objects at a breakpoint. */
+const MAX_BREAKPOINT_MS = 3_600_000;
 
 /** What a server needs to connect again, besides the round trips of TCP, TLS, the login and the hello. */
 const RECONNECT_MS = 200;
@@ -69,11 +71,20 @@ export class Liveness implements Heartbeats {
     return this.#now - this.#confirmedAt < this.#silence + 2 * (this.#roundTrips.at(-1) ?? 0);
   }
 
+  /** The lease to ask for, which is renewed after half of its time. */
+  get leaseMs(): Millis {
+    return WATCHED_LEASE_MS + 2 * this.#breakpointMs;
+  }
+
+  get #breakpointMs(): Millis {
+    return this.#backend.caller.driver.clock.real === undefined ? 0 : MAX_BREAKPOINT_MS;
+  }
+
   timeouts(roundTrip: Millis): Timeouts {
     const distance = Math.min(roundTrip, ...this.#roundTrips);
     return {
       silence: this.#silence + 2 * roundTrip,
-      silenceAlone: this.#terms.ttl,
+      silenceAlone: this.#terms.ttl + this.#breakpointMs,
       reconnect: RECONNECT_MS + RECONNECT_ROUND_TRIPS * distance,
     };
   }
@@ -109,7 +120,7 @@ export class Liveness implements Heartbeats {
   }
 
   get #now(): Millis {
-    return this.#backend.caller.driver.clock.now();
+    return this.#backend.caller.driver.realClock.now();
   }
 
   get #silence(): Millis {

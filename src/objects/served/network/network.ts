@@ -111,7 +111,9 @@ export class PeerNetwork {
 
   /** The cluster's time in milliseconds since 1970, late by up to a round trip. Known from `onOpen` on. */
   get time(): number {
-    return Math.floor(this.#caller.driver.clock.now() + (this.#link.offset ?? this.mailbox.offset!));
+    const { clock, realClock } = this.#caller.driver;
+    const { offset } = this.#link;
+    return Math.floor(offset === null ? clock.now() + this.mailbox.offset! : realClock.now() + offset);
   }
 
   /** Opens the connection, and keeps it open. Called every 250 ms or sooner while messages are expected. */

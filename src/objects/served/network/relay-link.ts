@@ -98,7 +98,7 @@ export class RelayLink {
 
   /** Opens the link, and keeps it open. Called at least every `HEARTBEAT_MS` for as long as it is needed. */
   check(): void {
-    const now = this.#driver.clock.now();
+    const now = this.#driver.realClock.now();
     // A pause of this process says nothing about the node.
     const passed = Math.min(HEARTBEAT_MS, now - this.#checkedAt);
     this.#checkedAt = now;
@@ -164,7 +164,7 @@ export class RelayLink {
 
   #sendHello(): void {
     const timeouts = this.#heartbeats?.timeouts(this.#roundTrip) ?? null;
-    this.#sentAt = this.#driver.clock.now();
+    this.#sentAt = this.#driver.realClock.now();
     this.#silence = 0;
     this.send({
       type: "hello",
@@ -186,7 +186,7 @@ export class RelayLink {
     node: NodeId,
     { address, time, isCutOff }: Extract<RelayNotice, { readonly type: "welcome" }>,
   ): void {
-    const now = this.#driver.clock.now();
+    const now = this.#driver.realClock.now();
     const took = now - this.#sentAt;
     this.#silence = null;
     this.#roundTrip = Math.max(Math.min(took, 2 * this.#roundTrip + HEARTBEAT_MS), 0.8 * this.#roundTrip);
@@ -215,7 +215,7 @@ export class RelayLink {
   }
 
   #lose(code: ErrorCode, detail: string): void {
-    const { clock, random, transport } = this.#driver;
+    const { realClock: clock, random, transport } = this.#driver;
     const passes = mayPass(code) || code === "throttled";
     this.close();
     transport.refresh();
