@@ -197,3 +197,6 @@ export const servedSummary = (): Call<ServedSummary | null, "hmget"> =>
       backlog: tables?.backlog ?? [],
     };
   });
+
+/** Whether a node makes the call, for a request by HTTP. Of all callers, only nodes have a dash in their names. */
+export const isNodeCaller = (address: string): boolean => /-\w+$/.test(address);

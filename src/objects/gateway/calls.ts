@@ -13,7 +13,7 @@ import { signatureOfCall } from "../compat/classes/signature.ts";
 import { errorOf } from "../state/errors.ts";
 import { type Visitor, VisitorIdentity } from "../views/identity.ts";
 import type { Creation, Exposed } from "./exposed.ts";
-import { Refusal, shownFailure } from "./failures.ts";
+import { markedIfStored, Refusal, shownFailure } from "./failures.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import { parseValue } from "./parse.ts";
 import { type Call, type GatewayMessage, STREAM_WINDOW } from "./protocol/messages.ts";
@@ -445,10 +445,8 @@ export class IncomingCalls {
   }
 
   #failed(request: Call, thrown: unknown, mayHaveRun: boolean): GatewayMessage {
-    const error = this.#session.failureOf(
-      `The call ${request.method}() of ${describeObject(request)}`,
-      thrown,
-    );
+    const what = `The call ${request.method}() of ${describeObject(request)}`;
+    const error = markedIfStored(this.#session.failureOf(what, thrown), thrown);
     return {
       type: "failed",
       sequence: request.sequence,

@@ -116,7 +116,7 @@ export class Connection implements SocketListener {
   /** Runs a function of the application, in the context of the request that has opened the connection. */
   inTime<R>(what: string, code: () => R | Promise<R>, timeout: Millis = Infinity): R | Promise<R> {
     const limit = Math.min(timeout, HOOK_TIMEOUT_MS);
-    const late = (): Error => new Error(`${what} has not answered within ${limit} ms.`);
+    const late = (): Error => new Error(`${what} has not answered within ${Math.round(limit)} ms.`);
     return inTime(this.#core.clock, limit, contained(what, this.#core.report, code, this.#inRequest), late);
   }
 

@@ -16,7 +16,7 @@ import { kindOfMethod, type Method } from "../state/values/inspect.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import { Instances } from "../views/instances.ts";
 import { type ViewFunction, Views } from "../views/views.ts";
-import { invalid, Refusal } from "./failures.ts";
+import { invalidArguments, Refusal } from "./failures.ts";
 import { type NamedView, namedViewsOf } from "./named-views.ts";
 import type { Exposure, Visitor } from "./options.ts";
 import type { PresenceOptions } from "./presence/contract.ts";
@@ -211,7 +211,7 @@ export class Exposed {
       await this.definition.argumentsOf(method, text);
       return text;
     } catch (error) {
-      if (error instanceof InvalidValueError) throw invalid(error);
+      if (error instanceof InvalidValueError) throw invalidArguments(error);
       if (error instanceof KvorumError && error.code === "too-large")
         throw new Refusal(error.code, error.message);
       throw error;

@@ -1,9 +1,9 @@
 /** Decides what a page learns of an error. All else goes to `onError` alone. */
-import type { InvalidValueError } from "../../client/errors.ts";
+import { InvalidValueError } from "../../client/errors.ts";
 import { readable } from "../../client/user-code.ts";
 import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
 import { NOT_ALLOWED } from "../classes/allow.ts";
-import { recordOf } from "../state/errors.ts";
+import { MethodError, recordOf, STORED_NOTE } from "../state/errors.ts";
 import type { Failure } from "./protocol/messages.ts";
 
 const MAX_ISSUES = 10;
@@ -11,7 +11,6 @@ const MAX_ISSUE_LENGTH = 500;
 
 /** A page can act on these. Their messages may name hosts and keys, so it gets the code's own sentence. */
 const SHOWN_CODES: ReadonlySet<ErrorCode> = new Set([
-  "aborted",
   "idempotency-mismatch",
   "incompatible",
   "no-server",
@@ -21,6 +20,12 @@ const SHOWN_CODES: ReadonlySet<ErrorCode> = new Set([
   "too-large",
   "unreachable",
 ]);
+
+/** The own sentences of these codes speak of a shard's leader, or blame the caller. */
+const SENTENCES_FOR_PAGES: Partial<Record<ErrorCode, string>> = {
+  aborted: "The server has stopped the call, for example because it took too long.",
+  unknown: "The call was interrupted, and may have taken effect.",
+};
 
 /** The gateway's own refusal, which is written for the page. */
 export class Refusal extends Error {
@@ -41,12 +46,33 @@ export const failure = (code: ErrorCode, message: string): Failure => ({ code, m
 export const UNREACHABLE = failure("unreachable", "The gateway cannot reach its cluster.");
 
 /** For what a schema says about a value that the page itself has sent. */
-export function invalid({ message, issues }: InvalidValueError): Refusal {
+export function invalid({ message, issues }: Pick<InvalidValueError, "message" | "issues">): Refusal {
   const shown = issues.slice(0, MAX_ISSUES).map((issue) => ({
     message: issue.message.slice(0, MAX_ISSUE_LENGTH),
     path: issue.path.map((step) => (typeof step === "number" ? step : String(step))),
   }));
   return new Refusal("invalid-value", message.slice(0, MAX_ISSUE_LENGTH), shown);
+}
+
+/** The same for the arguments of a call. A visitor cannot tell what an argument's position means, so only `issues` has it. */
+export function invalidArguments({ issues }: InvalidValueError): Refusal {
+  const { message } = new InvalidValueError(
+    issues.map((issue) =>
+      typeof issue.path[0] === "number" ? { ...issue, path: issue.path.slice(1) } : issue,
+    ),
+  );
+  return invalid({ message, issues });
+}
+
+/** Says so if `thrown` comes from an idempotency key. The message of a `PublicError` stays as it was written. */
+export function markedIfStored(shown: Failure, thrown: unknown): Failure {
+  const error = readable(thrown);
+  if (!(error instanceof MethodError && error.stored)) return shown;
+  return {
+    ...shown,
+    stored: true,
+    message: shown.public ? shown.message : `${shown.message} ${STORED_NOTE}`,
+  };
 }
 
 /** Returns null unless the error was meant for the page. */
@@ -62,9 +88,8 @@ export function shownFailure(thrown: unknown): Failure | null {
 export function hiddenFailure(thrown: unknown): Failure {
   const error = readable(thrown);
   const definite = !(error instanceof KvorumError) || error.definite;
-  // The code's own sentence speaks of a shard's leader, whereas an object may have moved or ended a stream.
-  if (error instanceof KvorumError && error.code === "unknown")
-    return { code: error.code, message: "The call was interrupted, and may have taken effect.", definite };
+  if (error instanceof KvorumError && error.code in SENTENCES_FOR_PAGES)
+    return { code: error.code, message: SENTENCES_FOR_PAGES[error.code]!, definite };
   if (error instanceof KvorumError && SHOWN_CODES.has(error.code))
     return { code: error.code, message: ERRORS[error.code].sentence, definite };
   const message = "The application failed. Its server has the error, since pages see only a PublicError.";

@@ -27,6 +27,8 @@ export class PageError extends Error {
    * a code of your own; 500 for `internal`; else 503.
    */
   declare readonly status: number;
+  /** Set if the method did not run, because an earlier call with the same idempotency key has ended with this error. */
+  declare readonly stored?: true;
   /** What a schema has refused. */
   declare readonly issues: NonNullable<Failure["issues"]>;
 

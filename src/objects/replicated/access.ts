@@ -20,8 +20,10 @@ import { tooEarly } from "../classes/releases/release.ts";
 import { droppedInputs } from "../compat/classes/dropped-inputs.ts";
 import { releaseIn } from "../compat/classes/signature.ts";
 import { errorOf, recordOf } from "../state/errors.ts";
-import { FORGOTTEN, type Outcome } from "./errors.ts";
+import { withFrames } from "../state/frames.ts";
+import type { Outcome } from "./errors.ts";
 import type { Follower } from "./follower/follower.ts";
+import { outcomeFor } from "./replica/run.ts";
 import { type Lease, SharedCopies } from "./shared-copies.ts";
 import { tagOf } from "./storage/replies.ts";
 import { checkedName } from "./storage/store.ts";
@@ -132,8 +134,9 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
     const lease = this.#copies.acquire(name);
     try {
       const follower = await lease.opened;
-      const { outcome } = await follower.call({ method, args, tag, timeout, isOptimistic: false });
-      return [outcome ?? FORGOTTEN, follower];
+      const answer = await follower.call({ method, args, tag, timeout, isOptimistic: false });
+      const outcome = outcomeFor(tag, answer);
+      return [typeof outcome === "string" ? outcome : withFrames(outcome, answer.thrown), follower];
     } finally {
       lease.release();
     }

@@ -13,8 +13,8 @@ import { decodeValue } from "../classes/encoding.ts";
 import { currentMaker } from "../classes/maker.ts";
 import type { Calls, StateOf } from "../classes/types.ts";
 import { errorOf } from "../state/errors.ts";
-import { FORGOTTEN } from "./errors.ts";
 import type { Follower } from "./follower/follower.ts";
+import { outcomeFor } from "./replica/run.ts";
 import { tagOf } from "./storage/replies.ts";
 
 export interface CopyCallOptions {
@@ -143,9 +143,10 @@ export class Copy<T extends object> {
       const answer = this.#follower.call({ method, args, tag, timeout, isOptimistic });
       const late = (): Error => new KvorumError("timeout");
       const bounded = timeout < requestTimeout ? inTime(clock, timeout, answer, late) : answer;
-      const { outcome, thrown } = await bounded;
+      const answered = await bounded;
+      const outcome = outcomeFor(tag, answered);
       if (typeof outcome === "string") return decodeValue(outcome, definition.classes);
-      throw errorOf(outcome ?? FORGOTTEN, thrown);
+      throw errorOf(outcome, answered.thrown);
     };
     const methods = definition.methods.map((method) => [method, (...args: unknown[]) => call(method, args)]);
     return Object.freeze(Object.fromEntries(methods)) as Calls<T>;

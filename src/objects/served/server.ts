@@ -4,9 +4,7 @@
  * The time `suspectAfter` grows by itself with the distance to the cluster, and to twice the longest recent block
  * of the event loop, up to `ttl`. A server that has lost its objects rejoins.
  *
- * A `TypeError` or the like reaches the caller with the method's stack, or goes to `onError` if the caller has
- * only the role `call`. At a keyspace's size limit, the replies under idempotency keys may add 16 MiB a day for
- * each server.
+ * At a keyspace's size limit, the replies under idempotency keys may add 16 MiB a day for each server.
  */
 import { NotMineError } from "../../client/directory/errors.ts";
 import type { ServingStatus } from "../../client/directory/member.ts";

@@ -10,8 +10,10 @@ export interface ErrorRecord {
   readonly code?: string | number;
   /** Kvorum refused the call, and `code` is one of its own. Otherwise the method threw. */
   readonly refused?: true;
-  /** The top of the stack, for a served method's error that looks like a bug. */
+  /** The top of the stack, from `withFrames`. */
   readonly frames?: string;
+  /** Marks an answer whose error an earlier call has left under the same idempotency key. */
+  readonly stored?: true;
   readonly issues?: readonly ValueIssue[];
 }
 
@@ -20,16 +22,30 @@ const MAX_MESSAGE_LENGTH = 2_000;
 const MAX_NAME_LENGTH = 200;
 const MAX_ISSUES = 10;
 
+export const STORED_NOTE =
+  "This error is stored under the call's idempotency key, and the method did not run again.";
+
 /** What a method threw, with its `name`, `message` and `code`. The call changed nothing. */
 export class MethodError extends Error {
   readonly code: string | number | undefined;
+  /** Set if the method did not run, because an earlier call with the same idempotency key has ended with this error. */
+  declare readonly stored?: true;
 
-  constructor({ name, message, code, frames }: ErrorRecord, options?: ErrorOptions) {
+  constructor(record: ErrorRecord, options?: ErrorOptions) {
+    const { name, message, code, stored } = record;
     super(message, options);
     this.name = name;
     this.code = code;
-    if (frames !== undefined) this.stack = `${name}: ${message}\n${frames}`;
+    if (stored) this.stored = true;
+    withStack(this, record);
   }
+}
+
+/** Programs compare messages, so only the stack says in words that an error is a stored one. */
+function withStack<E extends Error>(error: E, { frames, stored }: ErrorRecord): E {
+  if (frames !== undefined) error.stack = `${error.name}: ${error.message}\n${frames.trimEnd()}`;
+  if (stored) error.stack += `\n  ${STORED_NOTE}`;
+  return error;
 }
 
 const refusals = new WeakSet<object>();
@@ -81,5 +97,7 @@ export function errorOf(record: ErrorRecord, cause?: unknown): MethodError | Kvo
   const { refused, code = "", message, issues } = record;
   if (refused !== true || !Object.hasOwn(ERRORS, code))
     return new MethodError(record, cause === undefined ? undefined : { cause });
-  return issues === undefined ? new KvorumError(code as ErrorCode, message) : new InvalidValueError(issues);
+  const error =
+    issues === undefined ? new KvorumError(code as ErrorCode, message) : new InvalidValueError(issues);
+  return withStack(error, record);
 }

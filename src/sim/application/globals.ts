@@ -9,6 +9,7 @@ import timerPromises from "node:timers/promises";
 import { contexts } from "../../client/process/contexts.ts";
 import { installedGuard } from "../../client/process/unhandled.ts";
 import type { TimerHandle } from "../../core/world.ts";
+import { scopes } from "../../objects/state/calls/scope.ts";
 import type { SimulatedClock } from "../simulated-clock.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 
@@ -201,10 +202,12 @@ function replaceAll(): void {
     const runtime = current.getStore();
     return runtime === undefined ? body : () => current.run(runtime, body);
   };
+  scopes().isSimulating = true;
   process.on("unhandledRejection", onUnhandledRejection);
 }
 
 function restoreAll(): void {
+  scopes().isSimulating = false;
   process.off("unhandledRejection", onUnhandledRejection);
   for (const undo of undoers.splice(0).reverse()) undo();
   syncBuiltinESMExports();

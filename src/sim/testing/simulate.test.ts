@@ -266,3 +266,21 @@ test("a visitor without a WebSocket changes its cookie, and what it gets is deco
     expect(views).toEqual([[], ["ada"], ["ada"], ["ada", "bob"]]);
   });
 });
+
+test("fastForward moves the clocks of processes and nodes alike, beyond timeLimit", async () => {
+  const DAY = 86_400_000;
+  const options = { ...CALM, nodes: 3, keyspaces: { names: register<string>({ shards: 1 }) } };
+  await simulate(options, async ({ db, run, fastForward }) => {
+    const fired: number[] = [];
+    for (const days of [2, 1, 31]) setTimeout(() => fired.push(days), days * DAY);
+    await db.names.set("short", "a", { expiresIn: 29 * DAY });
+    await db.names.set("long", "b", { expiresIn: 31 * DAY });
+    const end = Date.now() + 30 * DAY;
+    await fastForward(30 * DAY);
+    expect(Date.now()).toBeCloseTo(end, -1);
+    expect(await run("started later", () => Date.now())).toBeCloseTo(end, -3);
+    expect(fired).toEqual([1, 2]);
+    expect([await db.names.get("short"), await db.names.get("long")]).toEqual([undefined, "b"]);
+    await expect(fastForward(Infinity)).rejects.toMatchObject({ code: "bad-request" });
+  });
+});

@@ -61,6 +61,7 @@ const IDLE_ORIGINS = new WeakMap<CallRelay, Origin[]>();
 function takeOrigin(relay: CallRelay): Origin {
   if (!IDLE_ORIGINS.has(relay)) IDLE_ORIGINS.set(relay, []);
   const half = (): string => Math.floor(relay.context.random.next() * 2 ** 52).toString(36);
+  // `isNodeCaller` goes by the dash.
   return IDLE_ORIGINS.get(relay)!.pop() ?? { name: `${half()}-${half()}${RELAYED_SUFFIX}`, sequence: 0 };
 }
 
@@ -233,7 +234,7 @@ export class NodeCaller implements Endpoint {
   #expire(open: Open): void {
     const { request, unanswered, lastError } = open;
     const late =
-      `The call was not answered within ${request.timeout} ms. ${lastError?.message ?? ""}`.trimEnd();
+      `The call was not answered within ${Math.round(request.timeout)} ms. ${lastError?.message ?? ""}`.trimEnd();
     if (unanswered > 0) this.#settle(open, new KvorumError("timeout", late));
     else
       this.#settle(open, lastError?.code === "no-server" ? lastError : new KvorumError("unreachable", late));

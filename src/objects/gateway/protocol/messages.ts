@@ -111,6 +111,8 @@ export interface Failure {
   readonly definite: boolean;
   /** The application threw a `PublicError`. */
   readonly public?: true;
+  /** An earlier call with the same idempotency key has ended with this error. */
+  readonly stored?: true;
   readonly issues?: readonly { readonly message: string; readonly path: readonly (string | number)[] }[];
 }
 

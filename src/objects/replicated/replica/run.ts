@@ -1,7 +1,7 @@
 /** One copy's run of an entry, and its stored form, the effects. */
-import type { Effects, StoredChange, StoredStep } from "../../../api/objects/effects.ts";
+import type { CallTag, Effects, StoredChange, StoredStep } from "../../../api/objects/effects.ts";
 import type { Entry } from "../../../api/objects/entry.ts";
-import type { Outcome } from "../errors.ts";
+import { FORGOTTEN, type Outcome } from "../errors.ts";
 
 export interface Changed {
   /** Never a digest. */
@@ -17,6 +17,13 @@ export interface Answer {
   readonly isSkipped: boolean;
   /** What the method threw in this process. */
   readonly thrown?: unknown;
+}
+
+/** The outcome as the caller gets it, who is told if an error was stored under its idempotency key. */
+export function outcomeFor(tag: CallTag | null, { outcome, isSkipped }: Answer): Outcome {
+  if (outcome === null) return FORGOTTEN;
+  const isStored = isSkipped && tag?.[0][0] === "key" && typeof outcome !== "string" && !outcome.refused;
+  return isStored ? { ...outcome, stored: true } : outcome;
 }
 
 export type Step = Changed & Answer;

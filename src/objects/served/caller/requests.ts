@@ -357,7 +357,7 @@ export class RequestSender {
   #expire(call: Pending): void {
     const { timeout } = call.outgoing;
     const { lastError } = call.line;
-    const late = `${this.#describe(call.outgoing)} was not answered within ${timeout} ms.`;
+    const late = `${this.#describe(call.outgoing)} was not answered within ${Math.round(timeout)} ms.`;
     if (call.unanswered > 0)
       this.#settle(
         call,

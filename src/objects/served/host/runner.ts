@@ -6,6 +6,7 @@ import { refusalOf } from "../../classes/allow.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { type Applied, failure } from "../../state/calls/applied.ts";
 import { refusal } from "../../state/errors.ts";
+import { withFrames } from "../../state/frames.ts";
 import { BackgroundRunner } from "../background/runner.ts";
 import type { FollowedObject } from "../following/followers.ts";
 import { errorFor, failed, returned, threw } from "../network/answers.ts";
@@ -239,7 +240,9 @@ export class TaskRunner {
       const fields: Fields = new Map();
       const outcome = applied.ok ? this.#save(run, loaded, applied, fields) : applied;
       run.tableDraft?.release(!outcome.ok);
-      const receipt = scheduler.onEnded(task, run, loaded, outcome.ok ? null : outcome.error);
+      let error = outcome.ok ? null : outcome.error;
+      if (!outcome.ok && run.delivery !== null) error = withFrames(outcome.error, outcome.thrown);
+      const receipt = scheduler.onEnded(task, run, loaded, error);
       if (!outcome.ok && task.kind !== "call" && task.kind !== "step") host.report(outcome.thrown);
       if (!outcome.ok) connections.onThrew(task);
       let answer = receipt ?? AGAIN;

@@ -1,6 +1,7 @@
 /** How far each open channel to an object has got, so that no message runs twice (../schedule/SPEC.md). */
 import type { ChannelIdentity, Delivery } from "../../classes/receiver.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
+import { withoutFrames } from "../../state/frames.ts";
 import { type Records, recordsIn } from "../base/records.ts";
 import type { StoredFields } from "../base/fields.ts";
 import type { Verdict } from "./wire.ts";
@@ -9,6 +10,8 @@ import type { Verdict } from "./wire.ts";
 const MAX_CHANNELS = 16_384;
 /** Bounds the record of a channel, which has the errors of one window of messages. */
 const MAX_ERROR_LENGTH = 500;
+/** Only so many of those errors keep their frames, for a sender whose answer was lost. */
+const MAX_STACKS = 2;
 /** In the place of an origin. */
 const HORIZON = "";
 
@@ -57,7 +60,11 @@ export class ChannelInbox {
   add({ origin, sequence, acknowledged }: Delivery, thrown: ErrorRecord | null): Verdict {
     const errors = this.#senders.get(origin)?.errors.filter(([refused]) => refused >= acknowledged) ?? [];
     const error = thrown === null ? null : shortened(thrown);
-    if (error !== null) errors.push([sequence, error]);
+    if (error !== null) {
+      const older = errors.at(-MAX_STACKS);
+      if (older !== undefined) errors[errors.length - MAX_STACKS] = [older[0], withoutFrames(older[1])];
+      errors.push([sequence, error]);
+    }
     const sender = { last: sequence, errors };
     this.#senders.set(origin, sender);
     this.#records.put("sender", origin, sender);
@@ -72,9 +79,10 @@ export class ChannelInbox {
   }
 }
 
-const shortened = ({ name, message, code, refused }: ErrorRecord): ErrorRecord => ({
+const shortened = ({ name, message, code, refused, frames }: ErrorRecord): ErrorRecord => ({
   name,
   message: message.slice(0, MAX_ERROR_LENGTH),
   ...(code !== undefined && { code }),
   ...(refused !== undefined && { refused }),
+  ...(frames !== undefined && { frames }),
 });

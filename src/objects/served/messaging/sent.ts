@@ -1,6 +1,7 @@
 /** The messages that an object has sent, until their receivers have run them (../schedule/SPEC.md). */
 import type { Encoded } from "../../classes/receiver.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
+import { withoutFrames } from "../../state/frames.ts";
 import { type Records, recordsIn } from "../base/records.ts";
 import type { StoredFields } from "../base/fields.ts";
 
@@ -97,8 +98,10 @@ export class SentMessages {
         this.#forget(message);
         return [];
       }
-      this.refused.set(message.id, { message, error });
-      this.#records.put("refusal", message.id, error);
+      // The frames are only reported, since thousands of refused messages may be kept.
+      const kept = withoutFrames(error);
+      this.refused.set(message.id, { message, error: kept });
+      this.#records.put("refusal", message.id, kept);
       return { message, error };
     });
   }

@@ -1,9 +1,13 @@
 /** Turns the outcomes of methods into answers, and back. */
 import { type Answer, bytesOfText, type Request, textOf } from "../../../api/objects/messages.ts";
+import { isNodeCaller } from "../../../api/objects/served.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { CallOutcome } from "../../classes/access.ts";
+import { NOT_ALLOWED } from "../../classes/allow.ts";
 import type { Applied } from "../../state/calls/applied.ts";
+import { isDevelopment } from "../../state/determinism/guard.ts";
 import { type ErrorRecord, recordOf, refusal } from "../../state/errors.ts";
+import { looksLikeBug, withFrames } from "../../state/frames.ts";
 
 export const returned = (text: string): Answer => ({ kind: "returned", body: bytesOfText(text) });
 
@@ -23,23 +27,21 @@ export const outcomeOf = ({ kind, body, position = 0 }: Answer): CallOutcome =>
     ? { ok: true, result: textOf(body), position }
     : { ok: false, error: JSON.parse(textOf(body)) as ErrorRecord };
 
-/** The errors that engines throw. Those of system calls count too. */
-const BUGS = /^(?:Type|Reference|Range|Syntax|URI|Assertion)Error$/;
-/** The frames are stored with the reply. */
-const MAX_FRAMES = 6;
-const MAX_FRAME_LENGTH = 300;
-
-/** Tells the caller where a bug has failed its method. For one with only the role `call`, the server reports it. */
+/**
+ * Tells the caller where its method has failed. Callers by HTTP, and those with only the role `call`, get no stack, so
+ * for them the server reports bugs itself.
+ */
 export function errorFor(
-  { request }: { readonly request: Request },
+  { from, request }: { readonly from: string; readonly request: Request },
   { error, thrown }: Extract<Applied, { ok: false }>,
   host: { report(error: unknown): void },
 ): ErrorRecord {
-  if (!(thrown instanceof Error) || !(BUGS.test(error.name) || "errno" in thrown)) return error;
-  if (request.user !== undefined) {
-    host.report(thrown);
+  const isBug = looksLikeBug(error) || (thrown instanceof Error && "errno" in thrown);
+  if (request.user !== undefined || isNodeCaller(from)) {
+    if (isBug) host.report(thrown);
     return error;
   }
-  const frames = (String(thrown.stack).match(/^ +at .*/gm) ?? []).slice(0, MAX_FRAMES);
-  return { ...error, frames: frames.map((frame) => frame.slice(0, MAX_FRAME_LENGTH)).join("\n") };
+  // A program's own calls may be turned down all the time, as by a rate limit, and each stack would be stored.
+  const isRoutine = !isBug && request.origin === "" && request.caller === undefined && !isDevelopment();
+  return isRoutine || error.name === NOT_ALLOWED ? error : withFrames(error, thrown);
 }

@@ -5,6 +5,7 @@ import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
+import { looksLikeBug } from "../../state/frames.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
 import type { Channel, Refused } from "../messaging/sent.ts";
@@ -216,6 +217,10 @@ export class ObjectScheduler implements SendingObject {
         Object.assign(new KvorumError("aborted", problem, hint), { cause: errorOf(error) }),
       );
     }
+    if (looksLikeBug(error))
+      this.host.report(
+        new Error(`${describe(message, this.name)} failed: ${error.message}`, { cause: errorOf(error) }),
+      );
     const [name, id, at] = [timerOfRefused(refused), this.#newId(), this.host.time()];
     this.#schedule!.timers.set({ name, id, at, method, args: NO_ARGUMENTS, failures: 0, refused });
   }

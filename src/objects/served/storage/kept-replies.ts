@@ -14,7 +14,7 @@ import { RETRY_MS } from "../../../client/directory/remote.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { murmur128 } from "../../../core/encoding/hash64.ts";
-import { failed } from "../network/answers.ts";
+import { failed, outcomeOf, threw } from "../network/answers.ts";
 import { KEPT_REPLY_LIFETIME_MS } from "../options.ts";
 import type { Backend } from "../base/backend.ts";
 
@@ -28,6 +28,12 @@ type KeyedObject = { readonly host: Backend; readonly name: string; resume(): vo
 
 const digestOf = ({ request, args }: KeyedCall): string =>
   `${request.kind} ${encodeURIComponent(request.method)} ${murmur128(args!, 0).join()}`;
+
+/** Only a method's own error is marked. A kept refusal is the opening of a stream. */
+function markedAsStored(answer: Answer): Answer {
+  const outcome = outcomeOf(answer);
+  return outcome.ok || outcome.error.refused ? answer : threw({ ...outcome.error, stored: true });
+}
 
 /** One key, which the open calls that have it share. */
 export class IdempotencyKey {
@@ -47,7 +53,7 @@ export class IdempotencyKey {
     if (this.value === null) return null;
     if (this.value instanceof Error) throw this.value;
     const reader = new ByteReader(Uint8Array.from(this.value!));
-    if (reader.binary() === digestOf(task)) return readAnswer(reader);
+    if (reader.binary() === digestOf(task)) return markedAsStored(readAnswer(reader));
     return failed(
       "idempotency-mismatch",
       "The idempotency key was used for another method or other arguments.",

@@ -7,6 +7,7 @@ import type { MadeCall } from "../../classes/maker.ts";
 import { BuiltInsWatch } from "../../state/calls/built-ins.ts";
 import { type Scope, withinAsync } from "../../state/calls/scope.ts";
 import { type ErrorRecord, recordOf, refusal } from "../../state/errors.ts";
+import { withFrames } from "../../state/frames.ts";
 import type { Graph } from "../../state/graph.ts";
 import type { Pin } from "../../state/parts/pin.ts";
 import { Slots } from "../../state/parts/slots.ts";
@@ -155,7 +156,7 @@ export class Snapshot {
       computation.outcome = { tree };
     } catch (thrown) {
       const error = recordOf(thrown instanceof KvorumError ? refusal(thrown) : thrown);
-      computation.outcome = { error };
+      computation.outcome = { error: withFrames(error, thrown) };
       computation.isVolatile ||= error.name !== "PublicError";
     }
     // Also if the view has caught the error.

@@ -63,6 +63,7 @@ interface Scopes {
   /** Undefined until a server or a gateway starts, since it slows all promises. */
   storage: AsyncStorage<Scope | Callback> | undefined;
   containsRejections?: boolean;
+  isSimulating?: boolean;
   /** Returns the witness of the simulation that the running code belongs to. */
   witness?: () => Witness | undefined;
 }

@@ -9,7 +9,11 @@ import { refusal } from "../../errors.ts";
 import { HttpProblem, problem } from "../../problems.ts";
 import type { Incoming } from "../route.ts";
 
-export const thrown = z.object({ name: z.string(), code: z.union([z.string(), z.number()]).optional() });
+export const thrown = z.object({
+  name: z.string(),
+  code: z.union([z.string(), z.number()]).optional(),
+  stored: z.boolean().optional(),
+});
 
 /** Leaves out the stack that a record may have. */
 export const errorRecord = thrown.extend({
@@ -36,10 +40,16 @@ export function decoded<T>(text: string, schema: z.ZodType<T>): T {
   return value;
 }
 
-export function problemOf({ name, code, message, refused }: z.infer<typeof errorRecord>): HttpProblem {
+export function problemOf({
+  name,
+  code,
+  message,
+  refused,
+  stored,
+}: z.infer<typeof errorRecord>): HttpProblem {
   if (refused === true && Object.hasOwn(ERRORS, code ?? "")) return problem(code as ErrorCode, message);
   const { status, body } = refusal("method-threw", { message });
-  const error = { ...body.error, thrown: { name, code } };
+  const error = { ...body.error, thrown: { name, code, stored } };
   return new HttpProblem({ status, body: { error } });
 }
 
