@@ -1,6 +1,6 @@
 /** The code of docs/guides/testing.md. */
 import { readFileSync } from "node:fs";
-import { context, counter, replicated, served } from "kvorum-client";
+import { context, counter, replicated, served, servedContext } from "kvorum-client";
 import { gateway } from "kvorum-client/gateway";
 import { simulate } from "kvorum/testing";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -15,7 +15,7 @@ test("every code block of the guide is in this file", () => {
   const plain = (code: string): string => code.replace(/\s+/g, " ");
   const here = plain(readFileSync(new URL(import.meta.url), "utf8"));
   const blocks = [...PAGE.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, block]) => plain(block!));
-  expect(blocks).toHaveLength(5);
+  expect(blocks).toHaveLength(6);
   expect(blocks.filter((block) => !here.includes(block))).toEqual([]);
 });
 
@@ -112,6 +112,33 @@ test("a hand stays hidden", { timeout: 60_000 }, async () => {
 
     expect((await hers.read()).mine).toEqual(["queen"]);
     await until("bob sees her at the table", () => his.view?.players === 1);
+  });
+});
+
+class Seat {
+  holder: string | null = null;
+  hold(buyer: string) {
+    if (this.holder !== null) return false;
+    this.holder = buyer;
+    servedContext().timers.set("_release", { after: 10 * 60_000 });
+    return true;
+  }
+  _release() {
+    this.holder = null;
+  }
+}
+
+test("a hold ends after ten minutes", { timeout: 60_000 }, async () => {
+  const keyspaces = { seats: served(Seat) };
+  await simulate({ keyspaces, faults: [], nodes: 1, seeds: 1 }, async ({ db, fastForward }) => {
+    await db.seats.serve({ onError: () => {} });
+    const seat = db.seats.get("A1");
+    await seat.call.hold("ada");
+
+    await fastForward(9 * 60_000);
+    expect(await seat.call.hold("bob")).toBe(false);
+    await fastForward(2 * 60_000);
+    expect(await seat.call.hold("bob")).toBe(true);
   });
 });
 
