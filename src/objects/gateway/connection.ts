@@ -98,6 +98,10 @@ export class Connection implements SocketListener {
     return this.isLocal ? this.#dispatcher?.isIdle !== true : this.#dispatcher?.calls.isStreaming === true;
   }
 
+  get isEnded(): boolean {
+    return this.#isEnded;
+  }
+
   get isCongested(): boolean {
     return this.#sender.isCongested;
   }

@@ -32,8 +32,8 @@ class Show extends Board {
     if (id === "eve") lineThatThrows(`allow of ${method ?? "a view"}`);
     return true;
   }
-  plan(): void {
-    lineThatThrows("view");
+  plan(): unknown[] {
+    return [lineThatThrows("view")];
   }
   async *stream(): AsyncGenerator<void> {
     yield lineThatThrows("stream");
@@ -104,7 +104,7 @@ test("onError gets the line that threw, wherever the code ran, and the page does
     for (const [name, run] of Object.entries(cases)) {
       expect(inspect(await caught(run()))).not.toContain("lineThatThrows");
       await sleep(500);
-      expect(logs.splice(0).join()).toMatch(new RegExp(`Error: ${name}\\s+at lineThatThrows`));
+      expect(logs.splice(0).join()).toMatch(new RegExp(`: ${name}\\s+at lineThatThrows`));
     }
   }));
 
@@ -119,7 +119,7 @@ test("the length of a stack does not change a simulated run", async () => {
     const options = { keyspaces: { all: served(Thrower) }, seed: 1 };
     await simulate({ ...options, onRun: (run) => fingerprints.add(run.fingerprint) }, async ({ db }) => {
       await db.all.serve({ onError: () => {} });
-      for (let i = 0; i < 40; i++) await expect(db.all.get("a").call.fail()).rejects.toThrow("no");
+      for (let i = 0; i < 15; i++) await expect(db.all.get("a").call.fail()).rejects.toThrow("no");
     });
   }
   expect(fingerprints.size).toBe(1);

@@ -26,6 +26,7 @@ export interface PageLink {
   readonly features: PageFeatures;
   /** Whether views, results and items have to wait. */
   readonly isCongested: boolean;
+  readonly isEnded: boolean;
   isRevoked(): boolean;
   send(message: GatewayMessage | string): void;
   wake(): void;
@@ -124,8 +125,9 @@ export class Session {
   failureOf(what: string, thrown: unknown): Failure {
     const shown = shownFailure(thrown);
     if (shown !== null) return shown;
-    this.core.report(what, thrown);
     const hidden = hiddenFailure(thrown);
+    // The page repeats the calls of an ended connection on its next one, and learns their outcomes there.
+    if (!this.link.isEnded || hidden.code !== "unknown") this.core.report(what, thrown);
     if (this.link.isLocal) return hidden;
     // Another gateway may have the newer class, or reach the cluster. The page keeps its calls for that one.
     if (hidden.code === "outdated") this.link.end(hidden, true);
