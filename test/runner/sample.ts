@@ -61,6 +61,7 @@ export const SAMPLE: readonly string[] = [
   "src/objects/compat/replicated/old-copies.test.ts",
   "src/objects/gateway/calls.test.ts",
   "src/objects/gateway/login.test.ts",
+  "src/objects/gateway/mistakes.test.ts",
   "src/objects/gateway/named-views.test.ts",
   "src/objects/page/kept/outbox.test.ts",
   "src/objects/replicated/calls.test.ts",

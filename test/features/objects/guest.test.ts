@@ -20,8 +20,8 @@ function run(node: string, program: string, flags: readonly string[] = []) {
       writeLate() { setTimeout(() => this.items++); }
     }
     const name = "carts${++keyspaces}";
-    const open = () => connect("kvorum://${cluster.addresses().resp}",
-      { keyspaces: { [name]: served(Cart, { shards: 1 }) }, ensure: true, user: "root", password: "${PASSWORD}" });
+    const open = (more) => connect("kvorum://${cluster.addresses().resp}",
+      { keyspaces: { [name]: served(Cart, { shards: 1 }), ...more }, ensure: true, user: "root", password: "${PASSWORD}" });
     ${program}`;
   return new Promise<{ code: unknown; lines: string[]; stderr: string }>((resolve) =>
     execFile(node, [...flags, "--input-type=module", "-e", source], { cwd: ROOT }, (error, stdout, stderr) =>
@@ -105,4 +105,33 @@ test("nextGateway exits after the requests, their after() callbacks and all gate
     code: 0,
     lines: ["request 1", "after 2", "drained", "stopped"],
   });
+});
+
+/** To its process, a breakpoint is a stall. This one outlasts the timeouts of the method and the call, and both leases. */
+const BREAKPOINT = `
+  const { context, lock } = await import("kvorum/client");
+  let runs = 0;
+  Cart.prototype.lag = () => Date.now() - context().now;
+  Cart.prototype.stop = async () => {
+    if (++runs === 1) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4000);
+    console.log("held", !held.signal.aborted);
+    await sleep(300);
+    return runs;
+  };
+  const db = await open({ locks: lock({ shards: 1, ttl: 3000 }) });
+  await db[name].serve({ methodTimeout: 3000, ttl: 3000, onError: ({ code }) => console.log("onError", code) });
+  const held = await db.locks.acquire(name);
+  const { call } = db[name].get("a", { timeout: 3000 });
+  console.log("runs", await call.stop().catch(({ code }) => code));
+  console.log("on time", (await call.lag().catch(() => NaN)) < 3000);
+  db.close();`;
+
+test("a breakpoint fails no call, except in production, and prolongs no lock", async () => {
+  const [debugged, production] = await Promise.all(
+    ["", "production"].map((mode) =>
+      run(process.execPath, `process.env.NODE_ENV = "${mode}"; ${BREAKPOINT}`, ["--inspect=127.0.0.1:0"]),
+    ),
+  );
+  expect(debugged!.lines).toEqual(["held false", "runs 1", "on time true"]);
+  expect(production!.lines).toContain("runs timeout");
 });
