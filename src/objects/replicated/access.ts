@@ -20,7 +20,7 @@ import { tooEarly } from "../classes/releases/release.ts";
 import { droppedInputs } from "../compat/classes/dropped-inputs.ts";
 import { releaseIn } from "../compat/classes/signature.ts";
 import { errorOf, recordOf } from "../state/errors.ts";
-import { withFrames } from "../state/frames.ts";
+import { withFrames } from "../state/calls/frames.ts";
 import type { Outcome } from "./errors.ts";
 import type { Follower } from "./follower/follower.ts";
 import { outcomeFor } from "./replica/run.ts";

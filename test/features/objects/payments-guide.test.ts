@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { context, type Database, PublicError, queue, served, servedContext, table } from "kvorum-client";
 import { gateway } from "kvorum-client/gateway";
 import { simulate } from "kvorum/testing";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { extent } from "../../extent.ts";
 
@@ -119,6 +119,9 @@ test("a payment buys its seat once, and a late one is refunded once", () =>
   simulate({ keyspaces, seeds: extent({ gate: 1, soak: 10 }) }, async (simulation) => {
     const { db, spawn, run, visit, until, fastForward, heal } = simulation;
     const provider = new FlakyProvider();
+    // The worker logs each failed attempt.
+    const logged = vi.spyOn(console, "error").mockReturnValue();
+    onTestFinished(() => logged.mockRestore());
     spawn("worker", (own) => runPayments(own, provider));
     const server = spawn("server", async (own) => {
       await own.shows.serve({ onError: () => {} });

@@ -6,7 +6,7 @@ import { refusalOf } from "../../classes/allow.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { type Applied, failure } from "../../state/calls/applied.ts";
 import { refusal } from "../../state/errors.ts";
-import { withFrames } from "../../state/frames.ts";
+import { withFrames } from "../../state/calls/frames.ts";
 import { BackgroundRunner } from "../background/runner.ts";
 import type { FollowedObject } from "../following/followers.ts";
 import { errorFor, failed, returned, threw } from "../network/answers.ts";

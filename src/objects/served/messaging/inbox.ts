@@ -1,7 +1,7 @@
 /** How far each open channel to an object has got, so that no message runs twice (../schedule/SPEC.md). */
 import type { ChannelIdentity, Delivery } from "../../classes/receiver.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
-import { withoutFrames } from "../../state/frames.ts";
+import { withoutFrames } from "../../state/calls/frames.ts";
 import { type Records, recordsIn } from "../base/records.ts";
 import type { StoredFields } from "../base/fields.ts";
 import type { Verdict } from "./wire.ts";

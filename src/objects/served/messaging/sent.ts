@@ -1,7 +1,7 @@
 /** The messages that an object has sent, until their receivers have run them (../schedule/SPEC.md). */
 import type { Encoded } from "../../classes/receiver.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
-import { withoutFrames } from "../../state/frames.ts";
+import { withoutFrames } from "../../state/calls/frames.ts";
 import { type Records, recordsIn } from "../base/records.ts";
 import type { StoredFields } from "../base/fields.ts";
 

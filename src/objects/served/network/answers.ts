@@ -7,7 +7,7 @@ import { NOT_ALLOWED } from "../../classes/allow.ts";
 import type { Applied } from "../../state/calls/applied.ts";
 import { isDevelopment } from "../../state/determinism/guard.ts";
 import { type ErrorRecord, recordOf, refusal } from "../../state/errors.ts";
-import { looksLikeBug, withFrames } from "../../state/frames.ts";
+import { looksLikeBug, withFrames } from "../../state/calls/frames.ts";
 
 export const returned = (text: string): Answer => ({ kind: "returned", body: bytesOfText(text) });
 

@@ -7,7 +7,7 @@ import type { MadeCall } from "../../classes/maker.ts";
 import { BuiltInsWatch } from "../../state/calls/built-ins.ts";
 import { type Scope, withinAsync } from "../../state/calls/scope.ts";
 import { type ErrorRecord, recordOf, refusal } from "../../state/errors.ts";
-import { withFrames } from "../../state/frames.ts";
+import { withFrames } from "../../state/calls/frames.ts";
 import type { Graph } from "../../state/graph.ts";
 import type { Pin } from "../../state/parts/pin.ts";
 import { Slots } from "../../state/parts/slots.ts";

@@ -1,7 +1,7 @@
 /** The stack of a user's error, as it travels to the process that reports the error or raises it again. */
-import { scopes } from "./calls/scope.ts";
-import { type ErrorRecord, recordOf } from "./errors.ts";
-import { utf8Length } from "./values/storable.ts";
+import { scopes } from "./scope.ts";
+import { type ErrorRecord, recordOf } from "../errors.ts";
+import { utf8Length } from "../values/storable.ts";
 
 /** Bounds the frames as JSON, since they are stored with the reply to their call. */
 const MAX_FRAMES_BYTES = 2_048;
