@@ -78,7 +78,7 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
     name: "paused-owner-trusts-its-timers",
     breaks: "After a pause, an owner believes in its lease until a timer says otherwise.",
     file: "lease-keeper.ts",
-    find: `this.#driver.clock.now() >= this.#validUntil`,
+    find: `this.#driver.realClock.now() >= this.#validUntil`,
     replace: `this.#validUntil < 0`,
     scenarios: ["leases"],
   },
