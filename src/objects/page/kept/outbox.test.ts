@@ -218,6 +218,23 @@ test.each(["ada", "bob"])("a page of %s deletes an expired call of ada, and repo
     await first.crash(2000);
     const second = openTab({ token });
     expect([await lines(), second.errors]).toEqual([[], ["aborted"]]);
+    expect(second.outcomes).toEqual(token === "ada" ? ["aborted true"] : []);
+  })(),
+);
+
+test.each([
+  ["0.5.0 has kept runs", {}, ["1"]],
+  ["0.6.0 has kept expires", { maxAge: undefined }, []],
+])("after eight days, a call that %s", (_title, stored, expected) =>
+  inBrowser(async ({ storage, openTab, lines }) => {
+    const first = openTab();
+    await first.goOffline();
+    first.say("1");
+    await first.crash(2000);
+    for (const [id, { maxAge: _maxAge, ...call }] of storage.calls)
+      storage.calls.set(id, { ...call, ...stored, madeAt: call.madeAt - 8 * 86_400_000 });
+    openTab();
+    expect((await lines()).length).toBe(expected.length);
   })(),
 );
 

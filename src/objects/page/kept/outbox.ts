@@ -25,7 +25,7 @@ export interface RestoredCall {
 export interface KeepOptions {
   /**
    * Hears of each call that this page takes over from an earlier one, and has to handle its `result`. Default: a
-   * call that fails goes to `onError`.
+   * call that fails goes to `onError`. The `result` of a call that has expired rejects.
    */
   readonly onRestored?: (call: RestoredCall) => void;
   /** The milliseconds after which a kept view, or the call of a page that has ended, expires. Default: 7 days. */
@@ -68,6 +68,12 @@ const queueOf = ({ object: { address } }: OpenCall): string =>
 
 const unknown = (cause: PageError, detail: string): PageError =>
   new PageError({ code: "unknown", message: `${cause.message} ${detail}`, definite: false }, { cause });
+
+/** Release 0.5.0 promised to keep a call for any time. Later ones store the member `maxAge`, even if undefined. */
+const isExpired = (call: StoredCall, now: number): boolean =>
+  "maxAge" in call && now > call.madeAt + (call.maxAge ?? DEFAULT_MAX_AGE_MS);
+
+const EXPIRED = "too long ago (maxAge).";
 
 const notCleared = (): PageError => definite("storage-failed", "The browser has not deleted the kept calls.");
 
@@ -224,13 +230,24 @@ export class CallOutbox implements Keeper {
     return this.#store.write(calls.map((call) => [idOf(call), undefined]));
   }
 
-  /** Of several pages that try, the one that deletes a call reports it. Its arguments may be another visitor's. */
-  async #discard(calls: readonly StoredCall[], reason: string): Promise<void> {
+  /** Of several pages that try, the one that deletes a call reports it. Only its own visitor gets its arguments. */
+  async #discard(
+    calls: readonly StoredCall[],
+    reason: string,
+    isOwn?: (call: StoredCall) => boolean,
+  ): Promise<void> {
     if (calls.length === 0) return;
     for (const call of (await this.#attempt(() => this.#delete(calls))) ?? []) {
       if (!call) continue;
       const error = definite("aborted", `An earlier page has called ${call.method} ${reason}`);
-      this.#runtime.onError(call.stamp === undefined ? error : ifShared(error));
+      const failure = call.stamp === undefined ? error : ifShared(error);
+      this.#runtime.onError(failure);
+      if (!isOwn?.(call)) continue;
+      const result = Promise.reject(failure);
+      // `onError` has it already.
+      result.catch(() => undefined);
+      const expired = { ...describe(call), result, cancel: () => undefined };
+      notify(() => this.#options.onRestored?.(expired), this.#runtime.onError);
     }
   }
 
@@ -308,7 +325,7 @@ export class CallOutbox implements Keeper {
       sequence,
       ...known,
       ...made,
-      maxAge: this.#options.maxAge,
+      maxAge: this.#options.maxAge ?? DEFAULT_MAX_AGE_MS,
       release: this.#runtime.release,
       ...sending,
     };
@@ -386,10 +403,12 @@ export class CallOutbox implements Keeper {
     this.#inTurn(async () => {
       const [found, haveEnded] = (await this.#attempt(() => this.#findOrphans())) ?? [[], false];
       const now = this.#runtime.clock.now();
-      const isExpired = ({ madeAt, maxAge = DEFAULT_MAX_AGE_MS }: StoredCall): boolean =>
-        now > madeAt + maxAge;
-      const orphans = found.filter((call) => call.url === this.#runtime.url && !isExpired(call));
-      await this.#discard(found.filter(isExpired), "too long ago (maxAge).");
+      // For `onRestored`, an expired call stays until a login shows whether it is this visitor's.
+      const isHere = (call: StoredCall): boolean => call.url === this.#runtime.url;
+      const goesNow = (call: StoredCall): boolean =>
+        isExpired(call, now) && !(isHere(call) && this.#options.onRestored);
+      const orphans = found.filter((call) => isHere(call) && !goesNow(call));
+      await this.#discard(found.filter(goesNow), EXPIRED);
       this.#isScanning = false;
       // They need a connection even if the page opens nothing.
       if (this.#logins === 0 && orphans.length > 0)
@@ -432,10 +451,13 @@ export class CallOutbox implements Keeper {
     const token = frames && hashOf(logins.proof());
     const isOwn = (call: StoredCall): boolean =>
       call.visitor ? call.visitor === visitor : !!token && call.token === token;
-    for (const call of orphans.filter(isOwn)) if (this.#entries.size < maxPending) this.#adopt(call, visitor);
+    const expired = new Set(orphans.filter((call) => isExpired(call, this.#runtime.clock.now())));
+    for (const call of orphans.filter(isOwn))
+      if (!expired.has(call) && this.#entries.size < maxPending) this.#adopt(call, visitor);
     const rank = ({ restored }: Entry): number => restored?.madeAt ?? Number.MAX_VALUE;
     for (const [key, queue] of this.#queues)
       this.#queues.set(key, new Set([...queue].sort((a, b) => rank(a) - rank(b))));
+    await this.#discard([...expired], EXPIRED, isOwn);
     // As within one page, a call that the next login cannot claim fails.
     const lost = frames && haveEnded ? orphans.filter((call) => !call.visitor && !isOwn(call)) : [];
     await this.#discard(
@@ -446,21 +468,22 @@ export class CallOutbox implements Keeper {
 
   #adopt(restored: StoredCall, id: string): void {
     const { address, method, callback } = restored;
-    const args = restored.args.map((wire) => fromWire(wire));
-    const reply = this.#session.call(address, { method, args, callback, restored }, undefined, { id });
-    const { keyspace, name } = address;
-    const call = {
-      keyspace,
-      name,
-      method,
-      args,
-      result: outcomeOf(reply),
-      cancel: () => void reply.return!(),
-    };
+    const made = describe(restored);
+    const reply = this.#session.call(address, { method, args: made.args, callback, restored }, undefined, {
+      id,
+    });
+    const call = { ...made, result: outcomeOf(reply), cancel: () => void reply.return!() };
     const { onRestored } = this.#options;
     notify(() => (onRestored ? onRestored(call) : call.result), this.#runtime.onError);
   }
 }
+
+const describe = ({ address: { keyspace, name }, method, args }: StoredCall) => ({
+  keyspace,
+  name,
+  method,
+  args: args.map((wire) => fromWire(wire)),
+});
 
 const same = (stored: StoredCall): StoredCall => stored;
 

@@ -15,7 +15,7 @@ export interface StoredCall {
   readonly token: string | undefined;
   /** By the browser's clock. */
   readonly madeAt: number;
-  /** For how long after that it is kept. Absent for the default. */
+  /** For how long after that it is kept. Undefined for the default, and absent for any time. */
   readonly maxAge?: number | undefined;
   /** The release of the page that has made it. */
   readonly release?: string | undefined;
