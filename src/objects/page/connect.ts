@@ -3,7 +3,7 @@ import type { AppType } from "../gateway/protocol/app.ts";
 import { toWire } from "../gateway/protocol/values.ts";
 import { runtimeOf } from "./defaults.ts";
 import type { Address } from "./frames.ts";
-import { mutableCopy } from "./frozen.ts";
+import { copyOfOriginal } from "./originals.ts";
 import type { PageOptions } from "./options.ts";
 import type { Predict } from "./predictions.ts";
 import type { RemoteObject } from "./remote-object.ts";
@@ -89,7 +89,7 @@ function reference(session: PageSession, address: Address): PageObject {
       let stop: () => void;
       return new Promise((resolve, reject) => {
         const check = ({ status, view, error }: ObjectSnapshot): void => {
-          if (status === "live") resolve(mutableCopy(view));
+          if (status === "live") resolve(copyOfOriginal(view));
           // A view that has failed is tried again, but may fail for good.
           else if (status === "closed" || error?.code === "internal" || error?.code === "too-large")
             reject(error);

@@ -1,11 +1,13 @@
 /** Keeps the identity of the unchanged parts of immutable trees, by which memoized components skip them. */
 import { INSTANCES } from "../compat/page/instances.ts";
 import { join } from "../gateway/protocol/values.ts";
+import { originalOf } from "./originals.ts";
 
 const isPart = (value: unknown): value is object => typeof value === "object" && value !== null;
 
-/** The members of a value by their keys. */
-function membersOf(value: unknown): ReadonlyMap<unknown, unknown> {
+/** The members of a value by their keys, without the changes that an application has made to a view. */
+function membersOf(part: unknown): ReadonlyMap<unknown, unknown> {
+  const value = originalOf(part);
   if (value instanceof Map) return value;
   if (value instanceof Set || Array.isArray(value)) return new Map([...value].entries());
   if (value instanceof Date) return new Map([[0, value.getTime()]]);
@@ -28,7 +30,7 @@ const HASHES = new WeakMap<object, number>();
 
 const mix = (hash: number, next: number): number => Math.imul(hash ^ (hash >>> 15) ^ next, 0x01000193);
 
-export function hashOf(value: unknown): number {
+function hashOf(value: unknown): number {
   let hash = 1;
   if (!isPart(value)) {
     const text = String(value);

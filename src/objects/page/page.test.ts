@@ -357,7 +357,7 @@ test("a logout drops views, predictions and unread items at once, and the announ
   expect([list.view, sent("announce"), sent("call")]).toEqual([[], [], []]);
 });
 
-test("no part of a view or of presence can be changed, but what read returns can", async () => {
+test("a change to any part of a view is gone in the next view, which shares the untouched parts", async () => {
   const { list, welcome, say } = scene();
   const parts = [[2, 1], new Map([[1, { n: 1 }]]), new Set([1]), new Date(0)] as [
     number[],
@@ -367,21 +367,47 @@ test("no part of a view or of presence can be changed, but what read returns can
   ];
   list.subscribe(() => undefined);
   await welcome();
-  await say(view(1, toWire(parts)), { type: "present", id: 1, delta: ["=", [{ key: "k" }]] });
+  await say(view(1, toWire([parts, ["untouched"], -1])), {
+    type: "present",
+    id: 1,
+    delta: ["=", [{ key: "k" }]],
+  });
   const changes: ((all: typeof parts) => unknown)[] = [
     (all) => all[0].sort(),
+    (all) => all.reverse(),
     (all) => all[1].get(1)!.n++,
     (all) => all[1].delete(1),
     (all) => all[2].add(2),
     (all) => all[3].setHours(5),
     (all) => all.pop(),
   ];
-  for (const change of changes) {
-    expect(() => change(list.view as typeof parts)).toThrow(TypeError);
-    change((await list.read()) as typeof parts);
+  const untouched = list.view![1];
+  for (const [step, change] of changes.entries()) {
+    change(list.view![0] as typeof parts);
+    expect(list.view![0]).not.toEqual(parts);
+    expect((await list.read())[0]).toEqual(parts);
+    await say({ type: "view", id: 1, delta: { 2: step } });
+    expect(list.view).toEqual([parts, untouched, step]);
+    expect(list.view![1]).toBe(untouched);
   }
-  expect(() => (list.present as unknown[]).pop()).toThrow(TypeError);
-  expect(list.view).toEqual(parts);
+  (list.present as unknown[]).pop();
+  await say({ type: "present", id: 1, delta: { 0: { 1: "l" } } });
+  expect(list.present).toEqual([{ key: "l" }]);
+});
+
+test("a list that the page has sorted follows its object into that order, and out of it", async () => {
+  const { list, welcome, say } = scene();
+  list.subscribe(() => undefined);
+  await welcome();
+  for (const numbers of [
+    [2, 1],
+    [1, 2],
+    [2, 1],
+  ]) {
+    await say(view(1, numbers));
+    expect(list.view).toEqual(numbers);
+    (list.view as number[]).sort();
+  }
 });
 
 test("a difference applies to the bytes that were sent, also after they were changed or transferred", async () => {
@@ -400,7 +426,7 @@ test("a difference applies to the bytes that were sent, also after they were cha
   }
 });
 
-test("a prediction cannot change its view, and what it adds stays the application's own", async () => {
+test("a prediction may change its view in place, and what it adds stays the application's own", async () => {
   const errors: unknown[] = [];
   const { list, welcome, say } = scene({ onError: (error) => errors.push(error) });
   list.subscribe(() => undefined);
@@ -411,7 +437,9 @@ test("a prediction cannot change its view, and what it adds stays the applicatio
   void list.optimistic((items) => (items as unknown[]).reverse()).add(1);
   await say(view(1, [0, { text: "a" }]), result(1));
   draft.text = "";
-  expect([list.view, errors]).toMatchObject([[0, { text: "a" }], [{ name: "TypeError" }]]);
+  expect([list.view, errors]).toEqual([[{ text: "a" }, 0], []]);
+  await say(view(1, [0, { text: "a" }]), result(2));
+  expect(list.view).toEqual([0, { text: "a" }]);
 });
 
 test("without crypto, every call fails and says why", async () => {

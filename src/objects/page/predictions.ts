@@ -1,7 +1,7 @@
 /** The view that a page shows: a confirmed one, with the predicted effects of the calls that it lacks. */
 import { notify } from "../../client/user-code.ts";
-import { frozen } from "./frozen.ts";
 import { keepIdentity } from "./identity.ts";
+import { reconciled } from "./originals.ts";
 
 export type Predict = (view: unknown) => unknown;
 
@@ -50,7 +50,7 @@ export class Predictions {
     if (this.#applied === this.#all.length) return this.#shown;
     const view = this.#applied < 0 ? this.applyTo(this.base) : this.applyTo(this.#shown, this.#applied);
     this.#applied = this.#all.length;
-    this.#shown = frozen(keepIdentity(view, this.#shown));
+    this.#shown = reconciled(keepIdentity(view, this.#shown), "undo");
     if (this.#applied === 0) this.base = this.#shown;
     return this.#shown;
   }
@@ -58,7 +58,7 @@ export class Predictions {
   /** `start` contains the first `applied` predictions already. */
   applyTo(start: unknown, applied = 0): unknown {
     if (start === undefined || applied === this.#all.length) return start;
-    let view: unknown = frozen(start);
+    let view: unknown = reconciled(start, "undo");
     for (const prediction of this.#all.slice(applied)) {
       try {
         const next = prediction.predict(view);
@@ -72,7 +72,8 @@ export class Predictions {
         this.#report(error);
       }
     }
-    return view;
+    // A prediction may have changed its view in place.
+    return reconciled(view, "keep");
   }
 
   #remove(isGone: (prediction: Prediction) => boolean | undefined): void {

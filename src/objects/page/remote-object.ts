@@ -9,7 +9,7 @@ import { fromWire, type Wire } from "../gateway/protocol/values.ts";
 import type { GatewayLink } from "./connection.ts";
 import { definite, PageError } from "./errors.ts";
 import { type Address, BURST_MS, type Frames } from "./frames.ts";
-import { frozen, splitFrozen } from "./frozen.ts";
+import { reconciled, splitOriginal, withOriginals } from "./originals.ts";
 import { keepIdentity } from "./identity.ts";
 import { loginChanged, type Owner } from "./logins.ts";
 import type { Timer } from "./options.ts";
@@ -125,12 +125,12 @@ export class RemoteObject {
     const { type } = message;
     if (this.#isAnnounceDue && this.announced) this.#connection.flushSoon();
     if (type === "view") {
-      this.#view = frozen(applyDelta(this.#view, message.delta, splitFrozen));
+      this.#view = withOriginals(applyDelta(this.#view, message.delta, splitOriginal));
       this.#hasView = true;
       this.#failures = 0;
     } else if (type === "present") {
-      const present = applyDelta(this.#present, message.delta, splitFrozen) as Present[];
-      this.#present = frozen(keepIdentity(present, this.#present));
+      const present = applyDelta(this.#present, message.delta, splitOriginal) as Present[];
+      this.#present = reconciled(keepIdentity(present, this.#present), "undo");
     } else if (type === "current") this.#isCurrent = message.current;
     else if (type === "list") {
       this.list = message;

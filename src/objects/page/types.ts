@@ -27,7 +27,7 @@ type ReplyOf<Result> = 0 extends 1 & Result
 export interface ObjectSnapshot<S extends ObjectShape = ObjectShape> {
   /**
    * Undefined until the first one has arrived, and once the object is `closed`. It is kept while `offline`.
-   * It is frozen, and its unchanged parts keep their identity.
+   * Its unchanged parts keep their identity. A change that you make to it, such as sorting, lasts until the next view.
    */
   readonly view: S["view"] | undefined;
   /** `offline` also while the gateway does not hear the object. `closed`: the gateway has refused. */

@@ -7,7 +7,7 @@ import { fromWire, type Wire, wireWithGetters } from "../../gateway/protocol/val
 import type { GatewayLink } from "../connection.ts";
 import { definite } from "../errors.ts";
 import { type Address, keyOf } from "../frames.ts";
-import { frozen } from "../frozen.ts";
+import { copyOfOriginal, reconciled, withOriginals } from "../originals.ts";
 import { keepIdentity } from "../identity.ts";
 import type { Timer } from "../options.ts";
 import type { RemoteObject } from "../remote-object.ts";
@@ -37,7 +37,7 @@ const objectOf = ({ keyspace, name }: Address): string => JSON.stringify([keyspa
 /** Undefined for a prediction that holds what cannot be stored, such as a `File`. */
 function textOf(view: unknown): string | undefined {
   try {
-    return JSON.stringify(wireWithGetters(view));
+    return JSON.stringify(wireWithGetters(copyOfOriginal(view)));
   } catch {
     return undefined;
   }
@@ -119,7 +119,9 @@ export class KeptViews {
     else if (status === "offline" && !open.kept) this.#load(object, open).catch(this.#runtime.onError);
     const kept = open.kept?.view;
     const view =
-      kept === undefined ? snapshot.view : frozen(keepIdentity(predictions.applyTo(kept), last?.view));
+      kept === undefined
+        ? snapshot.view
+        : reconciled(keepIdentity(predictions.applyTo(kept), last?.view), "undo");
     const list = open.kept?.list ?? object.list;
     const isFirst = last?.view === undefined;
     const hasChanged =
@@ -178,7 +180,7 @@ export class KeptViews {
     // This page still has its own predictions.
     const text = found.session === this.#connection.secret ? found.base : (found.shown ?? found.base);
     kept.list = found.list;
-    kept.view = frozen(fromWire(JSON.parse(text) as Wire));
+    kept.view = withOriginals(fromWire(JSON.parse(text) as Wire));
     this.#objects.onChange();
   }
 
