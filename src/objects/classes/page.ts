@@ -16,6 +16,8 @@ export type Pager = <Row extends { readonly key: string; readonly value: string;
   isBackwards: boolean,
   read: (limit: number, positions: Positions) => Promise<Row[]>,
   around: (Span & { readonly read: typeof read }) | undefined,
+  /** Names the table, the index and the direction. Positions have a meaning only within one order. */
+  order: string,
 ) => Promise<Row[]>;
 
 /** A range of a table, for `first` or `last`. It may be narrowed, as in `{ ...page, after: key }`. */

@@ -60,6 +60,10 @@ class Channel {
   async popular(_visitor: Visitor, page: TablePage): Promise<number[]> {
     return (await this.messages.sortedBy("likes").last(2, page)).map(({ value }) => value.number);
   }
+  async sorted(_visitor: Visitor, page: TablePage): Promise<number[]> {
+    const rows = await this.messages.sortedBy(this.isOldestFirst ? "likes" : "author").first(5, page);
+    return rows.map(({ value }) => value.number);
+  }
   async reversed(_visitor: Visitor, page: TablePage) {
     return (await this.messages.last(5, page)).reverse();
   }
@@ -99,6 +103,7 @@ const site = sitesOf({
             own: paged(),
             written: paged(z.string()),
             popular: paged(),
+            sorted: paged(),
             reversed: paged(),
             authors: paged(),
             unread: z.number(),
@@ -215,6 +220,18 @@ test("a list that changes its direction shows no row twice", () =>
     await call.turn().then(() => sleep(200));
     while (list.hasMore) await extended(list);
     expect(list.view).toEqual(numbers(1, 20));
+  }));
+
+test("a list that changes its index begins anew with one page", () =>
+  site(async ({ db, visit, opened }) => {
+    const { call } = db.channels.get("a");
+    await call.put(numbers(1, 20), "ada", 1);
+    await call.put(numbers(21, 40), "bob", 0);
+    const list = await opened(visit("ada").page.channels.get("a", "sorted"));
+    expect(await extended(list)).toEqual(numbers(1, 10));
+    await call.turn().then(() => sleep(200));
+    expect(list.view).toEqual(numbers(21, 25));
+    expect(await extended(list)).toEqual(numbers(21, 30));
   }));
 
 test("a list that filters by its visitor loads pages until it has a further row", () =>

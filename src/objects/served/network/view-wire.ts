@@ -13,6 +13,8 @@ export interface Extent {
   readonly far?: string | null | undefined;
   /** It wants a row beyond this position. */
   readonly past?: string | undefined;
+  /** The order that its positions belong to. */
+  readonly order?: string | undefined;
   /** The same for the other side of a list that grows both ways. */
   readonly previous?: Extent | undefined;
 }
@@ -41,6 +43,7 @@ export interface Poll {
 
 export interface ListEnd {
   readonly far: Extent["far"];
+  readonly order?: Extent["order"];
   readonly hasMore: boolean;
   /** Names the limit that keeps it from growing. */
   readonly limit: string | undefined;
@@ -53,6 +56,7 @@ export const reached = (extent: Extent, end: ListEnd | undefined): Extent => ({
   rows: extent.rows,
   far: end?.far === undefined ? extent.far : end.far,
   past: extent.past,
+  order: end?.order ?? extent.order,
   previous: extent.previous && (end && !end.previous ? { rows: 1 } : reached(extent.previous, end?.previous)),
 });
 

@@ -177,6 +177,7 @@ export class OpenTable implements Table<unknown> {
             isReverse,
             reader(isReverse, own),
             bound && { from: keyIn(bound.from), to: keyIn(bound.to), read: reader(!isReverse, other) },
+            JSON.stringify([this.#name, field, order.whole(0).from, isReverse]),
           );
         },
         (found, source) => this.#values(source, found),

@@ -31,7 +31,8 @@ import {
 type FeedTerms = Pick<WatchRequest, "method" | "allow" | "maxBytes">;
 
 /** Without a `past` that the list has passed. */
-const stillWanted = ({ rows, far, past, previous }: Extent): Extent => ({
+const stillWanted = ({ rows, far, past, order, previous }: Extent): Extent => ({
+  order,
   rows,
   far,
   past: past === far ? past : undefined,

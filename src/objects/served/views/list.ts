@@ -83,6 +83,7 @@ class Side implements Result {
   readonly #first = new Range();
   /** The number of rows that the view asks for. */
   #count = 0;
+  #order: string | undefined;
   #renewals = 0;
 
   constructor(compute: Compute, maxBytes: number, isPrevious: boolean) {
@@ -110,10 +111,11 @@ class Side implements Result {
     return (this.#first.running ??= this.#run(this.#first, snapshot));
   }
 
-  /** Whether the list now begins outside of the rows that a reader has, since the view names another bound. */
-  async hasLeft(snapshot: Snapshot, { far, previous }: Extent): Promise<boolean> {
+  /** Whether the list now begins outside of the rows that a reader has, since the view names another bound or order. */
+  async hasLeft(snapshot: Snapshot, { far, order, previous }: Extent): Promise<boolean> {
     if (far === undefined) return false;
     await this.#begin(snapshot);
+    if (order !== undefined && order !== (this.#order ?? order)) return true;
     if (this.around === undefined) return typeof previous?.far === "string";
     const [low, high] = this.isBackwards ? [far, previous?.far] : [previous?.far, far];
     return (
@@ -168,7 +170,10 @@ class Side implements Result {
   #join(pages: Branch[], { far, next }: Range, limit?: string): Outcome {
     const slots: Tree[] = (this.isBackwards ? pages.toReversed() : pages).flatMap((page) => page.slots);
     const size = pages.reduce((sum, page) => sum + page.size - 3, 3);
-    return { tree: new Branch("array", slots, size), end: { far, hasMore: next !== null, limit } };
+    return {
+      tree: new Branch("array", slots, size),
+      end: { far, order: this.#order, hasMore: next !== null, limit },
+    };
   }
 
   /**
@@ -179,15 +184,15 @@ class Side implements Result {
     let [isRead, hasEnded] = [false, false];
     let bound: Span | undefined;
     let entries: readonly TableEntry<string>[] = [];
-    const pager: Pager = async (count, isLast, readOwn, around) => {
+    const pager: Pager = async (count, isLast, readOwn, around, order) => {
       const [read, isBackwards] = this.#isPrevious ? [around?.read, !isLast] : [readOwn, isLast];
       bound = around && { from: around.from, to: around.to };
       if (read === undefined) return [];
       if (isRead || !(count >= 1))
         throw badRequest("A paged view passes its page to one read of at least one row.");
-      // In the other direction, the bounds would make the pages overlap.
-      if (isBackwards !== this.isBackwards) [page.far, page.next] = [undefined, null];
-      [isRead, this.isBackwards, this.#count] = [true, isBackwards, count];
+      // In another order, the bounds would make the pages overlap, or span the whole table.
+      if (order !== this.#order) [page.far, page.next] = [undefined, null];
+      [isRead, this.isBackwards, this.#count, this.#order] = [true, isBackwards, count, order];
       const [near, far] = [page.near, page.far ?? undefined];
       const limit = page.far === undefined ? count : 2 * count;
       const rows = await read(
