@@ -25,6 +25,8 @@ import { Releases } from "./releases.ts";
 import { checkNames, checkRange, refuseOption } from "./settings.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 
+const STALE = "it is transient, so a gateway lacks what a method has put there.";
+
 export type AnyExposure = Exposure<Record<string, () => void>, Visitor>;
 
 /** Called once a call is known to be over, to give back an object that it has not created. Null: none was counted. */
@@ -133,6 +135,13 @@ export class Exposed {
       instances: this.instances,
       onMissingField: (field) => this.onMissingField(field, "allow"),
       onTransientField: (field, isMissing) => this.onTransientField(field, isMissing, "allow"),
+      // Rights are refused when in doubt.
+      onStaleField(field) {
+        throw new KvorumError(
+          "bad-request",
+          `allow cannot use this.${field}: ${STALE} Store what allow needs.`,
+        );
+      },
     });
   }
 
@@ -168,6 +177,15 @@ export class Exposed {
     const problem = `It is transient, so a gateway lacks ${lacked}. Store it, or use only named views.`;
     if (isMissing) this.#reportOnce(what, new KvorumError("bad-request", problem));
     else if (this.#isFirst(what)) console.warn(`kvorum: ${what} may give a wrong result. ${problem}`);
+  }
+
+  /** The view goes on, since nothing shows whether its result depends on the change: a cache may just be idle. */
+  onStaleField(field: string): void {
+    const problem = `The view is wrong if it depends on the changes to this.${field}: ${STALE}`;
+    this.#reportOnce(
+      `Following this.${field} in ${this.#where}.view`,
+      new KvorumError("bad-request", `${problem} Store it, or use only named views.`),
+    );
   }
 
   /** Whether a page is present while it has this view open. Undefined: the object itself. */

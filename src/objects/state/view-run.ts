@@ -4,7 +4,6 @@
  * move.
  */
 import type { FieldUsage } from "../../core/algorithms/field-watch.ts";
-import { KvorumError } from "../../core/errors.ts";
 import { BuiltInsWatch } from "./calls/built-ins.ts";
 import { type CallContext, timelessContext } from "./calls/call-context.ts";
 import { readOnlyError } from "./calls/outside-writes.ts";
@@ -25,6 +24,8 @@ export interface View {
   compute(): unknown;
   /** The view has used a field that is not stored. `isMissing`: this copy lacks even its initial value. */
   onTransient(field: string, isMissing: boolean): void;
+  /** A method has changed that field at the owner, and the view has not filled it. May throw, to fail the view. */
+  onStale?(field: string): void;
 }
 
 /** Returns what `copy` makes of the view's result, in the view's context. */
@@ -49,7 +50,7 @@ export function runView<R>(state: object, view: View, copy: (result: unknown) =>
       if (scope.failure !== undefined) throw scope.failure;
       // Copying runs getters and `toJSON`, which may read transient fields too.
       const copied = copy(result);
-      for (const name of used) checkTransient(graph, name);
+      for (const name of used) if (isStale(graph, name)) view.onStale?.(name);
       return copied;
     } finally {
       graph.view = null;
@@ -59,11 +60,8 @@ export function runView<R>(state: object, view: View, copy: (result: unknown) =>
 }
 
 /** A field that the view itself changes is a memo cache, and needs nothing of the owner's. */
-function checkTransient({ links }: Graph, name: string): void {
-  if (links?.usageAtOwner[name] !== true || links.uses.hasChanged(name)) return;
-  const problem = `A view cannot use this.${name}: it is transient, so a gateway lacks what a method has put there.`;
-  throw new KvorumError("bad-request", `${problem} Store what the view needs.`);
-}
+const isStale = ({ links }: Graph, name: string): boolean =>
+  links?.usageAtOwner[name] === true && !links.uses.hasChanged(name);
 
 /** For each update of a gateway's copy. A memo cache begins afresh if a method may have invalidated the owner's. */
 export function followUsage(state: object, object: string, usage: FieldUsage = {}): void {

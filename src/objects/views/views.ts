@@ -19,6 +19,7 @@ interface ViewHost {
   /** A view has read a field that its visitor does not have. */
   onMissingField(name: string): void;
   onTransientField(name: string, isMissing: boolean): void;
+  onStaleField(name: string): void;
 }
 
 /** The views that have read the same fields, by the values of those. */
@@ -84,6 +85,7 @@ export class Views {
           {
             context: new ViewContext(this.#name, visitor),
             onTransient: (field, isMissing) => this.#host?.onTransientField(field, isMissing),
+            onStale: (field) => this.#host?.onStaleField(field),
             compute: () => synchronous(this.#view(state, visitor), awaits),
           },
           (view) => this.copier.copy(view),

@@ -10,7 +10,7 @@ class Doc {
   metrics = metrics;
   text = "a";
   banned = new Set<string>();
-  stats = { edits: [0] };
+  stats = { edits: [0], unit: "kg" };
   length: number | null = null;
   memo = new Map<string, string>();
   units = { suffix: "!" };
@@ -38,7 +38,14 @@ class Doc {
 const docs = served(Doc, { shards: 1, transient: ["banned", "stats", "length", "memo", "units", "metrics"] });
 
 test.each<[string, "edit" | "ban", (doc: Doc) => unknown, string]>([
-  ["a view of what a method has changed fails", "edit", (doc) => doc.stats.edits, "cannot use this.stats"],
+  [
+    "a view of what a method has changed is reported",
+    "edit",
+    (doc) => doc.stats.edits,
+    "changes to this.stats",
+  ],
+  ["a cache that the view leaves unfilled works", "edit", (doc) => doc.memo.get("") ?? doc.text, "shows a!"],
+  ["a constant beside a counter works", "edit", (doc) => doc.text + doc.stats.unit, "shows a!kg"],
   ["allow fails, although no stored field has changed", "ban", (doc) => doc.text, "cannot use this.banned"],
   ["a cache that a method clears is current", "edit", (doc) => (doc.length ??= doc.text.length), "shows 2"],
   ["a cache that both fill works", "edit", (doc) => doc.html(), "shows <p>a!"],
@@ -62,6 +69,8 @@ test.each<[string, "edit" | "ban", (doc: Doc) => unknown, string]>([
     await sim.until("the first view", () => doc.status === "live");
     await sim.db.docs.get("a").call[method]();
     await sim.sleep(5000);
-    expect(doc.status === "live" ? `shows ${String(doc.view)}` : errors[0]).toContain(expected);
+    expect(doc.status === "live" ? `shows ${String(doc.view)} ${errors.join()}` : errors[0]).toContain(
+      expected,
+    );
   }),
 );
