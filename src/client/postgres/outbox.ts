@@ -3,7 +3,7 @@
  */
 import { randomUUID } from "node:crypto";
 import type { Pool } from "pg";
-import { Gauge, Registry } from "prom-client";
+import { metricFamily, quotedLabel } from "../../core/text/prometheus.ts";
 import type { JobOptions } from "../../api/types/queue/calls.ts";
 import { MAX_NAME_BYTES } from "../../api/types/queue/limits.ts";
 import { KvorumError } from "../../core/errors.ts";
@@ -109,11 +109,15 @@ export class Outbox {
   /** `stats` in Prometheus' text format. */
   async metrics(): Promise<string> {
     const all = await this.stats();
-    const registry = new Registry();
-    for (const [name, help, of] of GAUGES) {
-      const gauge = new Gauge({ name, help, labelNames: ["table", "queue"], registers: [registry] });
-      for (const stats of all) gauge.set({ table: this.#name, queue: stats.queue }, of(stats));
-    }
-    return registry.metrics();
+    const labelsOf = ({ queue }: OutboxStats): string =>
+      `{table=${quotedLabel(this.#name)},queue=${quotedLabel(queue)}}`;
+    return GAUGES.map(([name, help, of]) =>
+      metricFamily(
+        name,
+        "gauge",
+        help,
+        all.map((stats) => `${labelsOf(stats)} ${of(stats)}`),
+      ),
+    ).join("\n");
   }
 }

@@ -1,4 +1,5 @@
-/** Metrics of objects in Prometheus' text format. `prom-client` cannot be part of the client's browser build. */
+/** Metrics of objects in Prometheus' text format. */
+import { metricFamily, quotedLabel } from "../../../core/text/prometheus.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 
 /** `interrupted`: it has no known outcome here, as when its commit was lost, and may run again. */
@@ -42,28 +43,23 @@ export interface MetricsSource {
   [METRICS](): ClassMetrics;
 }
 
-const quoted = (text: string): string => `"${text.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n")}"`;
-
-const family = (name: string, type: string, help: string, samples: readonly string[]): string =>
-  `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${samples.map((sample) => `${name}${sample}\n`).join("")}`;
-
 export function metricsText(sources: readonly MetricsSource[]): string {
   const live: string[] = [];
   const calls: string[] = [];
   const durations: string[] = [];
   for (const { keyspace, className, objects, methods } of sources.map((source) => source[METRICS]())) {
-    const ofClass = `keyspace=${quoted(keyspace)},class=${quoted(className)}`;
+    const ofClass = `keyspace=${quotedLabel(keyspace)},class=${quotedLabel(className)}`;
     live.push(`{${ofClass}} ${objects}`);
     for (const [method, metrics] of methods) {
-      const labels = `${ofClass},method=${quoted(method)}`;
+      const labels = `${ofClass},method=${quotedLabel(method)}`;
       for (const [outcome, count] of Object.entries(metrics.outcomes))
         calls.push(`{${labels},outcome="${outcome}"} ${count}`);
       durations.push(...metrics.histogram(labels));
     }
   }
   return (
-    family("kvorum_objects_live", "gauge", "Objects that live in this process.", live) +
-    family("kvorum_object_calls_total", "counter", "Runs of methods.", calls) +
-    family("kvorum_object_call_seconds", "histogram", "From a method's start to its commit.", durations)
+    metricFamily("kvorum_objects_live", "gauge", "Objects that live in this process.", live) +
+    metricFamily("kvorum_object_calls_total", "counter", "Runs of methods.", calls) +
+    metricFamily("kvorum_object_call_seconds", "histogram", "From a method's start to its commit.", durations)
   );
 }
