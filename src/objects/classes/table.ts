@@ -53,7 +53,7 @@ type Indexed<Row, Field> = Row extends unknown
 
 /**
  * Rows by key, in the order of their keys. Writes commit with their call, and reads see them at once. As in a `Map`,
- * changing an object that the call has read or stored changes its row.
+ * changing an object that the call has read or stored changes its row, unless the table has `copy`.
  */
 export interface Table<Row> extends TableRows<Row> {
   /** Stores the row under a new key, which follows all earlier ones. Copies what belongs to a field or another row. */
@@ -81,12 +81,18 @@ export interface TableOptions<Row> {
    * `old` is the last `row` that it got, even if `migrate` has changed it since. A fourth parameter gets its version.
    */
   readonly onChange?: `_${string}`;
+  /**
+   * Whether `add` and `set` store a copy, so that changing the object afterwards leaves the row as it is. Changes to a
+   * row that was read are stored either way. Default: false.
+   */
+  readonly copy?: boolean;
 }
 
 export interface TableDeclaration {
   readonly by: readonly string[];
   readonly migrate: ((old: unknown, from: number) => unknown) | undefined;
   readonly onChange: string | undefined;
+  readonly copy?: boolean | undefined;
 }
 
 /** What the context of a served call has. */
@@ -170,8 +176,11 @@ export function table<Row>(options: TableOptions<Row> = {}): Table<Row> {
     by: "index indexes indices",
     migrate: "migration upgrade",
     onChange: "trigger triggers onWrite",
+    copy: "clone copies",
   });
-  const { by = [], migrate, onChange } = options;
+  const { by = [], migrate, onChange, copy } = options;
+  if (copy !== undefined && typeof copy !== "boolean")
+    throw badRequest("The copy of a table is true or false.");
   if (!Array.isArray(by) || !by.every((field) => typeof field === "string"))
     throw badRequest(`by lists the fields to index, as in table({ by: ["author"] }).`);
   if (migrate !== undefined && typeof migrate !== "function")
@@ -180,7 +189,7 @@ export function table<Row>(options: TableOptions<Row> = {}): Table<Row> {
     throw badRequest(
       `onChange names a method that begins with _, so that no caller can call it: "_onMessage".`,
     );
-  return new TableField({ by: [...new Set(by)], migrate, onChange }) as unknown as Table<Row>;
+  return new TableField({ by: [...new Set(by)], migrate, onChange, copy }) as unknown as Table<Row>;
 }
 
 /** The tables of a state, by the names of their fields. */

@@ -1,4 +1,5 @@
 /** The objects that stand for rows in one run: those that it has read or stored, and may yet change in place (T6). */
+import { currentScope } from "../../state/calls/scope.ts";
 import { isObject } from "../../state/originals/relinking.ts";
 import { partOf } from "../../state/parts/part.ts";
 import { type Contents, contentsOf, hasChanged } from "./contents.ts";
@@ -22,6 +23,8 @@ export interface HeldRow {
   readonly decoded: Contents | null;
   /** What the row has in the place of objects that belong elsewhere (T7). */
   readonly copies: ReadonlyMap<unknown, unknown> | undefined;
+  /** The method that has passed the value to `add` or `set`. Undefined for a value that was read from this row. */
+  readonly storedBy?: string | undefined;
 }
 
 /** By key, the last used one last. */
@@ -54,6 +57,11 @@ export class HeldRows {
   readonly #homes = new Map<object, HeldRow>();
   /** The objects that the program fills anew for each row that it stores. */
   #reused: WeakSet<object> | null = null;
+  readonly #onReuse: (first: HeldRow) => void;
+
+  constructor(onReuse: (first: HeldRow) => void) {
+    this.#onReuse = onReuse;
+  }
 
   get(name: string, key: string): HeldRow | undefined {
     const row = this.#find(name, key);
@@ -107,15 +115,17 @@ export class HeldRows {
       return true;
     });
     const decoded = old?.value === value ? old.decoded : null;
-    if (contents.length > 0) this.hold({ name, key, value, text, contents, decoded, copies });
+    const storedBy = old?.value === value ? old.storedBy : (currentScope()?.method ?? "method");
+    if (contents.length > 0) this.hold({ name, key, value, text, contents, decoded, copies, storedBy });
   }
 
   /** An object that has changed between two stores in one table was changed for the second, so the first row stays. */
   #noteReuse(object: object, home: HeldRow): void {
     if (home.decoded !== null || !hasChanged(home.contents)) return;
     const inside = new Set(contentsOf(object).map((noted) => noted.object));
-    if (hasChanged(home.contents.filter((noted) => inside.has(noted.object))))
-      (this.#reused ??= new WeakSet()).add(object).add(home.value);
+    if (!hasChanged(home.contents.filter((noted) => inside.has(noted.object)))) return;
+    (this.#reused ??= new WeakSet()).add(object).add(home.value);
+    this.#onReuse(home);
   }
 
   has(object: object): boolean {

@@ -9,6 +9,7 @@ import type { TableDeclaration } from "../../classes/table.ts";
 import { timelessContext } from "../../state/calls/call-context.ts";
 import { within } from "../../state/calls/scope.ts";
 import { refusal } from "../../state/errors.ts";
+import { wantsAudits } from "../../state/originals/audit.ts";
 import { isObject } from "../../state/originals/relinking.ts";
 import type { Backend } from "../base/backend.ts";
 import { decodeRow, encodeRow, type Text } from "./catalog.ts";
@@ -16,6 +17,7 @@ import { type Contents, contentsOf, freeze, hasChanged, isFrozen, restore } from
 import { type HeldRow, HeldRows } from "./held-rows.ts";
 import { DroppedObjects } from "./late-changes.ts";
 import { rowClasses } from "./row-classes.ts";
+import { warnOfLaterChange, warnOfRefill } from "./row-warnings.ts";
 import type { Written } from "./written.ts";
 
 /** Bounds the memory of a scan that never pauses. */
@@ -34,7 +36,9 @@ export class RowObjects {
   /** A method that failed has taken back a row that this generator holds, and with it any change of the generator. */
   isUndone = false;
   readonly #tables: Tables;
-  readonly #held = new HeldRows();
+  readonly #held = new HeldRows((first) => {
+    if (wantsAudits()) warnOfRefill(this.#tables.backend.definition, first);
+  });
   /** For a method: the rows of generators, as they were when it got them, and the holders that could still run. */
   readonly #borrowed = new Map<object, HeldRow & { readonly running: readonly RowObjects[] }>();
   /**
@@ -128,6 +132,8 @@ export class RowObjects {
   store(name: string, key: string, value: unknown, text: Text, isAdded: boolean): void {
     if (text === null) return this.#held.drop(name, key);
     if ((this.#dropped ?? this.#replaced) !== null) this.#forget(contentsOf(value));
+    if (this.#tables.declared.get(name)!.copy === true && this.#held.get(name, key)?.value !== value)
+      return this.#held.drop(name, key);
     this.#held.store(name, key, value, text, isAdded ? (object) => this.#copy(object) : undefined);
   }
 
@@ -166,6 +172,12 @@ export class RowObjects {
         encodeRow(this.#tables.backend, name, value, copies),
       );
       if (text !== row.text) write(name, key, text);
+      if (
+        text !== row.text &&
+        row.storedBy !== undefined &&
+        this.#tables.declared.get(name)!.copy === undefined
+      )
+        warnOfLaterChange(this.#tables.backend, row);
       for (const other of this.#tables.generators) other.#forget(row.contents);
       hasAny ||= text !== row.text;
       this.#held.hold({
