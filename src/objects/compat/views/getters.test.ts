@@ -1,7 +1,7 @@
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { featuresOf, treeFor } from "../gateway/old-pages.ts";
 import { ownCopy } from "../gateway/read-view.ts";
-import { frozen } from "../../page/frozen.ts";
+import { withOriginals } from "../../page/originals.ts";
 import { applyDelta } from "../../gateway/protocol/delta.ts";
 import { toWire } from "../../gateway/protocol/values.ts";
 import { keepIdentity } from "../../page/identity.ts";
@@ -182,7 +182,7 @@ test("a page of 0.4.0 gets only the fields", () => {
 });
 
 test("a view that the server has read can be changed, and keeps its getters when it is serialized", () => {
-  const lines = ownCopy(frozen(received([new Line(1), new Refund(2)]))).reverse();
+  const lines = ownCopy(withOriginals(received([new Line(1), new Refund(2)]))).reverse();
   expect(lines).toEqual([{ cents: 2 }, { cents: 1 }]);
   expect(JSON.stringify(lines)).toBe('[{"cents":2,"euros":"-0.02"},{"cents":1,"euros":"0.01"}]');
 });
