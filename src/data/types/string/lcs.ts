@@ -61,7 +61,7 @@ function* compare(a: Uint8Array, b: Uint8Array, args: Args): Work {
   if ((a.length + 1) * (b.length + 1) > MAX_CELLS) return TOO_MUCH_WORK;
 
   const lengths = yield* lengthTable(a, b);
-  const total = lengths.at(-1)!;
+  const { total } = lengths;
   if (options.length) return total;
   const { common, matches } = traceBack(a, b, lengths, total);
   if (!options.indexes) return common;
@@ -71,32 +71,70 @@ function* compare(a: Uint8Array, b: Uint8Array, args: Args): Work {
   return mapOf({ matches: shown, len: total });
 }
 
-/** Row i, column j: the length for the first i bytes of `a` and the first j of `b`. */
-function* lengthTable(a: Uint8Array, b: Uint8Array): Work<Uint16Array> {
-  const width = b.length + 1;
-  // No length exceeds that of the shorter string, which is at most the root of MAX_CELLS.
-  const table = new Uint16Array((a.length + 1) * width);
-  for (let at = width; at < table.length; at += CELLS_PER_FILL) {
-    const end = Math.min(table.length, at + CELLS_PER_FILL);
-    fill(table, a, b, at, end);
+/** Columns in a word of the table. The bit above them holds the carry into the row's next word. */
+const COLUMNS = 30;
+const ALL_COLUMNS = 2 ** COLUMNS - 1;
+
+/**
+ * Row i, column j stands for the length for the first i bytes of `a` and the first j of `b`. Along a row it grows
+ * by at most one, so a cell is a bit, which is 0 where it grows. One addition then computes a word of cells.
+ */
+class LengthTable {
+  /** The length for the whole strings, once the table is filled. */
+  total = 0;
+  readonly #a: Uint8Array;
+  readonly #b: Uint8Array;
+  /** The first word of every row, then the second of every row, and so on. */
+  readonly #words: Int32Array;
+  /** For each byte, the columns of the current word in which `b` has it. */
+  readonly #matches = new Int32Array(256);
+  #filled = 0;
+
+  constructor(a: Uint8Array, b: Uint8Array) {
+    this.#a = a;
+    this.#b = b;
+    this.#words = new Int32Array(a.length * Math.ceil(b.length / COLUMNS));
+  }
+
+  fillUpTo(fraction: number): void {
+    const [a, b, words, matches] = [this.#a, this.#b, this.#words, this.#matches];
+    const rows = a.length;
+    const end = Math.ceil(fraction * words.length);
+    for (let at = this.#filled; at < end; at++) {
+      const row = at % rows;
+      if (row === 0) {
+        const first = (at / rows) * COLUMNS;
+        matches.fill(0);
+        for (let j = first; j < Math.min(b.length, first + COLUMNS); j++) matches[b[j]!]! |= 1 << (j - first);
+      }
+      const above = row === 0 ? ALL_COLUMNS : words[at - 1]! & ALL_COLUMNS;
+      const carry = at < rows ? 0 : words[at - rows]! >> COLUMNS;
+      const matching = above & matches[a[row]!]!;
+      words[at] = (above + matching + carry) | (above - matching);
+      // A carry out of a row's last word means that the row has reached a greater length.
+      if (at + rows >= words.length) this.total += words[at]! >> COLUMNS;
+    }
+    this.#filled = end;
+  }
+
+  /** Whether the length in row i is greater in column j than in the column before. */
+  growsAt(i: number, j: number): boolean {
+    const word = this.#words[Math.floor((j - 1) / COLUMNS) * this.#a.length + i - 1]!;
+    return (word & (1 << ((j - 1) % COLUMNS))) === 0;
+  }
+}
+
+/** The price is by cells, as it has been in all releases: it decides where replicas stop a script. */
+function* lengthTable(a: Uint8Array, b: Uint8Array): Work<LengthTable> {
+  const table = new LengthTable(a, b);
+  const cells = a.length * (b.length + 1);
+  for (let at = 0; at < cells; at += CELLS_PER_FILL) {
+    const end = Math.min(cells, at + CELLS_PER_FILL);
+    table.fillUpTo(end / cells);
     charge(Math.floor((end - at) / CELLS_PER_STEP));
     if (isPieceFull()) yield;
   }
   return table;
-}
-
-function fill(table: Uint16Array, a: Uint8Array, b: Uint8Array, from: number, to: number): void {
-  const width = b.length + 1;
-  let i = Math.floor(from / width);
-  for (let at = from, j = from % width; at < to; at++, j++) {
-    if (j === width) {
-      i++;
-      j = 0;
-    }
-    if (j === 0) continue;
-    table[at] =
-      a[i - 1] === b[j - 1] ? table[at - width - 1]! + 1 : Math.max(table[at - width]!, table[at - 1]!);
-  }
 }
 
 /** Both strings agree on `length` bytes that end at `aEnd` and `bEnd` (inclusive). */
@@ -110,10 +148,9 @@ interface Match {
 function traceBack(
   a: Uint8Array,
   b: Uint8Array,
-  lengths: Uint16Array,
+  lengths: LengthTable,
   total: number,
 ): { readonly common: Uint8Array; readonly matches: readonly Match[] } {
-  const width = b.length + 1;
   const common = new Uint8Array(total);
   const matches: Match[] = [];
   let left = total;
@@ -128,7 +165,7 @@ function traceBack(
       else matches.push({ aEnd: i - 1, bEnd: j - 1, length: 1 });
       i--;
       j--;
-    } else if (lengths[(i - 1) * width + j]! > lengths[i * width + j - 1]!) {
+    } else if (lengths.growsAt(i, j)) {
       i--;
     } else {
       j--;
