@@ -268,9 +268,13 @@ export class ServerHost implements HostServices {
     return this.#network.time;
   }
 
+  pendingTime(): Promise<void> | null {
+    return this.#network.pendingTime();
+  }
+
   use(name: string): boolean {
     if (this.serving.use(name) === undefined) return false;
-    if (this.#liveness.isRecent) return true;
+    if (this.#liveness.isRecent && this.pendingTime() === null) return true;
     this.#stalled.add(name);
     return false;
   }

@@ -36,6 +36,7 @@ export async function serveReads(
       (task.request.kind !== "views" || object.feeds?.take(task, false) !== true),
   );
   if (tasks.length === 0) return;
+  for (let pending; (pending = object.host.pendingTime());) await pending;
   const isCurrent = await object.confirm(loaded);
   for (let held; (held = object.tables?.triggers.pending());) await held;
   if (!isCurrent || object.loaded !== loaded) return object.retry(tasks);

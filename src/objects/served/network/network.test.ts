@@ -3,7 +3,7 @@ import type { AdminRequest } from "../../../api/admin.ts";
 import { passing } from "../../../client/cluster.testkit.ts";
 import { ClientStory } from "../../../client/simulated.testkit.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
-import { served } from "../../../entries/client.ts";
+import { context, served } from "../../../entries/client.ts";
 
 class Tally {
   count = 0;
@@ -81,3 +81,37 @@ test("on nodes of 0.3.0, reads that are sent to a server that has just left go t
 
   await passing(story.cluster, play());
 });
+
+test.each(["write", "read"] as const)(
+  "the first %s after a suspension of the server's machine gets the present time",
+  async (method) => {
+    class Watch {
+      write(): number {
+        return context().now;
+      }
+      read(): number {
+        return context().now;
+      }
+    }
+    const story = new ClientStory({ nodes: 1, defaultShards: 1, peerVersion: PEER_VERSION });
+    story.createKeyspace({ name: "watches", shards: 1 });
+
+    async function play(): Promise<number> {
+      const { db, process } = await story.open({
+        keyspaces: { watches: served(Watch, { readOnly: ["read"] }) },
+      });
+      await db.watches.serve();
+      const { call } = db.watches.get("a");
+      const before = await call.write();
+      await story.sleep(20);
+      process.suspend();
+      await story.sleep(3000);
+      process.resume();
+      const after = await call[method]();
+      db.close();
+      return after - before;
+    }
+
+    expect(await passing(story.cluster, play())).toBeGreaterThanOrEqual(3000);
+  },
+);

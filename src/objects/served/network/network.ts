@@ -116,6 +116,11 @@ export class PeerNetwork {
     return Math.floor(offset === null ? clock.now() + this.mailbox.offset! : realClock.now() + offset);
   }
 
+  /** Unless this is null, `time` may be far behind. */
+  pendingTime(): Promise<void> | null {
+    return this.#link.pendingTime();
+  }
+
   /** Opens the connection, and keeps it open. Called every 250 ms or sooner while messages are expected. */
   check(): void {
     if (this.#isClosed) return;

@@ -32,6 +32,8 @@ const NODE_TIMEOUT_MS = 700;
 const MAX_NODE_TIMEOUT_MS = 10_000;
 const BACKOFF: Backoff = { base: 10, cap: 500 };
 const REFUSED_MS = 1_000;
+/** A smaller step of the wall clock does not count as a suspension. */
+const MIN_SUSPENSION_MS = 1_000;
 
 /** What makes a link that of a server. */
 export interface Heartbeats {
@@ -65,6 +67,11 @@ export class RelayLink {
   /** The longest of the recent ones. */
   #roundTrip: Millis = 0;
   #sentAt: Millis = -Infinity;
+  /** `#wallOffset` when the last heartbeat was sent, and when the last answered one was. */
+  #sentWallOffset: Millis = 0;
+  #answeredWallOffset: Millis = Infinity;
+  #nextAnswer: Promise<void> | null = null;
+  #onNextAnswer: (() => void) | null = null;
   #checkedAt: Millis = -Infinity;
   /** For how long the node has owed an answer and sent nothing; null if it owes none. */
   #silence: Millis | null = null;
@@ -94,6 +101,21 @@ export class RelayLink {
 
   get onlyCalls(): boolean {
     return userOf(this.#address ?? "") !== null;
+  }
+
+  /**
+   * Null unless the machine may have been suspended since a node last answered. The monotonic clock stands still
+   * meanwhile, so `offset` is behind, and the last heartbeat is older than it seems. Resolves at the next answer.
+   */
+  pendingTime(): Promise<void> | null {
+    if (this.#wallOffset - this.#answeredWallOffset < MIN_SUSPENSION_MS) return null;
+    if (this.isOpen && this.#silence === null) this.#sendHello();
+    return (this.#nextAnswer ??= new Promise((resolve) => (this.#onNextAnswer = resolve)));
+  }
+
+  get #wallOffset(): Millis {
+    const clock = this.#driver.realClock;
+    return clock.wall === undefined ? 0 : clock.wall() - clock.now();
   }
 
   /** Opens the link, and keeps it open. Called at least every `HEARTBEAT_MS` for as long as it is needed. */
@@ -165,6 +187,7 @@ export class RelayLink {
   #sendHello(): void {
     const timeouts = this.#heartbeats?.timeouts(this.#roundTrip) ?? null;
     this.#sentAt = this.#driver.realClock.now();
+    this.#sentWallOffset = this.#wallOffset;
     this.#silence = 0;
     this.send({
       type: "hello",
@@ -189,6 +212,9 @@ export class RelayLink {
     const now = this.#driver.realClock.now();
     const took = now - this.#sentAt;
     this.#silence = null;
+    this.#answeredWallOffset = this.#sentWallOffset;
+    this.#onNextAnswer?.();
+    this.#nextAnswer = this.#onNextAnswer = null;
     this.#roundTrip = Math.max(Math.min(took, 2 * this.#roundTrip + HEARTBEAT_MS), 0.8 * this.#roundTrip);
     // The node read its clock between the hello and now, so a slow answer does not set the time back.
     this.offset = Math.min(Math.max(this.offset ?? -Infinity, time - now), time - this.#sentAt + 1);

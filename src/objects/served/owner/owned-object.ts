@@ -22,6 +22,8 @@ export interface HostServices extends ObjectHost, StoreBackend {
   readonly deploys: Deploys;
   readonly telemetry: Telemetry;
   readonly recentCalls: RecentCalls;
+  /** Null if `time` is current. After a suspension of the machine, resolves when a node has answered. */
+  pendingTime(): Promise<void> | null;
   /** Whether the object may start a call now. Keeps it from becoming idle. */
   use(name: string): boolean;
   /** Puts an unloaded object in the place of the present one. */
