@@ -17,6 +17,8 @@ import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { MERGED_REVISIONS } from "../../core/replication/crossings.ts";
 import { SEEN_ELSEWHERE } from "../../core/replication/seen.ts";
+import type { TimerHandle } from "../../core/world.ts";
+import { systemClock } from "./system-clock.ts";
 import { Failure } from "../../core/reply.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { Channel, Dial, LinkError, SocketAddress } from "./channel.ts";
@@ -67,7 +69,7 @@ export class Link {
   readonly #options: LinkOptions;
   readonly #owner: LinkOwner;
   readonly #channel: Channel;
-  readonly #deadline: NodeJS.Timeout;
+  readonly #deadline: TimerHandle;
   #phase: Phase = "connecting";
   readonly #pending = new PendingMap<number, ReplyListener>();
   readonly #pendingAdmin = new Map<number, (result: AdminResult) => void>();
@@ -83,12 +85,12 @@ export class Link {
     this.#where = `${address.host}:${address.port}`;
     this.#options = options;
     this.#owner = owner;
-    this.#deadline = setTimeout(() => {
+    this.#deadline = systemClock.setTimer(options.connectTimeout, () => {
       this.#fail("unreachable", `no connection within ${options.connectTimeout} ms`);
-    }, options.connectTimeout);
+    });
     this.#channel = options.dial(address, {
       onAttached: () => {
-        clearTimeout(this.#deadline);
+        this.#deadline.cancel();
         this.#phase = "attached";
         owner.onAttached();
       },
@@ -309,7 +311,7 @@ export class Link {
     if (this.#phase === "closed") return;
     this.#phase = "closed";
     const error = { code, detail: `${this.#where}: ${detail}` };
-    clearTimeout(this.#deadline);
+    this.#deadline.cancel();
     if (this.#watchdog !== null) clearInterval(this.#watchdog);
     this.#channel.close();
     this.#answerAll(error.detail);

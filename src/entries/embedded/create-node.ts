@@ -4,6 +4,7 @@ import { type ClientOptions, type Database, type Keyspaces, openClient } from ".
 import { hasSignOfDevelopment } from "../../client/development.ts";
 import { directories } from "../../client/directory/directory.ts";
 import { stoppingAtBreakpoints } from "../../client/process/breakpoints.ts";
+import { systemClock } from "../../client/socket/system-clock.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { SILENT } from "../../core/silent-logger.ts";
 import type { Address, Logger } from "../../core/world.ts";
@@ -72,15 +73,15 @@ export async function createNode({
     ready: (timeout = READY_TIMEOUT_MS) =>
       new Promise((resolve, reject) => {
         const end = (error?: KvorumError): void => {
-          clearTimeout(timer);
+          timer.cancel();
           dependents.delete(wait);
           if (error === undefined) resolve();
           else reject(error);
         };
-        const timer = setTimeout(() => {
+        const timer = systemClock.setTimer(timeout, () => {
           const reason = node.status().waiting?.reason ?? "nothing";
           end(new KvorumError("no-leader", `Not ready: the node waits for ${reason}.`));
-        }, timeout);
+        });
         const wait = { close: () => end(new KvorumError("aborted", "The node is closed.")) };
         dependents.add(wait);
         if (isClosed) wait.close();

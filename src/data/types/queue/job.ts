@@ -184,4 +184,6 @@ export class Job {
 }
 
 /** Every job answers to `@` and its number, so nobody can give such an id. */
-export const isGeneratedId = (id: string): boolean => /^@[1-9]\d{0,13}$/.test(id);
+export const isGeneratedId = (id: string, added = 0): boolean =>
+  // Users may choose longer ids of this form, until the queue has added so many jobs.
+  /^@[1-9]\d*$/.test(id) && Number(id.slice(1)) <= Math.max(1e14 - 1, added);

@@ -158,7 +158,7 @@ export class Queue {
   }
 
   findById(id: string): Job | undefined {
-    const number = isGeneratedId(id) ? Number(id.slice(1)) : this.pointer(nameId(id));
+    const number = isGeneratedId(id, this.totals.added) ? Number(id.slice(1)) : this.pointer(nameId(id));
     return number === 0 ? undefined : this.find(number);
   }
 

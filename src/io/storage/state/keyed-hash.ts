@@ -24,15 +24,16 @@ export class KeyedHash {
     this.#b1 = words.getInt32(12);
   }
 
-  /** `salt`: 32 bits that come before the text, whose characters are bytes. */
+  /** The low 32 bits of `salt` come before the text, whose characters are bytes. Higher ones vary the key. */
   hash(salt: number, text: string): void {
+    const high = salt > 0xffff_ffff ? Math.floor(salt / 2 ** 32) : 0;
     let a0 = this.#a0;
     let a1 = this.#a1 ^ 0xee;
-    let a2 = 0x6c79_6765 ^ this.#a0;
+    let a2 = 0x6c79_6765 ^ this.#a0 ^ high;
     let a3 = 0x7465_6462 ^ this.#a1;
     let b0 = this.#b0;
     let b1 = this.#b1 ^ 0xee;
-    let b2 = 0x6c79_6765 ^ this.#b0;
+    let b2 = 0x6c79_6765 ^ this.#b0 ^ high;
     let b3 = 0x7465_6462 ^ this.#b1;
     const whole = text.length & ~3;
     const end = whole + 4;

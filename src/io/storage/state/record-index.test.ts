@@ -23,6 +23,12 @@ test("noted records are found by space and id, and others are unknown", () => {
   expect(index).toMatchObject({ entries: 2, lossless: true });
 });
 
+test("spaces whose numbers differ by 2^32 are told apart", () => {
+  const index = new RecordIndex(MiB, KEY, ALL);
+  index.note(2 ** 32 + 1, "a", headed(7));
+  expect([index.find(2 ** 32 + 1, "a"), index.find(1, "a")]).toEqual([7, UNKNOWN]);
+});
+
 test("prepared changes are known once they are applied", () => {
   const index = new RecordIndex(MiB, KEY, ALL);
   const space = index.newSpace();

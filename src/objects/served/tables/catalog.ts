@@ -54,7 +54,11 @@ export const tooLarge = (problem: string): KvorumError =>
 export const named = (stored: StoredTables | undefined, name: string): StoredTable | undefined =>
   stored?.tables.find((table) => table.name === name);
 
-export const addedKey = (number: number): string => String(number).padStart(KEY_DIGITS, "0");
+/** Keys sort as text, so a number with more digits follows the last key of the usual length. */
+export const addedKey = (number: number): string =>
+  number < 10 ** KEY_DIGITS
+    ? String(number).padStart(KEY_DIGITS, "0")
+    : "9".repeat(KEY_DIGITS) + String(number).padStart(16, "0");
 
 /** The next number for `add` once this key is in use, so that rows which are copied in are never replaced. */
 export const nextAfter = (next: number, key: string): number =>

@@ -18,6 +18,14 @@ const info = async (section: string): Promise<string> => String(await client.cal
 const slow = async (...args: readonly number[]): Promise<readonly string[][]> =>
   ((await client.call("SLOWLOG", "GET", ...args)) as Wire[][]).map((entry) => entry[3] as string[]);
 
+test("a histogram counts beyond 2^32", () => {
+  const histogram = new Histogram();
+  histogram.record(8, 2 ** 32 - 1);
+  histogram.record(8);
+  expect(histogram.percentile(50)).toBe(8);
+  expect(histogram.powersOfTwo()).toEqual([[8, 2 ** 32]]);
+});
+
 test("percentiles are right to within 7%", () => {
   const histogram = new Histogram();
   for (let i = 1; i <= 10_000; i++) histogram.record(i);

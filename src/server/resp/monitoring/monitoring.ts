@@ -83,12 +83,13 @@ const DOUBLINGS = 32;
 const MAX_MICROSECONDS = 2 ** DOUBLINGS - 1;
 
 export class Histogram {
-  readonly #counts = new Uint32Array(DOUBLINGS * STEPS);
+  /** Doubles, since 32 bits would wrap within a day, and the counts would no longer add up to `total`. */
+  readonly #counts = new Float64Array(DOUBLINGS * STEPS);
   total = 0;
 
-  record(microseconds: number): void {
-    this.#counts[placeOf(microseconds)]!++;
-    this.total++;
+  record(microseconds: number, times = 1): void {
+    this.#counts[placeOf(microseconds)]! += times;
+    this.total += times;
   }
 
   /** For each power of two that some lie under: how many lasted at most so many microseconds. */
