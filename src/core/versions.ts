@@ -219,4 +219,6 @@ export const SINCE = {
   // Release 0.7.
   /** Of the former replicas of a group, the catalog lists only its founders. */
   departedFounders: 9,
+  /** Directories have fencing tokens for command numbers above 2^40. */
+  denseSerials: 9,
 } as const;

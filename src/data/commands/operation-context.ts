@@ -37,6 +37,7 @@ export class OperationContext implements ShardContext {
   #position = 0;
   #seeded = false;
   #reads = 0;
+  lastTaken = 0;
 
   constructor(shard: ShardState, noteExpiry: (at: number) => void, meter = new Meter()) {
     this.meter = meter;
@@ -48,6 +49,7 @@ export class OperationContext implements ShardContext {
   begin({ seed, maxValueBytes, clusterVersion = 1 }: BatchHeader, position: number): void {
     this.clusterVersion = clusterVersion;
     this.maxValueBytes = maxValueBytes;
+    this.lastTaken = 0;
     this.#open(this.shard.logTime, seed, position);
   }
 
@@ -66,6 +68,11 @@ export class OperationContext implements ShardContext {
   beginNextRevision(): void {
     this.shard.history.commit(this.shard.version);
     this.version = ++this.shard.version;
+  }
+
+  takeNumbersUpTo(last: number): void {
+    this.lastTaken = Math.max(this.lastTaken, last);
+    this.shard.version = Math.max(this.shard.version, last);
   }
 
   /** For a read outside the log: it may differ between replicas, so any seed will do. */

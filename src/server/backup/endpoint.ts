@@ -155,6 +155,10 @@ export const targetSchema = z.object({
   spec: specSchema.nullable().meta({ description: "Null: there is no such keyspace." }),
   hasKeys: z.boolean(),
   closes: z.boolean().exactOptional().meta({ description: "The cluster can close keys, and arm alarms." }),
+  hasDenseSerials: z
+    .boolean()
+    .exactOptional()
+    .meta({ description: "The cluster has fencing tokens for floors above 2^40." }),
   isClosed: z
     .literal(true)
     .exactOptional()

@@ -1,15 +1,54 @@
 import { expect, test } from "vitest";
-import { floorAbove, floorOf } from "./fencing.ts";
+import { firstSerialOf, MAX_COMMAND_NUMBER } from "../../data/types/directory/serials.ts";
+import { type Fencing, floorOf } from "./fencing.ts";
+import type { Count } from "./repository/manifest.ts";
 
-test.each([
-  [1, 1_000_000],
-  [24, 11_000],
-  [24 * 3650, 1000],
-])("at an age of %d hours, a restore one second later begins %d commands higher", (hours, commands) => {
-  const at = (age: number): number => floorOf({ keyspaces: [], time: 0 }, age);
-  expect(at(hours * 3_600_000 + 1000) - at(hours * 3_600_000)).toBeGreaterThanOrEqual(commands);
+const DAY = 86_400_000;
+const COMMANDS_PER_DAY = 100 * DAY;
+
+const floorAt = (now: number, counts: readonly Count[], more: Partial<Fencing> = {}): number =>
+  floorOf({ counts, now, tokens: [], isSource: false, hasDenseSerials: true, ...more });
+
+test.each([0, 2 ** 39, 2 ** 40])(
+  "from command %i on, a century of nightly drills leaves every backup able to outrun the cluster",
+  (first) => {
+    const counts = [{ time: 0, commandNumber: first }];
+    let reached = first;
+    let leastLead = Infinity;
+    for (let now = DAY; now <= 36_525 * DAY; now += DAY) {
+      reached = Math.max(reached + COMMANDS_PER_DAY, floorAt(now, counts.slice(-7), { isSource: true }));
+      // The cluster is lost, and a single backup is left: the oldest or the newest.
+      for (const left of [counts[0]!, counts.at(-1)!])
+        leastLead = Math.min(leastLead, floorAt(now, [left]) - reached);
+      counts.push({ time: now, commandNumber: reached });
+    }
+    expect(leastLead).toBeGreaterThan(0);
+    expect(reached).toBeLessThan(MAX_COMMAND_NUMBER / 3);
+  },
+);
+
+test("a restore begins above what a later backup has seen, and above a drill of an earlier one", () => {
+  const [old, recent] = [
+    { time: 0, commandNumber: 5 },
+    { time: 90 * DAY, commandNumber: 9 },
+  ];
+  expect(floorAt(90 * DAY, [old, { ...recent, commandNumber: 1e14 }])).toBeGreaterThan(1e14);
+  expect(floorAt(90 * DAY, [old, recent])).toBeGreaterThan(floorAt(90 * DAY, [old], { isSource: true }));
 });
 
-test("the fencing floor is computed from the token of a lock or of a directory", () => {
-  expect([3e10, 4096 * 3e10 + 1, 2 ** 53 - 1].map(floorAbove)).toEqual([3e10, 3e10 + 1, null]);
+test.each([3e10, 2 ** 40 + 1, 1e15])(
+  "tokens go on above a lock's or a directory's of command %i",
+  (command) => {
+    expect(floorAt(0, [], { tokens: [command] })).toBe(command);
+    expect(floorAt(0, [], { tokens: [firstSerialOf(command) + 1] })).toBeGreaterThan(command);
+  },
+);
+
+test("a restore without room for its skip is refused, unless the highest tokens are named", () => {
+  const counts = [{ time: 0, commandNumber: 2 ** 40 - 2e10 }];
+  expect(() => floorAt(DAY, counts, { hasDenseSerials: false })).toThrow("no room");
+  expect(floorAt(DAY, counts, { hasDenseSerials: false, tokens: [2 ** 40] })).toBe(2 ** 40);
+  expect(() => floorAt(100_000 * DAY, counts)).toThrow("no room");
+  expect(floorAt(100_000 * DAY, counts, { tokens: [2 ** 41] })).toBe(2 ** 41);
+  expect(() => floorAt(0, [], { tokens: [Number.MAX_SAFE_INTEGER] })).toThrow("no room");
 });

@@ -1,50 +1,74 @@
 /**
- * Computes the floor for command numbers, and thus for fencing tokens and versions, after a restore.
+ * Computes the floor for command numbers, and thus for fencing tokens and versions, after a restore. The source
+ * cluster kept issuing tokens after its backup, and the guarded resources remember them.
  *
- * There is room for at least ten successive restores from backups up to a month old. In `paxos` keyspaces, the
- * skip holds at once for restored keys, and for new keys once all replicas have been up for a few seconds.
+ * In `paxos` keyspaces, the skip holds at once for restored keys, and for new keys once all replicas have been
+ * up for a few seconds.
  */
 import { RECOVERY_LEAP } from "../../core/replication/recovery-leap.ts";
-import { SERIALS_PER_COMMAND } from "../../data/types/directory/directory.ts";
-import type { Manifest } from "./repository/manifest.ts";
+import { commandAtSerial, MAX_COMMAND_NUMBER } from "../../data/types/directory/serials.ts";
+import { sparseFloorOf } from "../compat/sparse-floors.ts";
+import { BackupError } from "./errors.ts";
+import type { Count } from "./repository/manifest.ts";
 
-/** Directories multiply command numbers by 4,096, and the product has to stay a safe integer. */
-export const HIGHEST_FLOOR = 2 ** 39;
+/** Leaves years of commands for the restored cluster. */
+const HIGHEST_FLOOR = MAX_COMMAND_NUMBER - 2 ** 44;
 
 /** Allows for clock skew. */
 const MIN_AGE_MS = 60_000;
 
 /**
- * The first rate exceeds what a shard can reach. The number space is too small to sustain it, but a later
- * restore must still start higher.
+ * The cluster that made the backup counts on by itself, unless all its nodes were put back from cold copies.
+ * The skip is small, because nightly drills add up: a hundred years of them take a third of all numbers.
  */
-const RATES = [
-  { commandsPerMs: 1000, most: 2 ** 34 },
-  { commandsPerMs: 10, most: 2 ** 34 },
-  { commandsPerMs: 1, most: Infinity },
-] as const;
+const skipInSource = (ageMs: number): number => 100 * ageMs;
 
-/**
- * Returns the floor for a backup. The source cluster kept issuing fencing tokens after the backup, and the
- * guarded resources remember them. It may also have been restored before, or recovered, which lifts all
- * keyspaces above the highest.
- */
-export function floorOf({ keyspaces, time }: Pick<Manifest, "keyspaces" | "time">, now: number): number {
-  const commandNumber = Math.max(0, ...keyspaces.map((saved) => saved.commandNumber));
-  const age = Math.max(now - time, 0) + MIN_AGE_MS;
-  const skipped = RATES.reduce(
-    (sum, { commandsPerMs, most }) => sum + Math.min(age * commandsPerMs, most),
-    0,
+/** Any other cluster must outrun the source's commands, a burst of them, and its drills as well. */
+const skipElsewhere = (ageMs: number): number => 400 * ageMs + Math.min(1000 * ageMs, 2 ** 34);
+
+export interface Fencing {
+  /**
+   * Of all known backups, whichever is restored: a later one shows how far the source has counted, and an
+   * earlier one may have been restored since. None if the restore needs no skip.
+   */
+  readonly counts: readonly Count[];
+  /** The tokens that the operator has named. */
+  readonly tokens: readonly number[];
+  /** The destination is the cluster that made the backup. */
+  readonly isSource: boolean;
+  /** As in `Target`. */
+  readonly hasDenseSerials: boolean;
+  readonly now: number;
+}
+
+/** Throws if there is no room above the tokens that may have been issued. */
+export function floorOf({ counts, tokens, isSource, hasDenseSerials, now }: Fencing): number {
+  // The source may also have been recovered since, which lifts all keyspaces above the highest.
+  const estimate = (skip: (ageMs: number) => number): number =>
+    counts.reduce(
+      (floor, { commandNumber, time }) =>
+        Math.max(floor, commandNumber + RECOVERY_LEAP + skip(Math.max(now - time, 0) + MIN_AGE_MS)),
+      0,
+    );
+  if (!hasDenseSerials) return sparseFloorOf(estimate, tokens);
+  const estimated = estimate(isSource ? skipInSource : skipElsewhere);
+  const named = tokens.map((token) => floorAbove(token, estimated));
+  // Without room for the estimate, the operator's tokens say how far the source has counted.
+  const known =
+    estimated > HIGHEST_FLOOR && named.length > 0 ? counts.map((each) => each.commandNumber) : [estimated];
+  const floor = Math.max(...known, ...named);
+  if (floor <= HIGHEST_FLOOR) return floor;
+  throw new BackupError(
+    "there is no room above the fencing tokens that may have been issued; nothing was restored",
+    "Check this machine's clock, and name the highest tokens that your resources have seen with --tokens-above.",
   );
-  return Math.max(commandNumber, Math.min(commandNumber + RECOVERY_LEAP + skipped, HIGHEST_FLOOR));
 }
 
 /**
- * Returns null if there is no room above the token. A token beyond all command numbers belongs to a
- * directory.
+ * A lock's token is a command number, and a directory's is higher than its command's. So taking a token for a
+ * lock's is safe for both. Only one that is far beyond what the shards can have counted is taken for a directory's.
  */
-export function floorAbove(token: number): number | null {
-  const most = 2 * HIGHEST_FLOOR;
-  const floor = token > most ? Math.ceil(token / SERIALS_PER_COMMAND) : token;
-  return floor > most ? null : floor;
+function floorAbove(token: number, estimated: number): number {
+  const highestOfLocks = Math.min(MAX_COMMAND_NUMBER / 2 + estimated, MAX_COMMAND_NUMBER);
+  return token > highestOfLocks ? commandAtSerial(token) : token;
 }

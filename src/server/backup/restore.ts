@@ -26,7 +26,6 @@ import {
   type Target,
 } from "./endpoint.ts";
 import { BackupError, Interruption } from "./errors.ts";
-import { HIGHEST_FLOOR } from "./fencing.ts";
 import { checkKeyLength, checkUnfinished, surveyKeys } from "./replacing.ts";
 import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./repository/manifest.ts";
 import type { Repository } from "./repository/repository.ts";
@@ -393,10 +392,6 @@ export class Restore {
     if (this.#closes === null) await this.close();
     if (!this.#closes)
       notes.push("clients could use the keys while they were restored: not all nodes are upgraded");
-    if (this.#plan.floor >= HIGHEST_FLOOR)
-      notes.push(
-        "fencing tokens can skip no further: those given out since the backup may repeat, unless --tokens-above names the highest",
-      );
     const keyspaces: Restored["keyspaces"] = [];
     for (const { into } of transfers) {
       const spec = await this.#withRetries(() => this.#endpoint.create(into));

@@ -9,10 +9,16 @@ import { isDatabase } from "../../../core/keys/databases.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
 import { hasCode } from "../../../server/backup/errors.ts";
-import { floorAbove, floorOf } from "../../../server/backup/fencing.ts";
+import { floorOf } from "../../../server/backup/fencing.ts";
 import { withPoint } from "../../../server/backup/point.ts";
 import { checkComplete } from "../../../server/backup/replacing.ts";
-import { type Manifest, sha256, type Spec, timeText } from "../../../server/backup/repository/manifest.ts";
+import {
+  countOf,
+  type Manifest,
+  sha256,
+  type Spec,
+  timeText,
+} from "../../../server/backup/repository/manifest.ts";
 import { PIN_LIFETIME_MS } from "../../../server/backup/repository/pins.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
 import { Restore, type Restored, type Transfer } from "../../../server/backup/restore.ts";
@@ -103,11 +109,10 @@ function narrowedTo(object: string, transfer: Transfer): Transfer[] {
   }));
 }
 
-function floorOfToken(text: string): number {
+function tokenOf(text: string): number {
   const token = parseNumber(text);
-  const floor = token !== null && Number.isSafeInteger(token) && token >= 0 ? floorAbove(token) : null;
-  if (floor !== null) return floor;
-  throw usage(`--tokens-above: "${text}" is not a fencing token`, "Give a whole number up to 2^52.");
+  if (token !== null && Number.isSafeInteger(token) && token >= 0) return token;
+  throw usage(`--tokens-above: "${text}" is not a fencing token`, "Give a whole number below 2^53.");
 }
 
 const prefixOf = (flags: Flags): string => Buffer.from(flags.prefix ?? "").toString("latin1");
@@ -145,7 +150,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
   session.withCluster((cluster) =>
     withSource(source, flags, context, session, async (repository) => {
       const { keyspace, prefix, as, at, object, replace } = flags;
-      const floors = flags.tokensAbove?.trim().split(/\s+/).map(floorOfToken) ?? [];
+      const tokens = flags.tokensAbove?.trim().split(/\s+/).map(tokenOf) ?? [];
       const target = await withRetries(session, () => cluster.id());
       const bookmark = new Bookmark(context.env, [
         target,
@@ -186,20 +191,24 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
         );
         const only = isWhole ? undefined : chosen.map(({ spec }) => spec.name);
         await withPoint(repository, { ...point, only }, session, async (chunks, manifest) => {
-          // There is room for few skips, and a shard that the object has never left counts on by itself.
-          const skips = object === undefined || as !== undefined || manifest.cluster !== target;
+          const transfers = transfersOf(manifest, flags);
+          const isSource = manifest.cluster === target;
+          // A shard that the object has never left counts on by itself.
+          const skips = object === undefined || as !== undefined || !isSource;
+          const counts = skips ? [countOf(manifest), ...(await repository.counts())] : [];
+          const name = transfers[0]?.into.name ?? DEFAULT_KEYSPACE;
+          const { hasDenseSerials = false } = await withRetries(session, () =>
+            cluster.inspect(name, keyPrefixOf(name)),
+          );
           const plan = {
             manifest,
-            transfers: transfersOf(manifest, flags),
+            transfers,
             code: isWhole,
             users: isWhole && flags.users,
             merges: !replace && (flags.merge === true || unfinished !== null),
             replaces: replace === true,
             closesAll: flags.close === true,
-            floor: Math.max(
-              ...floors,
-              ...[point.manifest, manifest].map((each) => (skips ? floorOf(each, Date.now()) : 0)),
-            ),
+            floor: floorOf({ counts, tokens, isSource, hasDenseSerials, now: Date.now() }),
           };
           const restore = new Restore(cluster, chunks, plan, session);
           await restore.check();

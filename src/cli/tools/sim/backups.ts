@@ -6,6 +6,7 @@ import { Holder } from "../../../server/backup/cluster/holder.ts";
 import { Restores } from "../../../server/backup/cluster/restores.ts";
 import { Interruption, NoRoom } from "../../../server/backup/errors.ts";
 import { floorOf } from "../../../server/backup/fencing.ts";
+import { countOf } from "../../../server/backup/repository/manifest.ts";
 import type { Sink } from "../../../server/backup/repository/repository.ts";
 import { type ChunkSource, Restore } from "../../../server/backup/restore.ts";
 import { takeBackup } from "../../../server/backup/take.ts";
@@ -84,7 +85,13 @@ export function simulatedBackups(scene: SwarmContext): BackUp {
         into: { ...saved.spec, name },
         prefix: "",
       }));
-      const floor = floorOf(manifest, Date.now());
+      const floor = floorOf({
+        counts: [countOf(manifest)],
+        tokens: [],
+        isSource: true,
+        hasDenseSerials: true,
+        now: Date.now(),
+      });
       const plan = { manifest, transfers, floor, code: false, users: false, merges: false, replaces };
       const restore = new Restore(restores, chunks, plan, supervision);
       // The operator waits for a full disk to be healed.

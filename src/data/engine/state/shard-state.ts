@@ -222,6 +222,13 @@ export interface ShardContext extends CommandContext {
   readonly shard: ShardState;
   /** As in `BatchHeader`. */
   readonly clusterVersion: number;
+  /** For a command that needs more numbers than its own: the shard counts on above `last`. */
+  takeNumbersUpTo(last: number): void;
+  /**
+   * The highest number that this operation has taken so. It can exceed `version` in a transaction, whose
+   * commands are numbered beforehand.
+   */
+  readonly lastTaken: number;
   /** Runs the commands of the operation, and adds up their costs. */
   readonly meter: Meter;
   /**

@@ -5,6 +5,8 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure } from "../../../core/reply.ts";
+import { SINCE } from "../../../core/versions.ts";
+import { firstSerialAt, maxCommandNumberAt } from "../../compat/serials.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
 import { draftOf, findCollection } from "../../engine/keys/elements.ts";
 import { type Header, withCount } from "../../engine/keys/header.ts";
@@ -13,16 +15,9 @@ import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { type Entry, Index, type Ownership, type Root, type Server, RecordTable } from "./records.ts";
+import { commandAtSerial, FIRST_DENSE_SERIAL } from "./serials.ts";
 
 export const DIRECTORY = TYPES.directory.code;
-
-/**
- * No command takes more serial numbers, so a directory that is deleted and recreated starts above all that it
- * issued.
- */
-export const SERIALS_PER_COMMAND = 4096;
-
-const MAX_FIRST_SERIAL = 2 ** 52;
 
 export const NEVER: Millis = Number.MAX_SAFE_INTEGER;
 
@@ -82,23 +77,26 @@ export class DirectoryState {
     this.orders = new Index(draft, "O");
     this.recalls = new Index(draft, "R");
     this.changes = new Tree(draft, "C");
-    const floor = Math.min(context.shard.floor * SERIALS_PER_COMMAND, MAX_FIRST_SERIAL);
+    const { clusterVersion, shard } = context;
+    const floor = firstSerialAt(clusterVersion, Math.min(shard.floor, maxCommandNumberAt(clusterVersion)));
     if (this.root.serial < floor) this.#skipTo(floor);
   }
 
   /** Creates the directory if it is absent. Other changes leave an absent directory absent. */
   create(): void {
     if (this.#header !== undefined) return;
-    const first = this.context.version * SERIALS_PER_COMMAND;
-    if (first > MAX_FIRST_SERIAL) refuse("this shard has run out of fencing tokens for new directories");
-    this.#roots.add("", Object.assign(this.root, newRoot(first)));
+    const { clusterVersion, version, lastTaken } = this.context;
+    const command = Math.max(version, lastTaken + 1);
+    if (command > maxCommandNumberAt(clusterVersion))
+      refuse("this shard has run out of fencing tokens for new directories");
+    this.#roots.add("", Object.assign(this.root, newRoot(firstSerialAt(clusterVersion, command))));
   }
 
   /**
    * After commands were lost: skips every number that they could have issued, and resets all client caches.
    */
   skipAhead(): void {
-    this.#skipTo(this.context.version * SERIALS_PER_COMMAND);
+    this.#skipTo(firstSerialAt(this.context.clusterVersion, this.context.version));
   }
 
   #skipTo(first: number): void {
@@ -155,6 +153,9 @@ export class DirectoryState {
     if (changes.size > KEPT_CHANGES) changes.removeAt(0, changes.size - KEPT_CHANGES);
     for (const table of [this.#roots, this.servers, this.ownerships, this.entries]) table.flush();
     if (!draft.changed) return;
+    const highest = Math.max(this.root.serial, this.root.version);
+    if (highest >= FIRST_DENSE_SERIAL && context.clusterVersion >= SINCE.denseSerials)
+      context.takeNumbersUpTo(commandAtSerial(highest));
     const old = this.#header;
     // Frees an expired key of this name.
     if (old === undefined) findKeyToWrite(records, context, this.#key);

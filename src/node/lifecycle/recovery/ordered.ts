@@ -94,7 +94,10 @@ export class OrderedShard implements Salvaged {
     const { offline } = this;
     const state = this.state();
     const context = new OperationContext(state, () => undefined);
-    context.beginUnder({ time: state.logTime, seed: 0, maxValueBytes: Infinity }, version);
+    context.beginUnder(
+      { time: state.logTime, seed: 0, maxValueBytes: Infinity, clusterVersion: PEER_VERSION },
+      version,
+    );
     for (const type of INDEXED_TYPES) {
       const { skipTokens } = DATA_TYPES[type.name];
       if (skipTokens === undefined) continue;

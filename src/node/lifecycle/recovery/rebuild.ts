@@ -24,8 +24,8 @@ import { firstLog } from "./ordered-logs.ts";
 import { emptyRecords, closeOffline, openOffline, type OfflineWorld } from "./survivor.ts";
 
 /**
- * How far each counter jumps: more than the lost nodes can have issued unseen. Versions jump no further
- * because directories multiply them for their tokens, and node ids because they are part of replica ids.
+ * How far each counter jumps: more than the lost nodes can have issued unseen. Node ids jump no further
+ * because they are part of replica ids.
  */
 const LEAPS = { version: RECOVERY_LEAP, catalog: 1e6, group: 100_000, node: 100 } as const;
 const CHUNK_BYTES = 4 * 1024 * 1024;

@@ -71,8 +71,12 @@ export class Restores implements RestoreEndpoint {
         "Restore under another name with --as.",
       );
     if (keyspace === undefined && regions !== undefined) this.#checkPin(name, regions);
-    const closes = clusterVersion(accessOf(this.#node).catalog) >= SINCE.closedRestores;
-    if (keyspace === undefined && isDatabase(name)) return { spec: null, hasKeys: false, closes };
+    const version = clusterVersion(accessOf(this.#node).catalog);
+    const abilities = {
+      closes: version >= SINCE.closedRestores,
+      hasDenseSerials: version >= SINCE.denseSerials,
+    };
+    if (keyspace === undefined && isDatabase(name)) return { spec: null, hasKeys: false, ...abilities };
     // A keyspace that the restore creates takes over what `default` has with its prefix.
     const { shardList } = keyspace ?? this.#keyspace(DEFAULT_KEYSPACE);
     const found = await inParallel(shardList, CALLS_AT_ONCE, async (shard) => {
@@ -83,7 +87,7 @@ export class Restores implements RestoreEndpoint {
     return {
       spec: keyspace === undefined ? null : specSchema.parse(keyspace),
       hasKeys: found.includes(true),
-      closes,
+      ...abilities,
       ...this.#unfinished(name, prefix),
       ...(name === DEFAULT_KEYSPACE && {
         others: this.#node.keyspaces().flatMap((other) => (keyPrefixOf(other.name) === "" ? [] : other.name)),

@@ -173,3 +173,14 @@ export function decodeManifest(bytes: Buffer, name: string, key: BackupKey | nul
 
 /** A time as messages and notes show it. */
 export const timeText = (time: number): string => new Date(time).toISOString();
+
+/** How far the shards had counted at the time of a backup. */
+export interface Count {
+  readonly time: number;
+  readonly commandNumber: number;
+}
+
+export const countOf = ({ time, keyspaces }: Manifest): Count => ({
+  time,
+  commandNumber: Math.max(0, ...keyspaces.map((saved) => saved.commandNumber)),
+});

@@ -14,7 +14,15 @@ import { fileOfPiece } from "../storage/growing-file.ts";
 import type { Storage } from "../storage/storage.ts";
 import { ChangeLog, ChangeLogWriter } from "./change-log.ts";
 import type { BackupKey } from "./encryption.ts";
-import { chunksOf, decodeManifest, encodeManifest, type Manifest, timeOfId } from "./manifest.ts";
+import {
+  chunksOf,
+  type Count,
+  countOf,
+  decodeManifest,
+  encodeManifest,
+  type Manifest,
+  timeOfId,
+} from "./manifest.ts";
 import { Outlines } from "./outlines.ts";
 import { type Pin, pinBackup, pinnedBackups } from "./pins.ts";
 import { packChunk, storedName, unpackChunk } from "./stored-chunks.ts";
@@ -33,6 +41,7 @@ interface Rank {
   readonly rank: number;
   /** False if the value is derived from the date in the id. */
   readonly isRecorded: boolean;
+  readonly count: Count | null;
 }
 
 const MANIFESTS_AT_ONCE = 4;
@@ -128,6 +137,11 @@ export class Repository implements Sink {
     return ranks.map(({ id }) => id);
   }
 
+  /** Those of all backups that can be read. */
+  async counts(): Promise<Count[]> {
+    return (await this.#ranks()).flatMap(({ count }) => count ?? []);
+  }
+
   async #idsByDate(): Promise<string[]> {
     const ids: string[] = [];
     for await (const name of this.storage.namesIn("manifests"))
@@ -152,6 +166,7 @@ export class Repository implements Sink {
       id,
       rank: manifest?.rank ?? (timeOfId(id) || 0),
       isRecorded: manifest?.rank !== undefined,
+      count: manifest && countOf(manifest),
     };
     if (rank.isRecorded) this.#recordedRanks.set(id, rank);
     return rank;

@@ -31,7 +31,7 @@ export function fencesOf(incoming: Incoming, inBody: Fence | undefined): readonl
 }
 
 function parseFence(text: string): Fence {
-  const [, key, token] = /^(.*)=(\d{1,15})$/.exec(text.trim()) ?? [];
+  const [, key, token] = /^(.*)=(\d{1,16})$/.exec(text.trim()) ?? [];
   if (key === undefined)
     throw problem("bad-request", "Malformed: Kvorum-Fence: expected key=token, such as locks:report=42.");
   return { key: percentDecoded(key), token: Number(token) };
