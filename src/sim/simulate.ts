@@ -15,6 +15,7 @@ import {
   type Replication,
   promisesOf,
 } from "../core/replication/replications.ts";
+import { internalCallOf } from "../data/shard/internal-call.ts";
 import { SINCE } from "../core/versions.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { keysOf } from "../node/requests/transactions/rounds.ts";
@@ -107,6 +108,8 @@ export interface SimulationOptions {
   readonly mesh?: Mesh;
   /** Runs the real peer transport over simulated sockets. Default: a model of it. */
   readonly realLink?: boolean;
+  /** The command number at which the keyspace's shards begin, if they have a log. Default: 0. */
+  readonly countFrom?: number;
   /** Overrides the mix's cluster options. */
   readonly cluster?: Partial<Omit<ClusterOptions, "seed" | "nodes">>;
 }
@@ -296,6 +299,7 @@ export function* phasesOf(
   if (!cluster.untilReady(START_LIMIT_MS))
     problems.push(`the cluster was not ready after ${START_LIMIT_MS} ms`);
   createKeyspace(cluster, options, workload, problems);
+  if (options.countFrom !== undefined) raiseCommandNumbers(cluster, options.countFrom, problems);
   const wait = (limit: number, until = (): boolean => false): Wait => ({ scheduler, until, limit });
   const companion = companionOf?.(cluster);
   if (companion) yield wait(scheduler.now() + START_LIMIT_MS, () => companion.isReady);
@@ -589,4 +593,19 @@ export function failedReplicas(cluster: SimulatedCluster): string[] {
         (replica) => `${host.name}: the replica of group ${replica.group} stopped itself: ${replica.failed}`,
       ),
   );
+}
+
+/** As a restore without keys does. It is repeated, since messages may be lost. */
+function raiseCommandNumbers(cluster: SimulatedCluster, floor: number, problems: string[]): void {
+  const { scheduler } = cluster;
+  const left = new Set(groupsOf(cluster));
+  for (const end = scheduler.now() + CREATE_LIMIT_MS; left.size > 0 && scheduler.now() < end;) {
+    const node = cluster.hosts.find((host) => host.node?.ready === true)?.node;
+    for (const group of left)
+      node?.backup?.ask(group, internalCallOf(".restore", [floor, ""]), (reply) => {
+        if (Array.isArray(reply)) left.delete(group);
+      });
+    scheduler.run(scheduler.now() + 500);
+  }
+  if (left.size > 0) problems.push(`the command numbers could not be raised to ${floor}`);
 }

@@ -28,6 +28,7 @@ export function describeReplay(options: SimulationOptions): string {
   if (options.callAck !== undefined) parts.push(`--call-ack ${options.callAck}`);
   if (options.mesh !== undefined) parts.push(`--mesh ${options.mesh}`);
   if (options.placement !== undefined) parts.push(`--placement ${options.placement}`);
+  if (options.countFrom !== undefined) parts.push(`--count-from ${options.countFrom}`);
   if (options.reshard === true) parts.push("--reshard");
   if (options.migrate !== undefined) parts.push(`--migrate ${options.migrate.join(",")}`);
   if (options.readers !== undefined) parts.push(`--readers ${options.readers}`);

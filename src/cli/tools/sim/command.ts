@@ -70,6 +70,7 @@ interface SimFlags extends FrontEndFlags {
   readonly w?: string;
   readonly strict?: true;
   readonly placement?: string;
+  readonly countFrom?: string;
   readonly reshard?: true;
   readonly migrate?: string;
   readonly readers?: string;
@@ -124,6 +125,7 @@ export function defineSim(sim: Command, context: CliContext): void {
     .option(...ORDER_OPTION)
     .option("--strict", "with quorum: no stand-ins for replicas that cannot be reached")
     .option("--placement <rule>", "range: its ranges split, merge and move all the time")
+    .option("--count-from <number>", "its versions and fencing tokens begin at this number")
     .option("--reshard", "its number of shards changes all the time")
     .option(
       "--migrate <protocols>",
@@ -196,6 +198,9 @@ function chosenFrom(flags: SimFlags): Chosen {
     );
   if (flags.reshard === true && !promisesOf(flags.replication).ordered)
     throw usage(`${flags.replication} cannot be resharded.`, `Choose one of ${ordered.join(", ")}.`);
+  const countFrom = wholeOf("--count-from", flags.countFrom, 1, 2 ** 50);
+  if (countFrom !== undefined && !promisesOf(flags.replication).ordered)
+    throw usage("--count-from needs a protocol with one log.", `Choose one of ${ordered.join(", ")}.`);
   if (readers !== undefined && (!promisesOf(flags.replication).ordered || mesh !== undefined))
     throw usage(
       "--readers needs a protocol with one log, and no --mesh.",
@@ -211,7 +216,7 @@ function chosenFrom(flags: SimFlags): Chosen {
     replication: flags.replication,
     ...defined({ ack }),
     ...frontEndChoice(flags),
-    ...defined({ callAck, reshard: flags.reshard }),
+    ...defined({ callAck, countFrom, reshard: flags.reshard }),
     ...(r === undefined && w === undefined && flags.strict === undefined ? {} : { quorum }),
     ...defined({ mesh, migrate, readers, placement, shards, workload, application, mix, nodes, clients }),
     ...(link === undefined ? {} : { realLink: link === "real" }),
@@ -235,6 +240,7 @@ const NOT_WITH_SWARM = [
   "mesh",
   "placement",
   "reshard",
+  "countFrom",
   "migrate",
   "readers",
 ] as const;

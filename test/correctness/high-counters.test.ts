@@ -1,0 +1,105 @@
+/**
+ * Histories in which counters pass the ends of 32 bits. The simulator raises the shards' command numbers. The
+ * counters that processes keep in memory are raised in a test build, so that the product needs no option for it.
+ */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { build } from "rolldown";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { promisesOf, REPLICATIONS } from "../../src/core/replication/replications.ts";
+import { PEER_VERSION } from "../../src/core/world.ts";
+import { commandAtSerial, FIRST_DENSE_SERIAL } from "../../src/data/types/directory/serials.ts";
+import { raftOptions } from "../../src/sim/seeded/seeded.testkit.ts";
+import type { trySimulationWithApplication } from "../../src/sim/simulate-application.ts";
+import type { SimulationOptions, trySimulation } from "../../src/sim/simulate.ts";
+import { APPLICATION_NAMES } from "../../src/sim/workloads/objects/names.ts";
+import { workloadsFor } from "../../src/sim/workloads/workloads.ts";
+import { extent } from "../extent.ts";
+
+const raised = new Set<string>();
+
+/** Raises the fields that hand out ids, by the idiom `++this.#lastId`, and the sequences of sessions. */
+function withHighCounters(source: string, path: string): string {
+  const changed = source
+    .replace(/^ {2}(#last\w*|#serial|#spaces)(?:: \w+)? = (?:0|UNCACHED);$/gm, (line, field: string) =>
+      source.includes(`++this.${field}`) ? `${field} = FIRST_COUNT;` : line,
+    )
+    .replace("#next = 1;\n  #acknowledged = 1;", "#next = FIRST_COUNT; #acknowledged = FIRST_COUNT;")
+    .replace("{ next: 1, open: []", "{ next: FIRST_COUNT, open: []");
+  if (changed !== source) raised.add(path.replaceAll("\\", "/").replace(/.*\/src\//, ""));
+  return changed;
+}
+
+let folder: string;
+let built: {
+  trySimulation: typeof trySimulation;
+  trySimulationWithApplication: typeof trySimulationWithApplication;
+};
+
+beforeAll(async () => {
+  folder = mkdtempSync(join(tmpdir(), "kvorum-counters-"));
+  await build({
+    input: ["src/sim/simulate.ts", "src/sim/simulate-application.ts"],
+    platform: "node",
+    external: ["classic-level"],
+    plugins: [{ name: "high-counters", transform: withHighCounters }],
+    logLevel: "silent",
+    output: { dir: folder, entryFileNames: "[name].mjs", chunkFileNames: "[name].mjs" },
+  });
+  const load = (name: string): Promise<typeof built> => import(pathToFileURL(join(folder, name)).href);
+  built = { ...(await load("simulate.mjs")), ...(await load("simulate-application.mjs")) };
+});
+
+afterAll(() => {
+  vi.unstubAllGlobals();
+  rmSync(folder, { recursive: true });
+});
+
+test("the test build raises the counters of clients, nodes and stores", () => {
+  expect([...raised]).toEqual(
+    expect.arrayContaining([
+      "client/driver.ts",
+      "client/machine/session.ts",
+      "node/replicas/hosted.ts",
+      "node/requests/numbered-writes.ts",
+      "io/storage/state/record-cache.ts",
+    ]),
+  );
+});
+
+const HISTORIES: Partial<SimulationOptions>[] = [
+  ...extent({
+    gate: ["directory" as const],
+    soak: workloadsFor("raft").filter((name) => name !== "idle"),
+  }).map((workload) => ({ workload })),
+  ...extent({ gate: ["served-objects" as const], soak: APPLICATION_NAMES }).map((application) => ({
+    application,
+  })),
+  ...extent({ gate: [], soak: REPLICATIONS }).map((replication) => ({
+    replication,
+    workload: workloadsFor(replication)[0]!,
+  })),
+];
+
+describe.each([2 ** 31, 2 ** 32, commandAtSerial(FIRST_DENSE_SERIAL)])(
+  "counters pass %i under faults",
+  (edge) => {
+    test.each(HISTORIES)("%j", async (changes) => {
+      vi.stubGlobal("FIRST_COUNT", edge - 5);
+      const isOrdered = promisesOf(changes.replication ?? "raft").ordered;
+      const options = raftOptions(edge % 97, {
+        ...changes,
+        duration: 3000,
+        cluster: { peerVersion: PEER_VERSION },
+        ...(isOrdered && { countFrom: edge - 30 }),
+      });
+      const { problems, acknowledged } = options.application
+        ? await built.trySimulationWithApplication(options)
+        : built.trySimulation(options);
+      expect(problems).toEqual([]);
+      expect(acknowledged).toBeGreaterThan(0);
+    });
+  },
+);
