@@ -151,7 +151,15 @@ groups:
             tls.{{ $labels.file }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
           description: >-
             Issue new certificates with `kvorum certs issue` and replace the files. Nodes reload them
-            without a restart.
+            without a restart. For tls.ca, change to a new authority with `kvorum certs rotate`.
+
+      - alert: KvorumNumbersRunningOut
+        expr: max by (cluster) (kvorum_numbers_used_ratio) > 0.75
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster has used {{ $value | humanizePercentage }} of its fencing tokens or ids.
+          description: Run `kvorum status`, which says which numbers these are and how to make room.
 
   - name: kvorum-storage
     rules:

@@ -150,6 +150,12 @@ export interface RecentCommands {
   readonly count: number;
 }
 
+/** Something that the cluster counts upwards, and the fraction of its range that is used. */
+export interface NumbersUsed {
+  readonly of: "commands" | "shards" | "nodes";
+  readonly ratio: number;
+}
+
 export interface NodeStatus {
   readonly version: string;
   readonly cluster: string | null;
@@ -183,6 +189,12 @@ export interface NodeStatus {
     /** How far the latest log time of the shards here is ahead of that time; 0: none is. */
     readonly logAheadMilliseconds: number;
   };
+  /** Only with TLS: how long the node's certificate and its authority are still valid; negative: expired. */
+  readonly certificateMilliseconds?: { readonly cert: number; readonly ca: number };
+  /** Absent before 0.7.0, and until the data directory has been measured. */
+  readonly disk?: { readonly freeBytes: number; readonly usedBytes: number };
+  /** The numbers that are closest to their end. Absent before 0.7.0. */
+  readonly numbersUsed?: NumbersUsed;
   /** The measured round trips to the nodes that have answered. Absent in older versions. */
   readonly roundTrips?: readonly { readonly node: NodeId; readonly milliseconds: number }[];
   /**

@@ -57,7 +57,7 @@ export const aliasOf = (replica: ReplicaId, rank: number): ReplicaId =>
     (Math.floor(replica / NODES_IN_REPLICA_IDS) + rank) % INCARNATIONS,
   );
 
-const NODES_IN_REPLICA_IDS = 2 ** 22;
+export const NODES_IN_REPLICA_IDS = 2 ** 22;
 const INCARNATIONS = 2 ** 31;
 
 export const SYSTEM_GROUP: GroupId = groupId(0);

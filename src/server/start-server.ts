@@ -172,6 +172,7 @@ export async function startServer(
         plausibleTime: plausibleTime(world.disk),
         diskUsed: usage.bytes,
         diskSize: usage.volumeBytes,
+        ...(tls !== null && { certificateEnds: () => tls.ends }),
         onStorageStopped: (error) => fatal.report(error),
         tracer: tracing?.tracer,
       },

@@ -8,11 +8,10 @@ import {
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { isExternal } from "../../core/replication/replications.ts";
-import { plural } from "../../core/text/plural.ts";
 import { SINCE } from "../../core/versions.ts";
 import { MIN_GRACE_MS } from "../catalog/backups.ts";
 import type { Finding } from "./in-sync.ts";
-import { alike, listOf } from "./phrases.ts";
+import { alike, listOf, roughly } from "./phrases.ts";
 
 export type BackupReport = Pick<
   NodeStatus,
@@ -99,11 +98,3 @@ function delayWarnings(backup: BackupStatus): Finding[] {
 }
 
 const titleOf = (keyspace: string): string => (keyspace === WHOLE_CLUSTER ? "the cluster" : keyspace);
-
-function roughly(milliseconds: number): string {
-  const seconds = Math.ceil(milliseconds / 1000);
-  if (seconds < 120) return plural(seconds, "second");
-  return seconds < 7200
-    ? plural(Math.round(seconds / 60), "minute")
-    : plural(Math.round(seconds / 3600), "hour");
-}

@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { NodeStatus } from "../../api/status.ts";
 import { REPLICATIONS } from "../../core/replication/replications.ts";
 import { PEER_VERSION } from "../../core/world.ts";
+import { internalCallOf } from "../../data/shard/internal-call.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { outagesOf } from "./availability.ts";
 import { changesOf } from "./changes.ts";
@@ -20,6 +21,36 @@ function viewOf(story: Story, changes: Partial<NodeStatus> = {}): ClusterView {
 }
 
 const texts = (view: ClusterView): string[] => diagnose(view).problems.map(({ text }) => text);
+
+test("what will run out is a warning weeks before", () => {
+  const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
+  story.pass(5000);
+  const withDaysLeft = (cert: number, ca: number): ClusterView =>
+    viewOf(story, { certificateMilliseconds: { cert: cert * 86_400_000, ca: ca * 86_400_000 } });
+  expect(texts(withDaysLeft(31, 3000))).toEqual([]);
+  expect(texts(withDaysLeft(29, 3000))).toEqual(["The certificate of n1 expires in 29 days."]);
+  expect(diagnose(withDaysLeft(400, -1)).problems).toMatchObject([
+    {
+      severity: "warning",
+      text: "The certificate authority of n1 has expired, so new connections fail.",
+      advice: expect.stringContaining("certs rotate"),
+    },
+  ]);
+  expect(texts(viewOf(story, { disk: { freeBytes: 2 ** 30, usedBytes: 2 ** 31 } }))).toEqual([
+    "The volume of n1 has only 1 GiB free.",
+  ]);
+
+  story
+    .host("n1")
+    .node!.backup!.ask(
+      story.statusOf("n1").keyspaces[0]!.shardList[0]!.group,
+      internalCallOf(".restore", [7 * 2 ** 48, ""]),
+      () => undefined,
+    );
+  story.pass(5000);
+  expect(texts(viewOf(story))).toEqual(["The cluster has used 87% of its versions and fencing tokens."]);
+  expect(story.host("n1").node!.metrics().gauges).toMatchObject({ numbers_used_ratio: 0.875, ready: 1 });
+});
 
 describe("the diagnosis", () => {
   test.each([3, 1])(

@@ -17,6 +17,7 @@ import { type Finding, noCurrentAdvice, reducedViews, tooFewAdvice } from "./in-
 import { Reachability } from "./links.ts";
 import { alike, listOf, sentence, shardsIn, shardsOf } from "./phrases.ts";
 import { isSingleNode, redundancyFindings, unexplainedShortages } from "./redundancy.ts";
+import { runningOut } from "./running-out.ts";
 import { adviseOnShards } from "./shard-advice.ts";
 import { Stoppages } from "./stoppages.ts";
 
@@ -99,7 +100,11 @@ export function diagnose(
   if (found.length === 0)
     found.push(...unexplainedShortages(view).map(({ code, text, advice }) => warning(code, text, advice)));
   const backups = judgeBackups(statuses.filter(({ ready }) => ready));
-  found.push(...backups.warnings.map(({ code, text, advice }) => warning(code, text, advice)));
+  found.push(
+    ...[...backups.warnings, ...runningOut(statuses)].map(({ code, text, advice }) =>
+      warning(code, text, advice),
+    ),
+  );
   const isShown = ({ code }: Finding): boolean => !ignored.includes(code);
   const problems = [...found, ...further].filter(isShown);
   const notes = [...stoppedCopies(statuses, false), ...backups.notes, ...adviseOnShards(statuses)].filter(

@@ -1,5 +1,6 @@
 /** Parts of sentences about a cluster, which stay short however large it is. */
 import { groupBy } from "../../core/algorithms/maps.ts";
+import { plural } from "../../core/text/plural.ts";
 import { SYSTEM_KEYSPACE } from "../catalog/state.ts";
 
 export { SYSTEM_KEYSPACE };
@@ -30,3 +31,11 @@ export const sentence = (text: string): string => (text.endsWith(".") ? text : `
 export const alike = <T>(items: readonly T[], keyOf: (item: T) => string): (readonly [T, ...T[]])[] => [
   ...groupBy(items, keyOf).values(),
 ];
+
+export function roughly(milliseconds: number): string {
+  const seconds = Math.ceil(milliseconds / 1000);
+  if (seconds < 120) return plural(seconds, "second");
+  if (seconds < 7200) return plural(Math.round(seconds / 60), "minute");
+  const hours = Math.round(seconds / 3600);
+  return hours < 72 ? plural(hours, "hour") : plural(Math.floor(hours / 24), "day");
+}

@@ -17,6 +17,7 @@ import { describeSettings } from "../settings.ts";
 import { legsOf } from "./measured-legs.ts";
 import { LeaderlessTotals, replicaMetrics } from "./metrics.ts";
 import { missingLeaders, Readiness, type Finding } from "./readiness.ts";
+import { numbersUsedIn } from "./running-out.ts";
 import {
   describeKeyspaces,
   describeNodes,
@@ -167,8 +168,14 @@ export class Report {
     const stoppedCopies = running.copies.describe();
     const shardAdvice = running.splitter.advice();
     const recentCommands = this.#parts.requests.sample.recent();
+    const ends = options.certificateEnds?.();
+    const until = (end: Millis): Millis => Math.round(end - world.clock.wall());
+    const [freeBytes, usedBytes] = [running.space.free, options.diskUsed?.() ?? null];
     const whole: NodeStatus = {
       ...status,
+      ...(ends && { certificateMilliseconds: { cert: until(ends.cert), ca: until(ends.ca) } }),
+      ...(freeBytes !== null && usedBytes !== null && { disk: { freeBytes, usedBytes } }),
+      numbersUsed: numbersUsedIn(table.catalog),
       ...(handovers.length > 0 && { handovers }),
       ...(this.#state.isRemoved && { removed: true }),
       ...(claimedBy !== null && { claimedBy }),
@@ -294,6 +301,7 @@ export class Report {
         mesh_links: this.#parts.transport.linkCount,
         clock_skew_seconds: (clock?.skewMilliseconds ?? 0) / 1000,
         log_time_ahead_seconds: (clock?.logAheadMilliseconds ?? 0) / 1000,
+        numbers_used_ratio: numbersUsedIn(this.#state.table.catalog).ratio,
         ...inSyncGauges(this.#state.table.catalog.groups),
         ...replicas.gauges,
       },

@@ -24,3 +24,18 @@ export function issuerOf({
   const chain = certificatesIn(cert);
   return certificatesIn(ca).find(({ publicKey }) => chain.some((link) => link.verify(publicKey)));
 }
+
+export type CertificateEnds = Readonly<Record<"cert" | "ca", number>>;
+
+/**
+ * When the chain in `cert` expires, which it does with its first link, and when its authority in `ca` does.
+ * An authority may be listed again with a later end.
+ */
+export function endsOf(files: { readonly cert: string; readonly ca: string }): CertificateEnds {
+  const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+  const authorities = certificatesIn(files.ca);
+  const { publicKey } = issuerOf(files) ?? authorities[0]!;
+  const isIssuer = (each: X509Certificate): boolean => each.publicKey.equals(publicKey);
+  const chain = certificatesIn(files.cert).filter((link, at) => at === 0 || !isIssuer(link));
+  return { cert: Math.min(...chain.map(endOf)), ca: Math.max(...authorities.filter(isIssuer).map(endOf)) };
+}

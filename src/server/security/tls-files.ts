@@ -6,7 +6,7 @@ import type { Server } from "node:tls";
 import { decodeText } from "../../core/text/text.ts";
 import type { Logger } from "../../core/world.ts";
 import { NODE_NAME, type TlsIdentity, type TlsMaterial } from "../../io/transport/tls-sockets.ts";
-import { certificatesIn, fingerprintsIn, issuerOf } from "./authorities.ts";
+import { type CertificateEnds, certificatesIn, endsOf, fingerprintsIn, issuerOf } from "./authorities.ts";
 
 export interface TlsFiles {
   readonly cert: string;
@@ -24,6 +24,7 @@ export class TlsFilesIdentity implements TlsIdentity {
   readonly #onDistrust: (() => void)[] = [];
   readonly #timer: NodeJS.Timeout;
   #material: TlsMaterial;
+  #ends: CertificateEnds | null = null;
   #stamp: string;
   #lastProblem = "";
 
@@ -38,6 +39,10 @@ export class TlsFilesIdentity implements TlsIdentity {
 
   get options(): TlsIdentity["options"] {
     return { ...this.#material, minVersion: "TLSv1.2" };
+  }
+
+  get ends(): CertificateEnds {
+    return (this.#ends ??= endsOf(this.#material));
   }
 
   renew(server: Server): void {
@@ -73,6 +78,7 @@ export class TlsFilesIdentity implements TlsIdentity {
       if (issuerOf(next) === undefined && issuerOf(before) !== undefined)
         throw new Error(foreignIssuer(this.#files));
       this.#material = next;
+      this.#ends = null;
       this.#lastProblem = "";
       this.#stamp = stamp;
       for (const server of this.#servers) server.setSecureContext(this.options);

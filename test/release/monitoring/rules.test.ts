@@ -52,6 +52,7 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
     "CertificateExpiring",
     ['kvorum_certificate_expiry_timestamp_seconds{file="ca"}', 20 * 86_400, 22 * 86_400],
   ],
+  ["NumbersRunningOut", ["kvorum_numbers_used_ratio", 0.8, 0.7]],
   [
     "BackupOverdue",
     ['kvorum_backup_age_seconds{keyspace="*"}', 8000, 7000],

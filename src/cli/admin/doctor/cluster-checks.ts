@@ -13,17 +13,16 @@ import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import { type Problem, warning } from "../../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../../node/report/phrases.ts";
 import { redundancyFindings, storesData } from "../../../node/report/redundancy.ts";
+import { lowDisk, RENEW_WITHIN_MS, runningOut } from "../../../node/report/running-out.ts";
 import type { PrefixReport } from "../../../server/http/admin/prefixes.ts";
 import { messageOf } from "../../shared/failure.ts";
 import { urlOfHost } from "../../shared/remote/http-client.ts";
 import { requestJson, requestWith } from "../../shared/remote/http-request.ts";
-import { bytes, duration, plural } from "../../shared/text/units.ts";
+import { duration, plural } from "../../shared/text/units.ts";
 import { authoritiesOf } from "../certs/deployed.ts";
 
 const TIMEOUT_MS = 10_000;
 const MAX_SKEW_MS = 1000;
-const RENEW_WITHIN_MS = 30 * 86_400_000;
-const MIN_FREE_BYTES = 512 * 1024 * 1024;
 
 /** The result of one metrics request to a node. */
 export interface Probe {
@@ -57,10 +56,14 @@ export async function checkCluster(view: ClusterView): Promise<Problem[]> {
   );
   const members = nodes.map(({ info }) => info);
   const diagnosed = new Set([...redundancyFindings(view)].map(({ keyspace }) => keyspace));
+  // Nodes before 0.7.0 report neither their certificates nor their disks, so the probes still look at both.
+  const reported = new Set(runningOut(nodes.flatMap(({ status }) => status ?? [])).map(({ code }) => code));
   return [
     // Nodes that compare their clocks themselves have said so more exactly.
     ...[...probeProblems(probes.flat(), Date.now())].filter(
-      ({ code }) => code !== "clock-skew" || answering.some(({ status }) => status?.clock === undefined),
+      ({ code }) =>
+        !reported.has(code) &&
+        (code !== "clock-skew" || answering.some(({ status }) => status?.clock === undefined)),
     ),
     ...replicaProblems(
       (answering[0]?.status?.keyspaces ?? []).filter(({ name }) => !diagnosed.has(name)),
@@ -129,14 +132,8 @@ export function* probeProblems(probes: readonly Probe[], now: number): Iterable<
     );
 }
 
-export function* diskProblems(owner: string, free: number, used: number): Iterable<Problem> {
-  if (free < MIN_FREE_BYTES || free < used)
-    yield warning(
-      "disk-low",
-      `The volume of ${owner} has only ${bytes(free)} free`,
-      "Enlarge it or delete data: a node that repairs itself needs as much room again as its data takes.",
-    );
-}
+export const diskProblems = (owner: string, free: number, used: number): Problem[] =>
+  lowDisk(owner, free, used).map(({ code, text: words, advice }) => warning(code, words, advice));
 
 const ADD_NODES = "Let further nodes join: `kvorum node add NAME` says how.";
 

@@ -1,4 +1,5 @@
 /** Quantities as people read and write them. */
+export { bytes } from "../../../core/text/byte-size.ts";
 export { plural } from "../../../core/text/plural.ts";
 
 /** `0.4 s`, `12 s`, `3 m 20 s`, `2 h 5 m`, `4 d 1 h`. */
@@ -10,17 +11,4 @@ export function duration(milliseconds: number): string {
   if (whole < 3_600) return `${Math.floor(whole / 60)} m ${whole % 60} s`;
   if (whole < 86_400) return `${Math.floor(whole / 3_600)} h ${Math.floor((whole % 3_600) / 60)} m`;
   return `${Math.floor(whole / 86_400)} d ${Math.floor((whole % 86_400) / 3_600)} h`;
-}
-
-const BYTES = ["B", "KiB", "MiB", "GiB", "TiB"] as const;
-
-/** `512 B`, `1.5 KiB`, `16 MiB`. */
-export function bytes(count: number): string {
-  let value = count;
-  let unit = 0;
-  while (value >= 1_024 && unit < BYTES.length - 1) {
-    value /= 1_024;
-    unit++;
-  }
-  return `${Number.isInteger(value) || value >= 100 ? Math.round(value) : value.toFixed(1)} ${BYTES[unit]!}`;
 }

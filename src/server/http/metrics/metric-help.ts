@@ -87,6 +87,8 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
     "How far this machine's clock is ahead of the cluster's time; negative: behind. Beyond one second the node does not go by it.",
   log_time_ahead_seconds:
     "How far the log time of a shard here is ahead of the cluster's time. Nothing expires in that shard until it is set back, normally within seconds.",
+  numbers_used_ratio:
+    "The used fraction of the cluster's fencing tokens, ids for shards or ids for nodes, whichever is highest.",
   turns_total: "Event-loop iterations in which the node had work to do.",
   spans_exported_total: "Spans that the OpenTelemetry collector has accepted.",
   spans_dropped_total:

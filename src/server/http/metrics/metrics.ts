@@ -2,7 +2,6 @@
  * `/metrics` in Prometheus' text format. Nothing is counted here: the node's own counters are read on each
  * scrape.
  */
-import { X509Certificate } from "node:crypto";
 import { Counter, Gauge, type Registry } from "prom-client";
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { type PlacementStatus, SHORTFALL_PROBLEMS } from "../../../api/plan.ts";
@@ -14,7 +13,7 @@ import type { LoopDelays } from "../../../io/world/loop-lag.ts";
 import type { KvorumNode, NodeMetrics } from "../../../node/api.ts";
 import { takeDeprecated } from "../../compat/metric-names.ts";
 import type { Access } from "../../security/access.ts";
-import { fingerprintsIn, issuerOf } from "../../security/authorities.ts";
+import { endsOf, fingerprintsIn, issuerOf } from "../../security/authorities.ts";
 import type { Security } from "../../security/security.ts";
 import { visibleStatus } from "../../security/visible.ts";
 import { backupMetrics } from "./backup-metrics.ts";
@@ -271,11 +270,7 @@ function certificateMetrics(registry: Registry, tls: TlsIdentity): void {
       labelNames: ["file"],
       registers: [],
       collect() {
-        const { options } = tls;
-        const cert = new X509Certificate(options.cert);
-        const ca = issuerOf(options) ?? new X509Certificate(options.ca);
-        for (const [file, { validTo }] of Object.entries({ cert, ca }))
-          this.set({ file }, Date.parse(validTo) / 1000);
+        for (const [file, end] of Object.entries(endsOf(tls.options))) this.set({ file }, end / 1000);
       },
     }),
   );

@@ -1,0 +1,93 @@
+/**
+ * Warns of what will run out unless an operator acts: certificates, disk space, and the numbers that a cluster
+ * counts. None of this affects a node's readiness, because a load balancer would drop all nodes at once.
+ */
+import type { NodeStatus, NumbersUsed } from "../../api/status.ts";
+import { NODES_IN_REPLICA_IDS } from "../../core/ids.ts";
+import { bytes } from "../../core/text/byte-size.ts";
+import { SINCE } from "../../core/versions.ts";
+import { maxCommandNumberAt } from "../../data/compat/serials.ts";
+import { type Catalog, clusterVersion } from "../catalog/state.ts";
+import { MARKS_GROUP } from "../replicas/rollback/marks.ts";
+import type { Finding } from "./in-sync.ts";
+import { alike, listOf, roughly } from "./phrases.ts";
+
+export const RENEW_WITHIN_MS = 30 * 86_400_000;
+const MIN_FREE_BYTES = 512 * 2 ** 20;
+/** The rest lasts for a month at 100,000 commands a second even before `SINCE.denseSerials`. */
+const MAX_NUMBERS_RATIO = 0.75;
+
+export function numbersUsedIn(catalog: Catalog): NumbersUsed {
+  const reached = catalog.groups.reduce((most, { numbers }) => Math.max(most, numbers?.reached ?? 0), 0);
+  const all: NumbersUsed[] = [
+    { of: "commands", ratio: reached / maxCommandNumberAt(clusterVersion(catalog)) },
+    { of: "shards", ratio: catalog.nextGroup / MARKS_GROUP },
+    { of: "nodes", ratio: catalog.nextNode / NODES_IN_REPLICA_IDS },
+  ];
+  return all.reduce((a, b) => (b.ratio > a.ratio ? b : a));
+}
+
+export const runningOut = (statuses: readonly NodeStatus[]): Finding[] => [
+  ...expiringCertificates(statuses, "ca"),
+  ...expiringCertificates(statuses, "cert"),
+  // A full disk is reported as such.
+  ...statuses.flatMap(({ name, disk, storage }) =>
+    disk && storage.healthy ? lowDisk(name, disk.freeBytes, disk.usedBytes) : [],
+  ),
+  ...scarceNumbers(statuses),
+];
+
+const CERTIFICATES = {
+  cert: {
+    title: "certificate",
+    advice:
+      "Make a new one with `kvorum certs issue`, and replace the files: nodes reload them without a restart.",
+  },
+  ca: {
+    title: "certificate authority",
+    advice: "Change to a new authority with `kvorum certs rotate`, which needs no restart.",
+  },
+};
+
+function expiringCertificates(statuses: readonly NodeStatus[], file: "cert" | "ca"): Finding[] {
+  const { title, advice } = CERTIFICATES[file];
+  const due = statuses.flatMap(({ name, certificateMilliseconds }) => {
+    const left = certificateMilliseconds?.[file] ?? Infinity;
+    if (left >= RENEW_WITHIN_MS) return [];
+    return { name, when: left > 0 ? `expires in ${roughly(left)}` : "has expired, so new connections fail" };
+  });
+  return alike(due, ({ when }) => when).map((same) => ({
+    code: "certificate-expiring",
+    text: `The ${title} of ${listOf(same.map(({ name }) => name))} ${same[0].when}`,
+    advice,
+  }));
+}
+
+export function lowDisk(owner: string, free: number, used: number): Finding[] {
+  const text = `The volume of ${owner} has only ${bytes(free)} free`;
+  const advice =
+    "Enlarge it or delete data: a node that repairs itself needs as much room again as its data takes.";
+  return free < MIN_FREE_BYTES || free < used ? [{ code: "disk-low", text, advice }] : [];
+}
+
+const NUMBERS = { commands: "versions and fencing tokens", shards: "ids for shards", nodes: "ids for nodes" };
+
+function scarceNumbers(statuses: readonly NodeStatus[]): Finding[] {
+  const status = statuses.find(({ numbersUsed }) => (numbersUsed?.ratio ?? 0) > MAX_NUMBERS_RATIO);
+  if (status?.numbersUsed === undefined) return [];
+  const { of, ratio } = status.numbersUsed;
+  const forTokens =
+    (status.upgrade?.clusterVersion ?? Infinity) < SINCE.denseSerials
+      ? "Finish the upgrade to release 0.7, which has room for centuries: see `kvorum upgrade`."
+      : "Move the data to a new cluster with `kvorum export` and `kvorum import`, and reset the tokens that your resources remember.";
+  return [
+    {
+      code: "numbers-running-out",
+      text: `The cluster has used ${Math.floor(100 * ratio)}% of its ${NUMBERS[of]}`,
+      advice:
+        of === "commands"
+          ? forTokens
+          : "Move the data to a new cluster with `kvorum backup` and `kvorum restore`.",
+    },
+  ];
+}
