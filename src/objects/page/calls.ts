@@ -284,7 +284,10 @@ export class OutgoingCalls {
     call.timer?.cancel();
     call.object.calls.delete(call.sequence);
     if (call.prediction) call.object.predictions.settle(call.prediction, !error && call.stamp !== undefined);
-    const finish = (last: PageError | null): void => call.reply.settle(last, value);
+    const finish = (last: PageError | null): void => {
+      call.reply.settle(last, value);
+      if (last?.code === "outdated" && !last.public) this.#runtime.onRelease(call.method, last);
+    };
     if (this.#keeper) this.#keeper.settle(call, error, stays, finish);
     else finish(error);
     this.#connection.flushSoon();

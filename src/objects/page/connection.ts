@@ -18,7 +18,7 @@ import { PART_LENGTH, Parts } from "../gateway/protocol/parts.ts";
 import { definite, PageError } from "./errors.ts";
 import { Frames } from "./frames.ts";
 import type { PageClock, Socket, Timer } from "./options.ts";
-import { onWindow, type Runtime } from "./runtime.ts";
+import { onWindow, type Runtime, SEARCH_MS } from "./runtime.ts";
 
 export interface ConnectionListener {
   /** Of `welcome` it hears before `connection.welcome` changes. */
@@ -46,8 +46,8 @@ const MAX_SILENT_CHECKS = 9;
 /** From then on, a call that was sent may not have arrived. */
 const DOUBTFUL_CHECKS = 4;
 const MAX_SILENCE_FACTOR = 8;
-/** A page that has not found a gateway of its release by then, in about 40 s, may be kept from them by its balancer. */
-const MAX_REFUSALS = 20;
+/** A refusal as `outdated` counts as this much of a failure, since the balancer's next gateway may suit the page. */
+const REFUSAL_WEIGHT = 0.2;
 const PACE_MS = 50;
 
 export class GatewayLink {
@@ -71,8 +71,8 @@ export class GatewayLink {
   #pace: Timer | undefined;
   #isFlushDue = false;
   #failures = 0;
-  /** By gateways of other releases, since the last `welcome`. */
-  #refusals = 0;
+  /** When it stops looking for a gateway of its release. 0 unless one has refused it since the last `welcome`. */
+  #searchEndsAt = 0;
   #heardAt = 0;
   #mark = 0;
   #pongedAt = 0;
@@ -227,8 +227,8 @@ export class GatewayLink {
       this.frames = new Frames(this.#socket!, message, this.#clock);
       this.status = "live";
       this.error = null;
-      this.#mark = this.#refusals = 0;
-      this.#runtime.onRelease();
+      this.#mark = this.#searchEndsAt = 0;
+      this.#runtime.onRelease("");
       this.#checkLater();
       // Over HTTP, this shows the gateway that no proxy holds its responses back.
       this.#pong();
@@ -242,8 +242,11 @@ export class GatewayLink {
       const error = new PageError(message.error);
       if (message.retry) this.#retry(error);
       else this.stop(error);
-      if (message.release === "ended" || (message.release && ++this.#refusals > MAX_REFUSALS))
-        this.#runtime.onRelease(error);
+      if (!message.release) return;
+      const left = (this.#searchEndsAt ||= this.#heardAt + SEARCH_MS) - this.#heardAt;
+      if (message.release === "ended" || left <= 0) this.#runtime.onRelease("", error);
+      // The usual pause could delay the last attempt by seconds.
+      else if (left < SEARCH_MS / 3) this.#after(left, () => this.#dial());
     }
   }
 
@@ -281,7 +284,8 @@ export class GatewayLink {
 
   #retry(error: PageError): void {
     this.#hangUp();
-    this.#timer = this.#runtime.retryLater(++this.#failures, () => this.#dial());
+    this.#failures += error.code === "outdated" ? REFUSAL_WEIGHT : 1;
+    this.#timer = this.#runtime.retryLater(this.#failures, () => this.#dial());
     this.#become("offline", error.message === this.error?.message ? this.error : error);
   }
 

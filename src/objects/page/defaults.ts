@@ -47,7 +47,6 @@ export function runtimeOf(
   const clock = options.clock ?? CLOCK;
   const random = (): number =>
     options.random?.next() ?? crypto.getRandomValues(new Uint32Array(1))[0]! / 2 ** 32;
-  const key = `kvorum ${url}`;
   const memory: Record<string, string> = {};
   const runtime: Runtime = {
     ...options,
@@ -57,8 +56,9 @@ export function runtimeOf(
     secret: () => Array.from({ length: 32 }, () => Math.floor(random() * 36).toString(36)).join(""),
     onError: (error) => notify(() => (options.onError ?? console.error)(error), console.error),
     socket: options.socket ?? socket,
-    onRelease(refusal) {
+    onRelease(subject, refusal) {
       if (!options.onOutdated) return;
+      const key = `kvorum ${url}${subject}`;
       const next = refusal?.message ?? "";
       // Where storage is forbidden, only a page that was accepted is known to be in no loop.
       let isNew = memory[key] === "";
@@ -67,6 +67,7 @@ export function runtimeOf(
         // A page that the last reload has brought gets the same refusal again, and must not cause another.
         const last = storage[key];
         storage[key] = next;
+        if (!refusal) delete storage[key];
         isNew = last !== next;
       } catch {
         memory[key] = next;

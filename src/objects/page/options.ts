@@ -13,9 +13,9 @@ export interface PageOptions {
   readonly visitor?: () => string | null | undefined;
   /** `keepCalls()` lets unanswered calls outlive the tab. Default: they are in its memory. */
   readonly persist?: Persistence;
-  /** Names the page's build, as the gateway's option `release` does. A gateway of another release refuses the page. */
+  /** Names the page's release, as the gateway's option `release` does. A gateway of another release refuses the page. */
   readonly release?: string | undefined;
-  /** Called when the page's release is no longer served, but not again if a reload brings the same one. */
+  /** Called when the page's release, view or method is no longer served, but not again if a reload does not help. */
   readonly onOutdated?: () => void;
   /** `http` is for a gateway behind a `fetch` handler. Default: `websocket` where the runtime has one. */
   readonly transport?: "websocket" | "http";

@@ -8,13 +8,13 @@ import type { GatewayMessage, ListState, Open, Present } from "../gateway/protoc
 import { fromWire, type Wire } from "../gateway/protocol/values.ts";
 import type { GatewayLink } from "./connection.ts";
 import { definite, PageError } from "./errors.ts";
-import { type Address, BURST_MS, type Frames } from "./frames.ts";
+import { type Address, BURST_MS, type Frames, keyOf } from "./frames.ts";
 import { reconciled, splitOriginal, withOriginals } from "./originals.ts";
 import { keepIdentity } from "./identity.ts";
 import { loginChanged, type Owner } from "./logins.ts";
 import type { Timer } from "./options.ts";
 import { Predictions } from "./predictions.ts";
-import type { Runtime } from "./runtime.ts";
+import { type Runtime, SEARCH_MS } from "./runtime.ts";
 import { Store, tell } from "./store.ts";
 import { NOT_OPEN, type ObjectSnapshot } from "./types.ts";
 
@@ -47,6 +47,8 @@ export class RemoteObject {
   /** The ends of the list at which it waits for rows. True: the previous one. */
   readonly #wanted = new Set<boolean>();
   #retry: Timer | undefined;
+  /** Runs from the first refusal as `outdated` until a view arrives, across connections. */
+  #search: Timer | undefined;
 
   constructor(address: Address, runtime: Runtime, connection: GatewayLink, calls = new Set<number>()) {
     this.address = address;
@@ -121,11 +123,13 @@ export class RemoteObject {
   }
 
   onMessage(message: Extract<GatewayMessage, { id: number }>): void {
-    const { onError, retryLater } = this.#runtime;
+    const { onError, retryLater, onRelease, clock } = this.#runtime;
     const { type } = message;
     if (this.#isAnnounceDue && this.announced) this.#connection.flushSoon();
     if (type === "view") {
       this.#view = withOriginals(applyDelta(this.#view, message.delta, splitOriginal));
+      if (!this.#hasView) onRelease(keyOf(this.address));
+      this.#search = void this.#search?.cancel();
       this.#hasView = true;
       this.#failures = 0;
     } else if (type === "present") {
@@ -141,6 +145,11 @@ export class RemoteObject {
       tell(this.eventListeners, onError, (): [unknown, typeof from] => [fromWire(message.data), from]);
     } else if (type === "closed") {
       this.reset(message.retry ? "offline" : "closed", new PageError(message.error));
+      if (message.error.code === "outdated" && !message.error.public)
+        this.#search ??= clock.setTimer(SEARCH_MS, () => {
+          if (this.holders) onRelease(keyOf(this.address), message.error);
+        });
+      else this.#search = void this.#search?.cancel();
       if (message.waits) this.id = message.id;
       if (message.retry)
         this.#retry = retryLater(++this.#failures, () => {

@@ -2,6 +2,12 @@
 import type { Logins } from "./logins.ts";
 import type { OpenSocket, PageClock, PageOptions, Timer } from "./options.ts";
 
+/**
+ * For so long, a page that is refused as `outdated` looks for a gateway that suits it. By then, gateways know whether
+ * its release has ended.
+ */
+export const SEARCH_MS = 8500;
+
 /** The options, with defaults for those that several parts use. */
 export interface Runtime extends PageOptions {
   readonly url: string;
@@ -10,8 +16,11 @@ export interface Runtime extends PageOptions {
   readonly onError: (error: unknown) => void;
   readonly socket: OpenSocket;
   readonly clock: PageClock;
-  /** Without `refusal`, a gateway has accepted the page's release. With it, the page is outdated. */
-  readonly onRelease: (refusal?: Error) => void;
+  /**
+   * With `refusal`, the page is outdated, and without, it was served. `subject` names the view or the method, and is
+   * empty for the page as a whole.
+   */
+  readonly onRelease: (subject: string, refusal?: { readonly message: string }) => void;
   /** Calls `retry` after a random pause that doubles with the failures in a row. */
   readonly retryLater: (failures: number, retry: () => void) => Timer;
 }
