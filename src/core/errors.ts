@@ -322,7 +322,7 @@ export const ERRORS = {
   outdated: {
     definite: true,
     status: 409,
-    sentence: "The object has a newer version of its class than this program.",
+    sentence: "This program or page does not fit the release or the version of the class that runs.",
     hint: "Update the program, or reload the page.",
   },
   incompatible: {

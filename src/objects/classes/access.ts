@@ -162,3 +162,13 @@ export type CallOutcome =
       readonly position: number;
     }
   | { readonly ok: false; readonly error: ErrorRecord };
+
+/** None of this sender's copies of a call has run. Its outcome is unknown only because others may have sent it too. */
+export class RefusedCopy extends KvorumError {
+  readonly refusal: KvorumError;
+
+  constructor(message: string, refusal: KvorumError) {
+    super("unknown", message);
+    this.refusal = refusal;
+  }
+}

@@ -50,7 +50,8 @@ export interface ClassOptions<T> {
   /** A whole number from 1. Raise it when stored fields need `migrate`. Default 1. */
   readonly version?: number;
   /**
-   * Names this state of the code, such as its commit. What it asks for is never answered by an earlier release.
+   * A name that compatible builds share. Change it when an argument or a view changes incompatibly: what one release
+   * asks for is never answered by an earlier one.
    * Default: a digest of the class and its schemas, which moves objects to later servers, but waits for none.
    */
   readonly release?: string | undefined;
@@ -191,12 +192,17 @@ export class Definition<T extends object = object> {
         throw badRequest(`schemas.${method} is not a Standard Schema, such as z.tuple([…]).`);
     }
     // Schemas cache things as they are used, so a server keeps the digest of its declaration.
-    const id = server?.release.id ?? (release ? idOfName(release) : idOfCode(Class, schemas));
-    this.release = { version: this.version, id };
+    const { version } = this;
+    this.release =
+      server?.release ??
+      (release
+        ? { version, id: idOfName(release), build: idOfCode(Class, schemas) }
+        : { version, id: idOfCode(Class, schemas) });
+    const { id, build } = this.release;
     this.signatures = new Map(
       Array.from(this.#functions, ([name, method]) => {
         const signature = signatureOf(this.version, method, this.#schemas.get(name));
-        return [name, { signature, text: JSON.stringify([...signature, id]) }];
+        return [name, { signature, text: JSON.stringify([...signature, id, ...(build ? [build] : [])]) }];
       }),
     );
     this.#options = options;

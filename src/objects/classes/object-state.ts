@@ -21,6 +21,7 @@ import { PinnedProxies } from "../state/proxies/pinned-proxies.ts";
 import { atOnce, inSlices, type Work } from "../state/slices.ts";
 import type { Definition } from "./definition.ts";
 import { encodeResult } from "./encoding.ts";
+import { warnOfRename } from "./releases/renames.ts";
 import type { StateOf } from "./types.ts";
 
 export type { Applied };
@@ -347,7 +348,11 @@ export class ObjectState<T extends object = object> {
     if (this.version !== definition.version || !definition.canConstruct) return this;
     const initial = construct(definition, timelessContext(this.#name));
     const added = [...initial.fields].filter(([name]) => !this.#graph.fields.includes(name));
-    if (added.length > 0) this.#newFields = new Map(added);
+    if (added.length > 0) {
+      this.#newFields = new Map(added);
+      const removed = this.#graph.fields.filter((name) => !initial.fields.has(name));
+      warnOfRename(definition, this.#name, removed, this.missingFields);
+    }
     attach(this.#graph, initial);
     return this;
   }

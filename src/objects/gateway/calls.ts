@@ -6,14 +6,14 @@ import { notify, readable } from "../../client/user-code.ts";
 import { isTransient } from "../../client/watch/waiting.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { type AccessCall, type CallOutcome, DETACHED } from "../classes/access.ts";
-import { decodeValue } from "../classes/encoding.ts";
+import { type AccessCall, type CallOutcome, DETACHED, RefusedCopy } from "../classes/access.ts";
+import { decodeValue, encodeArguments } from "../classes/encoding.ts";
 import { retrying } from "../classes/owned-set.ts";
-import { signatureOfCall } from "../compat/classes/signature.ts";
+import { signatureOfCall, withRelease } from "../compat/classes/signature.ts";
 import { errorOf } from "../state/errors.ts";
 import { type Visitor, VisitorIdentity } from "../views/identity.ts";
 import type { Creation, Exposed } from "./exposed.ts";
-import { markedIfStored, Refusal, shownFailure } from "./failures.ts";
+import { hasCode, markedIfStored, outdated, Refusal, shownFailure } from "./failures.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import { parseValue } from "./parse.ts";
 import { type Call, type GatewayMessage, STREAM_WINDOW } from "./protocol/messages.ts";
@@ -44,6 +44,8 @@ interface OpenCall {
   /** Whether the page adds a prediction of its effect to each view. */
   isPredicted: boolean;
   creation: Creation;
+  /** Why this gateway's schema refuses the arguments, if it has left the decision to a later build. */
+  invalid?: unknown;
   answer: { readonly message: GatewayMessage; position: number; readonly at: Millis } | null;
 }
 
@@ -156,6 +158,7 @@ export class IncomingCalls {
       session.checkRate("requests", isThrottled);
       if (this.#open.size >= limits.openCalls && !this.#hasSpareRoom(objectKey(request)))
         throw new Refusal("throttled", `This page has reached limits.openCalls (${limits.openCalls}).`);
+      if (core.lacks(request.keyspace)) return session.link.guard(() => this.#refuseKeyspace(request));
       const exposed = core.exposed(request.keyspace);
       exposed.checkName(request.name);
       if (
@@ -315,12 +318,7 @@ export class IncomingCalls {
       const given = call.request.args.map((wire) => parseValue(wire, core.settings.limits.depth));
       const written =
         session.link.features.meansAllArguments && call.request.callback !== true ? given.length : 0;
-      const signature = signatureOfCall(exposed.definition.signatures.get(method), written);
-      const args = await session.link.inTime(
-        "the schema",
-        () => exposed.encodeArguments(method, given, signature, core.clusterClock.now()),
-        call.deadline - core.clock.now(),
-      );
+      const { args, signature } = await this.#encode(exposed, call, given, written);
       call.creation = await this.#checkCreation(exposed, call);
       if (session.link.isRevoked() || call.stream?.controller.signal.aborted === true) return;
       const timeout = call.deadline - core.clock.now();
@@ -349,6 +347,40 @@ export class IncomingCalls {
         this.#settle(call, this.#failed(call.request, error, this.#mayBeRepeated(call.request)));
       if (shownFailure(error)?.code === "forbidden") this.#views.onRefused(call.key);
     }
+  }
+
+  /** The page may be of a later build with a wider schema. While one is served, the object's owner decides. */
+  async #encode(
+    exposed: Exposed,
+    call: OpenCall,
+    given: readonly unknown[],
+    written: number,
+  ): Promise<{ args: string; signature: string | undefined }> {
+    const { core, link } = this.#session;
+    const [{ definition, releases }, { method }] = [exposed, call.request];
+    const signature = signatureOfCall(definition.signatures.get(method), written);
+    const encode = () => exposed.encodeArguments(method, given, signature, core.clusterClock.now());
+    try {
+      return { args: await link.inTime("the schema", encode, call.deadline - core.clock.now()), signature };
+    } catch (error) {
+      if (link.isLocal || !hasCode(error, "invalid-value")) throw error;
+      const build = await releases.laterBuild(core.clusterClock.now());
+      if (build === undefined) throw error;
+      call.invalid = error;
+      const args = encodeArguments(given, definition.maxArgumentBytes);
+      return { args, signature: withRelease(signature!, definition.release.id, build) };
+    }
+  }
+
+  async #refuseKeyspace(request: Call): Promise<void> {
+    const { core, link } = this.#session;
+    await core
+      .refuseKeyspace(request.keyspace)
+      .catch((error: unknown) =>
+        link.send(
+          this.#failed(request, this.#orOutdated(error, request.stamp), this.#mayBeRepeated(request)),
+        ),
+      );
   }
 
   /** During a deploy, another gateway takes a call that is `incompatible` here. `outdated` sends the page on. */
@@ -383,8 +415,17 @@ export class IncomingCalls {
     } catch (error) {
       if (stream?.controller.signal.aborted === true) return;
       stream?.controller.abort();
-      this.#settle(call, this.#failed(request, error, mayHaveRun));
+      this.#settle(call, this.#failed(request, this.#forPage(exposed, call, error), mayHaveRun));
     }
+  }
+
+  /** Turns what an owner refuses because of a deploy into a `Refusal`, since any other gateway would hear the same. */
+  #forPage({ definition }: Exposed, { request, invalid }: OpenCall, thrown: unknown): unknown {
+    if (invalid !== undefined && hasCode(thrown, "invalid-value", "incompatible")) return invalid;
+    const error = thrown instanceof RefusedCopy ? thrown.refusal : thrown;
+    if (definition.isReplicated || !hasCode(error, "outdated")) return thrown;
+    this.#session.core.report(`The call ${request.method}() of ${describeObject(request)}`, error);
+    return outdated();
   }
 
   /** Resolves to null if the stream was cancelled. */

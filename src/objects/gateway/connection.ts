@@ -241,7 +241,7 @@ export class Connection implements SocketListener {
     const login = await logIn(core, this, hello.token);
     if ("error" in login) return this.end(login.error, login.retry);
     if (!this.#adopt(login)) return;
-    const session = new Session(core, this, login.identity, hello.session);
+    const session = new Session(core, this, login.identity, hello);
     const dispatcher = (this.#dispatcher = new PageDispatcher(session));
     const visitor = login.identity.visitor.id;
     const { frameBytes, openCalls, rate, bytesPerSecond } = this.quotas.limits;
@@ -268,8 +268,8 @@ export class Connection implements SocketListener {
     const isRunning = await this.#core.isRunning(release);
     // The same at all gateways, since the page reloads once for each text.
     const problem = isRunning
-      ? `Only other gateways run the release ${release}.`
-      : `No gateway runs the release ${release}. Reload the page.`;
+      ? `The application is being updated. This page is looking for a server of its release (${release}).`
+      : `The application has been updated. Reload this page, whose release (${release}) has ended.`;
     this.end(failure("outdated", problem), true, isRunning ? "elsewhere" : "ended");
   }
 

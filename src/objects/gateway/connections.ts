@@ -21,7 +21,9 @@ const DRAINED_PER_STEP = 100;
 const CLOSING = failure("closing", "The gateway is shutting down.");
 
 export interface GatewayStatus {
-  readonly state: "serving" | "unreachable" | "draining" | "closed";
+  readonly state: "serving" | "unreachable" | "outdated" | "draining" | "closed";
+  /** Why it is `outdated`, and what to do. */
+  readonly reason?: string;
   readonly connections: number;
   /** Those that pages have open. */
   readonly objects: number;
@@ -50,7 +52,9 @@ export class PageConnections implements Acceptor {
 
   get status(): GatewayStatus {
     const state = this.#state === "serving" && this.core.isCutOff ? "unreachable" : this.#state;
-    return { state, connections: this.#connections.size, objects: this.core.openObjects };
+    const counts = { connections: this.#connections.size, objects: this.core.openObjects };
+    const reason = state === "serving" ? this.core.whyOutdated : undefined;
+    return reason === undefined ? { state, ...counts } : { state: "outdated", reason, ...counts };
   }
 
   refusalOf(handshake: Handshake): Failure | null {

@@ -20,6 +20,7 @@ import { openPresence } from "./presence/presence.ts";
 import { TokenBucket, Quotas } from "./quota.ts";
 import { Revocations } from "./revocations.ts";
 import { type AnyOptions, refuseOption, type Settings, settingsOf } from "./settings.ts";
+import { VersionCheck } from "./version-check.ts";
 
 /** After so long without the cluster, pages are better off at another gateway. */
 const MAX_CUT_OFF_MS = 8_000;
@@ -80,6 +81,7 @@ export class GatewayCore {
   readonly #exposed = new Map<string, Exposed>();
   readonly #presences = new Map<Exposed, Presence>();
   readonly #objects = new Map<string, OpenObject>();
+  readonly #versionChecks: VersionCheck[] = [];
   readonly #reports = new TokenBucket(REPORTS_PER_SECOND);
   /** When the first of the reads began that have failed since the cluster last answered. */
   #failingSince: Millis = Infinity;
@@ -109,7 +111,13 @@ export class GatewayCore {
         exposed,
         openPresence(exposed.access, exposed.presence, report, time, exposed.allowMethod),
       );
-      exposed.releases.start(this.settings.release, time, (error) =>
+      if (!exposed.definition.isReplicated)
+        this.#versionChecks.push(
+          new VersionCheck(exposed.access, exposed.definition.version, (error) =>
+            this.report("The health check", error),
+          ),
+        );
+      exposed.releases.start(this.settings.release, [...this.#exposed.keys()], time, (error) =>
         this.report(`Publishing the methods of ${name}`, error),
       );
     }
@@ -117,6 +125,10 @@ export class GatewayCore {
 
   get openObjects(): number {
     return this.#objects.size;
+  }
+
+  get whyOutdated(): string | undefined {
+    return this.#versionChecks.find(({ problem }) => problem !== undefined)?.problem;
   }
 
   /** Whether the last read from the cluster has failed. */
@@ -143,6 +155,18 @@ export class GatewayCore {
     const exposed = this.#exposed.get(keyspace);
     if (exposed === undefined) throw forbidden();
     return exposed;
+  }
+
+  /** Whether `refuseKeyspace` has to decide, since another build of this release may expose the keyspace. */
+  lacks(keyspace: string): boolean {
+    return this.settings.release !== undefined && !this.#exposed.has(keyspace);
+  }
+
+  /** Rejects as `Releases.refuseMethod` does. */
+  async refuseKeyspace(keyspace: string): Promise<never> {
+    for (const { releases } of this.#exposed.values())
+      await releases.checkKeyspace(keyspace, this.clusterClock.now());
+    throw forbidden();
   }
 
   enter(exposed: Exposed, target: ObjectName, viewer: Viewer): OpenObject {
@@ -213,6 +237,7 @@ export class GatewayCore {
 
   async close(): Promise<void> {
     for (const { releases } of this.#exposed.values()) releases.stop();
+    for (const check of this.#versionChecks) check.stop();
     await Promise.all(Array.from(this.#presences.values(), (presence) => presence.close()));
   }
 }

@@ -3,7 +3,7 @@ import { unreachable } from "../../core/assert.ts";
 import type { Deltas } from "../views/diff.ts";
 import type { VisitorIdentity } from "../views/identity.ts";
 import { IncomingCalls } from "./calls.ts";
-import { Refusal } from "./failures.ts";
+import { hasCode, Refusal } from "./failures.ts";
 import { checkInput } from "./named-views.ts";
 import { viewKey } from "./object-name.ts";
 import type { Open, PageMessage } from "./protocol/messages.ts";
@@ -136,6 +136,7 @@ export class PageDispatcher {
           `This page has reached limits.${limit} (${core.settings.limits[limit]}).`,
         );
       retry = false;
+      if (core.lacks(request.keyspace)) return this.session.link.guard(() => this.#refuseKeyspace(request));
       const exposed = this.session.core.exposed(request.keyspace);
       exposed.checkName(request.name);
       checkInput(request.input);
@@ -162,6 +163,15 @@ export class PageDispatcher {
       if (!(thrown instanceof Refusal)) throw thrown;
       this.session.link.send({ type: "closed", id: request.id, error: thrown.failure, retry });
     }
+  }
+
+  async #refuseKeyspace({ id, keyspace }: Open): Promise<void> {
+    const { session } = this;
+    const error: unknown = await session.core.refuseKeyspace(keyspace).catch((thrown: unknown) => thrown);
+    if (hasCode(error, "incompatible")) session.closeOutdated(id, true);
+    else if (error instanceof Refusal)
+      session.link.send({ type: "closed", id, error: error.failure, retry: false });
+    else throw error;
   }
 
   #share(id: number, option: "state" | "events", wire: Wire, isThrottled: boolean): void {

@@ -102,13 +102,7 @@ export class Exposed {
     if (typeof allow === "string") this.#checkAllowMethod(allow, expose);
     [this.allow, this.allowMethod] = typeof allow === "string" ? [() => true, allow] : [allow, undefined];
     this.views = namedViewsOf(where, views, this.access, expose);
-    this.releases = new Releases(
-      this.access,
-      this.definition,
-      expose,
-      [...this.views.keys()],
-      this.allowMethod,
-    );
+    this.releases = new Releases(this.access, this.definition, expose, this.views, this.allowMethod);
     this.#methods = new Set(expose);
     this.view = this.#viewOf(view);
     this.presence = presence

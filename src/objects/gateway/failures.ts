@@ -41,6 +41,17 @@ export class Refusal extends Error {
 /** Visitors read it. It is the same for all that is closed, so that a page cannot probe what exists. */
 export const forbidden = (): Refusal => new Refusal("forbidden", "You do not have access to this.");
 
+/** Visitors read it. No gateway that runs could do better, so the page is not sent on. */
+export const outdated = (): Refusal =>
+  new Refusal("outdated", "This page does not fit the version of the application that runs now. Reload it.");
+
+/** Whether an error, as thrown or as a `Refusal`, has one of Kvorum's codes. */
+export function hasCode(thrown: unknown, ...codes: readonly ErrorCode[]): boolean {
+  const error = readable(thrown);
+  const code = error instanceof Refusal ? error.failure.code : error instanceof KvorumError && error.code;
+  return codes.some((each) => each === code);
+}
+
 export const failure = (code: ErrorCode, message: string): Failure => ({ code, message, definite: true });
 
 export const UNREACHABLE = failure("unreachable", "The gateway cannot reach its cluster.");

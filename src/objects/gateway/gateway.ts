@@ -36,7 +36,10 @@ export class Gateway<S = unknown, V extends Visitor = Visitor> implements AppTyp
     this.#connections = connections;
   }
 
-  /** For a health check and for metrics. A gateway is `unreachable` after 8 s without the cluster. */
+  /**
+   * For a health check and for metrics. A gateway is `unreachable` after 8 s without the cluster, and `outdated` while
+   * objects have a later `version` than its class and all servers.
+   */
   get status(): GatewayStatus {
     return this.#connections.status;
   }

@@ -5,6 +5,7 @@ import { validate } from "../../client/schema/validate.ts";
 import type { ObjectAccess } from "../classes/access.ts";
 import type { Definition } from "../classes/definition.ts";
 import { encodeValue } from "../classes/encoding.ts";
+import { digestOfSchema } from "../classes/releases/release.ts";
 import { kindOfMethod } from "../state/values/inspect.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import { invalid, Refusal } from "./failures.ts";
@@ -34,6 +35,8 @@ export function paged(schema: StandardSchema | true = true): Paged {
 
 export class NamedView {
   readonly isList: boolean;
+  /** Of its schema, which other builds may have widened. */
+  readonly digest: string;
   readonly #method: string;
   readonly #classes: Definition["classes"];
   readonly #schema: StandardSchema | true;
@@ -51,6 +54,7 @@ export class NamedView {
     this.#method = method;
     this.#classes = definition.classes;
     this.#schema = schema;
+    this.digest = digestOfSchema(schema);
   }
 
   /** Resolves to what the schema yields, encoded. Rejects with a `Refusal`, or what the schema throws. */

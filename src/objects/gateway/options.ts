@@ -108,7 +108,7 @@ export interface GatewayOptions<V extends Visitor, Objects> {
   readonly objects: Objects;
   /** The origins of pages on other hosts than the gateway's, such as "https://app.example.com". */
   readonly origins?: readonly string[];
-  /** Names the build, such as by its commit. Pages that name another one are refused, and learn if theirs has ended. */
+  /** A name that compatible builds share. Pages that name another one are refused, and learn if theirs has ended. */
   readonly release?: string | undefined;
   /** The path that `attach` serves. Default "/kvorum". */
   readonly path?: string;

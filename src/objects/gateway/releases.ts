@@ -2,19 +2,32 @@
  * What a gateway knows of other releases: which of them run, and which calls of pages are meant for another release
  * of a class (../classes/releases/SPEC.md).
  */
-import { ALLOWS, GRACE_MS, isRecent, isRunning, RELEASE } from "../../api/objects/published.ts";
+import {
+  ALLOWS,
+  GRACE_MS,
+  isRecent,
+  isRunning,
+  type Published,
+  RELEASE,
+} from "../../api/objects/published.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { ObjectAccess } from "../classes/access.ts";
 import type { Definition } from "../classes/definition.ts";
 import { firstPublished } from "../classes/releases/pruning.ts";
-import { pagesEntryOf, published, Publisher } from "../classes/releases/published.ts";
+import {
+  buildEntryOf,
+  isLaterBuild,
+  pagesEntryOf,
+  published,
+  Publisher,
+} from "../classes/releases/published.ts";
 import { isNamed } from "../classes/releases/release.ts";
 import { entriesOf, hasMethod } from "../compat/classes/dropped-inputs.ts";
 import { ArgumentCheck } from "../compat/gateway/argument-check.ts";
-import { forbidden, Refusal } from "./failures.ts";
+import { forbidden, outdated, Refusal } from "./failures.ts";
 import { sharedRead } from "../views/shared-read.ts";
 
-/** A gateway announces its release so often, and it counts as running for so long. */
+/** A gateway with a `release` announces it and what it exposes so often, and it counts as running for so long. */
 const ANNOUNCE_EVERY_MS = 3_000;
 const RUNNING_MS = 8_000;
 
@@ -22,11 +35,24 @@ const RUNNING_MS = 8_000;
 const entryOf = (release: string): string => RELEASE + release.replaceAll(" ", "%20");
 const exposureOf = (method: string): string => `${method} exposed`;
 const viewingOf = (method: string): string => `${method} viewed`;
+const keyspaceEntryOf = (keyspace: string): string => `${keyspace} keyspace`;
+/** These begin the entries by which the builds of one release compare their classes' versions and views' schemas. */
+const versionsOf = (release: string): string => `version ${entryOf(release)} `;
+const schemasOf = (release: string, view: string): string => `${view} schema ${entryOf(release)} `;
+
+const isAnnounced = ({ last }: Published, now: number): boolean => now - last < RUNNING_MS;
+const announced = (all: readonly Published[], prefix: string, now: number): Published[] =>
+  all.filter((each) => each.entry.startsWith(prefix) && isAnnounced(each, now));
+
+type Views = ReadonlyMap<string, { readonly digest: string }>;
 
 export class Releases {
   readonly #access: ObjectAccess;
   readonly #definition: Definition;
   readonly #exposed: readonly string[];
+  readonly #views: Views;
+  readonly #allow: string;
+  #release: string | undefined;
   #publisher: Publisher | undefined;
   #announcer: Publisher | undefined;
   readonly #published = sharedRead(() => published(this.#access));
@@ -36,23 +62,39 @@ export class Releases {
     access: ObjectAccess,
     definition: Definition,
     exposed: readonly string[],
-    views: readonly string[],
+    views: Views,
     allow = "",
   ) {
     this.#access = access;
     this.#definition = definition;
     this.compat = new ArgumentCheck(definition, this.#published, () => this.#startedAt);
-    this.#exposed = [...exposed.map(exposureOf), ...views.map(viewingOf), ALLOWS + allow];
+    this.#exposed = [...exposed.map(exposureOf), ...Array.from(views.keys(), viewingOf)];
+    this.#views = views;
+    this.#allow = allow;
   }
 
   /** Tells the other gateways of this one's class, and of what it exposes. `time` is the cluster's. */
-  start(release: string | undefined, time: () => Promise<number>, report: (error: unknown) => void): void {
-    const entries = [...entriesOf(this.#definition), ...this.#exposed];
-    if (release !== undefined) entries.push(pagesEntryOf(this.#definition.release, release));
+  start(
+    release: string | undefined,
+    keyspaces: readonly string[],
+    time: () => Promise<number>,
+    report: (error: unknown) => void,
+  ): void {
+    const entries = [...entriesOf(this.#definition), ALLOWS + this.#allow];
+    this.#release = release;
+    if (release === undefined) entries.push(...this.#exposed);
+    else entries.push(pagesEntryOf(this.#definition.release, release));
     this.#publisher = new Publisher(this.#access, entries, time, report);
     void this.#publisher.publish();
     if (release === undefined) return;
-    this.#announcer = new Publisher(this.#access, [entryOf(release)], time, report, ANNOUNCE_EVERY_MS);
+    const offers = [
+      entryOf(release),
+      versionsOf(release) + this.#definition.version,
+      ...this.#exposed,
+      ...keyspaces.map(keyspaceEntryOf),
+      ...Array.from(this.#views, ([view, { digest }]) => schemasOf(release, view) + digest),
+    ];
+    this.#announcer = new Publisher(this.#access, offers, time, report, ANNOUNCE_EVERY_MS);
     void this.#announcer.publish();
   }
 
@@ -63,8 +105,48 @@ export class Releases {
 
   async isRunning(release: string, now: number): Promise<boolean> {
     return (await this.#published()).some(
-      ({ entry, last }) => entry === entryOf(release) && now - last < RUNNING_MS,
+      (each) => each.entry === entryOf(release) && isAnnounced(each, now),
     );
+  }
+
+  /** Whether a gateway of this release runs with another version of the class. */
+  async runsOtherVersion(now: number): Promise<boolean> {
+    const prefix = versionsOf(this.#release!);
+    return announced(await this.#published(), prefix, now).some(
+      ({ entry }) => entry !== prefix + this.#definition.version,
+    );
+  }
+
+  /** The latest build of this class's release that servers run, if it is later than this one. */
+  async laterBuild(now: number): Promise<string | undefined> {
+    const { release: own, isReplicated } = this.#definition;
+    if (!isNamed(own) || isReplicated) return undefined;
+    const [all, prefix] = [await this.#published(), buildEntryOf({ id: own.id })];
+    const running = all.filter((each) => each.entry.startsWith(prefix) && isRunning(each, now));
+    const build = running.sort((a, b) => b.first - a.first)[0]?.entry.slice(prefix.length);
+    return isLaterBuild(all, { ...own, build }, own) ? build : undefined;
+  }
+
+  /** For arguments that a view's schema refuses. Sends the page on while a later build has another schema. */
+  async checkViewSchema(view: string, now: number): Promise<void> {
+    const [all, prefix] = [await this.#published(), schemasOf(this.#release!, view)];
+    const own = firstPublished(all, prefix + this.#views.get(view)!.digest);
+    if (announced(all, prefix, now).some(({ first }) => first > own))
+      throw new KvorumError("outdated", `A later build has another schema for the view ${view}.`);
+  }
+
+  /** For a keyspace that is not exposed here. Rejects as `refuseMethod` does, if a later build has added it. */
+  async checkKeyspace(keyspace: string, now: number): Promise<void> {
+    const [all, entry] = [await this.#published(), keyspaceEntryOf(keyspace)];
+    this.#refuseWithdrawn(all, entry, now);
+    if (all.some((each) => each.entry === entry && each.first > this.#startedAt))
+      throw new KvorumError("incompatible", `Only another build exposes the keyspace ${keyspace}.`);
+  }
+
+  /** Throws a `Refusal` if gateways have had this entry, and none has it now. Only those with a `release` can tell. */
+  #refuseWithdrawn(all: readonly Published[], entry: string, now: number): void {
+    if (this.#release === undefined || firstPublished(all, entry) === Infinity) return;
+    if (!all.some((each) => each.entry === entry && isAnnounced(each, now))) throw outdated();
   }
 
   /** After a rollback, pages restore the calls of a later release. Rejects with a `Refusal` for those. */
@@ -80,7 +162,10 @@ export class Releases {
     return this.#publisher?.startedAt ?? Infinity;
   }
 
-  /** For a method that is not exposed here. Rejects with `incompatible` if another release may expose it. */
+  /**
+   * For a method that is not exposed here. Rejects with `incompatible` if another release may expose it, and else with
+   * a `Refusal`.
+   */
   async refuseMethod(method: string, now: number): Promise<never> {
     const all = await published(this.#access);
     // Gateways may differ for good in what they expose, so only a new exposure is taken for a deploy.
@@ -88,6 +173,7 @@ export class Releases {
     const isElsewhere = this.#definition.has(method)
       ? all.some(({ entry, first }) => entry === exposureOf(method) && first > since)
       : all.some((each) => hasMethod([each.entry], method) && isRecent(each, now));
+    if (isElsewhere || !this.#definition.has(method)) this.#refuseWithdrawn(all, exposureOf(method), now);
     if (!isElsewhere) throw forbidden();
     throw new KvorumError("incompatible", `Only another release can expose the method ${method}().`);
   }
@@ -97,8 +183,10 @@ export class Releases {
    * it.
    */
   async refuseView(view: string, now: number): Promise<never> {
-    const entry = (await published(this.#access)).find((each) => each.entry === viewingOf(view));
+    const all = await published(this.#access);
+    const entry = all.find((each) => each.entry === viewingOf(view));
     const isNew = entry !== undefined && entry.first > Math.max(this.#startedAt, now - GRACE_MS);
+    if (isNew || !this.#definition.has(view)) this.#refuseWithdrawn(all, viewingOf(view), now);
     if (entry === undefined || !isRunning(entry, now) || (this.#definition.has(view) && !isNew))
       throw forbidden();
     throw new KvorumError("outdated", `Only another release has the view ${view}.`);

@@ -9,8 +9,8 @@ import type { PageFeatures } from "../compat/gateway/old-pages.ts";
 import type { VisitorIdentity } from "../views/identity.ts";
 import type { GatewayCore } from "./core.ts";
 import type { Creation, Exposed } from "./exposed.ts";
-import { forbidden, hiddenFailure, Refusal, shownFailure, UNREACHABLE } from "./failures.ts";
-import type { Failure, GatewayMessage } from "./protocol/messages.ts";
+import { forbidden, hiddenFailure, outdated, Refusal, shownFailure, UNREACHABLE } from "./failures.ts";
+import type { Failure, GatewayMessage, Hello } from "./protocol/messages.ts";
 import type { Quota, Quotas } from "./quota.ts";
 
 /** What may wait for one object besides open calls: presence, and calls whose time has passed. */
@@ -42,13 +42,21 @@ export class Session {
   readonly origin: string;
   /** Identifies the page among those present. */
   readonly key: string;
+  /** Whether the page names this gateway's release, so that no gateway of another one would take it. */
+  readonly hasRelease: boolean;
   identity: VisitorIdentity;
   readonly link: PageLink;
   /** For each object, how many requests are being admitted, and the last of them. */
   readonly #queues = new Map<string, { length: number; last?: Promise<void> }>();
 
   /** Throws a `Refusal` if the visitor has too many connections. */
-  constructor(core: GatewayCore, link: PageLink, identity: VisitorIdentity, secret: string) {
+  constructor(
+    core: GatewayCore,
+    link: PageLink,
+    identity: VisitorIdentity,
+    { session: secret, release }: Hello,
+  ) {
+    this.hasRelease = release !== undefined && release === core.settings.release;
     this.core = core;
     this.identity = identity;
     this.link = link;
@@ -119,6 +127,16 @@ export class Session {
 
   checkCreation(exposed: Exposed, name: string): Promise<Creation> {
     return exposed.checkCreation(name, this.identity.visitor.id, this.link.quotas.createdObjects);
+  }
+
+  /**
+   * Closes a view that this gateway's build cannot give. The page asks again, at another gateway if `sendsOn`, and calls
+   * `onOutdated` if that does not help.
+   */
+  closeOutdated(id: number, sendsOn: boolean): void {
+    const error = outdated().failure;
+    this.link.send({ type: "closed", id, error, retry: true });
+    if (sendsOn && !this.link.isLocal) this.link.end(error, true);
   }
 
   /** Returns what the page may know of an error, and reports what it may not. */

@@ -24,7 +24,7 @@ import type { Deltas } from "../views/diff.ts";
 import type { Tree } from "../views/tree.ts";
 import type { IncomingCalls } from "./calls.ts";
 import type { Creation, Exposed } from "./exposed.ts";
-import { invalid, Refusal, shownFailure } from "./failures.ts";
+import { hasCode, invalid, Refusal, shownFailure } from "./failures.ts";
 import { ListEnds } from "./list-ends.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import type { OpenObject, Viewer } from "./open-object.ts";
@@ -146,7 +146,13 @@ export class ViewSubscription implements Viewer {
       this.#exposed.views.get(name) ??
       (await this.#exposed.releases.refuseView(name, core.clusterClock.now()));
     const given = input === undefined ? undefined : parseValue(input, core.settings.limits.depth);
-    return this.#session.link.inTime("the schema", () => view.encodeArguments(given));
+    try {
+      return await this.#session.link.inTime("the schema", () => view.encodeArguments(given));
+    } catch (error) {
+      if (hasCode(error, "invalid-value") && this.#session.hasRelease)
+        await this.#exposed.releases.checkViewSchema(name, core.clusterClock.now());
+      throw error;
+    }
   }
 
   /** `method`: as for `#watch`. */
@@ -486,9 +492,24 @@ export class ViewSubscription implements Viewer {
 
   #fail(what: string, thrown: unknown): void {
     if (this.#isClosed()) return;
+    if (hasCode(thrown, "outdated") && !(thrown instanceof Refusal))
+      return this.#session.link.guard(() => this.#closeOutdated(what, thrown));
     const error = this.#session.failureOf(`${what} ${describeObject(this.request)}`, thrown);
     const retry = shownFailure(thrown) === null;
     this.#session.link.send({ type: "closed", id: this.request.id, error, retry });
     this.close(retry);
+  }
+
+  /** The page keeps its connection, and so its other objects, unless another gateway may give it this view. */
+  async #closeOutdated(what: string, thrown: unknown): Promise<void> {
+    const session = this.#session;
+    this.close(true);
+    session.core.report(`${what} ${describeObject(this.request)}`, thrown);
+    const isOwnersRefusal = this.#args !== undefined;
+    const stays =
+      isOwnersRefusal &&
+      session.hasRelease &&
+      !(await this.#exposed.releases.runsOtherVersion(session.core.clusterClock.now()));
+    session.closeOutdated(this.request.id, !stays);
   }
 }

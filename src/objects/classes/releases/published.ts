@@ -18,11 +18,11 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { noteServersOf05 } from "../../compat/classes/copied-rows.ts";
 import { firstPublished, pruningOf } from "./pruning.ts";
-import { idOfName, type Release } from "./release.ts";
+import { idOfName, isOtherBuild, type Release } from "./release.ts";
 
 const RETRY_MS = 1_000;
 
-interface Keyspace {
+export interface Keyspace {
   readonly caller: Caller;
   readonly names: Names;
 }
@@ -41,6 +41,15 @@ export function covers(all: readonly Published[], own: Release, asked: Release):
   if (asked.id === "" || asked.id === own.id) return true;
   return own.id !== "" && firstServed(all, own) > firstServed(all, asked);
 }
+
+/** The entry of a server of a named release. Without a build, this begins the entries of all its builds. */
+export const buildEntryOf = ({ id, build = "" }: Pick<Release, "id" | "build">): string =>
+  `build ${id} ${build}`;
+
+/** Whether these are builds of one release, and a server has run `other` before any ran `one`. */
+export const isLaterBuild = (all: readonly Published[], one: Release, other: Release): boolean =>
+  isOtherBuild(one, other) &&
+  firstPublished(all, buildEntryOf(one)) > firstPublished(all, buildEntryOf(other));
 
 /** The entry of a gateway that has this release of the class, and takes the pages of the release `pages`. */
 export const pagesEntryOf = ({ id }: Release, pages: string): string => PAGES + id + idOfName(pages);
@@ -157,10 +166,10 @@ function renewal(all: readonly Published[], entry: string, now: number): Publish
   return { entry, first, last: now, lastByOlder: 0, content: "" };
 }
 
-const read = async <R>(keyspace: Keyspace, call: Call<R>): Promise<R> =>
+export const read = async <R>(keyspace: Keyspace, call: Call<R>): Promise<R> =>
   call.decode(await keyspace.caller.read(...request(keyspace, call), { consistency: "linearizable" }));
 
-const write = (keyspace: Keyspace, call: Call<unknown>): Promise<unknown> =>
+export const write = (keyspace: Keyspace, call: Call<unknown>): Promise<unknown> =>
   keyspace.caller.write(...request(keyspace, call), "harmless");
 
 function request({ names }: Keyspace, { name, rest }: Call<unknown>) {

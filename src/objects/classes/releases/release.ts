@@ -10,6 +10,8 @@ export interface Release {
   readonly version: number;
   /** `@` and the option `release`, or else `#` and a digest. Empty if a request names none. It has no space. */
   readonly id: string;
+  /** The digest of a named release's class, which tells its builds apart. Programs up to 0.6.0 have none. */
+  readonly build?: string | undefined;
 }
 
 export const idOfName = (name: string): string => `@${name.replaceAll(" ", "%20")}`;
@@ -23,6 +25,12 @@ export function idOfCode(Class: object, schemas: object): string {
     texts.push(Function.prototype.toString.call(each));
   return `#${fnv1a(texts.join("\n")).toString(36)}`;
 }
+
+export const digestOfSchema = (schema: unknown): string => fnv1a(textOfSchemas({ schema })).toString(36);
+
+/** Whether these are known to be two builds of one named release. */
+export const isOtherBuild = (one: Release, other: Release): boolean =>
+  one.id === other.id && one.build !== other.build && one.build !== undefined && other.build !== undefined;
 
 function textOfSchemas(schemas: object): string {
   const seen = new Set<object>();

@@ -17,6 +17,8 @@ export type Signature = readonly [
   fields: readonly string[],
   /** The id of the caller's release, which 0.5.0 neither sends nor reads. */
   release?: string,
+  /** The build of a named release, which 0.6.0 neither sends nor reads. */
+  build?: string,
 ];
 
 export interface KnownSignature {
@@ -40,8 +42,8 @@ export function takes(signature: Signature | null, input: Input): boolean {
  */
 export function signatureOfCall(known: KnownSignature | undefined, written: number): string | undefined {
   if (written === 0 || (known !== undefined && takes(known.signature, written - 1))) return known?.text;
-  const [version = 0, , , closed = [], fields = [], id = ""] = parseSignature(known?.text) ?? [];
-  return JSON.stringify([version, written, "written", closed, fields, id] satisfies Signature);
+  const [version = 0, , , closed = [], fields = [], id = "", ...build] = parseSignature(known?.text) ?? [];
+  return JSON.stringify([version, written, "written", closed, fields, id, ...build] satisfies Signature);
 }
 
 /** For a request that runs no method. */
@@ -50,13 +52,17 @@ export const signatureOfVersion = (version: number): string =>
 
 /** The release of the program that has made a request with this signature. */
 export function releaseIn(text: string | undefined): Release {
-  const [version, , , , , id] = parseSignature(text) ?? [];
-  return { version: typeof version === "number" ? version : 0, id: typeof id === "string" ? id : "" };
+  const [version, , , , , id, build] = parseSignature(text) ?? [];
+  return {
+    version: typeof version === "number" ? version : 0,
+    id: typeof id === "string" ? id : "",
+    build: typeof build === "string" ? build : undefined,
+  };
 }
 
-/** The same signature, for a request that asks for the release `id`. */
-export const withRelease = (text: string, id: string): string =>
-  JSON.stringify([...parseSignature(text)!.slice(0, 5), id]);
+/** The same signature, for a request that asks for the release `id`, and perhaps for one of its builds. */
+export const withRelease = (text: string, id: string, ...build: [string?]): string =>
+  JSON.stringify([...parseSignature(text)!.slice(0, 5), id, ...build]);
 
 /** Null unless the text is a signature. Any caller can send one. */
 export function parseSignature(text: string | undefined): Signature | null {

@@ -36,7 +36,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
-import { ForgottenCall } from "../../classes/access.ts";
+import { ForgottenCall, RefusedCopy } from "../../classes/access.ts";
 import { OldServers, readsAllRequests } from "../../compat/served/old-servers.ts";
 import { checksSignatures } from "../../compat/served/signatures.ts";
 import { PeerNetwork } from "../network/network.ts";
@@ -381,7 +381,10 @@ export class RequestSender {
 
   /** A definite error stays so only if no copy of the call can have run. */
   #fail(call: Pending, error: KvorumError): void {
-    this.#settle(call, call.unanswered === 0 ? error : this.#mayHaveRun(call.outgoing, error));
+    if (call.unanswered === 0) return this.#settle(call, error);
+    const unknown = this.#mayHaveRun(call.outgoing, error);
+    const isRefused = call.unanswered === 1 && call.outgoing.identity !== undefined;
+    this.#settle(call, isRefused ? new RefusedCopy(unknown.message, error) : unknown);
   }
 
   #mayHaveRun(outgoing: Outgoing, { message }: KvorumError): KvorumError {

@@ -12,6 +12,7 @@ import { keyOfUser } from "../../../api/objects/served.ts";
 import { userOf } from "../../../api/wire/relay-messages.ts";
 import { type Caller, MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
+import type { ReleaseReason } from "../../../client/directory/holdings.ts";
 import { Lookups } from "../../../client/directory/lookups.ts";
 import type { Remote } from "../../../client/directory/remote.ts";
 import { Serving } from "../../../client/directory/serving.ts";
@@ -55,6 +56,9 @@ import { Telemetry } from "../owner/telemetry.ts";
 const SETTLE_DELAY_MS = 500;
 /** An object is compacted after one to two such periods without work. */
 const COMPACT_AFTER_MS = 1_000;
+
+/** The only state that the directory hands over: it tells the next owner that it was chosen on purpose. */
+const MOVED = "moved";
 
 const PERMITTED_KINDS: ReadonlySet<string> = new Set(["call", "pull"]);
 /** A stamp becomes the object's horizon in the end, so one from the future would refuse the calls of others. */
@@ -149,7 +153,8 @@ export class ServerHost implements HostServices {
     this.owners = new Lookups(this.directory, { assigns: false });
     this.versions = new VersionReader(caller, names.keyspace);
     this.streams = new OpenStreams(this, terms.streamTimeout);
-    this.deploys = new Deploys(this, (error) => this.#reportOnce(error));
+    const isStreaming = (name: string): boolean => this.streams.countOf(name) > 0;
+    this.deploys = new Deploys(this, isStreaming, (error) => this.#reportOnce(error));
     this.telemetry = new Telemetry(this, terms.trace);
     this.methodTimeout = terms.methodTimeout;
     this.#terms = terms;
@@ -211,7 +216,8 @@ export class ServerHost implements HostServices {
         // An object that moves waits for its running method, and for that method's commit.
         { url, name: this.server, weight, zone, ttl, idle, handover: methodTimeout + 2 * defaultTimeout },
         {
-          released: (name, reason) => this.#release(name, reason === "moved" || reason === "drained"),
+          acquired: (name, state) => state === MOVED && this.deploys.placement.onMovedHere(name),
+          released: (name, reason) => this.#release(name, reason),
           status: (status) => {
             if (status === "up") void announce();
             else announced = undefined;
@@ -237,10 +243,13 @@ export class ServerHost implements HostServices {
     await announce();
   }
 
-  #release(name: string, isHandover: boolean): Promise<void> | void {
+  #release(name: string, reason: ReleaseReason): Promise<string | undefined> | string | undefined {
+    const isHandover = reason === "moved" || reason === "drained";
+    this.deploys.placement.onReleased(name);
     const live = this.#objects.get(name);
-    const forget = (): void => {
+    const forget = (): string | undefined => {
       if (this.#objects.get(name) === live) this.#objects.delete(name);
+      return reason === "moved" ? MOVED : undefined;
     };
     return live?.stop(isHandover)?.then(forget) ?? forget();
   }

@@ -306,6 +306,7 @@ export class LiveObject implements OwnedObject, CommitListener {
 
   onCommitted(committed: readonly Ended[]): void {
     this.tables?.revisions.onCommitted();
+    if (this.loaded?.isBlank === false) this.host.deploys.onStored(this.name);
     for (const { task, answer, progress } of committed) {
       this.connections.onCommitted(task);
       this.scheduler.onCommitted(task, progress);
@@ -367,6 +368,7 @@ export class LiveObject implements OwnedObject, CommitListener {
     const { waiting } = this.queue;
     if (driver.clock.now() - (this.#failedAt ?? -Infinity) < RELOAD_PAUSE_MS && waiting.every(isFromIndex))
       return this.#turnAway(AGAIN);
+    if (this.#token !== UNOWNED && this.host.deploys.placement.delaysLoad(this)) return;
     this.#isLoading = true;
     try {
       const { loaded, version, isDeleted } = await this.store.load(
@@ -397,6 +399,7 @@ export class LiveObject implements OwnedObject, CommitListener {
     this.loaded = loaded;
     this.tables = ObjectTables.of(this, loaded, () => (this.#triggers = new TriggerRunner(this, loaded)));
     if (this.#token === UNOWNED) return this.queue.admitAgain();
+    if (loaded.wasMigrated) this.host.deploys.onStored(this.name);
     this.tables?.upkeep.resume();
     this.queue.waiting = [...this.connections.onLoaded(loaded), ...this.queue.waiting];
     this.queue.admitAgain();

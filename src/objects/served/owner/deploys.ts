@@ -1,5 +1,5 @@
 /** Moves an object to a server whose release may answer a task (../../classes/releases/SPEC.md). */
-import { type ClassOutline, OUTLINE, SERVES } from "../../../api/objects/published.ts";
+import { type ClassOutline, OUTLINE, type Published, SERVES } from "../../../api/objects/published.ts";
 import { AGAIN, bytesOfText, textOf } from "../../../api/objects/messages.ts";
 import { METHODS_KEY, versionOf } from "../../../api/objects/served.ts";
 import type { Call } from "../../../api/types/call.ts";
@@ -11,13 +11,22 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import { mayBeForgotten } from "../../classes/releases/pruning.ts";
 import {
+  buildEntryOf,
   covers,
   firstServed,
   haveOtherPages,
+  isLaterBuild,
   published,
   Publisher,
 } from "../../classes/releases/published.ts";
-import { incompatible, isNamed, type Release, tooEarly } from "../../classes/releases/release.ts";
+import {
+  incompatible,
+  isNamed,
+  isOtherBuild,
+  type Release,
+  tooEarly,
+} from "../../classes/releases/release.ts";
+import { setStoredVersion, storedVersion } from "../../classes/releases/stored-version.ts";
 import { isVisit } from "../../classes/visit-calls.ts";
 import { droppedInputs, entriesOf, hasMethod, ignoredIn } from "../../compat/classes/dropped-inputs.ts";
 import { releaseIn } from "../../compat/classes/signature.ts";
@@ -30,6 +39,7 @@ import { threw } from "../network/answers.ts";
 import type { Backend } from "../base/backend.ts";
 import { NO_ARGUMENTS } from "../timers/table.ts";
 import { inputsOf } from "../network/view-wire.ts";
+import { Placement } from "./placement.ts";
 import type { QueueOwner, TaskQueue } from "./task-queue.ts";
 import type { CallTask, TimerTask } from "./tasks.ts";
 
@@ -62,6 +72,11 @@ interface Server extends Release {
   readonly entries: readonly string[];
 }
 
+const outdated = (problem: string): KvorumError => refusal(new KvorumError("outdated", problem));
+
+const describe = (release: Release): string =>
+  `${isNamed(release) ? "release" : "build"} ${release.id.slice(1)} (version ${release.version})`;
+
 /** Those that a user has given. */
 function argumentsOf(task: CallTask | TimerTask): string {
   if (task.kind === "timer") return task.timer.args;
@@ -77,7 +92,12 @@ function argumentsOf(task: CallTask | TimerTask): string {
   }
 }
 
+/** Between builds of one release, signatures are compared as if it had no name. They then only move objects. */
+const forSignatures = (asked: Release, own: Release): Release =>
+  asked.id === own.id ? { version: asked.version, id: "" } : asked;
+
 export class Deploys {
+  readonly placement: Placement;
   readonly #backend: Backend;
   readonly #report: (error: unknown) => void;
   readonly #publisher: Publisher;
@@ -89,12 +109,24 @@ export class Deploys {
   readonly #searches = new WeakMap<CallTask | TimerTask, "under way" | "in vain">();
   /** The needs that a recent search has found this server to meet. */
   #harmless = { keys: new Set<string>(), until: -Infinity };
+  #hasRecordedVersion = false;
 
-  constructor(backend: Backend, report: (error: unknown) => void) {
+  constructor(backend: Backend, isStreaming: (object: string) => boolean, report: (error: unknown) => void) {
     this.#backend = backend;
     this.#report = report;
     this.#callable = new Set(backend.definition.methods);
-    this.#entries = [SERVES + backend.definition.release.id, ...entriesOf(backend.definition)];
+    const { release } = backend.definition;
+    const builds = isNamed(release) ? [buildEntryOf(release)] : [];
+    this.#entries = [SERVES + release.id, ...builds, ...entriesOf(backend.definition)];
+    this.placement = new Placement(backend, isStreaming, (object, suits) =>
+      this.#tolerantly(async () => {
+        const [servers, all] = await this.#survey();
+        return this.#move(
+          object,
+          servers.filter((server) => suits(server, all)),
+        );
+      }),
+    );
     const { version, maxStateBytes, tables } = backend.definition;
     const outline = OUTLINE + JSON.stringify({ version, maxStateBytes, tables } satisfies ClassOutline);
     this.#publisher = new Publisher(backend, [...this.#entries, outline], () => backend.time(), report);
@@ -127,7 +159,7 @@ export class Deploys {
    */
   delays(task: CallTask | TimerTask, object: MovableObject): boolean {
     if (!this.#searches.has(task)) {
-      const needs = this.#needsOf(task);
+      const needs = this.#needsOf(task, object.name);
       if (needs === null) return false;
       void this.#delay(task, object, needs);
     }
@@ -136,23 +168,42 @@ export class Deploys {
 
   /** Whether a read has to wait for the same search. It is then answered, or begins again. */
   diverts(task: CallTask, object: MovableObject): boolean {
-    const needs = this.#searches.has(task) ? null : this.#needsOf(task);
+    const needs = this.#searches.has(task) ? null : this.#needsOf(task, object.name);
     if (needs !== null) void this.#divert(task, object, needs);
     return needs !== null;
   }
 
   /** Moves the object to a server with at least this version. False if there is none. */
   async handOn(object: string, version: number): Promise<boolean> {
-    const move = async (): Promise<boolean> =>
-      this.#move(
-        object,
-        (await this.#serversUp()).filter((server) => server.version >= version),
-      );
-    return this.#tolerantly(move);
+    return this.#tolerantly(async () => {
+      const able = (await this.#serversUp()).filter((server) => server.version >= version);
+      if (able.length === 0)
+        await setStoredVersion(this.#backend, { version, object }).catch(this.#reportUnlessTransient);
+      return this.#move(object, able);
+    });
   }
 
+  /** The object is stored with this server's version. Gateways of earlier versions learn of the first such (D9). */
+  onStored(object: string): void {
+    const { version } = this.#backend.definition;
+    if (version === 1 || this.#hasRecordedVersion) return;
+    this.#hasRecordedVersion = true;
+    const record = async (): Promise<void> => {
+      const known = await storedVersion(this.#backend);
+      if (version >= (known?.version ?? 0)) await setStoredVersion(this.#backend, { version, object });
+    };
+    record().catch((error: unknown) => {
+      if (isTransient(error)) this.#hasRecordedVersion = false;
+      else this.#report(error);
+    });
+  }
+
+  readonly #reportUnlessTransient = (error: unknown): void => {
+    if (!isTransient(error)) this.#report(error);
+  };
+
   /** Null if the task may run here without asking the cluster, as nearly all do. */
-  #needsOf(task: CallTask | TimerTask): Needs | null {
+  #needsOf(task: CallTask | TimerTask, object: string): Needs | null {
     // Its idempotency key has a reply, so no code runs.
     if (task.kind === "call" && task.key?.value) return null;
     const { definition, caller } = this.#backend;
@@ -164,13 +215,14 @@ export class Deploys {
     if (kind === "upgrade") asked = { version: own.version + 1, id: "" };
     // A visitor has to leave, whichever release is up.
     else if (asked !== own && request && isVisit(request.origin)) asked = { ...asked, id: "" };
+    if (asked.id === own.id && asked.version === own.version) this.placement.onOwnTask(object);
     const lacksMethod =
       (request ? method !== "" && !this.#callable.has(method) : !definition.has(method)) ||
       (allow !== undefined && !definition.has(allow));
     const call = { method, args: argumentsOf(task), signature };
-    const ignored = ignoredIn(definition, call, asked);
+    const ignored = ignoredIn(definition, call, forSignatures(asked, own));
     const isView = kind === "views" && method !== "";
-    const isForeign = asked.id !== "" && asked.id !== own.id;
+    const isForeign = (asked.id !== "" && asked.id !== own.id) || isOtherBuild(asked, own);
     const hasVersion = isView ? asked.version === own.version : asked.version <= own.version;
     if (!lacksMethod && !isForeign && hasVersion && ignored.length === 0) return null;
     const mismatch = isForeign && !isView ? this.#mismatchOf(call) : null;
@@ -184,7 +236,7 @@ export class Deploys {
     const isKnownTo = (entries: readonly string[]): boolean =>
       (request ? method === "" || entries.includes(method) : hasMethod(entries, method)) &&
       (allow === undefined || hasMethod(entries, allow));
-    const isOfPage = request?.caller !== undefined;
+    const isOfPage = request?.caller !== undefined && !isVisit(request.origin);
     return {
       ...call,
       asked,
@@ -216,7 +268,7 @@ export class Deploys {
   async #delay(task: CallTask | TimerTask, object: MovableObject, needs: Needs): Promise<void> {
     this.#searches.set(task, "under way");
     const work = task.kind === "timer" && task.timer.isWork ? object.loaded?.schedule?.work.all.values() : [];
-    const found = await this.#tolerantly(() => this.#search(object.name, needs, [...(work ?? [])]));
+    const found = await this.#tolerantly(() => this.#search(object, needs, [...(work ?? [])]));
     if (found === true) {
       await this.#backend.caller.driver.sleep(RETRY_MS);
       this.#searches.delete(task);
@@ -228,7 +280,7 @@ export class Deploys {
   }
 
   async #divert(task: CallTask, object: MovableObject, needs: Needs): Promise<void> {
-    const found = await this.#tolerantly(() => this.#search(object.name, needs));
+    const found = await this.#tolerantly(() => this.#search(object, needs));
     if (found !== false) return object.queue.settle(task, found === true ? AGAIN : threw(recordOf(found)));
     this.#searches.set(task, "in vain");
     object.retry([task]);
@@ -238,7 +290,11 @@ export class Deploys {
    * Resolves to whether the object moves, or to why the task can run nowhere. Whatever of `work` can run here has to
    * be able to run at the next server too, since it would move the object back.
    */
-  async #search(object: string, needs: Needs, work: readonly Work[] = []): Promise<boolean | KvorumError> {
+  async #search(
+    { name: object, loaded }: MovableObject,
+    needs: Needs,
+    work: readonly Work[] = [],
+  ): Promise<boolean | KvorumError> {
     const { method, asked, isView, lacksMethod, mismatch } = needs;
     const { definition } = this.#backend;
     const own = definition.release;
@@ -269,17 +325,42 @@ export class Deploys {
     if (lacksMethod || dropped.error !== null) {
       if (await this.#move(object, lateEnough.length > 0 || isNamed(asked) ? lateEnough : able)) return true;
     } else if (isEarlier && (await this.#move(object, lateEnough))) return true;
+    if (await this.#move(object, this.#betterBuilds(needs, able, all))) return true;
     // A build that no server has run may be this very source from another compiler.
     const isForOtherPages = firstServed(all, asked) < Infinity && haveOtherPages(all, asked, own);
     const isOtherRelease = asked.id !== own.id && (isNamed(asked) || isForOtherPages);
-    if (isView && (asked.version !== own.version || isOtherRelease))
-      return refusal(new KvorumError("outdated", `Another release would compute the view ${method}.`));
+    if (isView && (asked.version !== own.version || isOtherRelease)) {
+      // Background work would bring the object back, and begin again each time.
+      if (!loaded?.schedule?.work.all.size && (await this.placement.handsBack(object, asked))) return true;
+      return outdated(
+        `The view ${method} is for ${describe(asked)}, but its object is at a server of ${describe(own)}.`,
+      );
+    }
     const error = isEarlier && isNamed(asked) && !needs.runsAnyway ? tooEarly(method, asked) : dropped.error;
+    if (error === null && lacksMethod && (isView || needs.isOfPage))
+      return outdated(`No server that can take the object has ${method}(), or the method that allows it.`);
     // Where a later release has narrowed the schema, the run fails with `invalid-value`, which pages are not shown.
-    if ((isEarlier || needs.isOfPage) && mismatch !== null) return mismatch;
+    if ((isEarlier || isLaterBuild(all, asked, own) || needs.isOfPage) && mismatch !== null) return mismatch;
     // What the other work of this object has decided does not hold for other objects.
     if (error === null && work.length <= 1) needs.onHarmless();
     return error ?? false;
+  }
+
+  /** The later builds of this release that suit the task better. It never waits for one (D7). */
+  #betterBuilds(needs: Needs, able: readonly Server[], all: readonly Published[]): Server[] {
+    const { definition } = this.#backend;
+    const [own, { asked }] = [definition.release, needs];
+    const later = able.filter((server) => isLaterBuild(all, server, own));
+    if (later.length === 0 || asked.id !== own.id) return [];
+    if (needs.mismatch !== null) return isLaterBuild(all, asked, own) ? later : [];
+    const others = { all, running: later.flatMap(({ entries }) => entries), now: this.#backend.time() };
+    const dropped = droppedInputs(definition, needs, forSignatures(asked, own), others);
+    if (dropped.error !== null) return later.filter(({ entries }) => dropped.isSafeAt(entries));
+    // A build that lacks a method would send the object back for each call of it.
+    return later.filter(
+      ({ build, entries }) =>
+        build === asked.build && definition.methods.every((each) => entries.includes(each)),
+    );
   }
 
   async #serversUp(): Promise<Server[]> {
@@ -287,8 +368,12 @@ export class Deploys {
     const [{ servers }, methods] = await Promise.all([info, this.#methodsByServer()]);
     return servers.flatMap(({ name, status }) => {
       const entries = methods.get(name) ?? [];
-      const id = entries.find((entry) => entry.startsWith(SERVES))?.slice(SERVES.length) ?? "";
-      return status === "up" ? { name, version: versionOf(name), id, entries } : [];
+      const after = (prefix: string): string | undefined =>
+        entries.find((entry) => entry.startsWith(prefix))?.slice(prefix.length);
+      const id = after(SERVES) ?? "";
+      return status === "up"
+        ? { name, version: versionOf(name), id, build: after(buildEntryOf({ id })), entries }
+        : [];
     });
   }
 
@@ -305,7 +390,7 @@ export class Deploys {
     try {
       return await attempt();
     } catch (error) {
-      if (!isTransient(error)) this.#report(error);
+      this.#reportUnlessTransient(error);
       return true;
     }
   }

@@ -28,6 +28,7 @@ import { NotMineError } from "../../../client/directory/errors.ts";
 import type { Lookups } from "../../../client/directory/lookups.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
+import { remedyFor } from "../../classes/releases/stored-version.ts";
 import { UNOWNED } from "../caller/read-targets.ts";
 import { returned } from "../network/answers.ts";
 import type { CallTask } from "./tasks.ts";
@@ -61,7 +62,7 @@ export class OutdatedError extends KvorumError {
   constructor(version: number, own: number) {
     super(
       "outdated",
-      `Its state has version ${version}, and the server has version ${own}.`,
+      `Its state has version ${version}, and the server has version ${own}. ${remedyFor(version)}`,
       "Update the servers.",
     );
     this.version = version;

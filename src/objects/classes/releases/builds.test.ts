@@ -1,0 +1,276 @@
+/** What pages notice of deploys and rollbacks: between builds of one release, between releases, and across a version. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { z } from "zod";
+import { extent } from "../../../../test/extent.ts";
+import { served, servedContext } from "../../../entries/client.ts";
+import { gateway } from "../../../entries/gateway.ts";
+import { simulate, type Simulation } from "../../../entries/testing.ts";
+
+class First {
+  lines: string[] = [];
+
+  sell(kind: string): number {
+    return this.lines.push(kind);
+  }
+  note(text: string): string {
+    return text;
+  }
+  hold(kind: string): void {
+    servedContext().timers.set("sell", { after: 4000, args: [kind] });
+  }
+  plan(): { sold: number; last?: string | undefined } {
+    return { sold: this.lines.length };
+  }
+  count(_visitor: unknown, kind: string): number {
+    return this.lines.filter((line) => line === kind).length;
+  }
+}
+
+/** Only adds things. */
+class Second extends First {
+  override note(text: string, to = "all"): string {
+    return `${text} for ${to}`;
+  }
+  override plan() {
+    return { ...super.plan(), last: this.lines.at(-1) };
+  }
+  refund(): void {
+    this.lines.pop();
+  }
+  report(): string[] {
+    return this.lines;
+  }
+}
+
+interface Build {
+  readonly adds?: boolean;
+  readonly release?: string;
+  readonly version?: number;
+  /** Only the gateway names the release. */
+  readonly isUnnamed?: boolean;
+}
+
+const kindOf = ({ adds }: Build): z.ZodType<string, string> => z.enum(adds ? ["adult", "child"] : ["adult"]);
+
+function keyspacesOf(build: Build) {
+  const { adds, release = "1", version = 1, isUnnamed } = build;
+  const options = {
+    shards: 1,
+    version,
+    release: isUnnamed ? undefined : release,
+    schemas: { sell: z.tuple([kindOf(build)]) },
+  };
+  const Class = (adds ? Second : First) as typeof Second;
+  return { shows: served(Class, options), tours: served(Class, options) };
+}
+
+type Sim = Simulation<ReturnType<typeof keyspacesOf>>;
+const quiet = { onError: () => undefined };
+const NAMES = ["a", "b", "c", "d", "e", "f"];
+
+function gatewayOf(db: Sim["db"], build: Build) {
+  const views = { plan: true, count: kindOf(build) } as const;
+  const first = { expose: ["sell", "note", "hold"], views, allow: () => true } as const;
+  const second = {
+    ...first,
+    expose: [...first.expose, "refund"],
+    views: { ...views, report: true },
+  } as const;
+  const all = { shows: second, tours: second };
+  const objects = build.adds ? all : ({ shows: first } as unknown as typeof all);
+  return gateway(db, {
+    release: build.release ?? "1",
+    authenticate: () => ({ id: "ada" }),
+    objects,
+    ...quiet,
+  });
+}
+
+function sceneOf(sim: Sim) {
+  let count = 0;
+  const deploy = async (build: Build = {}, idle = 60_000) => {
+    let server!: Awaited<ReturnType<Sim["db"]["shows"]["serve"]>>;
+    const main = async (db: Sim["db"]) => {
+      server = await db.shows.serve({ idle, ...quiet });
+      if (build.adds) await db.tours.serve(quiet);
+      return gatewayOf(db, build);
+    };
+    const process = sim.spawn(`server ${++count}`, main, { keyspaces: keyspacesOf(build) });
+    const app = await process.ready();
+    await sim.sleep(1100);
+    return { process, app, server, stop: () => app.drain().then(() => server.drain()) };
+  };
+  const visit = (servers: readonly Awaited<ReturnType<typeof deploy>>[], release = "1") => {
+    const onOutdated = vi.fn();
+    const gateways = servers.map(({ process }) => process);
+    const visitor = sim.visit(`page ${++count}`, gateways, { release, onOutdated, ...quiet });
+    return { visitor, page: visitor.page, onOutdated };
+  };
+  return { sim, deploy, visit };
+}
+
+function open<View extends { subscribe(listener: () => void): unknown }>(view: View): View {
+  view.subscribe(() => undefined);
+  return view;
+}
+
+function muteWarnings() {
+  const warn = vi.spyOn(console, "warn").mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  return warn;
+}
+
+function play(story: (scene: ReturnType<typeof sceneOf>) => Promise<void>): Promise<void> {
+  muteWarnings();
+  return simulate({ keyspaces: keyspacesOf({}), nodes: 1, seed: 1, faults: [] }, (sim) =>
+    story(sceneOf(sim)),
+  );
+}
+
+test("what a canary adds works at old owners and old gateways, and its rollback strands no timer", () =>
+  play(async ({ sim, deploy, visit }) => {
+    const first = await deploy();
+    const { page: old, onOutdated } = visit([first]);
+    const plans = NAMES.map((name) => open(old.shows.get(name, "plan")));
+    for (const plan of plans) await plan.call.sell("adult");
+    const second = await deploy({ adds: true });
+    const { page } = visit([second]);
+    expect(await page.shows.get("a").call.sell("child")).toBe(2);
+    expect(await page.shows.get("b", "plan").read()).toEqual({ sold: 1, last: "adult" });
+    expect(await old.shows.get("c").call.sell("child")).toBe(2);
+    expect(await old.shows.get("d").call.note("hi", "bob")).toBe("hi for bob");
+    const invalid = { code: "invalid-value", definite: true, issues: [{ path: [0] }] };
+    await expect(old.shows.get("a").call.sell("dog")).rejects.toMatchObject(invalid);
+    expect(first.server.objects()).toEqual(["e", "f"]);
+    await page.shows.get("f").call.hold("adult");
+    await second.stop();
+    await expect(old.shows.get("a").call.sell("child")).rejects.toMatchObject(invalid);
+    await sim.until("the timer has run", () => plans.at(-1)!.view?.sold === 2);
+    expect(onOutdated).not.toHaveBeenCalled();
+  }));
+
+test("under faults, the calls and timers of two builds take effect once through a canary and its rollback", () => {
+  muteWarnings();
+  return simulate({ keyspaces: keyspacesOf({}), seeds: extent({ gate: 2, soak: 30 }) }, async (sim) => {
+    const { deploy, visit } = sceneOf(sim);
+    const servers = [await deploy(), await deploy({ adds: true })];
+    const plans = NAMES.map((name) => open(visit(servers).page.shows.get(name, "plan")));
+    for (const method of ["sell", "sell", "hold"] as const) {
+      await sim.sleep(1000);
+      await Promise.all(plans.map(({ call }) => call[method]("adult")));
+    }
+    servers[1]!.process.kill();
+    await sim.until("each timer has run", () => plans.every(({ view }) => view?.sold === 3));
+    await sim.sleep(5000);
+    for (const { call } of plans) expect(await call.sell("adult")).toBe(4);
+  });
+});
+
+test("an old gateway sends a page on for a new keyspace, and for a view's wider schema", () =>
+  play(async ({ deploy, visit }) => {
+    const servers = [await deploy(), await deploy({ adds: true })];
+    for (const name of NAMES) {
+      const pages = [visit(servers).page, visit(servers).page, visit(servers).page] as const;
+      expect(await pages[0].tours.get(name).call.sell("child")).toBe(1);
+      expect(await pages[1].tours.get(name, "report").read()).toEqual(["child"]);
+      expect(await pages[2].shows.get(name, "count", "child").read()).toBe(0);
+      for (const page of pages) page.close();
+    }
+  }));
+
+test("a page is outdated once no build has its method or its view, and goes on with the others", () =>
+  play(async ({ sim, deploy, visit }) => {
+    const [first, second] = [await deploy(), await deploy({ adds: true })];
+    const [caller, viewer] = [visit([second]), visit([first, second])];
+    await open(viewer.page.shows.get("a", "report")).read();
+    await second.server.drain();
+    const outdated = { code: "outdated", definite: true };
+    await expect(caller.page.shows.get("a").call.refund()).rejects.toMatchObject(outdated);
+    expect(await caller.page.shows.get("a").call.sell("adult")).toBe(1);
+    await second.app.drain();
+    await sim.sleep(9500);
+    await expect(visit([first]).page.shows.get("a").call.refund()).rejects.toMatchObject(outdated);
+    for (const { onOutdated } of [caller, viewer]) expect(onOutdated).toHaveBeenCalledOnce();
+  }));
+
+test.each<Build>([{}, { isUnnamed: true }, { version: 2 }])(
+  "a release without traffic gets no object, neither for a view nor for a timer, with %j",
+  (build) =>
+    play(async ({ sim, deploy, visit }) => {
+      const blue = await deploy({ ...build, version: 1 }, 1000);
+      const green = await deploy({ ...build, adds: true, release: "2" });
+      const { page } = visit([blue]);
+      for (const name of NAMES) await page.shows.get(name).call.hold("adult");
+      await sim.sleep(6000);
+      for (const name of NAMES) {
+        expect(await page.shows.get(name, "plan").read()).toEqual({ sold: 1 });
+        expect(await page.shows.get(`new ${name}`, "plan").read()).toEqual({ sold: 0 });
+      }
+      expect(green.server.objects()).toEqual([]);
+      await green.stop();
+      await sim.sleep(5000);
+      expect(blue.app.status.state).toBe("serving");
+    }),
+);
+
+test("a page whose object a later release uses hears so within 10 s, once, and gets it back afterwards", () =>
+  play(async ({ sim, deploy, visit }) => {
+    const [blue, green] = [await deploy(), await deploy({ release: "2" })];
+    const [old, next, stray] = [visit([blue]), visit([green], "2"), visit([green])];
+    const [taken, other] = [open(old.page.shows.get("a", "plan")), open(old.page.shows.get("b", "plan"))];
+    await Promise.all([taken.read(), other.read()]);
+    const statuses = new Set<string>();
+    const unsubscribe = other.subscribe(({ status }) => statuses.add(status));
+    for (const { page } of [next, stray]) open(page.shows.get("a", "plan"));
+    await sim.sleep(10_000);
+    await other.call.sell("adult");
+    unsubscribe();
+    expect([taken.error?.code, ...statuses]).toEqual(["outdated", "live"]);
+    for (const { onOutdated } of [old, stray]) expect(onOutdated).toHaveBeenCalledOnce();
+    old.visitor.reload();
+    const again = open(old.visitor.page.shows.get("a", "plan"));
+    await sim.sleep(10_000);
+    expect(old.onOutdated).toHaveBeenCalledOnce();
+    expect(green.server.objects()).toEqual(["a"]);
+    next.page.close();
+    await sim.until("the object is back", () => again.status === "live");
+  }));
+
+test("an old server works beside a later version, and is outdated without it until that is back", () =>
+  play(async ({ sim, deploy, visit }) => {
+    const second = await deploy({ version: 2 });
+    await visit([second]).page.shows.get("a").call.sell("adult");
+    const first = await deploy();
+    const { call } = visit([first]).page.shows.get("a");
+    expect([await call.sell("adult"), first.app.status.state]).toEqual([2, "serving"]);
+    await second.stop();
+    await sim.sleep(1500);
+    expect(first.app.status).toMatchObject({
+      state: "outdated",
+      reason: expect.stringContaining("run version 2"),
+    });
+    await expect(call.sell("adult")).rejects.toMatchObject({ code: "outdated", definite: true });
+    await deploy({ version: 2 });
+    expect([await call.sell("adult"), first.app.status.state]).toEqual([3, "serving"]);
+  }));
+
+test("in development, a field that is renamed without a version is reported, and an added one is not", () =>
+  play(async ({ sim }) => {
+    class Added extends First {
+      price = 0;
+    }
+    class Renamed extends First {
+      cents = 0;
+    }
+    const counts: number[] = [];
+    const { calls } = vi.mocked(console.warn).mock;
+    for (const Class of [First, Added, First, Renamed]) {
+      const { shows } = await sim.connect({ keyspaces: { shows: served(Class, { shards: 1 }) } });
+      const server = await shows.serve();
+      await shows.get("a").call.sell("adult");
+      await server.drain();
+      counts.push(calls.length);
+    }
+    expect(counts).toEqual([0, 0, 0, 1]);
+    expect(calls[0]![0]).toMatch(/has price, which Renamed lacks.* of cents.*version: 2/);
+  }));
