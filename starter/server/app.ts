@@ -1,6 +1,7 @@
 /** What pages may do. Everything that is not named here is closed to them. */
 import type { Database } from "kvorum-client";
 import { gateway } from "kvorum-client/gateway";
+import { RELEASE } from "../release.ts";
 import { authenticate } from "./login.ts";
 import { polls } from "./poll.ts";
 
@@ -9,7 +10,7 @@ export const keyspaces = { polls };
 export const createApp = (db: Database<typeof keyspaces>) =>
   gateway(db, {
     authenticate,
-    release: process.env.RELEASE,
+    release: RELEASE,
     objects: {
       polls: {
         expose: ["vote", "suggest"],

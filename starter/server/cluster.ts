@@ -1,7 +1,12 @@
 /** Connects to a cluster, with the login and the certificate authority that the command `kvorum` would use. */
 import { readFileSync } from "node:fs";
+import { hostname } from "node:os";
 import { connect } from "kvorum-client";
+import { RELEASE } from "../release.ts";
 import { keyspaces } from "./app.ts";
+
+/** The console and `kvorum object` show this as the owner of an object. */
+export const serverName = `${hostname()}@${RELEASE}`.replace(/[^\w.@-]/g, "-").slice(-64);
 
 export function connectTo(url = process.env.KVORUM_URL || "kvorum://127.0.0.1:7410") {
   const { KVORUM_USER: user, KVORUM_PASSWORD, KVORUM_PASSWORD_FILE: file, KVORUM_CA: ca } = process.env;

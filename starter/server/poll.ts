@@ -1,6 +1,7 @@
 /** The application's rules: a plain class. Its fields are stored, and a call that throws changes nothing. */
 import { context, PublicError, served } from "kvorum-client";
 import { z } from "zod";
+import { RELEASE } from "../release.ts";
 
 export class Poll {
   options = ["Pizza", "Ramen", "Tacos"];
@@ -31,7 +32,7 @@ export class Poll {
 // A page can send anything, whatever its types say.
 const option = z.tuple([z.string().trim().min(1).max(40)]);
 
-// For every class: no earlier build answers a later one, and pages get only the getters that a `toJSON` returns.
-const common = { release: process.env.RELEASE, getters: "declared" } as const;
+// Give these to every class. With `getters`, pages get only the getters that a `toJSON` returns.
+const common = { release: RELEASE, getters: "declared" } as const;
 
 export const polls = served(Poll, { schemas: { vote: option, suggest: option }, ...common });

@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import express, { type Handler } from "express";
 import type { EmbeddedNode } from "kvorum";
 import { createApp, keyspaces } from "./app.ts";
-import { connectTo } from "./cluster.ts";
+import { connectTo, serverName } from "./cluster.ts";
 
 /** `store` is the address of a cluster, or a node in this process. `pages` serves the page's files. */
 export async function startServer(store: string | EmbeddedNode, pages: Handler) {
@@ -14,15 +14,19 @@ export async function startServer(store: string | EmbeddedNode, pages: Handler) 
     const app = createApp(db);
     const routes = express();
     routes.get("/health", (_request, response) => {
-      const { state } = app.status;
+      const { state, reason } = app.status;
       if (state === "serving") response.send("ok");
-      else response.status(503).send(state);
+      else
+        response
+          .status(503)
+          .type("text")
+          .send(reason ?? state);
     });
     routes.use(pages);
 
     const http = createServer(routes);
     app.attach(http);
-    const servers = [await db.polls.serve()];
+    const servers = [await db.polls.serve({ name: serverName })];
 
     /** Hands pages and objects over to the other servers. Streamed replies get `timeout` ms to end. */
     const stop = async (timeout = 20_000): Promise<void> => {

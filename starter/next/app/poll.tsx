@@ -1,15 +1,18 @@
 "use client";
-import { connectPage, type ViewOf } from "kvorum-client/page";
+import { connectPage, keepCalls, type ViewOf } from "kvorum-client/page";
 import { useView } from "kvorum-client/react";
 import { useState } from "react";
+import { RELEASE } from "../release.ts";
 // Only the type: none of the server's code reaches the browser.
 import type { App } from "../server/app.ts";
 
 const app = connectPage<App>("/kvorum", {
   // A route of Next.js has no WebSockets.
   transport: "http",
-  release: process.env.RELEASE,
+  release: RELEASE,
   onOutdated: () => location.reload(),
+  // Clicks that are still waiting survive that reload.
+  persist: keepCalls(),
 });
 
 export function Poll({ name, initial }: { name: string; initial: ViewOf<typeof app.polls, "results"> }) {

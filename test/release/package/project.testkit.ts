@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { ROOT } from "../../runner/imports.ts";
+import { blocksOf } from "../scripts/readme.testkit.ts";
 
 const RUN = promisify(execFile);
 
@@ -14,6 +15,23 @@ export interface Output {
 }
 
 export type Settings = readonly [module: string, resolution: string, type: string];
+
+export interface Edit {
+  readonly file: string;
+  readonly before: string;
+  readonly after: string;
+}
+
+/** The changes that a page of the manual shows as diffs. */
+export const editsOf = (page: string): Edit[] =>
+  blocksOf(page)
+    .filter(({ language }) => language === "diff")
+    .map(({ code }) => {
+      const [header, ...lines] = code.trimEnd().split("\n");
+      const without = (sign: string): string =>
+        lines.flatMap((line) => (line[0] === sign ? [] : line.slice(1))).join("\n");
+      return { file: header!.replace("--- ", ""), before: without("+"), after: without("-") };
+    });
 
 export class Project {
   readonly folder = mkdtempSync(join(tmpdir(), "kvorum-package-"));

@@ -10,17 +10,10 @@ import { extent } from "../../extent.ts";
 import { lacks } from "../../requirements.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
 import { launchChromium, watch } from "../console/chromium.testkit.ts";
-import { blocksOf, ROOT } from "../scripts/readme.testkit.ts";
-import { Project } from "./project.testkit.ts";
+import { ROOT } from "../scripts/readme.testkit.ts";
+import { editsOf, Project } from "./project.testkit.ts";
 
-const EDITS = blocksOf(readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8"))
-  .filter(({ language }) => language === "diff")
-  .map(({ code }) => {
-    const [header, ...lines] = code.trimEnd().split("\n");
-    const without = (sign: string): string =>
-      lines.flatMap((line) => (line[0] === sign ? [] : line.slice(1))).join("\n");
-    return { file: header!.replace("--- ", ""), before: without("+"), after: without("-") };
-  });
+const EDITS = editsOf(readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8"));
 
 test.each(EDITS)("the tutorial's change of $file fits the starter", ({ file, before }) => {
   expect(readFileSync(join(ROOT, "starter", file), "utf8")).toContain(before);
@@ -102,6 +95,7 @@ test.skipIf(lacks("chromium")).each(extent<string[]>({ gate: [], soak: ["a tarba
     await button(ada, "Tacos 1").waitFor();
 
     await second.stop();
+    edit({ file: "release.ts", before: '"1"', after: '"2"' });
     await npm("run", "build");
     await npm("ci", "--omit=dev", ...install.slice(1));
     await expect(npm("start")).rejects.toThrow("Error: Set KVORUM_URL");

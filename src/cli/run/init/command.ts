@@ -80,6 +80,7 @@ const SHARED: readonly (readonly [string, string?])[] = [
   ["server/app.ts"],
   ["server/cluster.ts"],
   ["keyspaces.mjs"],
+  ["release.ts"],
   ["page/style.css", "app/style.css"],
 ];
 const ADVICE = "Name a new folder: kvorum init my-app";
