@@ -3,7 +3,7 @@ import { MAX_UNREAD_ITEMS } from "../compat/page/request-socket.ts";
 import { type Call, type GatewayMessage, STREAM_WINDOW } from "../gateway/protocol/messages.ts";
 import { fromWire, toWire, type Wire } from "../gateway/protocol/values.ts";
 import type { GatewayLink } from "./connection.ts";
-import { definite, PageError } from "./errors.ts";
+import { definite, isOutdated, PageError } from "./errors.ts";
 import type { Frames } from "./frames.ts";
 import type { KeptViews } from "./kept/views.ts";
 import { loginChanged, type Owner } from "./logins.ts";
@@ -286,7 +286,7 @@ export class OutgoingCalls {
     if (call.prediction) call.object.predictions.settle(call.prediction, !error && call.stamp !== undefined);
     const finish = (last: PageError | null): void => {
       call.reply.settle(last, value);
-      if (last?.code === "outdated" && !last.public) this.#runtime.onRelease(call.method, last);
+      if (last && isOutdated(last)) this.#runtime.onRelease(call.method, last);
     };
     if (this.#keeper) this.#keeper.settle(call, error, stays, finish);
     else finish(error);

@@ -15,7 +15,7 @@ import {
   type Welcome,
 } from "../gateway/protocol/messages.ts";
 import { PART_LENGTH, Parts } from "../gateway/protocol/parts.ts";
-import { definite, PageError } from "./errors.ts";
+import { definite, isOutdated, PageError } from "./errors.ts";
 import { Frames } from "./frames.ts";
 import type { PageClock, Socket, Timer } from "./options.ts";
 import { onWindow, type Runtime, SEARCH_MS } from "./runtime.ts";
@@ -48,6 +48,7 @@ const DOUBTFUL_CHECKS = 4;
 const MAX_SILENCE_FACTOR = 8;
 /** A refusal as `outdated` counts as this much of a failure, since the balancer's next gateway may suit the page. */
 const REFUSAL_WEIGHT = 0.2;
+const LAST_PAUSE_MS = 3000;
 const PACE_MS = 50;
 
 export class GatewayLink {
@@ -182,7 +183,7 @@ export class GatewayLink {
         }),
       });
     } catch (cause) {
-      const advice = "Outside a browser, the address needs its host, and `crypto` may need a polyfill.";
+      const advice = "Outside a browser, name the host. `crypto` may need a polyfill.";
       this.stop(definite("bad-request", `Cannot connect to ${url}: ${String(cause)}. ${advice}`, cause));
     }
   }
@@ -246,7 +247,7 @@ export class GatewayLink {
       const left = (this.#searchEndsAt ||= this.#heardAt + SEARCH_MS) - this.#heardAt;
       if (message.release === "ended" || left <= 0) this.#runtime.onRelease("", error);
       // The usual pause could delay the last attempt by seconds.
-      else if (left < SEARCH_MS / 3) this.#after(left, () => this.#dial());
+      else if (left < LAST_PAUSE_MS) this.#after(left, () => this.#dial());
     }
   }
 
@@ -284,7 +285,7 @@ export class GatewayLink {
 
   #retry(error: PageError): void {
     this.#hangUp();
-    this.#failures += error.code === "outdated" ? REFUSAL_WEIGHT : 1;
+    this.#failures += isOutdated(error) ? REFUSAL_WEIGHT : 1;
     this.#timer = this.#runtime.retryLater(this.#failures, () => this.#dial());
     this.#become("offline", error.message === this.error?.message ? this.error : error);
   }

@@ -47,3 +47,9 @@ export class PageError extends Error {
 
 export const definite = (code: ErrorCode, message: string, cause?: unknown): PageError =>
   new PageError({ code, message, definite: true }, cause === undefined ? undefined : { cause });
+
+/** A `PublicError` may have the same code, and mean something else. */
+export const isOutdated = (error: {
+  readonly code: string;
+  readonly public?: boolean | undefined;
+}): boolean => error.code === "outdated" && !error.public;

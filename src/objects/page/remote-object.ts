@@ -7,7 +7,7 @@ import { applyDelta } from "../gateway/protocol/delta.ts";
 import type { GatewayMessage, ListState, Open, Present } from "../gateway/protocol/messages.ts";
 import { fromWire, type Wire } from "../gateway/protocol/values.ts";
 import type { GatewayLink } from "./connection.ts";
-import { definite, PageError } from "./errors.ts";
+import { definite, isOutdated, PageError } from "./errors.ts";
 import { type Address, BURST_MS, type Frames, keyOf } from "./frames.ts";
 import { reconciled, splitOriginal, withOriginals } from "./originals.ts";
 import { keepIdentity } from "./identity.ts";
@@ -144,14 +144,15 @@ export class RemoteObject {
       const from = this.#present.find(({ key }) => key === message.from);
       tell(this.eventListeners, onError, (): [unknown, typeof from] => [fromWire(message.data), from]);
     } else if (type === "closed") {
-      this.reset(message.retry ? "offline" : "closed", new PageError(message.error));
-      if (message.error.code === "outdated" && !message.error.public)
+      const { error, retry } = message;
+      this.reset(retry ? "offline" : "closed", new PageError(error));
+      if (isOutdated(error))
         this.#search ??= clock.setTimer(SEARCH_MS, () => {
-          if (this.holders) onRelease(keyOf(this.address), message.error);
+          if (this.holders) onRelease(keyOf(this.address), error);
         });
       else this.#search = void this.#search?.cancel();
       if (message.waits) this.id = message.id;
-      if (message.retry)
+      if (retry)
         this.#retry = retryLater(++this.#failures, () => {
           this.#retry = undefined;
           this.#connection.flushSoon();
