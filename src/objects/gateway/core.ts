@@ -78,6 +78,7 @@ export class GatewayCore {
   readonly localQuotas: Quotas;
   readonly revocations: Revocations;
   readonly keyspaces: readonly ObjectAccess[];
+  readonly #db: object;
   readonly #exposed = new Map<string, Exposed>();
   readonly #presences = new Map<Exposed, Presence>();
   readonly #objects = new Map<string, OpenObject>();
@@ -91,6 +92,7 @@ export class GatewayCore {
   /** Throws `bad-request`. */
   constructor(db: object, options: AnyOptions, onRevoked: () => void) {
     this.settings = settingsOf(options);
+    this.#db = db;
     if (asyncHooks() !== undefined) containRejections();
     for (const [name, exposure] of Object.entries(options.objects))
       this.#exposed.set(
@@ -165,7 +167,7 @@ export class GatewayCore {
   /** Rejects as `Releases.refuseMethod` does. */
   async refuseKeyspace(keyspace: string): Promise<never> {
     for (const { releases } of this.#exposed.values())
-      await releases.checkKeyspace(keyspace, this.clusterClock.now());
+      await releases.checkKeyspace(keyspace, keyspace in this.#db, this.clusterClock.now());
     throw forbidden();
   }
 

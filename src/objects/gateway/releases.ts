@@ -135,12 +135,16 @@ export class Releases {
       throw new KvorumError("outdated", `A later build has another schema for the view ${view}.`);
   }
 
-  /** For a keyspace that is not exposed here. Rejects as `refuseMethod` does, if a later build has added it. */
-  async checkKeyspace(keyspace: string, now: number): Promise<void> {
+  /**
+   * For a keyspace that is not exposed here. Rejects as `refuseMethod` does, if another build has added it.
+   * `isDeclared`: this program has the keyspace, and so may have closed it on purpose.
+   */
+  async checkKeyspace(keyspace: string, isDeclared: boolean, now: number): Promise<void> {
     const [all, entry] = [await this.#published(), keyspaceEntryOf(keyspace)];
+    const first = firstPublished(all, entry);
+    if (first === Infinity || (isDeclared && first <= Math.max(this.#startedAt, now - GRACE_MS))) return;
     this.#refuseWithdrawn(all, entry, now);
-    if (all.some((each) => each.entry === entry && each.first > this.#startedAt))
-      throw new KvorumError("incompatible", `Only another build exposes the keyspace ${keyspace}.`);
+    throw new KvorumError("incompatible", `Only another build exposes the keyspace ${keyspace}.`);
   }
 
   /** Throws a `Refusal` if gateways have had this entry, and none has it now. Only those with a `release` can tell. */
