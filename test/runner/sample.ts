@@ -71,6 +71,7 @@ export const SAMPLE: readonly string[] = [
   "src/objects/served/streams/streams.test.ts",
   "src/objects/served/tables/tables.test.ts",
   "src/objects/state/originals/audit.test.ts",
+  "src/cli/tools/transfer/objects/fitting.test.ts",
   // Alone.
   "test/cluster/defaults.test.ts",
   // Real processes.

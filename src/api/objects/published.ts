@@ -1,5 +1,6 @@
 /** What servers and gateways publish of themselves in the hash `SIGNATURES_KEY`. */
 import { textOf } from "./messages.ts";
+import type { Shape } from "./shape.ts";
 
 export const RENEW_MS = 60_000;
 /** For so long after its last program has gone, a release is expected back. */
@@ -52,6 +53,16 @@ export interface ClassOutline {
   readonly maxStateBytes: number;
   /** Null if the constructor needs the name of its object. */
   readonly tables: readonly string[] | null;
+  /** Whether the class has a `migrate`. Servers of 0.6.0 publish neither this nor the members. */
+  readonly migrates?: boolean;
+  readonly members?: { readonly fields: Shape; readonly tables: readonly TableOutline[] } | undefined;
+}
+
+interface TableOutline {
+  readonly name: string;
+  readonly by: readonly string[];
+  readonly onChange: string | undefined;
+  readonly migrates: boolean;
 }
 
 /** Begins a gateway's entry, which ends with the method that its `allow` names, if any. */

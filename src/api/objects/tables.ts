@@ -33,6 +33,8 @@ export interface StoredTable {
   failed?: FailedRows | undefined;
   /** The method that gets its changes. */
   trigger?: string | undefined;
+  /** The checksum of the lines with which an import has last edited its rows. Only the command reads it. */
+  edit?: string;
 }
 
 /** Rows that a trigger has yet to get (src/objects/served/triggers/SPEC.md). */

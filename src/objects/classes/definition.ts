@@ -1,4 +1,5 @@
 /** A class with its version, migration, schemas and limits: what `replicated` and `served` are given. */
+import type { ClassOutline } from "../../api/objects/published.ts";
 import type { OptionNames } from "../../client/calls/check-options.ts";
 import { InvalidValueError } from "../../client/errors.ts";
 import type { StandardSchema } from "../../client/schema/standard-schema.ts";
@@ -24,6 +25,7 @@ import {
 import { unstorable, utf8Length } from "../state/values/storable.ts";
 import type { ValueClass, ValueClasses } from "../state/values/value-classes.ts";
 import { DEFAULT_MAX_ARGUMENT_BYTES, decodeValue, encodeArguments, tooLarge } from "./encoding.ts";
+import { membersOfClass } from "./outline.ts";
 import { idOfCode, idOfName, isNamed, MAX_RELEASE_LENGTH, type Release } from "./releases/release.ts";
 import type { MethodName, ObjectClass, Schemas } from "./types.ts";
 import { tablesIn } from "./table.ts";
@@ -145,6 +147,8 @@ export class Definition<T extends object = object> {
   readonly signatures: ReadonlyMap<string, KnownSignature>;
   /** The names of its tables. Null if no instance could be tried out. */
   tables: readonly string[] | null = null;
+  /** What a server publishes of that instance. */
+  members: ClassOutline["members"];
   readonly #options: object;
   readonly #hooks: readonly string[];
   readonly #readOnly: readonly string[];
@@ -215,7 +219,8 @@ export class Definition<T extends object = object> {
     this.dependencies = server?.dependencies ?? [];
     this.report = server?.report;
     let mayHaveTriggers = [...this.#functions.keys()].some((name) => name.startsWith("_"));
-    const lack = tryOut(this, (graph) => {
+    const lack = tryOut(this, (graph, initial) => {
+      if (server !== undefined) this.members = membersOfClass(initial, tablesIn(graph), this.classes);
       this.tables = [...tablesIn(graph).keys()];
       mayHaveTriggers = [...tablesIn(graph).values()].some(({ onChange }) => onChange !== undefined);
     });

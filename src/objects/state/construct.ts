@@ -59,6 +59,8 @@ export function fieldsOf(object: object): Fields {
 export interface Initial {
   readonly instance: object;
   readonly fields: Fields;
+  /** The fields that it has left undefined, which are not stored. */
+  readonly unset: readonly string[];
   readonly transient: Fields;
   /** Whether the class lists transient fields, besides those of its dependencies. */
   readonly listsTransient: boolean;
@@ -85,16 +87,17 @@ export function construct(recipe: Recipe, context: CallContext): Initial {
       transient.set(name, value);
       fields.delete(name);
     }
+  const unset: string[] = [];
   for (const [name, value] of fields) {
     // Compilers disagree on whether `winner?: string` makes a field, and copies may be built by several.
-    if (value === undefined) fields.delete(name);
+    if (value === undefined && fields.delete(name)) unset.push(name);
     if (typeof value === "function")
       throw unstorable(`A field cannot hold a function. Write it as a method: ${name}() { … }.`, [
         "this",
         name,
       ]);
   }
-  return { instance, fields, transient, listsTransient: recipe.transient.length > 0 };
+  return { instance, fields, unset, transient, listsTransient: recipe.transient.length > 0 };
 }
 
 /** Gives the state its transient fields. Closures in them have the constructor's `this`, which now leads to it. */
@@ -140,7 +143,10 @@ export function graphOf(recipe: Recipe, initial: Initial, migrated: Fields = new
  * Constructs an instance, so that a class whose fields cannot be stored is refused where it is declared.
  * Returns the refusal, instead of throwing it, if dependencies may be all that is missing.
  */
-export function tryOut(recipe: Recipe, inspect: (graph: Graph) => void): KvorumError | null {
+export function tryOut(
+  recipe: Recipe,
+  inspect: (graph: Graph, initial: Initial) => void,
+): KvorumError | null {
   const { Class, dependencies, isReplicated } = recipe;
   const lacksArguments = parameterCount(Class) > dependencies.length;
   const advice = isReplicated
@@ -159,7 +165,7 @@ export function tryOut(recipe: Recipe, inspect: (graph: Graph) => void): KvorumE
   try {
     const initial = refusingPrivates(Class, () => construct(recipe, nameless));
     markAllShared(initial.transient);
-    inspect(graphOf(recipe, initial));
+    inspect(graphOf(recipe, initial), initial);
   } catch (error) {
     if (error instanceof KvorumError && extendsClass(Class, "EventEmitter"))
       refuseClass(

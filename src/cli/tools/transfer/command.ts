@@ -22,7 +22,10 @@ function ownDatabase(text: string): number {
 
 const withCommonOptions = (target: Command): Command =>
   target
-    .option("--match <pattern>", "only keys that match, as in SCAN; without functions")
+    .option(
+      "--match <pattern>",
+      "only keys and objects (KEYSPACE:NAME) that match, as in SCAN; without functions",
+    )
     .option("--prefix <text>", "put this before every key, such as a keyspace's name and a colon")
     .addOption(
       choice("--existing <what>", "what to do where the target has a key", [
@@ -52,6 +55,7 @@ const withCommonOptions = (target: Command): Command =>
 
 export function defineImport(target: Command, context: CliContext): void {
   withCommonOptions(target)
+    .option("--as-written", "store fields and rows as the file has them, whatever their class holds")
     .option("--live", "follow the changes of Redis until --switch; nothing expires here before")
     .addOption(
       new Option("--switch", "finish the live import that is running: set expiries, compare").conflicts([
@@ -97,6 +101,7 @@ export function defineExport(target: Command, context: CliContext): void {
     [
       ["kvorum export keys.jsonl.gz", ""],
       ["kvorum export - --keyspace carts", "to standard output"],
+      ["kvorum export ada.jsonl --match accounts:ada", "one object"],
       ["kvorum export redis://10.0.0.9:6379", ""],
     ],
     NOTES,

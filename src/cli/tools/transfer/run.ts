@@ -3,7 +3,7 @@
  *
  * - The comparison of streams covers entries, counters, groups, consumers, and the owners and counts of pending
  *   entries. It does not cover their times.
- * - Memory use is a few MiB for batches plus up to 50 bytes per key or row, and 1 KiB per imported object.
+ * - Memory use is a few MiB for batches plus up to 50 bytes per key or row, and a few KiB per imported object.
  *   The sizes of collections are estimated from
  *   samples. Pipes and gzip files are first unpacked into `TMPDIR`.
  * - The comparison leaves out hash fields that expire within 2 s.
@@ -28,6 +28,7 @@ import { librariesOf } from "./libraries.ts";
 import { listOf, textOf } from "./link.ts";
 import { Mirror } from "./mirror.ts";
 import { NameSet } from "./name-set.ts";
+import { matcherOf, NO_MATCH, scansFor } from "./objects/address.ts";
 import { ObjectExport, objectsText } from "./objects/export.ts";
 import { ObjectImport } from "./objects/import.ts";
 import { readKeys, scan } from "./reading.ts";
@@ -48,6 +49,7 @@ export interface Flags extends RedisFlags, DatabaseFlags {
   readonly functions: boolean;
   readonly compare: boolean;
   readonly compareOnly?: true;
+  readonly asWritten?: true;
   readonly dryRun?: true;
   readonly verbose?: true;
   readonly live?: true;
@@ -68,8 +70,11 @@ const matchOf = (flags: Flags): string => binaryOf(flags.match ?? "*");
 const choicesOf = (flags: Flags): Choices => ({
   prefix: binaryOf(flags.prefix ?? ""),
   // The scan has matched the names that the keys had before.
-  selects: compileGlob(flags.stripKeyspace === true ? "*" : matchOf(flags)),
+  selects: (flags.live === true ? compileGlob : matcherOf)(
+    flags.stripKeyspace === true ? "*" : matchOf(flags),
+  ),
   existing: flags.existing,
+  asWritten: flags.asWritten === true,
   skipUnsupported: flags.skipUnsupported === true,
   functions: flags.functions && flags.match === undefined && flags.keyspace === undefined,
 });
@@ -80,11 +85,15 @@ function serverSource(server: Server, flags: Flags): Source & { keys(): AsyncIte
     flags.match === undefined && keyspace !== undefined && keyspace !== "default"
       ? `${keyspace}:*`
       : matchOf(flags);
+  // Only a cluster has objects.
+  const [patterns, selects] = [server.keyspaces.size > 0 ? scansFor(match) : [match], matcherOf(match)];
   const wanted = (key: string): boolean =>
-    keyspace === undefined || keyspaceOf(server, key)?.name === keyspace;
+    selects(key) && (keyspace === undefined || keyspaceOf(server, key)?.name === keyspace);
   async function* keys(): AsyncGenerator<string[]> {
     const seen = new NameSet();
-    for await (const page of scan(server, match)) yield page.filter((key) => wanted(key) && seen.add(key));
+    for (const pattern of patterns)
+      for await (const page of scan(server, pattern))
+        yield page.filter((key) => wanted(key) && seen.add(key));
   }
   return {
     keys,
@@ -394,6 +403,7 @@ async function exportVisible(
     }
   }
   await saveText(to, text(), context.stdout, flags.existing === "replace");
+  if (flags.match !== undefined && objects.objects + written === 0) report.say(`note: ${NO_MATCH}`);
   const ofObjects = objects.objects > 0 ? `${objectsText(objects.objects, objects.rows)} and ` : "";
   const summary = `${ofObjects}${plural(written, "key")} written${unfit.keys.size > 0 ? `, ${unfit.summary} left out` : ""}`;
   if (unfit.keys.size > 0 && !skipUnsupported)

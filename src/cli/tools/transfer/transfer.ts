@@ -25,6 +25,8 @@ export interface Choices {
   readonly existing: "refuse" | "keep" | "replace";
   readonly skipUnsupported: boolean;
   readonly functions: boolean;
+  /** Objects are not held against the fields of their class. */
+  readonly asWritten: boolean;
 }
 
 export const EXISTING_ADVICE = "Choose --existing keep or --existing replace";

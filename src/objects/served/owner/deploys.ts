@@ -1,5 +1,5 @@
 /** Moves an object to a server whose release may answer a task (../../classes/releases/SPEC.md). */
-import { type ClassOutline, OUTLINE, type Published, SERVES } from "../../../api/objects/published.ts";
+import { OUTLINE, type Published, SERVES } from "../../../api/objects/published.ts";
 import { AGAIN, bytesOfText, textOf } from "../../../api/objects/messages.ts";
 import { METHODS_KEY, versionOf } from "../../../api/objects/served.ts";
 import type { Call } from "../../../api/types/call.ts";
@@ -8,6 +8,7 @@ import * as hashCalls from "../../../api/types/hash/calls.ts";
 import { InvalidValueError } from "../../../client/errors.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
+import { outlineText } from "../../classes/outline.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import { mayBeForgotten } from "../../classes/releases/pruning.ts";
 import {
@@ -127,8 +128,13 @@ export class Deploys {
         );
       }),
     );
-    const { version, maxStateBytes, tables } = backend.definition;
-    const outline = OUTLINE + JSON.stringify({ version, maxStateBytes, tables } satisfies ClassOutline);
+    const { version, maxStateBytes, tables, members, migrate } = backend.definition;
+    const outline =
+      OUTLINE +
+      outlineText(
+        { version, maxStateBytes, tables, migrates: migrate !== undefined, members },
+        backend.directory.maxValueBytes - OUTLINE.length,
+      );
     this.#publisher = new Publisher(backend, [...this.#entries, outline], () => backend.time(), report);
   }
 

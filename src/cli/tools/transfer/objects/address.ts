@@ -8,6 +8,7 @@ import {
   snapshotKey,
 } from "../../../../api/objects/replicated.ts";
 import { servedKey, servedName } from "../../../../api/objects/served.ts";
+import { compileGlob } from "../../../../data/engine/arguments/glob.ts";
 import { KEYSPACE_NAME } from "../../../../node/catalog/keyspace.ts";
 import { oldKeysOf } from "../../../../objects/compat/replicated/store.ts";
 import { binaryOf, quoted } from "../items.ts";
@@ -48,4 +49,26 @@ export function addressOf(key: string): Address | null {
   const name = Buffer.from(served ?? replicated ?? "", "latin1");
   if (name.length === 0 || !isUtf8(name)) return null;
   return { prefix, name: name.toString(), type: served === null ? "replicated" : "served" };
+}
+
+export const NO_MATCH =
+  "--match selects no object; it takes their names as KEYSPACE:NAME, such as 'rooms:acme-*'";
+
+const OF_OBJECT = /^(?:served|replicated)\/\{(.+)\}(?:\/[^{}]*)?$/s;
+
+/** Selects the keys that match, and all keys of the objects whose KEYSPACE:NAME does. */
+export function matcherOf(pattern: string): (key: string) => boolean {
+  const matches = compileGlob(pattern);
+  return (key) => {
+    if (matches(key)) return true;
+    const prefix = prefixIn(key);
+    const name = OF_OBJECT.exec(key.slice(prefix.length))?.[1];
+    return name !== undefined && (matches(prefix + name) || (prefix === "" && matches(`default:${name}`)));
+  };
+}
+
+/** The patterns with which SCAN finds all keys that `matcherOf` selects, among others. */
+export function scansFor(pattern: string): string[] {
+  const prefix = prefixIn(pattern);
+  return pattern === `${prefix}*` ? [pattern] : [pattern, `${prefix}*/{*`];
 }

@@ -11,9 +11,7 @@ import type { Server } from "../server.ts";
 import { type Address, addressOf, keysOf, prefixIn } from "./address.ts";
 import { type Scan, watchDeliveries } from "./deliveries.ts";
 import { jsonText, UNSETTLED } from "./lines.ts";
-import { named, ObjectReader } from "./reader.ts";
-
-const CONCURRENT_READS = 32;
+import { CONCURRENT_READS, named, ObjectReader } from "./reader.ts";
 
 export const objectsText = (objects: number, rows: number): string =>
   plural(objects, "object") + (rows > 0 ? ` with ${plural(rows, "row")}` : "");

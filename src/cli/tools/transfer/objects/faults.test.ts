@@ -27,7 +27,7 @@ async function run(user: string, line: string, input = "", code = 0): Promise<st
   const env = { KVORUM_ADDRESS: node.addresses.resp!, KVORUM_USER: user, KVORUM_PASSWORD: PASSWORD };
   const cli = fakeProcess({ env, input });
   expect({ code: await cli.run(...line.split(" ")), err: cli.err() }).toEqual({ code, err: cli.err() });
-  return code === 0 ? cli.out() : cli.err();
+  return code === 0 ? cli.out().replaceAll(/,"digest":"[^"]*"/g, "") : cli.err();
 }
 
 function linesOf(object: string): string {

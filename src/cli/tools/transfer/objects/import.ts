@@ -1,4 +1,5 @@
 /** Checks, writes and compares the objects of a file, whose lines may come in any order. */
+import { getOrInsert } from "../../../../core/algorithms/maps.ts";
 import { CodecError } from "../../../../core/bytes.ts";
 import { promisesOf } from "../../../../core/replication/replications.ts";
 import { keyspaceNameOf } from "../../../../core/text/keyspace-name.ts";
@@ -10,13 +11,16 @@ import { awaitRoom } from "../room.ts";
 import { keyspaceOf, type Server } from "../server.ts";
 import { SizeLimits } from "../size-limits.ts";
 import { type Choices, EXISTING_ADVICE, verdict } from "../transfer.ts";
-import { keysOf, prefixIn } from "./address.ts";
+import { keysOf, NO_MATCH, prefixIn } from "./address.ts";
+import { MisfitError } from "./conversion.ts";
+import { planEdit } from "./edits.ts";
 import { objectsText } from "./export.ts";
+import { Fitting } from "./fitting.ts";
 import { CHANGED, type Field, IncomingObject } from "./incoming.ts";
-import { type Line, parseLine, UNSETTLED } from "./lines.ts";
-import { ObjectReader } from "./reader.ts";
+import { COPY_ADVICE, type Line, parseLine, UNSETTLED } from "./lines.ts";
+import { CONCURRENT_READS, ObjectReader } from "./reader.ts";
 import { receiverOf } from "./served.ts";
-import { checkFits, serversOf, sourceOf } from "./servers.ts";
+import { checkFits, type Servers, serversOf, sourceOf } from "./servers.ts";
 import { type Blocked, inTheWay, type Obstacle, publish, stage, wakeAll } from "./staging.ts";
 
 /** Calls of the same shard wait while one is applied. */
@@ -25,15 +29,22 @@ const BATCH = { fields: 1_000, bytes: 256 * 1024, objects: 100 };
 const AS_NEW_ROWS =
   'without "onChange", "backlog", and the fields and rows that the trigger derives, so that it gets each row anew';
 
+const MISFIT_ADVICE =
+  "Nothing was written. Correct the file, or add --as-written if the class does handle what it says.";
+
 const OBSTACLES: Record<Obstacle, readonly [why: string, advice: string]> = {
   exists: ["the object exists", EXISTING_ADVICE],
   sending: [
     "it has messages or changes under way",
-    "Import when the servers at both ends have delivered what is under way",
+    "Import when the servers at both ends have delivered what is under way, or one object at a time",
   ],
   triggered: [
     "its trigger would miss the removal of its rows",
-    `Remove an object with a trigger by db.KEYSPACE.delete(name), and import its lines ${AS_NEW_ROWS}`,
+    `Edit a new export of the object, or remove it by db.KEYSPACE.delete(name), and import its lines ${AS_NEW_ROWS}`,
+  ],
+  changed: [
+    "its rows are no longer those that were exported, so its trigger would go wrong",
+    "Export the object again, and repeat your edit",
   ],
   told: ["its trigger would miss the return of its rows", `Import the lines ${AS_NEW_ROWS}`],
   sent: [
@@ -67,6 +78,9 @@ export class ObjectImport {
   readonly #choices: Choices;
   readonly #report: TransferReport;
   readonly #objects = new Map<string, IncomingObject>();
+  /** Both by prefix. */
+  readonly #fittings = new Map<string, Fitting>();
+  readonly #servers = new Map<string, Servers>();
   readonly #existing: Findings;
   readonly #limits: SizeLimits;
   readonly #kept = new Set<IncomingObject>();
@@ -99,12 +113,11 @@ export class ObjectImport {
     // Any other object may be the sender.
     for (const [id, number] of this.#unsettled)
       if (all.length > Number(this.#objects.has(id))) throw this.#file.refusal(number, UNSETTLED);
-    for (const prefix of new Set(all.map((object) => object.prefix))) {
+    for (const [prefix, servers] of this.#servers) {
       if (prefix !== "" && !this.#target.keyspaces.has(prefix.slice(0, -1)))
         this.#report.say(
           `note: default keeps the objects of ${prefix.slice(0, -1)} until that keyspace is created`,
         );
-      const servers = await serversOf(this.#target.link, prefix);
       const own = all.filter((object) => object.prefix === prefix);
       if (servers.classes.length === 0 && own.some(({ type }) => type === "served"))
         this.#report.say(
@@ -112,16 +125,59 @@ export class ObjectImport {
         );
       for (const object of own) {
         this.#atLine(object.line, () => checkFits(object, servers));
+        object.isAlone = all.length === 1;
         const { source } = object.head!;
         object.isAtSource = source !== undefined && source === sourceOf(servers, object);
       }
     }
-    while (all.length > 0)
-      this.#keep(await inTheWay(this.#target.link, all.splice(0, BATCH_KEYS), this.#choices.existing));
-    this.#stopIfInTheWay("Nothing was written. ");
     this.#chooseChannels();
+    while (all.length > 0) await this.#checkTargets(all.splice(0, BATCH_KEYS));
+    this.#stopIfInTheWay("Nothing was written. ");
+    // Again, without the objects that are kept.
+    this.#chooseChannels();
+    this.#noteEditedRows();
     // An object that is replaced stays until its successor is complete.
     for (const note of await this.#limits.check(this.#kept.size === 0)) this.#report.say(note);
+  }
+
+  async #checkTargets(objects: readonly IncomingObject[]): Promise<void> {
+    const [{ link }, { existing }] = [this.#target, this.#choices];
+    const reader = new ObjectReader(link, this.#report);
+    const blocked = await inTheWay(link, objects, existing);
+    while (blocked.length > 0) {
+      const plans = blocked.splice(0, CONCURRENT_READS).map(async ([object, obstacle]) => {
+        const mayBeEdit = existing === "replace" && (obstacle === "triggered" || obstacle === "told");
+        const outcome = mayBeEdit ? await planEdit(link, reader, object) : undefined;
+        if (outcome !== "imported")
+          return this.#keep(
+            object.edit ? await inTheWay(link, [object], existing) : [[object, outcome ?? obstacle]],
+          );
+        this.#kept.add(object);
+        this.#existing.add(nameOf(object), "these lines have been imported already");
+      });
+      await Promise.all(plans);
+    }
+  }
+
+  #noteEditedRows(): void {
+    const notes = new Findings(this.#report, "note:");
+    for (const [id, object] of this.#objects)
+      for (const { name, onChange, digest } of this.#kept.has(object) ? [] : object.head!.tables)
+        if (object.edit?.backlogs.has(name))
+          notes.add(
+            nameOf(object),
+            `${onChange}() will get the edited rows of ${name}, and update what it derives`,
+          );
+        else if (
+          onChange &&
+          digest &&
+          !object.edit &&
+          this.#fittings.get(object.prefix)!.hasEditedRows(id, name)
+        )
+          notes.add(
+            nameOf(object),
+            `${onChange}() will not get the edits of ${name}, since the old rows are not here; if it must, import the lines ${AS_NEW_ROWS}`,
+          );
   }
 
   /** At its source, a channel has since delivered its messages. It is restored only if both of its ends are. */
@@ -150,7 +206,7 @@ export class ObjectImport {
       const all = [...this.#objects.values()];
       for (const object of all)
         if (object.linesLeft > 0 && !this.#kept.has(object)) throw this.#file.refusal(object.line, CHANGED);
-      while (all.length > 0) await wakeAll(link, all.splice(0, BATCH_KEYS), this.#kept);
+      await wakeAll(link, all, this.#kept);
     } catch (error) {
       const how = existing === "refuse" ? " with --existing keep" : "";
       this.#report.say(
@@ -181,14 +237,32 @@ export class ObjectImport {
   }
 
   async #read(isCompared: boolean): Promise<void> {
+    for await (const lines of this.#lines("reading objects"))
+      for (const { id, prefix, line, number, text } of lines)
+        this.#atLine(number, () => {
+          getOrInsert(this.#objects, id, () => this.#begin(prefix, line.object, number, isCompared));
+          getOrInsert(this.#fittings, prefix, () => new Fitting(prefix, this.#report)).survey(id, line, text);
+        });
+    if (this.#objects.size === 0) this.#report.say(`note: ${NO_MATCH}`);
+    for (const [prefix, fitting] of this.#fittings) {
+      const servers = await serversOf(this.#target.link, prefix);
+      this.#servers.set(prefix, servers);
+      if (!this.#choices.asWritten) await fitting.sample(this.#target, servers.classes[0]);
+    }
     for await (const lines of this.#lines("checking objects"))
       for (const { id, prefix, line, number } of lines)
         this.#atLine(number, () => {
-          const object = this.#objects.get(id) ?? this.#begin(prefix, line.object, number, isCompared);
-          this.#objects.set(id, object);
-          this.#limits.add(pieceOf(object, object.check(line, number).flatMap(wordsOf)));
+          const object = this.#objects.get(id);
+          check(object !== undefined, CHANGED);
+          const fields = object.check(this.#fitted(id, prefix, line, number), number);
+          this.#limits.add(pieceOf(object, fields.flatMap(wordsOf)));
         });
-    for (const object of this.#objects.values()) this.#atLine(object.line, () => object.plan());
+    for (const object of this.#objects.values())
+      this.#atLine(object.line, () => object.plan(this.#servers.get(object.prefix)!.classes[0]));
+  }
+
+  #fitted(id: string, prefix: string, line: Line, number: number): Line {
+    return this.#choices.asWritten ? line : this.#fittings.get(prefix)!.fit(id, line, number);
   }
 
   #begin(prefix: string, name: string, number: number, isCompared: boolean): IncomingObject {
@@ -207,11 +281,13 @@ export class ObjectImport {
     // Senders come last, or a receiver could run a message and then be replaced.
     const senders: IncomingObject[] = [];
     for await (const lines of this.#lines("writing objects"))
-      for (const { id, line, number } of lines) {
+      for (const { id, prefix, line, number } of lines) {
         const object = this.#objects.get(id);
         if (object === undefined) throw this.#file.refusal(number, CHANGED);
         if (this.#kept.has(object)) continue;
-        for (const field of this.#atLine(number, () => object.fieldsOf(line))) {
+        for (const field of this.#atLine(number, () =>
+          object.fieldsOf(this.#fitted(id, prefix, line, number)),
+        )) {
           if (
             batch.fields >= BATCH.fields ||
             batch.bytes >= BATCH.bytes ||
@@ -232,7 +308,9 @@ export class ObjectImport {
   }
 
   /** Those of the objects that were chosen. */
-  async *#lines(doing: string): AsyncGenerator<{ id: string; prefix: string; line: Line; number: number }[]> {
+  async *#lines(
+    doing: string,
+  ): AsyncGenerator<{ id: string; prefix: string; line: Line; number: number; text: string }[]> {
     for await (const lines of this.#file.lines()) {
       this.#report.advance(doing, this.#file.bytesRead());
       yield lines.flatMap(([number, text]) => {
@@ -242,7 +320,7 @@ export class ObjectImport {
         const own = keyspace === "default" ? "" : `${keyspace}:`;
         const [id] = keysOf({ prefix: own, name: line.object, type: "type" in line ? line.type : "served" });
         if (!this.#choices.selects(id)) return [];
-        if (!("unsettled" in line)) return { id, prefix: this.#choices.prefix + own, line, number };
+        if (!("unsettled" in line)) return { id, prefix: this.#choices.prefix + own, line, number, text };
         this.#unsettled.set(id, number);
         return [];
       });
@@ -254,7 +332,11 @@ export class ObjectImport {
     try {
       return work();
     } catch (error) {
-      throw this.#file.refusal(number, messageOf(error));
+      throw this.#file.refusal(
+        number,
+        messageOf(error),
+        error instanceof MisfitError ? MISFIT_ADVICE : undefined,
+      );
     }
   }
 
@@ -271,7 +353,9 @@ export class ObjectImport {
     if (this.#obstacles.length > 0)
       throw new CliError(
         `${this.#obstacles.length} of the objects cannot be written`,
-        untouched + Array.from(new Set(this.#obstacles), (each) => `${OBSTACLES[each][1]}.`).join(" "),
+        untouched +
+          Array.from(new Set(this.#obstacles), (each) => `${OBSTACLES[each][1]}.`).join(" ") +
+          (this.#obstacles.every((each) => each === "exists") ? "" : ` Or ${COPY_ADVICE}.`),
       );
   }
 }

@@ -1,9 +1,9 @@
 /** One object of a file. A first pass over its lines checks and counts them, and a second turns them into fields. */
 import { bytesOfText } from "../../../../api/objects/messages.ts";
+import type { ClassOutline } from "../../../../api/objects/published.ts";
 import type { Alarm } from "../../../../api/objects/served.ts";
 import { rowText, type StoredTable, type StoredTables, tableField } from "../../../../api/objects/tables.ts";
 import type { VisitRecord } from "../../../../api/objects/visitors.ts";
-import { hash64 } from "../../../../core/encoding/hash64.ts";
 import { check } from "../../../../data/commands/rdb/input.ts";
 import {
   checkedName as checkReplicatedName,
@@ -22,8 +22,10 @@ import {
 import { checkedKey, entriesOf } from "../../../../objects/served/tables/order.ts";
 import { beginPass } from "../../../../objects/served/tables/passes.ts";
 import { plural } from "../../../shared/text/units.ts";
+import { binaryOf } from "../items.ts";
 import { NameSet } from "../name-set.ts";
 import { type Address, titleOf } from "./address.ts";
+import { Sum } from "./digests.ts";
 import type { BackloggedLine, Line, ObjectLine, RowLine, ServedLine } from "./lines.ts";
 import { backloggedIds, unfinishedOf, withChannels } from "./served.ts";
 import { comparable, exportedValue, snapshotOf, storedValue, valueOf } from "./values.ts";
@@ -33,30 +35,28 @@ export type Field = readonly [field: string, value: Uint8Array];
 const EMPTY = new Uint8Array();
 export const CHANGED = "the file has changed since it was checked";
 
-/** A digest of texts in any order. */
-class Sum {
-  #high = 0;
-  #low = 0;
-
-  add(text: string): void {
-    const { high, low } = hash64(Buffer.from(text));
-    this.#high = (this.#high + high) >>> 0;
-    this.#low = (this.#low + low) >>> 0;
-  }
-
-  toString(): string {
-    return `${this.#high.toString(36)}.${this.#low.toString(36)}`;
-  }
-}
-
 function takeBacklogged(line: BackloggedLine, sum: Sum): Field[] {
   sum.add(JSON.stringify(line));
   return [[tableField(line.backlogged, line.key), Buffer.from(line.text)]];
 }
 
+const rowId = (table: string, key: string, json: unknown): string => `${table}\0${key}\0${comparable(json)}`;
+
+/** What triggers have to get, since the lines differ from the object that they replace (`edits.ts`). */
+interface Edit {
+  /** That of the stored tables. */
+  readonly revision: number;
+  /** The old texts of changed and removed rows. */
+  readonly marks: readonly Field[];
+  /** By table: the id of its marks. A row with none of the stored keys gets an empty one. */
+  readonly backlogs: ReadonlyMap<string, { readonly id: number; readonly storedKeys: NameSet }>;
+}
+
 /** What the lines say of one table. */
 interface Tally {
   readonly keys: NameSet;
+  /** The number of the first row without a key. */
+  readonly first: number;
   /** Rows without a key so far, in this pass. */
   added: number;
   next: number;
@@ -75,6 +75,8 @@ interface Head {
   readonly source?: string | undefined;
   readonly channels?: ServedLine["channels"];
   readonly hasMessages?: boolean;
+  /** Its fields for messages, with the timers that report refused ones. */
+  readonly messaging?: readonly string[];
   readonly alarm: Alarm | null;
   readonly erased: true | undefined;
   readonly hasWork: boolean;
@@ -95,6 +97,11 @@ export class IncomingObject {
   fieldCount = 0;
   /** Whether it returns to the keyspace from which it was exported. */
   isAtSource = false;
+  /** Whether it is the only object that the import writes. */
+  isAlone = false;
+  /** Whether its tables may have work for a server: indexes, a migration or a trigger. */
+  needsUpkeep = false;
+  edit: Edit | undefined;
   /** The origins of the channels to write, unless those are all. */
   origins: ReadonlySet<string> | undefined;
   /** The checksum of its version, fields and rows, if it is compared. */
@@ -106,6 +113,8 @@ export class IncomingObject {
   /** The keys of the backlog, by id. */
   readonly #backlogged = new Map<number, NameSet>();
   readonly #maxBytes: number;
+  /** The rows that may belong to an edit. */
+  #rowIds: NameSet | undefined;
 
   constructor(prefix: string, name: string, line: number, maxValueBytes: number, isCompared: boolean) {
     this.data = isCompared ? new Sum() : undefined;
@@ -134,8 +143,19 @@ export class IncomingObject {
       this.line = number;
       return this.#takeHead(line, this.checked, this.data);
     }
-    if (!this.#tallies.has(line.table))
-      this.#tallies.set(line.table, { keys: new NameSet(), added: 0, next: 1, oldest: Infinity, newest: 0 });
+    const given = this.head?.tables.find(({ name }) => name === line.table);
+    if (!this.#tallies.has(line.table)) {
+      // Rows that are added to an export follow its own.
+      const first = given?.digest === undefined ? 1 : given.next;
+      this.#tallies.set(line.table, {
+        keys: new NameSet(),
+        first,
+        added: 0,
+        next: 1,
+        oldest: Infinity,
+        newest: 0,
+      });
+    }
     const { key, text, tally } = this.#takeRow(line, this.checked);
     const [bytes, limit] = [
       Buffer.from(rowText(line.version ?? this.head?.version ?? 1, text)),
@@ -143,7 +163,9 @@ export class IncomingObject {
     ];
     check(bytes.length <= limit, `the row takes ${bytes.length} bytes, and the limit is ${limit}`);
     check(tally.keys.add(Buffer.from(key)), `the row ${JSON.stringify(key)} occurs twice`);
-    this.data?.add(`${line.table}\0${key}\0${comparable(JSON.parse(exportedValue(text)))}`);
+    const id = (): string => rowId(line.table, key, JSON.parse(exportedValue(text)));
+    this.data?.add(id());
+    if (this.head === null || given?.onChange) (this.#rowIds ??= new NameSet()).add(binaryOf(id()));
     this.rows++;
     tally.next = nextAfter(tally.next, key);
     tally.oldest = Math.min(tally.oldest, line.version ?? Infinity);
@@ -151,8 +173,13 @@ export class IncomingObject {
     return [[key, bytes]];
   }
 
-  /** Between the passes. */
-  plan(): void {
+  /** For a table with a trigger, after the first pass. */
+  hasRow(table: string, key: string, json: unknown): boolean {
+    return this.#rowIds?.has(binaryOf(rowId(table, key, json))) === true;
+  }
+
+  /** Between the passes. The indexes of the served class are written with the rows, so that no read waits for them. */
+  plan(outline: ClassOutline | undefined): void {
     const own = JSON.stringify({ keyspace: this.prefix.slice(0, -1) || undefined, object: this.name });
     check(this.head !== null, `${titleOf(this)} has rows, but no line of its own, such as ${own}`);
     const { version, tables, backlog = [] } = this.head;
@@ -172,7 +199,7 @@ export class IncomingObject {
       const rows = tally?.keys.size ?? 0;
       check(
         rows === (given?.rows ?? rows),
-        `"rows" says ${given?.rows}, but the file has ${plural(rows, "row")} of ${name}`,
+        `"rows" says ${given?.rows}, but the file has ${plural(rows, "row")} of ${name}; if that is intended, write "rows":${rows}`,
       );
       check(
         (tally?.newest ?? 0) <= version,
@@ -183,6 +210,12 @@ export class IncomingObject {
         given?.rows !== undefined || !this.head.fieldNames.includes(name),
         `${name} is both a field and a table`,
       );
+      const declared = outline?.members?.tables.find((table) => table.name === name);
+      const oldest = Math.min(version, tally?.oldest ?? version);
+      const isCurrent = declared !== undefined && (!declared.migrates || oldest === outline!.version);
+      const by = new Set([...(given?.by ?? []), ...(isCurrent ? declared.by : [])]);
+      this.needsUpkeep ||=
+        !isCurrent || declared.onChange !== given?.onChange || given?.migratesTo !== undefined;
       const table: StoredTable = {
         name,
         id: given?.id ?? stored.nextId++,
@@ -191,9 +224,9 @@ export class IncomingObject {
         bytes: 0,
         next: Math.max(given?.next ?? 1, tally?.next ?? 1),
         version,
-        oldest: Math.min(version, tally?.oldest ?? version),
+        oldest,
         migratesTo: given?.migratesTo,
-        indexes: [...new Set(given?.by)].map((field) => ({ field, id: stored.nextId++, isBuilt: true })),
+        indexes: [...by].map((field) => ({ field, id: stored.nextId++, isBuilt: true })),
       };
       if (table.migratesTo !== undefined) beginPass(table, "", 0);
       if (tally !== undefined) tally.added = 0;
@@ -206,7 +239,10 @@ export class IncomingObject {
   /** The second pass. */
   fieldsOf(line: Line): readonly Field[] {
     check(this.linesLeft-- > 0, CHANGED);
-    const fields = "type" in line ? this.#takeHead(line, this.written) : this.#fieldsOfRow(line);
+    const fields =
+      "type" in line
+        ? [...this.#takeHead(line, this.written), ...(this.edit?.marks ?? [])]
+        : this.#fieldsOfRow(line);
     check(this.linesLeft > 0 || String(this.written) === String(this.checked), CHANGED);
     this.fieldCount += fields.length;
     return fields;
@@ -219,13 +255,15 @@ export class IncomingObject {
     const row = rowText(line.version ?? table.version, text);
     table.bytes += bytesOfRow(key, row);
     const entries = table.indexes.flatMap((index) => entriesOf(index, key, value));
+    const backlog = this.edit?.backlogs.get(table.name);
+    if (backlog?.storedKeys.has(binaryOf(key)) === false) entries.push(tableField(backlog.id, key));
     return [[tableField(table.id, key), Buffer.from(row)], ...entries.map((entry): Field => [entry, EMPTY])];
   }
 
   #takeRow(line: RowLine, sum: Sum) {
     const tally = this.#tallies.get(line.table);
     check(tally !== undefined, CHANGED);
-    const [key, value] = [checkedKey(line.key ?? addedKey(++tally.added)), valueOf(line.value)];
+    const [key, value] = [checkedKey(line.key ?? addedKey(tally.first + tally.added++)), valueOf(line.value)];
     check(value !== undefined, "a row cannot be undefined");
     const text = storedValue(value);
     sum.add(`${line.table}\0${key}\0${line.version}\0${text}`);
@@ -233,7 +271,7 @@ export class IncomingObject {
   }
 
   #takeHead(line: ObjectLine, sum: Sum, data?: Sum): Field[] {
-    const { type, version } = line;
+    const { type, version = 1 } = line;
     (type === "served" ? checkServedName : checkReplicatedName)(this.name);
     const snapshot = snapshotOf(line.fields, line.deletedFields, version);
     sum.add(JSON.stringify(line));
@@ -256,7 +294,7 @@ export class IncomingObject {
       // The first line lists the writers.
       return [...pieces(`[]\n${snapshot}`, ""), ...pieces(extras, EXTRAS)];
     }
-    const { fields, alarm } = unfinishedOf(this.origins ? withChannels(line, this.origins) : line);
+    const { fields, alarm, messaging } = unfinishedOf(this.origins ? withChannels(line, this.origins) : line);
     for (const value of fields.values())
       check(value!.length <= this.#maxBytes, "a timer or a message is too large for the keyspace");
     this.head = {
@@ -265,6 +303,7 @@ export class IncomingObject {
       backlog: line.backlog,
       source: line.source,
       channels: line.channels,
+      messaging,
       hasMessages: line.messages.length > 0,
       alarm,
       erased: line.erased,

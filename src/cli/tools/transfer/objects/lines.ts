@@ -3,7 +3,6 @@ import { z } from "zod";
 import { isOutcome } from "../../../../api/objects/effects.ts";
 import { roundedNumberIn } from "../../../../client/schema/exact-json.ts";
 import { CodecError } from "../../../../core/bytes.ts";
-import { check } from "../../../../data/commands/rdb/input.ts";
 import type { Outcome } from "../../../../objects/replicated/errors.ts";
 import { isObject, isZonedTime } from "../json-values.ts";
 
@@ -21,7 +20,7 @@ const address = { keyspace: name.nullish(), object: z.union([name, z.int().trans
 const row = z.strictObject({
   ...address,
   table: name,
-  key: z.string().nullish(),
+  key: z.string('it must be text; to keep numbers in order, pad them, as "000000000007"').nullish(),
   value: z.unknown().refine((value) => value !== undefined, "it is missing"),
   version: version.nullish(),
 });
@@ -38,13 +37,18 @@ const unsettled = z.strictObject({
   unsettled: z.literal(true),
 });
 
+export const COPY_ADVICE =
+  "copy a cluster that is in use with `kvorum backup` and `kvorum restore --keyspace NAME --replace`";
+
 export const UNSETTLED =
-  "the object ran messages during the export, which an import could repeat or lose; export with the servers stopped, " +
-  'or accept that by removing the lines with "unsettled"';
+  `the object ran messages during the export, which an import could repeat or lose; ${COPY_ADVICE}, ` +
+  'or accept the risk by removing the lines with "unsettled"';
 
 const common = {
   ...address,
-  version: version.default(1),
+  version: version.optional(),
+  /** Of the fields as they were exported (`digests.ts`). */
+  digest: z.string().optional(),
   fields: z.custom<object>(isObject, "it must be a JSON object").default({}),
   deletedFields: many(z.string()),
   /** Those that are owed a leave. */
@@ -71,6 +75,8 @@ const table = z.strictObject({
   name,
   /** Shows that no line was lost. */
   rows: count.optional(),
+  /** Of the rows as they were exported. */
+  digest: z.string().optional(),
   by: many(name),
   next: version.default(1),
   migratesTo: version.optional(),
@@ -156,8 +162,12 @@ export function isOfObject(line: string): boolean {
 const DATE_TAG = /\{\s*"\$date"\s*:\s*"([^"]*)"\s*\}/g;
 
 /** A day alone begins at midnight UTC. An export may have years of six digits. */
-const isExactDate = (text: string): boolean =>
+export const isExactDate = (text: string): boolean =>
   new Date(text).toJSON() === text || isZonedTime(text) || isZonedTime(`${text}T00:00Z`);
+
+/** The name of the last member that begins before this position. */
+const memberAt = (line: string, at: number): string =>
+  [...line.slice(0, at).matchAll(/"([^"$]*)"\s*:/g)].at(-1)?.[1] ?? "a value";
 
 /** Null for the line of a key. */
 export function parseLine(line: string): Line | UnsettledLine | null {
@@ -165,12 +175,15 @@ export function parseLine(line: string): Line | UnsettledLine | null {
   const json: unknown = JSON.parse(line);
   if (!isObject(json) || !("object" in json)) return null;
   const rounded = roundedNumberIn(line);
-  check(
-    rounded === undefined,
-    `the number ${rounded} would be rounded; write it as text, or as {"$bigint": "…"}`,
-  );
-  for (const [, text] of line.matchAll(DATE_TAG))
-    check(isExactDate(text!), 'a $date is malformed; write a time with its zone, as "2031-01-31T12:00:00Z"');
+  if (rounded !== undefined)
+    throw new CodecError(
+      `${memberAt(line, line.indexOf(rounded))}: the number ${rounded} would be rounded; write it as text, or as {"$bigint": "…"}`,
+    );
+  for (const { 1: text, index } of line.matchAll(DATE_TAG))
+    if (!isExactDate(text!))
+      throw new CodecError(
+        `${memberAt(line, index)}: a $date is malformed; write a time with its zone, as "2031-01-31T12:00:00Z"`,
+      );
   const ofObject = "unsettled" in json ? unsettled : json["type"] === "replicated" ? replicated : served;
   const schema = "table" in json ? row : "backlogged" in json ? backlogged : ofObject;
   const { data, error: failure } = schema.safeParse(json);

@@ -164,10 +164,11 @@ describe("a served object", () => {
     await db.channels.delete("gone");
     await redis.mset("alarms", "mine", "served/{too}", "mine");
     const object = { keyspace: "channels", object: "general" };
-    const tables = [{ name: "messages", rows: 1, by: ["author"], next: 3 }];
+    const digest = expect.any(String);
+    const tables = [{ name: "messages", rows: 1, by: ["author"], next: 3, digest }];
     expect(new Set(parsed(await run("export -")))).toEqual(
       new Set([
-        { ...object, type: "served", version: 1, fields: { topic: "", total: 0 }, tables },
+        { ...object, type: "served", version: 1, fields: { topic: "", total: 0 }, digest, tables },
         { ...object, table: "messages", key: "000000000001", value: { author: "ada", text: "hello" } },
         { key: "served/{too}", type: "string", value: "mine" },
         { key: "alarms", type: "string", value: "mine" },
@@ -369,8 +370,7 @@ describe("a served object", () => {
     expect(await settled("whole")).toEqual({ total: 601 });
     const replace = "import - --prefix sums: --existing replace";
     const whole = await exported("whole", "sums");
-    for (const text of [whole, linesOf({ object: "whole" })])
-      expect(await run(replace, text, 1)).toContain("miss the removal");
+    expect(await run(replace, linesOf({ object: "whole" }), 1)).toContain("miss the removal");
     await own.sums.delete("whole");
     await expect.poll(() => exported("whole", "sums")).toBe("");
     expect(await run(replace, whole.replace("sums:", "elsewhere:"), 1)).toContain("miss the return");
@@ -398,6 +398,17 @@ describe("a served object", () => {
     await run("import -", linesOf({ key: "copies:served/{old}", type: "hash", value: hash }));
     expect(await db.copies.get("old").call.read()).toMatchObject({ texts: ["kept"] });
   });
+});
+
+test("--match takes the names of objects, of both kinds", async () => {
+  for (const name of ["acme-a", "acme-ab", "not-acme-a"]) await db.channels.get(name).call.rename("x");
+  await (await db.boards.open("acme-b")).call.add(1);
+  const tenant = await run("export - --match *:acme-*");
+  expect(new Set(parsed(tenant).map((line) => line["object"]))).toEqual(
+    new Set(["acme-a", "acme-ab", "acme-b"]),
+  );
+  expect(parsed(await run("export - --match channels:acme-a"))).toMatchObject([{ object: "acme-a" }]);
+  expect(await run("import - --existing replace --match *:acme-?", tenant)).toContain("2 objects written");
 });
 
 test("a replicated object has the calls in its log, and open copies follow an import", async () => {
@@ -448,7 +459,10 @@ test.each([
 describe("lines of another program", () => {
   test("are taken in any order, among keys, as Windows saves them", async () => {
     const manual = readFileSync("docs/operating/import-export.md", "utf8");
-    const lines = [...manual.match(/^\{"keyspace".*/gm)!.toReversed(), '{"key": "object", "value": 1}'];
+    const lines = [
+      ...manual.match(/^\{"keyspace":"channels".*/gm)!.toReversed(),
+      '{"key": "object", "value": 1}',
+    ];
     await run("import -", `\ufeff${lines.join("\r\n \r\n")}`);
     expect(await db.channels.get("news").call.read()).toMatchObject({ size: 1, texts: ["hi"] });
     expect(await redis.get("object")).toBe("1");
@@ -457,10 +471,11 @@ describe("lines of another program", () => {
   test("are compared without regard to the order of members", async () => {
     const lines = (fields: object, value: object) =>
       linesOf({ object: "o", fields }, { object: "o", table: "messages", value });
-    await run(INTO_COPIES, lines({ topic: { a: 1, b: 2 }, total: { $ref: "/topic" } }, { a: [1, 2], b: 2 }));
+    const command = `${INTO_COPIES} --as-written`;
+    await run(command, lines({ topic: { a: 1, b: 2 }, total: { $ref: "/topic" } }, { a: [1, 2], b: 2 }));
     const fields = { total: { b: 2, a: 1 }, topic: { $ref: "/total" } };
-    await run(`${INTO_COPIES} --compare-only`, lines(fields, { b: 2, a: [1, 2] }));
-    expect(await run(`${INTO_COPIES} --compare-only`, lines(fields, { b: 2, a: [2, 1] }), 1)).toContain(
+    await run(`${command} --compare-only`, lines(fields, { b: 2, a: [1, 2] }));
+    expect(await run(`${command} --compare-only`, lines(fields, { b: 2, a: [2, 1] }), 1)).toContain(
       "other fields or rows",
     );
   });

@@ -1,5 +1,5 @@
 /** Reads objects from a cluster as lines, each as it was at one moment. It needs no server, and holds up no call. */
-import { appendFile, mkdtemp, rm, writeFile } from "node:fs/promises";
+import { appendFile, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SUMMARY_FIELD } from "../../../../api/objects/replicated.ts";
@@ -27,7 +27,8 @@ import { linesOf } from "../json-file.ts";
 import { listOf, pairsOf, type PipelineSender, textOf } from "../link.ts";
 import type { TransferReport } from "../report.ts";
 import { type Address, keysOf, titleOf } from "./address.ts";
-import { jsonText, Verbatim } from "./lines.ts";
+import { digestOfFields, Sum } from "./digests.ts";
+import { jsonText, type ObjectLine, type RowLine, Verbatim } from "./lines.ts";
 import { readReplicated } from "./replicated.ts";
 import { backloggedIds, readServed } from "./served.ts";
 import { type Servers, serversOf, sourceOf } from "./servers.ts";
@@ -35,6 +36,9 @@ import { exportedValue, fieldsText, type ReadObject } from "./values.ts";
 
 /** Up to here, one command reads an object with its rows. */
 const SMALL = { fields: 2_000, bytes: 512 * 1024 };
+/** The lines of a larger one are kept in memory up to so many characters. */
+const MAX_HELD_LENGTH = 512 * 1024;
+export const CONCURRENT_READS = 32;
 const ENTRIES_PER_READ = 128;
 const MAX_ATTEMPTS = 10;
 /** The fields of a served object's senders. The first is the horizon, which a channel raises when it ends. */
@@ -80,7 +84,7 @@ export class ObjectReader {
    * one is read at once, and a large one when it is iterated. Either throws `CodecError`, before any line, if it is
    * no object.
    */
-  async read(address: Address, as = address.prefix): Promise<Lines> {
+  async read(address: Address, as = address.prefix, isSample = false): Promise<Lines> {
     if (address.type === "replicated") return this.#replicated(address, as);
     const [key] = keysOf(address);
     const [size, stored] = await this.#link.all([
@@ -98,13 +102,21 @@ export class ObjectReader {
       progress.tables?.garbage.length ||
       progress.tables?.backlog
     )
-      return this.#large(address, as);
+      return this.#large(address, as, isSample);
     const pairs = pairsOf(listOf<Uint8Array>(await this.#link.call("HGETALL", key)));
     const all = pageOf(pairs.sort(([a], [b]) => Buffer.compare(a, b)).flat());
     const pages: Pages = ({ from, to }) => [all.filter(([field]) => field >= from && field < to)];
-    const batches = [];
-    for await (const lines of this.#served(address, as, pages)) batches.push(lines);
-    return batches;
+    const batches: string[][] = [];
+    const head = await this.#served(address, as, pages, "whole", (lines) => void batches.push(lines));
+    return [head, ...batches];
+  }
+
+  /** The object's line, and the first rows of each of its tables. */
+  async sample(address: Address): Promise<[ObjectLine?, ...RowLine[]]> {
+    const lines: unknown[] = [];
+    for await (const texts of await this.read(address, address.prefix, true))
+      for (const text of texts) lines.push(JSON.parse(text));
+    return lines as [ObjectLine?, ...RowLine[]];
   }
 
   /** A text that changes with each message that the object runs. Of a served one without senders, it is the horizon. */
@@ -133,19 +145,32 @@ export class ObjectReader {
     });
   }
 
-  /** Goes through a file, since the snapshot may be lost halfway, and should not wait for a slow pipe. */
-  async *#large(address: Address, as: string): AsyncGenerator<string[]> {
-    const folder = await mkdtemp(join(tmpdir(), "kvorum-export-"));
-    const path = join(folder, "lines");
+  /** Reads all before it yields, since the snapshot may be lost halfway, and should not wait for a slow pipe. */
+  async *#large(address: Address, as: string, isSample: boolean): AsyncGenerator<string[]> {
+    let head: string[] = [];
+    let held = "";
+    let folder: string | undefined;
+    const discard = async (): Promise<void> => {
+      if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+      [held, folder] = ["", undefined];
+    };
     try {
       await this.#inSnapshot(address, async (pages) => {
-        await writeFile(path, "");
-        for await (const lines of this.#served(address, as, pages, true))
-          await appendFile(path, `${lines.join("\n")}\n`);
+        await discard();
+        head = await this.#served(address, as, pages, isSample ? "sample" : "large", async (lines) => {
+          held += `${lines.join("\n")}\n`;
+          if (held.length <= MAX_HELD_LENGTH) return;
+          folder ??= await mkdtemp(join(tmpdir(), "kvorum-export-"));
+          await appendFile(join(folder, "lines"), held);
+          held = "";
+        });
       });
-      for await (const lines of linesOf(path)) yield lines.filter((line) => line !== "");
+      yield head;
+      if (folder !== undefined)
+        for await (const lines of linesOf(join(folder, "lines"))) yield lines.filter((line) => line !== "");
+      yield held.split("\n").filter((line) => line !== "");
     } finally {
-      await rm(folder, { recursive: true, force: true });
+      await discard();
     }
   }
 
@@ -159,40 +184,50 @@ export class ObjectReader {
     }
   }
 
-  async *#served(
+  /** Gives `take` the lines of the rows, and returns the object's own line, which has their digests. */
+  async #served(
     address: Address,
     as: string,
     pages: Pages,
-    showsProgress = false,
-  ): AsyncGenerator<string[]> {
+    extent: "whole" | "large" | "sample",
+    take: (lines: string[]) => void | Promise<void>,
+  ): Promise<string[]> {
     const stored = new Map<string, Uint8Array>();
     for await (const page of pages(BEFORE_TABLES))
       for (const [field, value] of page) stored.set(field, value);
     const object = decoded(() => readServed(address.name, stored));
-    if (object === null) return;
-    yield [await this.#lineOf(address, as, object)];
-    for (const backlogged of backloggedIds(object.tables))
+    if (object === null) return [];
+    const digests = new Map<string, string>();
+    for (const backlogged of extent === "sample" ? [] : backloggedIds(object.tables))
       for await (const page of pages(spanOf(backlogged)))
-        yield page.map(([field, text]) =>
-          printable(jsonText({ ...named(address, as), backlogged, key: keyIn(field), text: utf8(text) })),
+        await take(
+          page.map(([field, text]) =>
+            printable(jsonText({ ...named(address, as), backlogged, key: keyIn(field), text: utf8(text) })),
+          ),
         );
     for (const { id, name, rows } of object.tables?.tables ?? []) {
       const start = jsonText({ ...named(address, as), table: name }).slice(0, -1);
+      const sum = new Sum();
       let done = 0;
       for await (const page of pages(spanOf(id))) {
-        yield page.map(([field, bytes]) => {
+        const lines = page.map(([field, bytes]) => {
           const row = utf8(bytes);
           const version = versionOfRow(row) === object.version ? "" : `,"version":${versionOfRow(row)}`;
-          return printable(
-            `${start},"key":${JSON.stringify(keyIn(field))}${version},"value":${exportedValue(valueInRow(row))}}`,
-          );
+          const value = exportedValue(valueInRow(row));
+          sum.addRow(keyIn(field), value);
+          return printable(`${start},"key":${JSON.stringify(keyIn(field))}${version},"value":${value}}`);
         });
+        await take(lines);
+        if (extent === "sample") break;
         done += page.length;
-        if (showsProgress)
+        if (extent === "large")
           this.#report.advance(`reading ${name} of ${titleOf(address)}`, { done, total: rows, unit: "row" });
       }
-      check(done === rows, `its table ${name} has ${done} of ${rows} rows`);
+      check(done === rows || extent === "sample", `its table ${name} has ${done} of ${rows} rows`);
+      digests.set(name, String(sum));
     }
+    const tables = object.members.tables?.map((table) => ({ ...table, digest: digests.get(table.name) }));
+    return [await this.#lineOf(address, as, { ...object, members: { ...object.members, tables } })];
   }
 
   async *#replicated(address: Address, as: string): AsyncGenerator<string[]> {
@@ -238,11 +273,13 @@ export class ObjectReader {
     const { prefix } = address;
     if (needsSource && !this.#servers.has(prefix))
       this.#servers.set(prefix, await serversOf(this.#link, prefix));
+    const fields = fieldsText(graph);
     const all = Object.entries({
       ...named(address, as),
       type: address.type,
       version,
-      fields: new Verbatim(fieldsText(graph)),
+      fields: new Verbatim(fields),
+      digest: digestOfFields(JSON.parse(fields) as object),
       deletedFields: graph.fields.filter((field) => !graph.root.has(field)),
       ...members,
       source: needsSource ? sourceOf(this.#servers.get(prefix)!, address) : undefined,

@@ -123,8 +123,15 @@ const storedCall = <Call extends { args: unknown }>(call: Call) => ({
   args: storedValue(valueOf(call.args)),
 });
 
+/** The first letters of the fields for channels, senders, messages and refusals. */
+export const MESSAGING = `[ciqx${KEPT_FIELD}]`;
+
 /** What the object has yet to do, as fields of its hash. The same line always gives the same. */
-export function unfinishedOf(line: ServedLine): { readonly fields: Fields; readonly alarm: Alarm | null } {
+export function unfinishedOf(line: ServedLine): {
+  readonly fields: Fields;
+  readonly alarm: Alarm | null;
+  readonly messaging: string[];
+} {
   const [records, replies] = [new Records(), new ReplyTable(0, [])];
   const fields: Fields = new Map();
   const seen = new Set<string>();
@@ -169,5 +176,9 @@ export function unfinishedOf(line: ServedLine): { readonly fields: Fields; reado
     fields.set(SOCKET_FIELD, bytesOfText("")).set(SOCKET_FIELD + id, bytesOfText(JSON.stringify(request)));
   for (const { id, stamp, digest } of line.visits)
     replies.add(callOfVisit(PAIRED_VISIT + id, 1, stamp, digest), returned(UNDEFINED_TEXT), 0, stamp, fields);
-  return { fields, alarm };
+  const messaging = [...fields].flatMap(([field, value]) => {
+    const isReport = field[0] === "t" && "refused" in JSON.parse(textOf(value!));
+    return isReport || MESSAGING.includes(field[0]!) ? field : [];
+  });
+  return { fields, alarm, messaging };
 }

@@ -2,6 +2,7 @@
 import {
   type ClassOutline,
   isRecent,
+  isRunning,
   OUTLINE,
   publishedOf,
   SERVES,
@@ -15,7 +16,7 @@ import type { IncomingObject } from "./incoming.ts";
 export interface Servers {
   /** When the keyspace was first served, which tells it from others of its name. Infinite if never. */
   readonly since: number;
-  /** Those of the highest version that ran last. */
+  /** Those of the highest version that ran last, the newest first. */
   readonly classes: readonly ClassOutline[];
 }
 
@@ -28,6 +29,7 @@ export async function serversOf(link: PipelineSender, prefix: string): Promise<S
   const latest = Math.max(...releases.map(({ last }) => last));
   const classes = all
     .filter((each) => each.entry.startsWith(OUTLINE) && isRecent(each, latest))
+    .sort((a, b) => Number(isRunning(b, latest)) - Number(isRunning(a, latest)) || b.first - a.first)
     .map(({ entry }) => JSON.parse(entry.slice(OUTLINE.length)) as ClassOutline);
   return {
     since: Math.min(...releases.map(({ first }) => first)),

@@ -28,40 +28,56 @@ import { MAX_TIMEOUT_MS } from "../../../../client/calls/caller.ts";
 import type { Reply } from "../../../../core/reply.ts";
 import { PAIRED_VISIT } from "../../../../objects/classes/visit-calls.ts";
 import { REPLY_PREFIX } from "../../../../objects/served/storage/replies.ts";
+import { digestOf } from "../../../../objects/state/patches/format.ts";
 import { CliError } from "../../../shared/failure.ts";
 import type { Words } from "../../../shared/remote/resp-connection.ts";
-import { binaryOf } from "../items.ts";
+import { BATCH_KEYS, binaryOf } from "../items.ts";
 import { listOf, type PipelineSender, textOf } from "../link.ts";
 import { keysOf, titleOf } from "./address.ts";
 import type { IncomingObject } from "./incoming.ts";
-import { hasTriggered } from "./served.ts";
+import { INBOX } from "./reader.ts";
+import { hasTriggered, MESSAGING } from "./served.ts";
 
 /** For what an interrupted import leaves. A repeated one uses the same key, which is named after the contents. */
 const LIFETIME_MS = 24 * 3_600_000;
 const MAX_SCANNED_BYTES = 2 * 1024 * 1024;
 const FIELD_BYTES = 512;
+/** Between the wakes of objects whose tables have work. All at once, they would keep servers from their calls. */
+const UPKEEP_INTERVAL_MS = 5;
 const WRITER = "import";
 
 const hasTrigger = ({ tables }: IncomingObject): boolean =>
   tables !== undefined && (tables.backlog !== undefined || tables.tables.some(({ trigger }) => trigger));
 
 /** Why an object is not written. */
-export type Obstacle = "exists" | "sending" | "triggered" | "told" | "sent";
+export type Obstacle = "exists" | "sending" | "triggered" | "changed" | "told" | "sent";
 export type Blocked = readonly [IncomingObject, Obstacle];
 
+/**
+ * Whether the stored object's messages and channels can stay, in the place of those in the file. If their other end
+ * were replaced too, a message could have an effect at only one of them.
+ */
+const keepsMessaging = ({ type, isAlone, isAtSource, origins, head }: IncomingObject): boolean =>
+  type === "served" && isAlone && (isAtSource ? !origins?.size : !head!.hasMessages);
+
 const termsOf = (object: IncomingObject, existing: string): string =>
-  JSON.stringify({
-    replaces: existing === "replace",
-    lines: String(object.checked),
-    isAtSource: object.isAtSource,
-    hasTriggered: hasTriggered(object.tables),
-    hasMessages: object.head!.hasMessages,
-  });
+  binaryOf(
+    JSON.stringify({
+      replaces: existing === "replace",
+      lines: String(object.checked),
+      isAtSource: object.isAtSource,
+      hasTriggered: hasTriggered(object.tables),
+      hasMessages: object.head!.hasMessages,
+      revision: object.edit?.revision,
+      messaging: keepsMessaging(object) ? object.head!.messaging : undefined,
+    }),
+  );
 
 /**
  * An import neither takes back nor repeats what an object has told others by triggers and messages. An object that was
  * erased, or that no call has changed, does not exist, although it has a hash. A claim keeps `lines` until a server
- * loads it.
+ * loads it, if the object consists of nothing else. `scan` visits the stored fields up to the letter `last`, and tells
+ * whether it got there before it would hold up the shard.
  */
 const OBSTACLE = `
 local kind, new = redis.call('TYPE', KEYS[1]).ok, cjson.decode(ARGV[1])
@@ -70,16 +86,37 @@ local function read(field)
   return ok and type(value) == 'table' and value or {}
 end
 local old = read('${PROGRESS_FIELD}')
+local function scan(last, visit)
+  local cursor, bytes = '0', 0
+  while bytes < ${MAX_SCANNED_BYTES} do
+    local page
+    cursor, page = unpack(redis.call('HSCAN', KEYS[1], cursor, 'COUNT', 128))
+    for at = 1, #page, 2 do
+      local letter, value = page[at]:sub(1, 1), page[at + 1]
+      if letter > last then return true end
+      visit(letter, value, page[at])
+      bytes = bytes + ${FIELD_BYTES} + #value
+    end
+    if cursor == '0' then return true end
+  end
+end
+local isSending, messaging = kind == 'hash' and redis.call('HEXISTS', KEYS[1], '${KEPT_FIELD}') == 1, {}
+local function keep(letter, value, field)
+  if letter:find('${MESSAGING}') or letter == 't' and value:find('[{,]"refused":') then
+    messaging[#messaging + 1] = {field, value}
+  end
+end
 local function obstacle()
   local exists, tables = not (kind == 'none' or old.isBlank or old.isKept), old.tables or {}
   if exists and not new.replaces then return 'exists' end
   if read('${CLAIM_FIELD}').lines == new.lines then return end
+  if new.revision and new.revision ~= tables.revision then return 'changed' end
   for _, each in ipairs(tables.tables or {}) do
-    if each.trigger and each.rows > 0 then return 'triggered' end
+    if each.trigger and each.rows > 0 and not new.revision then return 'triggered' end
   end
-  if tables.backlog or kind == 'hash' and redis.call('HEXISTS', KEYS[1], '${KEPT_FIELD}') == 1 then return 'sending' end
+  if tables.backlog or isSending and not (exists and new.messaging and scan('x', keep)) then return 'sending' end
   local hasLived = exists or old.tables
-  if new.hasTriggered and (hasLived or new.isAtSource) then return 'told' end
+  if new.hasTriggered and not new.revision and (hasLived or new.isAtSource) then return 'told' end
   if new.hasMessages and hasLived and not new.isAtSource then return 'sent' end
 end`;
 
@@ -94,26 +131,24 @@ if obstacle() then return obstacle() end`;
  * the file, and have the first slots. If finding the replies would hold up the shard, the horizon covers them instead.
  */
 const PUBLISH_SERVED = `${BEGIN}
-local cursor, slot, bytes = '0', tonumber(ARGV[4]), 0
-local isWhole = false
-while old.horizon and not isWhole and bytes < ${MAX_SCANNED_BYTES} do
-  local page
-  cursor, page = unpack(redis.call('HSCAN', KEYS[1], cursor, 'COUNT', 128))
-  isWhole = cursor == '0'
-  for at = 1, #page, 2 do
-    local letter, value = page[at]:sub(1, 1), page[at + 1]
-    if letter == '${REPLY_PREFIX}' and value:sub(2, ${1 + PAIRED_VISIT.length}) ~= '${PAIRED_VISIT}' then
-      redis.call('HSET', staged, letter .. slot, value)
-      slot = slot + 1
-    end
-    isWhole, bytes = isWhole or letter > '${REPLY_PREFIX}', bytes + ${FIELD_BYTES} + #value
+local slot, claim = tonumber(ARGV[4]), ARGV[2]
+local isWhole = old.horizon and scan('${REPLY_PREFIX}', function(letter, value, field)
+  if field == '${INBOX.from}' then redis.call('HSET', staged, field, value) end
+  if letter == '${REPLY_PREFIX}' and value:sub(2, ${1 + PAIRED_VISIT.length}) ~= '${PAIRED_VISIT}' then
+    redis.call('HSET', staged, letter .. slot, value)
+    slot = slot + 1
   end
+end)
+if #messaging > 0 then
+  for _, field in ipairs(new.messaging) do redis.call('HDEL', staged, field) end
+  for _, each in ipairs(messaging) do redis.call('HSET', staged, unpack(each)) end
 end
+if #messaging > 0 or new.revision then claim = claim:gsub(new.lines, '') end
 local time = redis.call('TIME')
 local now = time[1] * 1000 + time[2] / 1000
 local horizon = isWhole and old.horizon or old.horizon and now or now - ${MAX_TIMEOUT_MS}
 local start = string.format('{"calls":%.0f,"horizon":%.0f,', (old.calls or -1) + 1, horizon)
-redis.call('HSET', staged, '${CLAIM_FIELD}', ARGV[2], '${PROGRESS_FIELD}', start .. ARGV[3]:sub(2))
+redis.call('HSET', staged, '${CLAIM_FIELD}', claim, '${PROGRESS_FIELD}', start .. ARGV[3]:sub(2))
 redis.call('RENAME', staged, KEYS[1])
 redis.call('PERSIST', KEYS[1])
 return 1`;
@@ -129,7 +164,17 @@ redis.call('RENAME', staged, KEYS[2])
 redis.call('PERSIST', KEYS[2])
 return 1`;
 
-const stagedKeyOf = (object: IncomingObject): string => stagingKey(keysOf(object)[0], String(object.checked));
+/** Indexes and marks depend on the cluster, so the same lines may give other fields in the next import. */
+function stagedKeyOf(object: IncomingObject): string {
+  const { checked, tables, edit, origins } = object;
+  const contents = [
+    String(checked),
+    tables?.tables.map(({ indexes }) => indexes),
+    edit?.revision,
+    origins?.size,
+  ];
+  return stagingKey(keysOf(object)[0], digestOf(JSON.stringify(contents)));
+}
 
 async function run(link: PipelineSender, commands: readonly Words[]) {
   return (await link.each(commands)).map((reply) => link.accepted(reply, "to import an object"));
@@ -211,20 +256,23 @@ export async function wakeAll(
   kept: ReadonlySet<IncomingObject>,
 ): Promise<void> {
   const now = millisOf(await link.call("TIME"));
-  await run(
-    link,
-    objects.flatMap((object) => wake(object, now, kept.has(object) ? ["XX"] : [])),
-  );
+  let turn = 0;
+  const commands = objects.flatMap((object) => {
+    const delay = object.needsUpkeep && !object.head!.hasWork ? UPKEEP_INTERVAL_MS * turn++ : 0;
+    return wake(object, now + delay, kept.has(object) ? ["XX"] : []);
+  });
+  while (commands.length > 0) await run(link, commands.splice(0, BATCH_KEYS));
 }
 
 const millisOf = (time: Reply | undefined): number => 1000 * Number(textOf(listOf(time)[0]));
 
 function wake(
-  { prefix, name, head, tables, checked }: IncomingObject,
+  { prefix, name, head, tables, checked, needsUpkeep, isAlone, type }: IncomingObject,
   at: number,
   flags: string[] = [],
 ): Words[] {
-  if (!head!.hasWork && tables === undefined) return [];
+  // An object that is imported alone may have kept the messages of the one that it replaces.
+  if (!head!.hasWork && !needsUpkeep && !tables?.backlog && !(isAlone && type === "served")) return [];
   const member = binaryOf(dueMember(name, `${WRITER}.${String(checked)}`));
   return [["ZADD", prefix + ALARMS_KEY, ...flags, WAKE_OFFSET + at, member]];
 }

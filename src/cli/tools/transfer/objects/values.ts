@@ -40,7 +40,10 @@ export interface ReadObject {
   readonly graph: Graph;
   readonly version: number;
   /** The members of its line, besides those that all objects have. */
-  readonly members: object;
+  readonly members: {
+    readonly tables?: readonly { readonly name: string }[] | undefined;
+    readonly [name: string]: unknown;
+  };
   /** The visits that have joined and not left. */
   readonly joins: readonly { readonly origin: string; readonly digest?: number }[];
   /** Whether its triggers or messages tie it to something outside it. */

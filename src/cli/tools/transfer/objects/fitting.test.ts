@@ -1,0 +1,149 @@
+/** Plain JSON is imported as what the served class holds, or refused. */
+import { expect, test } from "vitest";
+import { type Database, served, type ServedOptions, table } from "../../../../entries/client.ts";
+import { type Commands, simulateTransfers } from "./simulated.testkit.ts";
+
+class Money {
+  cents = 0n;
+}
+
+class Customer {
+  since = new Date(0);
+  leftAt: Date | null = null;
+  roles = new Set<string>();
+  seen = new Map<unknown, unknown>();
+  creditCents = 0;
+  isActive = false;
+  address = { zipCode: "" };
+  limit = new Money();
+  orders = table<Record<string, unknown>>({ by: ["shopId"] });
+
+  put(fields: object, order?: Record<string, unknown>) {
+    Object.assign(this, fields);
+    if (order) this.orders.add(order);
+  }
+  async read(field: string): Promise<unknown> {
+    return field === "orders" ? (await this.orders.first(1))[0]?.value : Reflect.get(this, field);
+  }
+}
+
+const keyspacesOf = (options: ServedOptions<Customer>) => ({
+  customers: served(Customer, { shards: 1, classes: { Money }, ...options }),
+});
+type Customers = Database<ReturnType<typeof keyspacesOf>>["customers"];
+
+const play =
+  (
+    story: (customers: Customers, commands: Commands) => Promise<void>,
+    options: ServedOptions<Customer> = {},
+  ) =>
+  () =>
+    simulateTransfers(
+      { keyspaces: keyspacesOf(options), seed: 1, nodes: 1, faults: [] },
+      async (simulation) => {
+        await simulation.db.customers.serve();
+        await story(simulation.db.customers, simulation);
+      },
+    );
+
+const TIME = "2031-01-31T12:00:00.000Z";
+const at = new Date(TIME);
+const line = (members: object): string =>
+  `${JSON.stringify({ keyspace: "customers", object: "c", ...members })}\n`;
+
+test(
+  "a value with one reading is converted",
+  play(async (customers, { imported }) => {
+    for (const [fields, field, expected] of [
+      [{ since: "2031-01-31 13:00:00.000123+01" }, "since", at],
+      [{ left_at: { $date: null } }, "leftAt", null],
+      [{ roles: ["admin"] }, "roles", new Set(["admin"])],
+      [{ seen: { a: 1 } }, "seen", new Map([["a", 1]])],
+      [{ seen: [[1, 2]] }, "seen", new Map([[1, 2]])],
+      [{ credit_cents: "12.50" }, "creditCents", 12.5],
+      [{ isactive: "False" }, "isActive", false],
+      [{ address: { zip_code: 10115 } }, "address", { zipCode: "10115" }],
+      [{ limit: { cents: 7 } }, "limit", Object.assign(new Money(), { cents: 7n })],
+      [{ nickname: "a" }, "nickname", "a"],
+    ] as const) {
+      expect(await imported(line({ fields }))).toMatch(/^ok.*note: line 1: fields/s);
+      expect(await customers.get("c").call.read(field)).toStrictEqual(expected);
+    }
+  }),
+);
+
+test(
+  "any other is refused with its line, its field and a remedy",
+  play(async (customers, { imported, exported }) => {
+    for (const [fields, why] of [
+      [{ since: "2031-01-31T12:00:00" }, /fields.since .* with its zone/],
+      [{ since: 1927627200 }, /fields.since .* with its zone/],
+      [{ since: { $date: "01/02/2031" } }, /since: .* with its zone/],
+      [{ since: { $date: null } }, /fields.since is null.* leave it out/],
+      [{ roles: "{admin}" }, /fields.roles .* an array/],
+      [{ seen: { 1: 2 } }, /fields.seen .* pairs/],
+      [{ creditCents: "1,234" }, /fields.creditCents .* 1234.5/],
+      [{ creditCents: 1, credit_cents: 2 }, /both credit_cents and creditCents/],
+      [{ credit: 1 }, /no field credit; rename it to creditCents/],
+    ] as const)
+      expect(await imported(line({ object: "good" }) + line({ fields }))).toMatch(
+        new RegExp(`^refused line 2: .*${why.source}`),
+      );
+    expect(await exported("*")).toBe("");
+    await imported(line({ fields: { since: null } }), { asWritten: true });
+    expect(await customers.get("c").call.read("since")).toBeNull();
+  }),
+);
+
+test(
+  "rows, and fields that begin as null, are held against stored objects",
+  play(async (customers, { imported, exported }) => {
+    const value = { shop_id: 1, placed_at: TIME, paidAt: null, extra: "7" };
+    const text = line({ table: "orders", value }) + line({ fields: { leftAt: TIME } });
+    expect(await imported(text)).toMatch(/placed_at stays text.*cannot be checked.*leftAt stays text/s);
+    expect(await exported("customers:c")).toContain('"by":["shopId"]');
+    await customers.delete("c");
+    await customers.get("other").call.put({ leftAt: at }, { placedAt: at, paidAt: at, extra: 1 });
+    expect(await imported(text)).toContain("extra stays a string");
+    const { call } = customers.get("c");
+    expect([await call.read("leftAt"), await call.read("orders")]).toEqual([
+      at,
+      { shopId: 1, placedAt: at, paidAt: null, extra: "7" },
+    ]);
+  }),
+);
+
+test(
+  "what a class has stored returns as it was, and only edits are converted",
+  play(async (customers, { imported, exported }) => {
+    const { call } = customers.get("c");
+    await call.put(
+      { since: TIME, creditCents: null, is_active: 1 },
+      { shop_id: -0, at: new Date(Number.NaN) },
+    );
+    const text = await exported("*:c");
+    expect(text).toContain(`"since":"${TIME}"`);
+    const ofRelease060 = text.replaceAll(/,"digest":"[^"]*"/g, "");
+    for (const file of [text, ofRelease060, text.replace('{"$set":[]}', "[]")]) {
+      await customers.delete("c");
+      expect(await imported(file)).toMatch(/^ok/);
+      expect(await exported("*:c")).toBe(text);
+    }
+  }),
+);
+
+test(
+  "a line without a version is migrated only if it is not written for the present class",
+  play(
+    async (customers, { imported }) => {
+      expect(await imported(line({ fields: { creditCents: 500 } }))).toMatch(
+        /^refused line 1: .*add "version":2/,
+      );
+      for (const members of [{ fields: { credit: 5 } }, { version: 2, fields: { credit_cents: 500 } }]) {
+        expect(await imported(line(members))).toMatch(/^ok/);
+        expect(await customers.get("c").call.read("creditCents")).toBe(500);
+      }
+    },
+    { version: 2, migrate: (old: { credit: number }) => ({ creditCents: 100 * old.credit }) },
+  ),
+);
