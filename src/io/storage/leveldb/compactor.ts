@@ -21,6 +21,10 @@ const CLEARED_SAMPLE_BYTES = 64 * 1024;
 /** Beyond this many, the oldest are left to LevelDB. */
 const MAX_CLEARED = 8192;
 
+/** So many tables are inspected in one search for replaced values, and about so much is compacted at once. */
+const DRAWN_TABLES = 8;
+const MAX_REPLACED_BYTES = 16 * 1024 * 1024;
+
 /** On average, one of this many written keys is remembered while it may be in the write buffer. */
 const WRITES_PER_SAMPLE = 256;
 /** What the write buffer needs for a record, besides its key and value. */
@@ -98,6 +102,37 @@ export class Compactor {
       first = last + 1;
       bytes = 0;
     }
+  }
+
+  /**
+   * Compacts one span that takes over twice its live size. When deletions or references to value files replace
+   * large values, too little is written for LevelDB to compact by itself. Tables are drawn at random, which also
+   * finds what an earlier process has left. Returns whether it pays to go on.
+   */
+  async freeReplaced(): Promise<boolean> {
+    const database = this.#database;
+    const sizeOf = ({ from, to }: Span): Promise<number> => database.level.approximateSize(from, to);
+    const written = this.#writtenBytes;
+    const manifest = await database.manifest();
+    for (let i = 0; i < DRAWN_TABLES && database.isWorking; i++) {
+      const from = manifest.drawKey(MIN_FREED_BYTES / 2);
+      if (from === null) break;
+      const span = { from, to: from };
+      let bytes = 0;
+      while (bytes < MAX_REPLACED_BYTES) {
+        const dead = await this.deadSpanOf({ from: span.to, to: ALL_KEYS.to }, Infinity);
+        if (dead === null) break;
+        span.to = dead.to;
+        bytes = await sizeOf(span);
+      }
+      if (bytes < MIN_FREED_BYTES) continue;
+      // Twice the working space, so that the node's reserve stays free.
+      if (!(await database.drain()) || !(await database.hasWorkingSpace(2))) break;
+      await this.compact(span);
+      // Where writes replace values as fast as this frees them, they make LevelDB compact anyway.
+      return bytes - (await sizeOf(span)) > 4 * (this.#writtenBytes - written);
+    }
+    return false;
   }
 
   /** Repeats a scan that found `count` records. Returns the keys that it passes, if most of them are dead. */

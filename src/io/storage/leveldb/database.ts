@@ -55,6 +55,7 @@ export class Database {
   /** The size of the manifest and `LOG` after opening, which follows the number of tables. */
   #openedBytes = 0;
   #checkpoint: Level | null = null;
+  #manifest: Manifest | null = null;
 
   private constructor(level: Level, path: string, settings: Settings, tables: TableWatch) {
     this.level = level;
@@ -113,8 +114,15 @@ export class Database {
     return this.failure === null;
   }
 
-  async hasWorkingSpace(): Promise<boolean> {
-    return (await volumeOf(this.#path)).freeBytes >= WORKING_SPACE * this.#settings.writeBufferSize;
+  /** The present list of tables. Must not be called while the store is reopened. */
+  async manifest(): Promise<Manifest> {
+    this.#manifest ??= new Manifest(this.#path);
+    this.#refuse(await this.#manifest.read());
+    return this.#manifest;
+  }
+
+  async hasWorkingSpace(times = 1): Promise<boolean> {
+    return (await volumeOf(this.#path)).freeBytes >= times * WORKING_SPACE * this.#settings.writeBufferSize;
   }
 
   /** Reopens the store if its manifest and `LOG` have doubled, and have grown by `maxHistoryBytes`. */
@@ -196,6 +204,7 @@ export class Database {
 
   async #reopen(original: Level, manifest: Manifest, lastSequence: number): Promise<void> {
     await original.close();
+    this.#manifest = null;
     const names = await readdir(this.#path);
     this.#refuse(await damageOfManifest(manifest, names));
     // Closing abandons a compaction. LevelDB reuses the numbers of its tables, which would look like damage.

@@ -200,3 +200,14 @@ test("scans of live records cause no compaction, however slow they are", async (
   for (let i = 0; inspections.mock.calls.length < 10; i++) await scan((i % 20) * 1000, 20_000);
   expect(compactions).not.toHaveBeenCalled();
 });
+
+test("large values that small ones have replaced are freed, also after a restart", async () => {
+  await fill(0, 2000, 4000);
+  await restart();
+  await fill(0, 2000, 40);
+  await restart();
+  expect(storedBytes()).toBeGreaterThan(8_000_000);
+  await restart({ historyCheckMs: 5 });
+  await expect.poll(storedBytes).toBeLessThan(200_000);
+  expect((await scan(0, 2000, { limit: 1e6 })).entries).toHaveLength(2000);
+});

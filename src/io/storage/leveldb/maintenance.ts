@@ -39,12 +39,16 @@ export class Maintenance {
     const check = (): void => {
       void this.run("history", () => this.#trimHistory());
       this.freeCleared();
+      this.#freeReplaced();
     };
     this.#timer = setInterval(check, options.historyCheckMs).unref();
   }
 
   /** Queues a task, unless one of its kind is waiting. Never rejects. */
-  run(kind: "history" | "scan" | "cleared" | "reclaim", task: () => Promise<void>): Promise<void> {
+  run(
+    kind: "history" | "scan" | "cleared" | "replaced" | "reclaim",
+    task: () => Promise<void>,
+  ): Promise<void> {
     if (this.#waiting.has(kind)) return Promise.resolve();
     this.#waiting.add(kind);
     const start = async (): Promise<void> => {
@@ -77,6 +81,12 @@ export class Maintenance {
   stop(): Promise<void> {
     clearInterval(this.#timer);
     return this.#last;
+  }
+
+  #freeReplaced(): void {
+    void this.run("replaced", async () => {
+      if (await this.#compactor.freeReplaced()) this.#freeReplaced();
+    });
   }
 
   async #inspect(range: Scan, count: number): Promise<void> {

@@ -100,6 +100,16 @@ export class Manifest {
     return names.filter((name) => this.tables.has(fileNumber(name, "table") ?? -1));
   }
 
+  /** The first key of a random table of at least `minBytes`, if there is one. */
+  drawKey(minBytes: number): Uint8Array | null {
+    const tables = [...this.tables.values()].filter(({ size }) => size >= minBytes);
+    if (tables.length === 0) return null;
+    const reader = new LevelReader(tables[Math.floor(Math.random() * tables.length)]!.field);
+    // The tag, the level, the number and the size precede the key, and its sequence number follows it.
+    for (let i = 0; i < 4; i++) reader.varint();
+    return reader.take(reader.varint() - 8);
+  }
+
   /** A file that the store needs and that is not among `names`, or null. */
   missingFrom(names: readonly string[]): string | null {
     const padded = (number: number): string => String(number).padStart(6, "0");
