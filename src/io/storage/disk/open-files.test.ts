@@ -51,8 +51,11 @@ test("when the process has no descriptor left, a file takes that of another", ()
 test("only a read from the disk prefetches, and its file is closed after that", async () => {
   const { files, read, usage, close, prefetch } = given(10);
   read("a");
-  expect(prefetch).not.toHaveBeenCalled();
+  // Another thread has read from the disk meanwhile.
   usage.fsRead++;
+  read("aa");
+  expect(prefetch).not.toHaveBeenCalled();
+  vi.mocked(process.resourceUsage).mockImplementation(() => ({ ...usage, fsRead: usage.fsRead++ }));
   read("a");
   files.close("a");
   expect(prefetch).toHaveBeenCalledTimes(1);

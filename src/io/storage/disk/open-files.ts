@@ -19,7 +19,12 @@ interface OpenFile {
   readonly descriptor: number;
   readonly bytes: number;
   isClosed: boolean;
+  /** Its last read may have gone to the disk, or the process was only interrupted. */
+  wasSlow: boolean;
 }
+
+/** Counts the reads of all threads, so it says something about one read only if it is taken just around that. */
+const blocksRead = (): number => process.resourceUsage().fsRead;
 
 export class OpenFiles {
   readonly #resolve: (path: string) => string;
@@ -28,7 +33,6 @@ export class OpenFiles {
   /** By path, in the order of opening. */
   readonly #files = new Map<string, OpenFile>();
   #bytes = 0;
-  #blocksRead = process.resourceUsage().fsRead;
   readonly #prefetching = new Set<OpenFile>();
   #scratch: Uint8Array | null = null;
 
@@ -41,13 +45,16 @@ export class OpenFiles {
   read(path: string, { offset, length }: FilePart): Uint8Array {
     const file = this.#files.get(path) ?? this.#open(path);
     const bytes = Buffer.allocUnsafeSlow(length);
+    // Counting costs as much as a cached read, so it begins only after a slow one.
+    const blocks = file.wasSlow ? blocksRead() : null;
     const began = performance.now();
     for (let at = 0; at < length;) {
       const count = fs.readSync(file.descriptor, bytes, at, length - at, offset + at);
       if (count === 0) return bytes.subarray(0, at);
       at += count;
     }
-    if (length < SHORT_READ_BYTES && performance.now() - began > MIN_DISK_MS) this.#prefetch(file);
+    file.wasSlow = length < SHORT_READ_BYTES && performance.now() - began > MIN_DISK_MS;
+    if (file.wasSlow && blocks !== null && blocksRead() !== blocks) this.#prefetch(file);
     return bytes;
   }
 
@@ -70,7 +77,12 @@ export class OpenFiles {
     const full = this.#resolve(path);
     let file: OpenFile;
     try {
-      file = { bytes: fs.statSync(full).size, descriptor: fs.openSync(full, "r"), isClosed: false };
+      file = {
+        bytes: fs.statSync(full).size,
+        descriptor: fs.openSync(full, "r"),
+        isClosed: false,
+        wasSlow: false,
+      };
     } catch (error) {
       if (!lacksDescriptors(error) || this.#files.size === 0) throw error;
       return this.#open(path, this.#files.size);
@@ -87,9 +99,6 @@ export class OpenFiles {
   #prefetch(file: OpenFile): void {
     if (this.#prefetching.size >= MAX_PREFETCHES || this.#prefetching.has(file)) return;
     if (this.#files.size >= this.#limit || this.#bytes > this.#memoryBytes / 4) return;
-    const before = this.#blocksRead;
-    this.#blocksRead = process.resourceUsage().fsRead;
-    if (this.#blocksRead === before) return;
     this.#prefetching.add(file);
     this.#scratch ??= Buffer.allocUnsafeSlow(PREFETCH_BYTES);
     // An error is reported by the read or the scrubber that needs those bytes.
