@@ -1,7 +1,7 @@
 /**
  * What it costs to read values beyond the node's caches, from LevelDB and from shared files. Build first.
  *
- *   node bench/micro/values.mjs [--sizes 1,4,16] [--mib 256] [--rounds 3]
+ *   node bench/micro/values.mjs [--sizes 4,8] [--mib 256] [--rounds 3]
  *
  * Sizes are in KiB. Keys are written in random order, which is the worst for scans of shared files. The cells are
  * microseconds for a value, without and with shared files, which take turns. "Evicted" begins with an empty page
@@ -28,7 +28,7 @@ import { table } from "../lib/table.mjs";
 
 /** @import { Done, Store, StorePage } from "../../dist/core/world.js" */
 
-const flags = readFlags({ sizes: "1,4,16", mib: 256, rounds: 3 });
+const flags = readFlags({ sizes: "4,8", mib: 256, rounds: 3 });
 const MIB = 1024 * 1024;
 const clock = new NodeClock();
 
@@ -54,10 +54,16 @@ async function open(folder, shares) {
   const disk = new NodeDisk(folder, { openStore: openLevelStore });
   const checked = new CheckedStore(await call((done) => disk.openStore("state", done)), clock);
   checked.convert(() => true);
-  const options = { store: checked, disk, clock, random: createNodeRandom(), minBytes: 64 * 1024 };
+  const options = {
+    store: checked,
+    disk,
+    clock,
+    random: createNodeRandom(),
+    minBytes: 64 * 1024,
+    isReadAlone: () => true,
+  };
   const store = await call(openFiledStore.bind(null, options));
-  if (shares)
-    store.share({ room: () => Infinity, admit: (_, __, done) => done(null) }, { uses: 0 }, Infinity);
+  if (shares) store.share({ room: () => Infinity, admit: (_, done) => done(null) }, { uses: 0 }, Infinity);
   return { store, close: () => call((done) => store.close((error) => disk.release(() => done(error)))) };
 }
 

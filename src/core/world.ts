@@ -106,7 +106,10 @@ export interface Disk {
   list(folder: string, done: Done<readonly string[]>): void;
   /** Durable when done. Removing what is not there is no error. */
   remove(path: string, done: Done): void;
-  /** As `remove`, without a sync: the file may be back after a power failure. */
+  /**
+   * As `remove`, without a sync: the file may be back after a power failure. Fails with `locked` while another
+   * program holds the file.
+   */
   discard(path: string, done: Done): void;
   /**
    * Gives a file, or a folder with all that is in it, another path, where nothing is yet. Durable when done.

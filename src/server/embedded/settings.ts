@@ -264,7 +264,7 @@ export interface NodeSettings {
     readonly compactForcedAtBytes?: Size;
     /** Part of a snapshot that is sent in one message. Default: 262144. */
     readonly snapshotChunkBytes?: Size;
-    /** Larger values get uncompressed files; under load, from 1/64 of it. Default: 65536. */
+    /** Larger values get uncompressed files; some strings, from 1/32 of it. Default: 65536. */
     readonly valueFileBytes?: Size;
   };
   readonly raft?: {

@@ -158,6 +158,6 @@ export const storage = z.strictObject({
   valueFileBytes: byteCount(
     DEFAULT_NODE_LIMITS.valueFileBytes,
     4 * KIB,
-    "Larger values get uncompressed files; under load, from 1/64 of it.",
+    "Larger values get uncompressed files; some strings, from 1/32 of it.",
   ),
 });

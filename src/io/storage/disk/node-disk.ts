@@ -7,6 +7,7 @@ import { dirname, join, sep } from "node:path";
 import { callbackify } from "node:util";
 import { DiskError } from "../../../core/world.ts";
 import type { Disk, DiskFile, Done, FilePart, NewFile, Store } from "../../../core/world.ts";
+import { isHeldByOthers } from "../../world/platform/files.ts";
 import { renameThen } from "../../world/platform/rename.ts";
 import { type Volume, volumeOf } from "../../world/platform/volume.ts";
 import { descriptorLimit, valueDescriptors } from "../descriptors.ts";
@@ -146,9 +147,11 @@ export class NodeDisk implements Disk {
   discard(path: string, done: Done): void {
     this.#openFiles.close(path);
     const full = this.#resolve(path);
-    fs.unlink(full, (cause) =>
-      done(cause === null || cause.code === "ENOENT" ? null : diskError(full, cause)),
-    );
+    fs.unlink(full, (cause) => {
+      if (cause === null || cause.code === "ENOENT") done(null);
+      else
+        done(isHeldByOthers(cause) ? new DiskError("locked", full, cause.message) : diskError(full, cause));
+    });
   }
 
   remove(path: string, done: Done): void {

@@ -57,7 +57,7 @@ export interface StateLimits {
   readonly reserveBytes: number;
   /** A loaded range ends once it exceeds this. */
   readonly loadBytes: number;
-  /** Values from this size on are stored in files, and those from 1/64 of it may share one. At least 64 bytes. */
+  /** Values from this size on are stored in files, and those from 1/32 of it may share one. At least 64 bytes. */
   readonly fileBytes: number;
 }
 
@@ -89,6 +89,7 @@ export interface StateStoreOptions {
   readonly limits?: Partial<StateLimits>;
   /**
    * Spaces whose records are asked for their first bytes (`RecordReader.firstByte`) alone. None, if left out.
+   * They are looked up one by one, so their values may share files.
    */
   readonly isIndexed?: (space: string) => boolean;
   /** Free bytes on the store's volume. Without it a full disk shows only when a write fails. */
@@ -155,7 +156,7 @@ export class StateStore {
    * `corrupt` when it holds something unreadable, `foreign` when it was written by a newer version.
    */
   static open(options: StateStoreOptions, done: Done<StateStore>): void {
-    const { disk, clock, random } = options;
+    const { disk, clock, random, isIndexed = () => false } = options;
     let store: CheckedStore;
     try {
       store = new CheckedStore(options.store, clock);
@@ -165,7 +166,7 @@ export class StateStore {
       return;
     }
     const minBytes = options.limits?.fileBytes ?? STATE_LIMITS.fileBytes;
-    openFiledStore({ store, disk, clock, random, minBytes }, (openError, filed) => {
+    openFiledStore({ store, disk, clock, random, minBytes, isReadAlone: isIndexed }, (openError, filed) => {
       if (openError !== null) {
         done(openError);
         return;
@@ -222,8 +223,8 @@ export class StateStore {
 
   /** See `FiledStore.share`. Versions before `SINCE.sharedValueFiles` cannot read the store afterwards. */
   shareFiles(room: Volume["room"]): void {
-    const admit: Volume["admit"] = (operations, freesSpace, done) =>
-      this.#reserved === null ? done(null) : this.#reserved.admit(operations, freesSpace, done);
+    const admit: Volume["admit"] = (operations, done) =>
+      this.#reserved === null ? done(null) : this.#reserved.admit(operations, true, done);
     if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand, this.#limits.indexBytes);
   }
 

@@ -3,13 +3,9 @@
  * each of their keys, and writes the values that are still in use anew, in one batch that also unlists the files. No
  * other write runs meanwhile.
  *
- * Files are not compressed, so they may only take room that is to spare:
- *
- *     room above the reserve         new values   collected
- *     over twice the shared files    share files  down to `MAX_GROWTH`
- *     less                           do not       the same
- *     less than the shared files     do not       any file, and its values return to LevelDB
- *     none                           do not       files with unused space into new ones; then as above
+ * Unused space is collected once it exceeds the share that `MAX_GROWTH` allows, or the room above the node's reserve.
+ * While room is short, a step only copies from file to file, and so frees more than it takes. Moving values into
+ * LevelDB would start compactions, whose need for space nothing bounds.
  */
 import { binaryString } from "../../../../core/bytes.ts";
 import { DiskError } from "../../../../core/world.ts";
@@ -19,7 +15,7 @@ import { type Demand, Pacer } from "../../pacer.ts";
 import { sharedFileKey } from "../keys.ts";
 import type { FileList } from "./file-list.ts";
 import type { Reference, References } from "./reference.ts";
-import { decodeShared, type SharedEntry } from "./shared-file.ts";
+import { decodeShared, type SharedEntry, type Sharing } from "./shared-file.ts";
 import type { UnneededFiles } from "./unneeded-files.ts";
 import type { ValueFolder } from "./value-folder.ts";
 
@@ -32,17 +28,9 @@ const COLLECTED_PER_WRITTEN = 2.5;
 export interface Volume {
   /** Free bytes above the node's reserve; negative below it. */
   room(): number;
-  /** Fails with `full` unless the collector may write these, as a deletion if it is sure to free space. */
-  admit(operations: readonly StoreOperation[], freesSpace: boolean, done: Done): void;
+  /** Fails with `full` unless the collector may write these. They free space, so they count as a deletion. */
+  admit(operations: readonly StoreOperation[], done: Done): void;
 }
-
-interface Step {
-  readonly files: readonly Reference[];
-  /** Their values return to LevelDB, which may or may not compress them. */
-  readonly inlines: boolean;
-}
-
-const NO_STEP: Step = { files: [], inlines: false };
 
 export interface Move {
   readonly operations: StoreOperation[];
@@ -59,11 +47,13 @@ export interface CollectorHost {
   readonly unneeded: UnneededFiles;
   /** Runs between two writes. */
   exclusively(operation: Operation): void;
-  write(move: Move, shares: boolean, done: Done): void;
+  write(move: Move, sharing: Sharing, done: Done): void;
   isBeingCleared(id: string): boolean;
   isStopped(): boolean;
   fail(error: DiskError): void;
 }
+
+const lengthOf = (files: readonly Reference[]): number => files.reduce((sum, { length }) => sum + length, 0);
 
 export class Collector {
   readonly #host: CollectorHost;
@@ -79,13 +69,14 @@ export class Collector {
     this.#lookups = new Pacer(host.clock, { uses: 0 });
   }
 
+  /** Files are not compressed, so they may only take room that is to spare. */
   get hasRoomToShare(): boolean {
     return this.#volume.room() > 2 * this.#host.list.sharedBytes;
   }
 
   /** Collects in the background, if that is due. */
   wake(): void {
-    if (this.#isBusy || this.#due().files.length === 0) return;
+    if (this.#isBusy || this.#due().length === 0) return;
     this.#isBusy = true;
     this.#steps.run((finish) =>
       this.#run(0, () => {
@@ -98,7 +89,7 @@ export class Collector {
   /** A write has ended, and added so much to the shared files. */
   onWritten(bytes: number): void {
     if (bytes === 0) this.wake();
-    else if (this.#due().files.length > 0) this.#run(COLLECTED_PER_WRITTEN * bytes, () => undefined);
+    else if (this.#due().length > 0) this.#run(COLLECTED_PER_WRITTEN * bytes, () => undefined);
   }
 
   #run(bytes: number, ended: () => void): void {
@@ -113,30 +104,30 @@ export class Collector {
     );
   }
 
-  #due(): Step {
+  /** The files of the next step. */
+  #due(): readonly Reference[] {
     const { list, unneeded } = this.#host;
-    if (list.sharedBytes === 0 || this.#host.isStopped()) return NO_STEP;
-    const room = this.#volume.room();
-    if (room >= list.sharedBytes) {
-      if (list.sharedBytes <= MAX_GROWTH * list.usedBytes) return NO_STEP;
-      return { files: list.emptiest(FILES_PER_STEP, 1 / MAX_GROWTH), inlines: false };
-    }
+    if (list.sharedBytes === 0 || this.#host.isStopped()) return [];
+    const room = Math.max(0, this.#volume.room());
+    const minShare = Math.max(1 / MAX_GROWTH, 1 - room / list.sharedBytes);
+    if (list.usedBytes >= minShare * list.sharedBytes) return [];
     // While a reader keeps a file, moving its values only takes more room.
-    const files = list.emptiest(room > 0 ? FILES_PER_STEP : 1, Infinity, unneeded.heldUpTo);
-    return { files, inlines: room > 0 || files.every((file) => list.shareOf(file) === 1) };
+    const files = list.emptiest(FILES_PER_STEP, minShare, this.hasRoomToShare ? 0 : unneeded.heldUpTo);
+    // One file is collected even without room, or deletions could never relieve a full disk.
+    return lengthOf(files) <= room ? files : files.slice(0, 1);
   }
 
   /** Takes one step, and more until files of `bytes` are collected. */
   #collect(bytes: number, done: Done): void {
-    const { files, inlines } = this.#due();
+    const files = this.#due();
     if (files.length === 0) return done(null);
-    const left = files.reduce((rest, { length }) => rest - length, bytes);
+    const left = bytes - lengthOf(files);
     const move: Move = { operations: [], unlisted: [] };
     this.#gather(files, move, (readError) => {
       if (readError !== null || this.#host.isStopped()) return done(readError);
-      this.#volume.admit(move.operations, !inlines, (refusal) => {
+      this.#volume.admit(move.operations, (refusal) => {
         if (refusal !== null) return done(refusal);
-        this.#host.write(move, !inlines, (error) =>
+        this.#host.write(move, this.hasRoomToShare ? "suitable" : "all", (error) =>
           error === null && left > 0 ? this.#collect(left, done) : done(error),
         );
       });

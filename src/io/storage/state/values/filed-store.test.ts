@@ -63,13 +63,9 @@ async function openFiled(disk: ValueDisk, store: Store): Promise<Store> {
   const random = new SeededRandom(1);
   try {
     const filed = await call<FiledStore>((done) =>
-      openFiledStore({ store, disk, clock: realClock, random, minBytes: 33 }, done),
+      openFiledStore({ store, disk, clock: realClock, random, minBytes: 33, isReadAlone: () => true }, done),
     );
-    filed.share(
-      { room: () => Infinity, admit: (_operations, _freesSpace, done) => done(null) },
-      { uses: 0 },
-      Infinity,
-    );
+    filed.share({ room: () => Infinity, admit: (_operations, done) => done(null) }, { uses: 0 }, Infinity);
     return asRecords(filed);
   } catch (error) {
     await call<void>((done) => store.close(done));

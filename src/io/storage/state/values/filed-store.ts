@@ -21,12 +21,12 @@ import type {
 } from "../../../../core/world.ts";
 import { type Operation, OperationQueue } from "../../disk/operation-queue.ts";
 import { type Demand, Pacer } from "../../pacer.ts";
-import { isRecordKey, sharedFileKey, valueFileKey } from "../keys.ts";
+import { isRecordKey, sharedFileKey, spaceOf, valueFileKey } from "../keys.ts";
 import { Collector, type Volume } from "./collector.ts";
 import type { FileList } from "./file-list.ts";
 import { PageReader } from "./page-reader.ts";
 import { isWhole, type Reference, type References } from "./reference.ts";
-import { intoFiles } from "./shared-file.ts";
+import { intoFiles, minFiledBytes, type Sharing } from "./shared-file.ts";
 import { UnneededFiles } from "./unneeded-files.ts";
 import type { ValueFolder, WrittenFiles } from "./value-folder.ts";
 import { ValueScrubber } from "./value-scrubber.ts";
@@ -38,6 +38,11 @@ export interface FiledStoreOptions {
   readonly references: References;
   /** Values from this size on are in files. */
   readonly minBytes: number;
+  /**
+   * Spaces whose records are looked up one by one. Only their values share files: the elements of a collection are
+   * read together, and would each lie in another file.
+   */
+  readonly isReadAlone: (space: string) => boolean;
   readonly list: FileList;
   /** Operations that must accompany the first write of a reference. */
   readonly announcement: readonly StoreOperation[];
@@ -49,8 +54,6 @@ type StorePut = Extract<StoreOperation, { type: "put" }>;
 
 /** Listed records that are deleted by one step of `clear`. */
 const CLEAR_FILES = 1024;
-/** Values from this fraction of `minBytes` on may share a file. */
-const SHARED_FROM = 1 / 64;
 
 /** A write, rewritten so that its large values are references to files. */
 class Placement {
@@ -94,6 +97,7 @@ export class FiledStore implements Store {
   readonly #folder: ValueFolder;
   readonly #references: References;
   readonly #minBytes: number;
+  readonly #isReadAlone: (key: Uint8Array) => boolean;
   readonly #list: FileList;
   /** Null until values may share files. */
   #collector: Collector | null = null;
@@ -125,6 +129,7 @@ export class FiledStore implements Store {
     this.#folder = options.folder;
     this.#references = options.references;
     this.#minBytes = options.minBytes;
+    this.#isReadAlone = (key) => options.isReadAlone(spaceOf(key));
     this.#list = options.list;
     this.#lastFile = [...this.#list.files.keys()].reduce((last, file) => Math.max(last, file), 0);
     this.#announcement = options.announcement;
@@ -163,7 +168,7 @@ export class FiledStore implements Store {
         list: this.#list,
         unneeded: this.#unneeded,
         exclusively: (operation) => this.#exclusively(operation),
-        write: ({ operations, unlisted }, shares, done) => this.#write(operations, unlisted, shares, done),
+        write: ({ operations, unlisted }, sharing, done) => this.#write(operations, unlisted, sharing, done),
         isBeingCleared: (id) => [...this.#clearing].some(([to, from]) => from <= id && id < to),
         isStopped: () => this.#closing !== null || this.#failed !== null || this.isStuck,
         fail: (error) => this.#fail(error),
@@ -203,7 +208,7 @@ export class FiledStore implements Store {
     this.#writes.run((next) => {
       const { sharedBytes, memoryBytes } = this.#list;
       const shares = memoryBytes < this.#maxListBytes && this.#collector?.hasRoomToShare === true;
-      this.#write(operations, [], shares, (error) => {
+      this.#write(operations, [], shares ? "suitable" : "none", (error) => {
         if (error === null) this.#collector?.onWritten(this.#list.sharedBytes - sharedBytes);
         else if (error.kind !== "full") this.#failed ??= error;
         next();
@@ -304,22 +309,19 @@ export class FiledStore implements Store {
     this.#unneeded.stop(() => this.#store.close(closing));
   }
 
-  #isLarge(operation: StoreOperation): operation is StorePut {
-    return (
-      operation.type === "put" &&
-      operation.value.length >= SHARED_FROM * this.#minBytes &&
-      isRecordKey(operation.key)
-    );
-  }
-
   #write(
     operations: readonly StoreOperation[],
     unlisted: readonly Uint8Array[],
-    shares: boolean,
+    sharing: Sharing,
     done: Done,
   ): void {
-    const large = operations.filter((operation) => this.#isLarge(operation));
-    this.#folder.write(intoFiles(large, this.#minBytes, shares), this.#minBytes, (error, made) => {
+    const minBytes = minFiledBytes(this.#minBytes, sharing);
+    const large = operations.filter(
+      (each): each is StorePut =>
+        each.type === "put" && each.value.length >= minBytes && isRecordKey(each.key),
+    );
+    const files = intoFiles(large, this.#minBytes, sharing, this.#isReadAlone);
+    this.#folder.write(files, this.#minBytes, (error, made) => {
       if (error === null) this.#writeRecords(operations, unlisted, made!, done);
       else done(error);
     });
@@ -346,7 +348,7 @@ export class FiledStore implements Store {
         for (const end = Math.min(at + records, operations.length); at < end; at++) {
           const operation = operations[at]!;
           const { key } = operation;
-          const reference = this.#isLarge(operation) ? made.references.get(operation) : undefined;
+          const reference = operation.type === "put" ? made.references.get(operation) : undefined;
           placement.operations.push(
             reference === undefined
               ? operation

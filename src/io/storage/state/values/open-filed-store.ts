@@ -6,19 +6,17 @@ import type { Clock, Done, Random, Store, StoreOperation } from "../../../../cor
 import { decodeFormat, encodeFormat, FORMAT_VERSION } from "../control.ts";
 import { FORMAT_KEY, successor, VALUE_FILES_RANGE, VALUE_MARK_KEY } from "../keys.ts";
 import { FileList } from "./file-list.ts";
-import { FiledStore } from "./filed-store.ts";
+import { FiledStore, type FiledStoreOptions } from "./filed-store.ts";
 import { MARK_BYTES, References } from "./reference.ts";
 import type { Reference } from "./reference.ts";
 import { ValueFolder } from "./value-folder.ts";
 import type { ValueDisk } from "./value-folder.ts";
 
-export interface OpenOptions {
+export interface OpenOptions extends Pick<FiledStoreOptions, "minBytes" | "isReadAlone"> {
   readonly store: Store;
   readonly disk: ValueDisk;
   readonly clock: Clock;
   readonly random: Random;
-  /** Values from this size on are put into files. */
-  readonly minBytes: number;
 }
 
 const PAGE = 1024;
@@ -30,7 +28,7 @@ const AT_ONCE = 3;
  * store is a newer version's. Background work begins with `start`.
  */
 export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): void {
-  const { store, disk, clock, random, minBytes } = options;
+  const { store, disk, clock, random } = options;
   let mark: Uint8Array | null;
   try {
     mark = markOf(store);
@@ -69,10 +67,7 @@ export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): vo
           return;
         }
         const leftOver = found.filter((file) => !used.has(file));
-        done(
-          null,
-          new FiledStore({ store, clock, folder, references, minBytes, list, announcement, leftOver }),
-        );
+        done(null, new FiledStore({ ...options, folder, references, list, announcement, leftOver }));
       });
     });
   });

@@ -16,8 +16,12 @@ import type { Reference } from "./reference.ts";
 const HEADER_BYTES = 8;
 /** A file is assembled in one turn of the event loop. */
 const MAX_BYTES = 2 * 1024 * 1024;
-/** For a larger value, a file of its own costs less than being copied by the collector. */
-const MAX_VALUE_BYTES = 64 * 1024;
+/**
+ * Values share files from this fraction of `fileBytes` up to `MAX_VALUE_BYTES`. Others gain too little speed for the
+ * disk that they would take (docs/reference/performance.md).
+ */
+const SHARED_FROM = 1 / 32;
+const MAX_VALUE_BYTES = 16 * 1024;
 /** Fewer samples would say too little about a file. */
 const MIN_SAMPLES = 8;
 const MAX_SAMPLES = 32;
@@ -59,22 +63,37 @@ function evenRunsOf(entries: readonly StoreEntry[], maxBytes: number): StoreEntr
   return runsOf(entries, bytes / Math.ceil(bytes / maxBytes));
 }
 
-/** Divides entries into files. Values that are left out stay in their records; a file may have a single one. */
+/** Which values of a write share files. "suitable" ones are those for which it pays. */
+export type Sharing = "none" | "suitable" | "all";
+
+/** Smaller values stay in their records. */
+export const minFiledBytes = (fileBytes: number, sharing: Sharing): number =>
+  sharing === "all" ? 0 : SHARED_FROM * fileBytes;
+
+/**
+ * Divides entries of at least `minFiledBytes` into files. Values that are left out stay in their records; a file may
+ * have a single one.
+ */
 export function* intoFiles(
   entries: readonly StoreEntry[],
   fileBytes: number,
-  shares: boolean,
+  sharing: Sharing,
+  isReadAlone: (key: Uint8Array) => boolean,
 ): Generator<StoreEntry[], void> {
+  if (sharing === "all") return yield* intoSharedFiles(entries, fileBytes);
   const minBytes = MIN_SAMPLES * fileBytes;
-  const mayShare = (entry: StoreEntry): boolean =>
-    entry.value.length < Math.min(minBytes, MAX_VALUE_BYTES) && hasShortKey(entry);
-  const sharing = shares && minBytes <= MAX_BYTES ? entries.filter(mayShare) : [];
-  const areFew = bytesOf(sharing) < minBytes;
+  const isSuitable = (entry: StoreEntry): boolean =>
+    entry.value.length < Math.min(minBytes, MAX_VALUE_BYTES) && hasShortKey(entry) && isReadAlone(entry.key);
+  const suitable = sharing === "suitable" && minBytes <= MAX_BYTES ? entries.filter(isSuitable) : [];
+  const areFew = bytesOf(suitable) < minBytes;
   for (const entry of entries)
-    if (entry.value.length >= fileBytes && (areFew || !mayShare(entry))) yield [entry];
-  if (areFew) return;
+    if (entry.value.length >= fileBytes && (areFew || !isSuitable(entry))) yield [entry];
+  if (!areFew) yield* intoSharedFiles(suitable, fileBytes);
+}
+
+function* intoSharedFiles(entries: readonly StoreEntry[], fileBytes: number): Generator<StoreEntry[], void> {
   const maxBytes = Math.min(MAX_BYTES, MAX_SAMPLES * fileBytes);
-  for (const run of evenRunsOf(sharing, SORTED_FILES * maxBytes))
+  for (const run of evenRunsOf(entries, SORTED_FILES * maxBytes))
     yield* evenRunsOf(inKeyOrder(run), maxBytes);
 }
 

@@ -5,75 +5,13 @@ import { DiskError } from "../../../../core/world.ts";
 import { RECORDS_RANGE, sharedFileKey, VALUE_FILES_RANGE, valueFileKey } from "../keys.ts";
 import { readChunk } from "../snapshot-chunk.ts";
 import type { ExportedChunk, SnapshotHandle } from "../snapshot-export.ts";
+import { STATE_LIMITS } from "../state-store.ts";
 import { apply, applyDrop, everything, G1, TestNode } from "../state.testkit.ts";
 import { text } from "../world.testkit.ts";
+import { CollectorFuzz, ENTRY_BYTES, idOf, Sharing, upTo, VALUE_BYTES } from "./shared-files.testkit.ts";
 import { UnneededFiles } from "./unneeded-files.ts";
 import { ValueFolder } from "./value-folder.ts";
 import { ValueScrubber } from "./value-scrubber.ts";
-
-const VALUE_BYTES = 200;
-/** With its key and lengths. */
-const ENTRY_BYTES = VALUE_BYTES + 24;
-const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
-const idOf = (key: number): string => String(key).padStart(5, "0");
-
-/** A node without a cache, and what it should hold. */
-class Sharing {
-  readonly node: TestNode;
-  readonly expected = new Map<string, string>();
-  room = Infinity;
-  #writes = 0;
-
-  constructor(keys: number, seed = 1, fileBytes = 512) {
-    this.node = new TestNode(seed, { fileBytes, cacheBytes: 0, reserveBytes: 40_000 });
-    this.node.free = 1e9;
-    this.restart();
-    this.change(upTo(keys));
-    this.settle();
-  }
-
-  restart(): void {
-    this.node.restart();
-    this.node.state.shareFiles(() => this.room);
-  }
-
-  /** A size of 0 deletes. */
-  change(keys: readonly number[], size = VALUE_BYTES): void {
-    const changes = keys.map(
-      (key) => ["s", idOf(key), size === 0 ? null : String(++this.#writes).padEnd(size)] as const,
-    );
-    apply(this.node.state.openGroup(G1), ...changes);
-    for (const [, id, value] of changes)
-      if (value === null) this.expected.delete(id);
-      else this.expected.set(id, value);
-  }
-
-  some(keys: number, share: number): number[] {
-    return upTo(keys).filter(() => this.node.random.next() < share);
-  }
-
-  settle(): void {
-    this.node.flush();
-    this.node.state.shareFiles(() => this.room);
-    this.node.clock.run(4000);
-  }
-
-  /** The keys that a scan or a look-up gets wrong. */
-  wrong(expected: ReadonlyMap<string, string> = this.expected): string[] {
-    const records = this.node.state.openGroup(G1);
-    const found = new Map(
-      this.node.load(records, everything("s"))[0]!.entries.map(({ id, value }) => [id, text(value)]),
-    );
-    if (this.node.failure !== null) throw this.node.failure;
-    return [...new Set([...found.keys(), ...expected.keys()])].filter(
-      (id) => found.get(id) !== expected.get(id) || text(records.get("s", id)) !== expected.get(id),
-    );
-  }
-
-  get growth(): number {
-    return this.node.files.used() / (this.expected.size * ENTRY_BYTES);
-  }
-}
 
 test("the values of a flush share files, unless they are few or huge", () => {
   const story = new Sharing(10);
@@ -139,24 +77,8 @@ test.each(seeds(extent({ gate: 2, soak: 30 })))(
 );
 
 test.each(seeds(extent({ gate: 4, soak: 200 })))(
-  "writes, failures and collecting in any order agree with a map (seed %i)",
-  (seed) => {
-    const story = new Sharing(200, seed);
-    const { node } = story;
-    const any = (...values: number[]): number => values[Math.floor(node.random.next() * values.length)]!;
-    for (let round = 0; round < 40; round++) {
-      story.room = any(Infinity, Infinity, Infinity, 20_000, -1);
-      story.change(story.some(200, any(0.05, 0.6)), any(0, 5, 40, 200, 200, 600));
-      story.change(story.some(200, 0.01), 5000);
-      node.flush();
-      node.disk.setFull(any(0, 0, 1) === 1);
-      node.clock.run(any(0, 2, 5, 30));
-      node.disk.setFull(false);
-      if (round % 7 === 0) story.restart();
-      if (round % 3 > 0) continue;
-      expect(story.wrong()).toEqual([]);
-    }
-  },
+  "writes, purges, snapshots, failures and collecting in any order agree with a map (seed %i)",
+  (seed) => expect(() => new CollectorFuzz(seed).run()).not.toThrow(),
 );
 
 test.each(seeds(extent({ gate: 8, soak: 100 })))(
@@ -308,33 +230,101 @@ test("a full disk takes deletions, and gets the space of even a few back as soon
   expect(story.wrong()).toEqual([]);
 });
 
-test("as room gets short, values return to the store, which compresses them; but not under a snapshot", () => {
+test.each([100_000, 1, -1])(
+  "with %i bytes of room, new values stay in the store, and no old one is moved",
+  (room) => {
+    const story = new Sharing(1000);
+    const { node } = story;
+    const paths = node.files.paths();
+    story.room = room;
+    story.change(upTo(1100).slice(1000));
+    story.settle();
+    expect([node.files.paths(), story.inStore, story.wrong()]).toEqual([paths, 100, []]);
+  },
+);
+
+test("unused space is collected down to the room that is left, and no further", () => {
+  const story = new Sharing(2000);
+  story.room = 60_000;
+  story.change(story.some(2000, 0.3), 0);
+  story.settle();
+  const unused = story.node.files.used() - story.expected.size * ENTRY_BYTES;
+  expect(unused / story.room).toBeCloseTo(1, 0);
+});
+
+test("without room, collecting borrows less than one file, nothing under a snapshot, and nothing in the store", () => {
   const story = new Sharing(1000);
   const { node } = story;
   const used = node.files.used();
-  story.room = 1.5 * used;
-  story.change(upTo(100));
+  const fileBytes = used / node.files.paths().length;
+  const handle = node.wait<SnapshotHandle>((done) => node.state.exportSnapshot(G1, done));
+  story.room = 0;
+  story.change(story.some(1000, 0.8), 0);
   story.settle();
   expect(node.files.used()).toBe(used);
-  const handle = node.wait<SnapshotHandle>((done) => node.state.exportSnapshot(G1, done));
-  story.room = 1;
-  story.settle();
-  expect(node.disk.values().filter(({ length }) => length === VALUE_BYTES).length).toBeLessThan(400);
   handle.release();
+  node.files.setCapacity(used + fileBytes / 3);
   story.settle();
-  expect([node.files.paths(), story.wrong()]).toEqual([[], []]);
+  expect([story.growth, story.inStore, story.wrong()]).toEqual([1, 0, []]);
 });
 
-test("below the reserve, values still return to the store, but not into the room of deletions", () => {
-  const story = new Sharing(1000);
+test.each([
+  [1024, false],
+  [2048, true],
+  [16_000, true],
+  [16_384, false],
+])("by default, values of %i bytes share files: %s", (size, shares) => {
+  const story = new Sharing(0, 1, STATE_LIMITS.fileBytes);
+  story.change(upTo(Math.ceil(600_000 / size)), size);
+  story.settle();
+  expect(story.node.files.paths()).toHaveLength(Number(shares));
+});
+
+test("small values and the elements of collections share no file", () => {
+  const story = new Sharing(0);
+  story.change(upTo(500), 15);
+  story.settle();
+  story.isCollection = true;
+  story.restart();
+  story.change(upTo(500));
+  expect(story.node.files.paths()).toEqual([]);
+  story.settle();
+  expect([story.node.files.paths(), story.wrong()]).toEqual([[], []]);
+});
+
+test.each([
+  [Infinity, true],
+  [0, false],
+])(
+  "files in which 0.6.0 has put elements are freed; with room of %d, these move to the store: %s",
+  (room, moves) => {
+    const story = new Sharing(1000);
+    [story.isCollection, story.room] = [true, room];
+    story.restart();
+    story.change(story.some(1000, 0.7), 0);
+    story.settle();
+    expect(story.growth).toBeLessThan(2);
+    expect([story.inStore > 0, story.wrong()]).toEqual([moves, []]);
+  },
+);
+
+test("a file that another program holds is removed later, and holds up no other", () => {
+  const story = new Sharing(300);
   const { node } = story;
-  const paths = node.files.paths();
-  [story.room, node.free] = [-1, 50_000];
+  const discard = node.files.discard.bind(node.files);
+  const held = vi
+    .spyOn(node.files, "discard")
+    .mockImplementation((path, done) =>
+      path === PATH
+        ? node.clock.defer(() => done(new DiskError("locked", path, "EBUSY")))
+        : discard(path, done),
+    );
+  story.change(upTo(300), 0);
   story.settle();
-  expect(node.files.paths()).toEqual(paths);
-  node.free = 80_000;
+  expect([node.files.paths(), node.failure]).toEqual([[PATH], null]);
+  held.mockRestore();
   story.settle();
-  expect([node.files.paths(), story.wrong()]).toEqual([[], []]);
+  expect(node.files.paths()).toEqual([]);
 });
 
 test("the store closes at any point of collecting", () => {

@@ -33,7 +33,8 @@ export class UnneededFiles {
   /** Those that no reader can see. */
   readonly #files: number[] = [];
   #busy = false;
-  /** The retry after a removal failed because the disk is full. */
+  /** Those that could not be removed for now, because the disk is full or another program has them open. */
+  readonly #refused: number[] = [];
   #retry: TimerHandle | null = null;
   #stopped: (() => void) | null = null;
 
@@ -55,10 +56,11 @@ export class UnneededFiles {
     this.#holdOrRemove(reader.held);
   }
 
-  /** Files up to this number would wait for a reader that holds up others already. */
+  /** Files up to this number would wait for a reader. A scan is brief, and counts only once it holds up others. */
   get heldUpTo(): number {
     let last = 0;
-    for (const { held, lastFile } of this.#readers) if (held.length > 0) last = Math.max(last, lastFile);
+    for (const { held, lastFile } of this.#readers)
+      if (lastFile < Infinity || held.length > 0) last = Math.max(last, lastFile);
     return last;
   }
 
@@ -86,22 +88,25 @@ export class UnneededFiles {
   }
 
   #next(): void {
-    if (this.#busy || this.#retry !== null || this.#stopped !== null) return;
-    const first = this.#files[0];
+    if (this.#busy || this.#stopped !== null) return;
+    const first = this.#files.shift();
     if (first === undefined) return;
     this.#busy = true;
     this.#remove(first, (error) => {
       this.#busy = false;
-      if (error === null) this.#files.shift();
-      if (this.#stopped !== null) this.#stopped();
-      else if (error === null) this.#next();
-      else if (error.kind !== "full") this.#fail(error);
-      else {
-        this.#retry = this.#clock.setTimer(RETRY, () => {
-          this.#retry = null;
-          this.#next();
-        });
-      }
+      if (this.#stopped !== null) return this.#stopped();
+      if (error?.kind === "full" || error?.kind === "locked") this.#tryLater(first);
+      else if (error !== null) return this.#fail(error);
+      this.#next();
+    });
+  }
+
+  #tryLater(file: number): void {
+    this.#refused.push(file);
+    this.#retry ??= this.#clock.setTimer(RETRY, () => {
+      this.#retry = null;
+      for (const each of this.#refused.splice(0)) this.#files.push(each);
+      this.#next();
     });
   }
 }
