@@ -9,6 +9,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import type { TimeAlone } from "../../core/replication/ordered.ts";
 import { isExternal } from "../../core/replication/replications.ts";
 import { SINCE } from "../../core/versions.ts";
+import type { Gone } from "../../core/gone.ts";
 import { encodeCatalogCommand } from "../catalog/applier.ts";
 import type { CatalogCommand } from "../catalog/command-types.ts";
 import { withShardsOf } from "../catalog/commands.ts";
@@ -567,6 +568,10 @@ export class Administration {
 
   onResult(epoch: number, id: number, body: unknown): void {
     this.#questions.answered(epoch, id)?.done(body as CatalogResult);
+  }
+
+  forget(gone: Gone): void {
+    this.#seen.forget(gone);
   }
 
   onPeerDown(peer: NodeId): void {

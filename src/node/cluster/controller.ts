@@ -267,6 +267,8 @@ export class Controller {
     const last = this.#transferredAt.get(replica.group);
     const transferee = bestTransferee(replica, (node) => this.#node.isUp(node) && isFit(node));
     if (transferee === null || (last !== undefined && now - last < TRANSFER_RETRY_MS)) return null;
+    for (const [group, at] of this.#transferredAt)
+      if (now - at >= TRANSFER_RETRY_MS) this.#transferredAt.delete(group);
     this.#transferredAt.set(replica.group, now);
     return transferee;
   }

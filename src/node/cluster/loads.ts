@@ -5,6 +5,7 @@
  */
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
+import { deleteWhere, type Gone } from "../../core/gone.ts";
 
 /** The event-loop lag from which a node reports. A single GC or disk pause is not overload. */
 const LATE_MS = 100;
@@ -119,6 +120,10 @@ export class Loads {
   #lateness(): Millis {
     const lag = Math.round(this.#lag());
     return lag >= LATE_MS ? lag : 0;
+  }
+
+  forget(gone: Gone): void {
+    deleteWhere(gone.node, this.#heard, this.#saturatedAt);
   }
 
   #current(now: Millis, node: NodeId): Heard | null {

@@ -7,6 +7,7 @@
 import type { NodeId } from "../../core/ids.ts";
 import type { Address, Peer } from "../../core/world.ts";
 import { isSameAddress } from "../../core/world.ts";
+import { deleteWhere, type Gone } from "../../core/gone.ts";
 import { type CatalogNode, committedVersion } from "../catalog/state.ts";
 import type { EstablishedIdentity } from "./identity.ts";
 import type { Formation, KnownMembers } from "./formation.ts";
@@ -53,6 +54,10 @@ export class PeerBook {
     const heard = this.#heard;
     const newer = heard !== null && heard.version > this.#node.table().catalog.version;
     return newer ? heard.members : this.#known();
+  }
+
+  forget(gone: Gone): void {
+    deleteWhere(gone.node, this.#seen);
   }
 
   /** Tells the transport whom it should be connected to. */

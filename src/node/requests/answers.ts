@@ -8,6 +8,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { MAX_GATHERED_BYTES } from "../../core/sizes.ts";
 import type { Clock } from "../../core/world.ts";
+import { deleteWhere, type Gone } from "../../core/gone.ts";
 import { type ForwardedResponse, ResponseFrameBuilder } from "../network/peers/frames.ts";
 
 const RETRY_MS = 10;
@@ -35,6 +36,10 @@ export class Answers {
 
   constructor(host: AnswersHost) {
     this.#host = host;
+  }
+
+  forget(gone: Gone): void {
+    deleteWhere(gone.node, this.#gathered);
   }
 
   add(to: NodeId, epoch: number, response: ForwardedResponse): void {

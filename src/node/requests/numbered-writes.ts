@@ -18,6 +18,7 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
 import { withSerial } from "../../data/engine/state/batch.ts";
+import type { Gone } from "../../core/gone.ts";
 import type { NodeContext } from "../context.ts";
 import type { Request } from "../replicas/request.ts";
 
@@ -54,7 +55,7 @@ export class NumberedWrites {
   readonly #repeat: Repeat;
   /** Distinguishes these numbers from those of earlier incarnations. 31 bits, which V8 keeps unboxed. */
   readonly #epoch: number;
-  /** Never forgotten: a number must not be given out twice. */
+  /** Kept as long as their groups exist: a number must not be given out twice. */
   readonly #sessions = new Map<GroupId, Session>();
   /** The sessions that are draining and hold back a write. */
   readonly #awaited = new Set<Session>();
@@ -136,6 +137,11 @@ export class NumberedWrites {
     session.timer?.cancel();
     session.timer = null;
     this.#awaited.delete(session);
+  }
+
+  forget(gone: Gone): void {
+    for (const [group, { open }] of this.#sessions)
+      if (open.length === 0 && gone.group(group)) this.#sessions.delete(group);
   }
 
   sweep(): void {

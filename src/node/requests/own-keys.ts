@@ -6,6 +6,7 @@ import { isObjectKey } from "../../api/objects/keys.ts";
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { type DatabaseCall, databaseKeysOf } from "../../data/engine/database-call.ts";
+import { deleteWhere, type Gone } from "../../core/gone.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
 
@@ -24,6 +25,10 @@ export class OwnKeys {
 
   add({ groups }: CatalogKeyspace): void {
     this.#seen.add(groups[0]!);
+  }
+
+  forget(gone: Gone): void {
+    deleteWhere(gone.group, this.#seen);
   }
 
   areIn({ groups }: CatalogKeyspace): boolean {

@@ -18,6 +18,7 @@ import {
   toBytes,
 } from "../../data/merging/lattices/index.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
+import { deleteWhere, type Gone } from "../../core/gone.ts";
 import { servingHolders } from "../catalog/quorums.ts";
 import type { NodeContext } from "../context.ts";
 import { Request } from "../replicas/request.ts";
@@ -127,6 +128,10 @@ export class OwnWrites {
       keyspace.quorum !== null &&
       overlap(keyspace.quorum, keyspace.replicas)
     );
+  }
+
+  forget(gone: Gone): void {
+    for (const { avoidedUntil } of this.#sessions.values()) deleteWhere(gone.node, avoidedUntil);
   }
 
   #sessionOf(group: GroupId): WriterSession {

@@ -25,6 +25,7 @@ import { refuseMalformed } from "../../data/engine/malformed.ts";
 import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/engine/state/batch.ts";
 import { heldSentence } from "../../data/engine/transactions/holds.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
+import type { Gone } from "../../core/gone.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
 import { WritePause } from "../cluster/backup/write-pause.ts";
@@ -648,6 +649,11 @@ export class Requests {
     if (failure === null) done(reply, seen);
     else this.#answer(failureReply(failure.error, failure.detail), done, counts);
   };
+
+  forget(gone: Gone): void {
+    this.#sharedPositions.forget(gone);
+    this.ownKeys.forget(gone);
+  }
 
   /** Null: the caller keeps track of what it has seen. */
   #positionsOf(group: GroupId, { atLeast, positions }: CallOptions): SeenPositions | null {

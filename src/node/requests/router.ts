@@ -14,6 +14,7 @@ import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import { SINCE } from "../../core/versions.ts";
 import { type Operation, opensSession, withSerial } from "../../data/engine/state/batch.ts";
 import { refusalOf } from "../../data/merging/index.ts";
+import { deleteWhere, type Gone } from "../../core/gone.ts";
 import { servingHolders } from "../catalog/quorums.ts";
 import { whyRestoreRefuses } from "../catalog/restoring.ts";
 import type { ShortShards } from "../cluster/views/short-shards.ts";
@@ -197,7 +198,11 @@ export class Router {
       request.giveUp("contended", closed);
       return;
     }
-    if (request.isNumbered && request.number === 0) this.#numbered.add(request);
+    if (request.isNumbered && request.number === 0) {
+      // The write may have been paused while its group was dropped, and the group's numbers were forgotten.
+      if (this.#node.table().isDropped(group)) request.isNumbered = false;
+      else this.#numbered.add(request);
+    }
     if (write && this.#parts.space.admission.queuesBehindOthers(request)) return;
     if (write && !forwarded && this.#waitsInLine(request)) {
       this.#park(request);
@@ -653,6 +658,11 @@ export class Router {
     this.#outgoing.delete(peer);
     this.#forwards.onPeerDown(peer);
     this.#retryIfCleared();
+  }
+
+  forget(gone: Gone): void {
+    deleteWhere(gone.group, this.#hints, this.#served, this.#lanes);
+    for (const part of [this.#seen, this.#answers, this.#numbered, this.#ownWrites]) part.forget(gone);
   }
 
   /** Drops what only serves requests that are settled by now. */

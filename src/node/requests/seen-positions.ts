@@ -5,6 +5,7 @@
  */
 import type { GroupId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";
+import { deleteWhere, type Gone } from "../../core/gone.ts";
 import { ReadOrder } from "./read-order.ts";
 
 /**
@@ -41,6 +42,10 @@ export class SeenPositions {
     let order = reads.get(group);
     if (order === undefined) reads.set(group, (order = new ReadOrder(() => reads.delete(group))));
     return order;
+  }
+
+  forget(gone: Gone): void {
+    deleteWhere(gone.group, this.#indexes);
   }
 
   of(group: GroupId): LogIndex {

@@ -34,6 +34,8 @@ import type { FiledStore } from "./values/filed-store.ts";
 import { openFiledStore } from "./values/open-filed-store.ts";
 import type { ValueDisk } from "./values/value-folder.ts";
 
+const MAX_DESTROYED = 1024;
+
 export interface StateLimits {
   /** A flush starts when unflushed changes take this many bytes, */
   readonly flushBytes: number;
@@ -144,7 +146,7 @@ export class StateStore {
   readonly #groups = new Map<GroupId, Group>();
   /** Paces the reading of snapshots. */
   readonly #pages: Pacer;
-  /** Destroyed groups: their numbers are never used again. */
+  /** The groups that were destroyed last, to check that their numbers are not used again. */
   readonly #destroyed = new Set<GroupId>();
   /** Makes the ids of this process' snapshots unlike all others. */
   readonly #snapshotPrefix: string;
@@ -290,6 +292,7 @@ export class StateStore {
     const found = this.#groups.get(group);
     this.#groups.delete(group);
     this.#destroyed.add(group);
+    if (this.#destroyed.size > MAX_DESTROYED) this.#destroyed.delete(this.#destroyed.values().next().value!);
     if (found !== undefined) {
       found.state.destroyed = true;
       this.#flusher.discard(found.state);

@@ -8,6 +8,7 @@
  */
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
+import { deleteWhere } from "../../../core/gone.ts";
 import type { Complaint } from "./links.ts";
 
 /** The peers with which a node cannot replicate. Sent from version 5 on, and only if there are any. */
@@ -187,6 +188,20 @@ export class GivenLeases {
   /** Whether the node was left out of an earlier view, and has not asked for a lease since. */
   isUnheard(node: NodeId, group: GroupId, epoch: number): boolean {
     return (this.#leftOutOf.get(node)?.get(group) ?? epoch) < epoch;
+  }
+
+  /** A lease that is still running is remembered, also that of a removed node. */
+  forget(isGone: (node: NodeId) => boolean, now: Millis): void {
+    const isOver = (node: NodeId): boolean => isGone(node) && now > (this.#until.get(node) ?? -Infinity);
+    deleteWhere(
+      isOver,
+      this.#heard,
+      this.#said,
+      this.#leftOutOf,
+      this.#sleeping,
+      this.#releases,
+      this.#until,
+    );
   }
 
   hasAsked(node: NodeId): boolean {

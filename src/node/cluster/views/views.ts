@@ -7,6 +7,7 @@
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Clock, Logger, TimerHandle } from "../../../core/world.ts";
+import { deleteWhere, type Gone } from "../../../core/gone.ts";
 import type { CatalogCommand } from "../../catalog/command-types.ts";
 import { type Catalog, type CatalogGroup, isPlanned } from "../../catalog/state.ts";
 import { type GroupView, isSame, type ViewCommand } from "../../catalog/views.ts";
@@ -146,6 +147,15 @@ export class ViewManager {
     if (early !== null) this.#onLease(early);
     this.#enterViews();
     if (this.#timer === null && !this.#closed && viewed(this.#host.catalog()).length > 0) this.#tick();
+  }
+
+  forget(gone: Gone): void {
+    const groups = viewed(this.#host.catalog());
+    // A view may still name a node that was replaced.
+    const isGone = (node: NodeId): boolean =>
+      gone.node(node) && !groups.some((group) => takesPart(node, group));
+    deleteWhere(isGone, this.#known);
+    this.#given?.forget(isGone, this.#host.clock.now());
   }
 
   close(): void {

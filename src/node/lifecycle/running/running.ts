@@ -12,6 +12,7 @@ import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import type { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Gone } from "../../../core/gone.ts";
 import type { CatalogApplier } from "../../catalog/applier.ts";
 import { type Catalog, committedVersion } from "../../catalog/state.ts";
 import { refuseUnsupported, requiredVersionOf } from "../../catalog/upgrade.ts";
@@ -73,6 +74,9 @@ import type { RunningHost } from "./host.ts";
 import { MarkExchange } from "./mark-exchange.ts";
 import { openReplicas, type ReplicaCallbacks } from "./replica-host.ts";
 
+/** How often removed nodes and dropped groups are forgotten. It visits every group, so not in each sweep. */
+const SWEEPS_PER_FORGETTING = 10;
+
 export class Running {
   readonly identity: EstablishedIdentity;
   readonly storage: OpenStorage;
@@ -112,6 +116,7 @@ export class Running {
   /** The node goes on from an old copy of its directory, because the cluster needs it. */
   readonly #isOldCopy: boolean;
   #stopped = false;
+  #sweeps = 0;
 
   constructor(host: RunningHost, identity: EstablishedIdentity, storage: OpenStorage, marks: Marks) {
     const { world, options, transport, formation, requests, watches, inquiries, loads, table } = host;
@@ -548,6 +553,26 @@ export class Running {
     this.#upgradeStore();
     this.#host.requests.deadlines.findStalls();
     this.quarantine.sweep();
+    if (++this.#sweeps % SWEEPS_PER_FORGETTING === 0) this.#forgetGone();
+  }
+
+  #forgetGone(): void {
+    const { context } = this;
+    const table = context.table();
+    const members = new Set(table.catalog.nodes.map(({ id }) => id));
+    const gone: Gone = {
+      node: (id) => id < table.catalog.nextNode && !members.has(id) && !context.isUp(id),
+      group: (id) => id !== SYSTEM_GROUP && table.isDropped(id),
+    };
+    for (const part of [
+      this.router,
+      this.administration,
+      this.#views,
+      this.#peers,
+      this.#host.requests,
+      this.#host.loads,
+    ])
+      part.forget(gone);
   }
 
   #upgradeStore(): void {

@@ -4,6 +4,7 @@
  * than all of them counts as a duplicate.
  */
 import type { NodeId } from "../../../core/ids.ts";
+import { deleteWhere, type Gone } from "../../../core/gone.ts";
 
 /** The number of requests remembered per sender; frames are never reordered further than this. */
 const WINDOW = 16_384;
@@ -22,6 +23,10 @@ export class SeenRequests {
    * seen.
    */
   readonly #ended = new Map<NodeId, number>();
+
+  forget(gone: Gone): void {
+    deleteWhere(gone.node, this.#peers, this.#ended);
+  }
 
   /** True the first time. */
   isNew(from: NodeId, epoch: number, id: number): boolean {

@@ -62,7 +62,9 @@ export class Notifications {
       handle.close();
       this.#watched.delete(group);
     }
-    if (!isOn) this.#resume.clear();
+    // A node that is starting lists no groups yet.
+    if (!isOn || groups.size > 0)
+      for (const group of this.#resume.keys()) if (!groups.has(group)) this.#resume.delete(group);
     for (const group of this.#cutOff) if (!groups.has(group)) this.#cutOff.delete(group);
     // Reconnected subscribers are disconnected again only if another node can serve them better.
     if (this.#cutOff.size > 0 && !this.#node.status().ready) this.#interrupt();
