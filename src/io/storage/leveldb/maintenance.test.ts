@@ -166,6 +166,8 @@ test("a long manifest is verified to its end, and LevelDB is given it without it
 });
 
 test("small cleared ranges cause no compaction until they add up, and then their space is freed", async () => {
+  // No step counts as a slow scan, which could add a compaction on a busy machine.
+  vi.spyOn(performance, "now").mockReturnValue(performance.now());
   await fill(0, 7000, 1000);
   await restart();
   const compactions = vi.spyOn(ClassicLevel.prototype, "compactRange");
