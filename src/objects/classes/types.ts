@@ -1,11 +1,7 @@
 /** The types by which callers see a class: its methods as calls, and its state as read-only data. */
 import type { StandardSchema } from "../../client/schema/standard-schema.ts";
 
-/**
- * With the result `void`, the compiler does not infer what a method returns in order to compare it. That result may
- * depend on `servedContext<Db>()`, and so on the very declaration that is being checked.
- */
-type AnyFunction = (...args: never[]) => void;
+type AnyFunction = (...args: never[]) => unknown;
 
 /** A class whose constructor needs no arguments. */
 export type ObjectClass<T extends object = object> = new () => T;
@@ -78,6 +74,8 @@ export type DeepReadonly<T> = T extends
 
 /** For some methods, a schema of the array of their arguments, such as `z.tuple([z.string()])`. */
 export type Schemas<T> = {
+  // With `void`, the compiler does not infer the method's result. That may depend on `servedContext<Db>()`, and so on
+  // the very declaration that has these schemas.
   readonly [Name in MethodName<T>]?: T[Name] extends (...args: infer Args) => void
     ? StandardSchema<unknown, Readonly<Args>>
     : never;
