@@ -4,16 +4,15 @@ import { type Answer, bytesOfText } from "../../../api/objects/messages.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { hash64 } from "../../../core/encoding/hash64.ts";
-import type { TimerHandle } from "../../../core/world.ts";
 import { isLeave } from "../../classes/visit-calls.ts";
 import { scopes } from "../../state/calls/scope.ts";
 import { refusal } from "../../state/errors.ts";
 import { codeOfClass } from "../../state/values/inspect.ts";
 import { bodyOf } from "../messaging/wire.ts";
-import { failed } from "../network/answers.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask, ObjectHost, Task } from "../owner/tasks.ts";
 import { PausedError } from "../owner/paused-error.ts";
+import { type Wait, WAITS } from "../owner/waits.ts";
 import { CrashRecord } from "./record.ts";
 
 /** Each crash doubles it twice, since each attempt costs a server. */
@@ -132,10 +131,22 @@ export class CrashGuard {
     if (pause !== null) throw pause;
   }
 
-  /** Whether the task at the head of the queue has to wait for its mark. The object is then resumed. */
-  delays(task: Task): boolean {
+  /**
+   * A task waits for its mark, or for the end of its pause. A message, and a call that cannot wait so long, get the
+   * pause as their verdict instead.
+   */
+  waitOf(task: Task): Wait | null {
     const work = this.#suspectWork(task);
-    if (work === null || this.#pauseOf(work) !== null) return false;
+    if (work === null) return null;
+    const pause = this.#pauseOf(work);
+    if (pause === null) return this.#awaitsMark(task, work) ? WAITS.mark : null;
+    if (task.kind !== "call" || (work.kind !== "message" && pause.isWaitedOutBy(task, this.#object.host)))
+      return { reason: pause.message, isLong: true, until: pause.until };
+    task.verdict = refusal(pause);
+    return null;
+  }
+
+  #awaitsMark(task: Task, work: Work): boolean {
     const isKnown = this.#find(work) !== undefined;
     if (!isKnown && typeof this.#lostAt !== "number") {
       if (this.#lostAt === undefined) void this.#askForLoss();
@@ -149,52 +160,6 @@ export class CrashGuard {
     }
     tasks.set(task, id);
     return record.unwritten.has(id);
-  }
-
-  /**
-   * Takes a task that is paused, or follows a paused call of its caller, until the pause ends. A message, and a call
-   * that cannot wait so long, get a verdict instead.
-   */
-  holds(task: Task): boolean {
-    if (this.#watch === null) return false;
-    const { host, scheduler, queue } = this.#object;
-    const isBehind = task.kind === "call" && !task.isRead && this.#watch.origins.has(task.origin);
-    const work = isBehind ? null : this.#suspectWork(task);
-    const pause = work && this.#pauseOf(work);
-    if (pause === null) return isBehind && this.#hold(task);
-    const wait = pause.until - host.time();
-    if (task.kind === "call" && (work!.kind === "message" || !pause.isWaitedOutBy(task, host))) {
-      if (task.isRead) queue.settle(task, failed(pause.code, pause.message));
-      else task.verdict = refusal(pause);
-      return task.isRead;
-    }
-    if (task.kind === "timer") scheduler.onPaused(task.timer);
-    this.#watch.timers.push(host.caller.driver.clock.setTimer(wait + 1, () => this.#wake()));
-    return this.#hold(task);
-  }
-
-  /** Reads have no queue to wait in. */
-  holdsRead(task: Task): boolean {
-    return this.holds(task) || (this.delays(task) && this.#hold(task));
-  }
-
-  #hold(task: Task): true {
-    const watch = this.#watched();
-    watch.held.push(task);
-    watch.unpin ??= this.#object.host.pin(this.#object.name);
-    if (task.kind === "call" && !task.isRead) watch.origins.add(task.origin);
-    return true;
-  }
-
-  /** Hands back the tasks that it holds, in order. */
-  release(): Task[] {
-    const watch = this.#watch;
-    if (watch === null) return [];
-    for (const timer of watch.timers.splice(0)) timer.cancel();
-    watch.origins.clear();
-    watch.unpin?.();
-    watch.unpin = null;
-    return watch.held.splice(0);
   }
 
   onSettled(task: Task, answer: Answer | null): void {
@@ -214,10 +179,6 @@ export class CrashGuard {
   /** A deleted object takes its pauses with it. */
   #forget({ own, record }: Watch): void {
     for (const id of record.suspects.keys()) if (!own.has(id)) void record.set(id, null);
-  }
-
-  #wake(): void {
-    this.#object.takeBack(this.release());
   }
 
   /** Null for the usual task, which is new and like no suspect. */
@@ -242,7 +203,7 @@ export class CrashGuard {
     if (typeof this.#lostAt === "number") return;
     this.#lostAt = null;
     this.#lostAt = await this.#object.host.checkForLoss();
-    this.#wake();
+    this.#object.takeBack();
   }
 
   #find(work: Work): Suspect | undefined {
@@ -283,7 +244,7 @@ export class CrashGuard {
     const [crashes, at] = [this.#find(work)?.crashes ?? 0, this.#object.host.time()];
     own.add(id);
     const written = record.set(id, { kind, method, isWork, crashes, isRunning: true, at, code });
-    if (work !== LOAD) void written.finally(() => this.#wake());
+    if (work !== LOAD) void written.finally(() => this.#object.takeBack());
     return written;
   }
 
@@ -312,10 +273,6 @@ export class CrashGuard {
       code: hashText(codeOfClass(Class) + String(migrate)),
       own: new Set(),
       tasks: new Map(),
-      held: [],
-      origins: new Set(),
-      timers: [],
-      unpin: null,
     });
   }
 }
@@ -326,11 +283,6 @@ interface Watch {
   /** The work that this owner has marked, and the tasks that do it. */
   readonly own: Set<string>;
   readonly tasks: Map<Task, string>;
-  /** The tasks that are out of the queue, their callers, and the ends of their pauses. */
-  readonly held: Task[];
-  readonly origins: Set<string>;
-  readonly timers: TimerHandle[];
-  unpin: (() => void) | null;
 }
 
 const isDeletion = (task: Task): boolean => task.kind === "call" && task.request.kind === "delete";

@@ -21,7 +21,7 @@ import { UNOWNED } from "../caller/read-targets.ts";
 import { CrashGuard } from "../crashes/crash-guard.ts";
 import { PausedError } from "../owner/paused-error.ts";
 import type { Followers } from "../following/followers.ts";
-import { positioned } from "../network/answers.ts";
+import { failed, positioned } from "../network/answers.ts";
 import { ObjectScheduler } from "../owner/scheduler.ts";
 import { ObjectSockets } from "../sockets/object-sockets.ts";
 import type { SocketIndex } from "../sockets/socket-index.ts";
@@ -41,6 +41,7 @@ import type { Run } from "../owner/run.ts";
 import { TaskRunner } from "./runner.ts";
 import { TaskQueue } from "../owner/task-queue.ts";
 import type { CallTask, Task } from "../owner/tasks.ts";
+import { TasksAside, type Wait, WAITS } from "../owner/waits.ts";
 
 /** The indexes wake an object several times a second. One that has failed to load waits this long. */
 const RELOAD_PAUSE_MS = 10_000;
@@ -237,8 +238,9 @@ export class LiveObject implements OwnedObject, CommitListener {
     this.resume();
   }
 
-  /** For the tasks that have waited for the crash guard or an index. */
-  takeBack(tasks: readonly Task[]): void {
+  /** Judges the tasks anew that were set aside, since the reason of one may have passed. */
+  takeBack(): void {
+    const tasks = this.queue.takeAside();
     this.queue.waiting = [...tasks.filter((task) => !isRead(task)), ...this.queue.waiting];
     this.retry(tasks.filter(isRead));
   }
@@ -253,11 +255,12 @@ export class LiveObject implements OwnedObject, CommitListener {
     const { host, name, queue, commitQueue, runner } = this;
     const reads = queue.takeReads();
     if (reads !== null) {
-      const free = reads.filter((task) => !this.crashes.holdsRead(task));
+      const free = reads.filter((task) => this.#admitsRead(task));
       this.guard(() => serveReads(this, this.loaded!, free));
       // Afterwards, since it unloads the object if it finds that the lease has run out.
       host.use(name);
     }
+    queue.wait = null;
     while (runner.running === null && !this.#isLoading) {
       if (this.#onGone !== null) {
         const { isEmpty, admitsCall } = commitQueue;
@@ -265,36 +268,77 @@ export class LiveObject implements OwnedObject, CommitListener {
           admitsCall && this.loaded !== null && this.connections.takeBeforeMove(queue.waiting, isEmpty);
         if (!last) return isEmpty && !this.connections.delaysMove ? this.#leave() : undefined;
         if (this.#isObsolete(last, this.loaded!)) queue.settle(last, null);
-        else runner.start(last, this.loaded!);
+        else this.#start(last, this.#longWaitOf(last));
         continue;
       }
-      if (queue.waiting.length === 0 || this.#triggers?.hasTurn === true || !commitQueue.admitsCall) return;
-      if (this.#token !== UNOWNED && !host.use(name)) return;
-      const needsReload = this.loaded?.state.graph.needsReload === true;
-      if (needsReload && !commitQueue.isEmpty) return;
-      if (commitQueue.isEmpty && (needsReload || this.store.mayExpire))
+      if (queue.waiting.length === 0) return;
+      queue.wait = this.#waitOfAll();
+      if (queue.wait !== null) return;
+      if (commitQueue.isEmpty && (this.loaded?.state.graph.needsReload === true || this.store.mayExpire))
         this.#unload("its object is loaded again");
       if (this.loaded === null) return this.guard(() => this.#load());
-      if (!this.#startNext(this.loaded)) return;
+      queue.wait = this.#startNext(this.loaded);
+      if (queue.wait !== null) return;
     }
   }
 
-  #startNext(loaded: LoadedState): boolean {
+  /** Takes one task out of the queue, or returns why the queue waits. */
+  #startNext(loaded: LoadedState): Wait | null {
     const { waiting } = this.queue;
     if (this.#isObsolete(waiting[0]!, loaded)) {
       this.queue.settle(waiting.shift()!, null);
-      return true;
+      return null;
     }
     const at = this.generators?.nextToRun(waiting) ?? 0;
-    const task = waiting[at];
-    if (task === undefined || this.connections.delays(task, this)) return false;
-    if (task.kind === "call" && task.key !== null && task.key.value === undefined) return false;
-    if ((task.kind === "call" || task.kind === "timer") && this.host.deploys.delays(task, this)) return false;
-    if (this.crashes.delays(task)) return false;
-    if (at === 0) waiting.shift();
-    else waiting.splice(at, 1);
-    if (!this.crashes.holds(task)) this.guard(() => this.runner.start(task, loaded), task);
-    return true;
+    if (at < 0) return WAITS.generator;
+    const wait = this.#waitOf(waiting[at]!);
+    if (wait !== null && !wait.isLong) return wait;
+    this.#start(at === 0 ? waiting.shift()! : waiting.splice(at, 1)[0]!, wait);
+    return null;
+  }
+
+  #start(task: Task, wait: Wait | null): void {
+    if (wait === null) this.guard(() => this.runner.start(task, this.loaded!), task);
+    else this.#setAside(task, wait);
+  }
+
+  // Waiting
+
+  #waitOfAll(): Wait | null {
+    const { commitQueue } = this;
+    if (this.#triggers?.hasTurn === true) return WAITS.trigger;
+    if (!commitQueue.admitsCall) return WAITS.commit;
+    if (this.#token !== UNOWNED && !this.host.use(this.name)) return WAITS.lease;
+    return this.loaded?.state.graph.needsReload === true && !commitQueue.isEmpty ? WAITS.commit : null;
+  }
+
+  /** The crash guard comes last, since it marks the task as running. */
+  #waitOf(task: Task): Wait | null {
+    if (this.connections.delays(task, this)) return WAITS.socket;
+    if (task.kind === "call" && task.key !== null && task.key.value === undefined) return WAITS.key;
+    if ((task.kind === "call" || task.kind === "timer") && this.host.deploys.delays(task, this))
+      return WAITS.release;
+    return this.#longWaitOf(task) ?? this.crashes.waitOf(task);
+  }
+
+  #longWaitOf(task: Task): Wait | null {
+    return this.tables?.waits.waitOf(task) ?? this.queue.aside?.waitOf(task) ?? null;
+  }
+
+  /** Reads have no queue, so any wait sets them aside. */
+  #admitsRead(task: CallTask): boolean {
+    const wait = this.crashes.waitOf(task);
+    if (task.verdict instanceof PausedError)
+      this.queue.settle(task, failed(task.verdict.code, task.verdict.message));
+    else if (wait !== null) this.#setAside(task, wait);
+    else return true;
+    return false;
+  }
+
+  #setAside(task: Task, wait: Wait): void {
+    (this.queue.aside ??= new TasksAside(this.host, this.name)).add(task, wait, () => this.takeBack());
+    if (wait.isLong) this.crashes.clear(task, false);
+    if (task.kind === "timer") this.scheduler.onPaused(task.timer);
   }
 
   #isObsolete(task: Task, loaded: LoadedState): boolean {
@@ -315,8 +359,7 @@ export class LiveObject implements OwnedObject, CommitListener {
     // After the replies, so that a page does not show a call's predicted effect beside its real one.
     this.followers?.onCommitted();
     this.feeds?.onCommitted();
-    if (this.tables?.waits.update(this.tables.revisions.latest.stored))
-      this.takeBack(this.tables.waits.release());
+    if (this.tables?.waits.update(this.tables.revisions.latest.stored)) this.takeBack();
     else this.resume();
     // An upgrade visits all objects, whose states need not fit into memory together.
     if (committed.every(isUpgrade) && this.#isUnused) this.#unload("its object was upgraded");
@@ -352,7 +395,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   /** `why`: for the callers of its streams. */
   #unload(why: string): void {
     if (this.loaded !== null) this.host.streams.onUnloaded(this.loaded, why);
-    const held = [...(this.tables?.waits.release() ?? []), ...this.crashes.release()];
+    const held = this.#queue?.takeAside() ?? [];
     this.loaded = this.tables = this.#triggers = null;
     if (held.length > 0) this.queue.waiting = [...held, ...this.queue.waiting];
     this.#runner?.requeue();

@@ -58,7 +58,6 @@ export class TaskRunner {
 
   start(task: Task, loaded: LoadedState): void {
     const { host, scheduler, connections, generators, tables } = this.#object;
-    if (tables?.waits.holds(task) === true) return;
     generators?.commitOpen();
     if (task.kind === "step") return task.start(loaded);
     if (task.kind === "timer" && task.timer.isWork) return this.background!.start(task, loaded);

@@ -50,7 +50,7 @@ export interface OwnedObject extends RunHost, QueueOwner {
   add(task: Task): void;
   confirm(loaded: LoadedState): Promise<boolean>;
   retry(reads: readonly CallTask[]): void;
-  takeBack(tasks: readonly Task[]): void;
+  takeBack(): void;
   abandon(): void;
   compact(): void;
 }

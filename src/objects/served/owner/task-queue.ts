@@ -8,6 +8,7 @@ import { needsEntry } from "./scheduler.ts";
 import { KeptReplies } from "../storage/kept-replies.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { callId, type CallTask, isCopyOf, mayBeRefused, type ObjectHost, type Task } from "./tasks.ts";
+import type { TasksAside, Wait } from "./waits.ts";
 
 /** A circle among more calls than this ends by their timeouts. */
 const MAX_WAITERS = 256;
@@ -30,6 +31,9 @@ const isFirstTry = (task: Task): boolean => task.kind === "timer" && !task.timer
 export class TaskQueue {
   /** Reads are among them only while the object is not loaded. */
   waiting: Task[] = [];
+  /** Why none of them starts, although the object is loaded and no method runs. */
+  wait: Wait | null = null;
+  aside: TasksAside | null = null;
   readonly #object: QueueOwner;
   /** The tasks that wait, run or commit, by id. Null without any, since most objects of a server are idle. */
   #open: Map<string, Task> | null = null;
@@ -43,7 +47,7 @@ export class TaskQueue {
   }
 
   get isIdle(): boolean {
-    return this.#open === null && this.waiting.length === 0;
+    return this.#open === null && this.waiting.length === 0 && this.aside === null;
   }
 
   has(task: Task): boolean {
@@ -118,6 +122,12 @@ export class TaskQueue {
         calls.find(({ origin }) => origin === task.origin) === task &&
         this.#answerOf(task, loaded) === undefined,
     );
+  }
+
+  takeAside(): Task[] {
+    const { aside } = this;
+    this.aside = null;
+    return aside?.close() ?? [];
   }
 
   takeReads(): CallTask[] | null {

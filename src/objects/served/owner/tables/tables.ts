@@ -9,7 +9,7 @@ import { eraseTables } from "../../tables/triggers/erased-state.ts";
 import { copyOf } from "../../tables/catalog.ts";
 import type { TableDraft } from "../../tables/draft.ts";
 import { ReleasedRows } from "../../tables/late-changes.ts";
-import { IndexWaits, type WaitingObject } from "./index-waits.ts";
+import { IndexWaits } from "./index-waits.ts";
 import { withOwedMigrations } from "../../tables/passes.ts";
 import { Revisions } from "../../tables/revisions.ts";
 import type { RowObjects } from "../../tables/row-objects.ts";
@@ -30,11 +30,7 @@ export class ObjectTables {
   readonly #loaded: LoadedState;
 
   /** Null for an object that neither declares nor stores any. */
-  static of(
-    object: UpkeptObject & WaitingObject,
-    loaded: LoadedState,
-    triggers: () => Triggers,
-  ): ObjectTables | null {
+  static of(object: UpkeptObject, loaded: LoadedState, triggers: () => Triggers): ObjectTables | null {
     const declared = tablesIn(loaded.state.graph);
     return declared.size === 0 && loaded.tables === undefined
       ? null
@@ -42,7 +38,7 @@ export class ObjectTables {
   }
 
   private constructor(
-    object: UpkeptObject & WaitingObject,
+    object: UpkeptObject,
     loaded: LoadedState,
     declared: ReadonlyMap<string, TableDeclaration>,
     triggers: Triggers,
@@ -51,7 +47,7 @@ export class ObjectTables {
     this.hasTriggers = [...declared.values()].some(({ onChange }) => onChange !== undefined);
     this.backend = object.backend;
     this.declared = withOwedMigrations(declared, loaded.tables);
-    this.waits = new IndexWaits(object);
+    this.waits = new IndexWaits(object.host.caller.driver.clock.now());
     this.released = loaded.state.graph.audit && new ReleasedRows();
     this.revisions = new Revisions(object, loaded);
     this.upkeep = new TableMaintenance(object, loaded, this.revisions, declared, triggers);
