@@ -347,6 +347,16 @@ groups:
           summary: A request is quarantined for ending or stalling a node.
           description: See `kvorum quarantine list`, and fix the caller.
 
+      - alert: KvorumObjectWorkWaits
+        expr: max by (cluster, keyspace) (kvorum_waiting_oldest_age_seconds) > 120
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: Work of an object in {{ $labels.keyspace }} has waited for {{ $value | humanizeDuration }}.
+          description: >-
+            `kvorum object waiting KEYSPACE` shows the objects, the reasons and the remedies, and `kvorum
+            object retry KEYSPACE --all` runs the work now.
+
       - alert: KvorumQueueStalled
         expr: >-
           max by (cluster, keyspace, queue) (kvorum_queue_oldest_age_seconds unless kvorum_queue_paused ==

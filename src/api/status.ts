@@ -6,6 +6,7 @@ import type { Site } from "../core/replication/mesh.ts";
 import type { ReplicaDescription } from "../core/replication/replica-description.ts";
 import type { BackupFailure, BackupStatus } from "./backups.ts";
 import type { KeyspaceInfo } from "./keyspaces.ts";
+import type { WaitingSummary } from "./objects/waiting.ts";
 import type { PlacementStatus } from "./plan.ts";
 import type { QuarantineInfo } from "./quarantine.ts";
 import type { SettingInfo } from "./settings.ts";
@@ -227,6 +228,8 @@ export interface NodeStatus {
   readonly stoppedCopies?: readonly StoppedCopy[];
   /** The keyspaces of one shard that this node leads, and that could use more. */
   readonly shardAdvice?: readonly ShardAdvice[];
+  /** Of the whole cluster. Only present where it was asked for, since it has to be read from the keyspaces. */
+  readonly waitingWork?: readonly WaitingSummary[];
   /** What this node's clients have sent to keyspaces of one shard in the last five to ten minutes. */
   readonly recentCommands?: readonly RecentCommands[];
   /** The keyspaces in which a restore has closed keys; absent if there are none. */

@@ -217,6 +217,8 @@ export const SINCE = {
   triggers: 8,
 
   // Release 0.7.
+  /** Served objects store notes on their waiting work. */
+  waitingWork: 9,
   /** Of the former replicas of a group, the catalog lists only its founders. */
   departedFounders: 9,
   /** Directories have fencing tokens for command numbers above 2^40. */

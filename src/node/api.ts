@@ -95,7 +95,7 @@ export interface CallOptions {
   readonly isDirect?: boolean;
   /** For writes without `positions`: they keep their order, and may overtake the large ones of other connections. */
   readonly connection?: object;
-  /** For `executeOn`: a monitoring request, excluded from throughput and latency metrics. */
+  /** For `execute` and `executeOn`: a monitoring request, excluded from throughput and latency metrics. */
   readonly unmetered?: boolean;
   /** The caller's span, in the W3C format. Ignored if it is malformed, or tracing is off. */
   readonly traceparent?: string | undefined;

@@ -61,6 +61,8 @@ interface KeyspaceListProps<Row> {
   readonly nameOf: (row: Row) => JsonBytes;
   /** The prefix that `list` filters by; absent if it cannot filter. */
   readonly prefix?: string;
+  /** What stands above the list for each of its keyspaces. */
+  readonly above?: ((keyspace: string) => ReactNode) | undefined;
 }
 
 export function KeyspaceList<Row>({
@@ -69,6 +71,7 @@ export function KeyspaceList<Row>({
   columns,
   nameOf,
   prefix,
+  above,
 }: KeyspaceListProps<Row>): ReactNode {
   const session = useSession();
   const [chosen, choose] = useParameter("keyspace");
@@ -83,6 +86,7 @@ export function KeyspaceList<Row>({
       subject={subject}
       actions={<KeyspacePicker names={names} value={chosen} onChange={choose} offersAll />}
     >
+      {above && keyspaces.map(above)}
       {prefix !== undefined && (
         <div className="row">
           <PrefixField />
@@ -129,6 +133,8 @@ interface KeyedPageProps<Row> extends Pick<KeyspaceListProps<Row>, "subject" | "
   readonly detail: ComponentType<Keyed>;
   /** The key that clients use when they name only a keyspace. It is shown under the keyspace's name. */
   readonly implied?: string;
+  /** What stands above the list for each of its keyspaces. */
+  readonly above?: ((keyspace: string) => ReactNode) | undefined;
 }
 
 function namesOf(keyspace: string, key: JsonBytes, implied?: string): Omit<Keyed["heading"], "subject"> {
@@ -145,6 +151,7 @@ export function KeyedPage<Row extends { readonly key: JsonBytes }>({
   columns,
   detail: Detail,
   implied,
+  above,
 }: KeyedPageProps<Row>): ReactNode {
   const { query } = usePlace();
   const [key, keyspace] = [fromQuery(query, "key"), query.get("keyspace") ?? "default"];
@@ -164,6 +171,7 @@ export function KeyedPage<Row extends { readonly key: JsonBytes }>({
           columns={[{ header: "Name", cell: link }, ...columns]}
           nameOf={(row) => row.key}
           prefix={filter.prefix}
+          above={above}
         />
       ) : (
         <Detail

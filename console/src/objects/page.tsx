@@ -25,6 +25,7 @@ import { CallMethod } from "./call.tsx";
 import { Migrations } from "./migrations.tsx";
 import { TableRows } from "./rows.tsx";
 import { valueLines } from "./value-text.ts";
+import { WaitingWork } from "./waiting.tsx";
 
 type Summary = Output<"GET /v1/keyspaces/{keyspace}/objects">["objects"][number];
 type Shown = Output<"GET /v1/keyspaces/{keyspace}/objects/{name}">;
@@ -59,7 +60,8 @@ const COLUMNS: readonly Column<Listed>[] = [
     cell: (object) => (
       <>
         {way(object)} {object.crashing.length > 0 && <Badge tone="bad">ends its servers</Badge>}{" "}
-        {object.upkeep.length > 0 && <Badge tone="warn">tables not up to date</Badge>}
+        {object.upkeep.length > 0 && <Badge tone="warn">tables not up to date</Badge>}{" "}
+        {object.waitingSince !== null && <Badge tone="warn">work waits</Badge>}
       </>
     ),
   },
@@ -86,6 +88,7 @@ export const ObjectsPage = (): ReactNode => (
     subject={OBJECTS}
     columns={COLUMNS}
     detail={Details}
+    above={(keyspace) => <WaitingWork key={keyspace} keyspace={keyspace} />}
     list={async (input, signal) => {
       const { objects, cursor } = await call("GET /v1/keyspaces/{keyspace}/objects", input, signal);
       return { rows: objects.map((object) => ({ ...object, key: object.name })), cursor };
@@ -117,6 +120,7 @@ function Details({ heading, at }: Keyed): ReactNode {
                 {object.upkeep.map(upkeepText).join(" ")}
               </Notice>
             )}
+            {object.way === "served" && <WaitingWork keyspace={keyspace} object={object.name} />}
             <Card title={object.way === "served" ? "Now" : "At the last snapshot"}>
               <Facts
                 items={{

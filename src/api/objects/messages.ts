@@ -22,6 +22,8 @@ const REQUEST_KINDS = [
   "pull",
   "read",
   "views",
+  "retry",
+  "discard",
 ] as const;
 
 export interface Request {

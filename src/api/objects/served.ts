@@ -16,7 +16,7 @@ export const PULSES_KEY = "pulses";
 export const METHODS_KEY = "methods";
 /** A hash of all releases, signatures and exposures that were published, also in a keyspace of replicated objects. */
 export const SIGNATURES_KEY = "signatures";
-/** A sorted set that tells the servers when to wake which object. */
+/** A sorted set that tells the servers when to wake which object, and operators in which objects work waits. */
 export const ALARMS_KEY = "alarms";
 /** A sorted set of the sockets that are owed an `onClose`, scored by their servers. */
 export const SOCKETS_KEY = "sockets";
@@ -27,13 +27,19 @@ export const dueMember = (object: string, id: string): string => `${id}:${object
 /** Added to the scores of wakes. Servers of 0.3.0 would remove them as false, and never read this far. */
 export const WAKE_OFFSET: number = 2 ** 50;
 
+/** The parts of `ALARMS_KEY`: what each adds to its times. */
+export const INDEX_OFFSETS = { alarm: 0, wake: WAKE_OFFSET, waiting: 2 ** 51 } as const;
+
 /** The entries of `ALARMS_KEY` that an object needs. */
 export const dueEntriesOf = (
   object: string,
-  { alarm, wake }: { readonly alarm: Wake | null; readonly wake?: Wake | undefined },
+  { alarm, wake, waiting }: { readonly alarm: Wake | null } & Pick<Progress, "wake" | "waiting">,
 ): { member: string; score: number }[] => [
   ...(alarm === null ? [] : [{ member: dueMember(object, alarm.id), score: alarm.at }]),
   ...(wake === undefined ? [] : [{ member: dueMember(object, wake.id), score: WAKE_OFFSET + wake.at }]),
+  ...(waiting === undefined
+    ? []
+    : [{ member: dueMember(object, waiting.id), score: INDEX_OFFSETS.waiting + waiting.at }]),
 ];
 
 export const servedKey = (name: string): string => `${SERVED_PREFIX}${name}}`;
@@ -103,6 +109,8 @@ export interface Progress {
   readonly isKept?: true | undefined;
   /** No named timer is due before, and waiting messages are taken up by then. */
   readonly wake?: Wake | undefined;
+  /** Present while it has notes on waiting work, with the time of the oldest. */
+  readonly waiting?: Wake | undefined;
   readonly tables?: StoredTables | undefined;
 }
 
@@ -126,6 +134,7 @@ export interface ServedSummary {
   readonly calls: number;
   /** When the alarm is due, in milliseconds since 1970. */
   readonly alarm: number | null;
+  readonly waitingSince: number | null;
   /** The server that loaded it last. Only the directory knows whether that server still owns it. */
   readonly lastOwner: string;
   readonly tables: readonly StoredTable[];
@@ -150,6 +159,8 @@ export interface Inspection {
   /** The method that awaits. */
   readonly running: string | null;
   readonly waiting: number;
+  /** Why none of them starts. */
+  readonly waitsFor: string | null;
   readonly streams: number;
   readonly sockets: number;
   /** The next hundred. */
@@ -184,13 +195,14 @@ export const servedSummary = (): Call<ServedSummary | null, "hmget"> =>
     const [claim, progress] = arrayOf(reply).map(bytesOrNull);
     if (!claim || !progress) return null;
     const { version, server, token } = claimOf(claim);
-    const { size, calls, alarm, tables, isBlank, isKept } = progressOf(progress);
+    const { size, calls, alarm, tables, isBlank, isKept, waiting } = progressOf(progress);
     return {
       exists: !isBlank && isKept !== true,
       version,
       size,
       calls,
       alarm: alarm?.at ?? null,
+      waitingSince: waiting?.at ?? null,
       lastOwner: server,
       token,
       tables: tables?.tables ?? [],
@@ -200,3 +212,10 @@ export const servedSummary = (): Call<ServedSummary | null, "hmget"> =>
 
 /** Whether a node makes the call, for a request by HTTP. Of all callers, only nodes have a dash in their names. */
 export const isNodeCaller = (address: string): boolean => /-\w+$/.test(address);
+
+/** A read of `servedKey(name)`. Answers null if there is no hash. */
+export const servedProgress = (): Call<Progress | null, "hget"> =>
+  call("hget", [PROGRESS_FIELD], (reply) => {
+    const bytes = bytesOrNull(reply);
+    return bytes && progressOf(bytes);
+  });

@@ -2,6 +2,7 @@
  * Diagnoses a cluster's problems and gives advice. Uses only the statuses of the nodes that answer, so it
  * needs no majority.
  */
+import { ageText, type WaitingSummary } from "../../api/objects/waiting.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { isExternal } from "../../core/replication/replications.ts";
@@ -105,6 +106,7 @@ export function diagnose(
       warning(code, text, advice),
     ),
   );
+  found.push(...statuses.flatMap(({ waitingWork = [] }) => waitingWork.map(waitingProblem)));
   const isShown = ({ code }: Finding): boolean => !ignored.includes(code);
   const problems = [...found, ...further].filter(isShown);
   const notes = [...stoppedCopies(statuses, false), ...backups.notes, ...adviseOnShards(statuses)].filter(
@@ -127,6 +129,15 @@ export function diagnose(
     problems,
     notes,
   };
+}
+
+function waitingProblem({ keyspace, objects, oldest }: WaitingSummary): Problem {
+  const { object, what, ageMilliseconds, reason, remedy } = oldest;
+  return warning(
+    "work-waits",
+    `Work waits in ${plural(objects, "object")} of ${keyspace}, in ${JSON.stringify(object)} for ${ageText(ageMilliseconds)}. ${what}: ${reason}`,
+    `${remedy} See \`kvorum object waiting ${keyspace}\`.`,
+  );
 }
 
 const CAUSES: Readonly<Record<Exclude<Outage, "held-write" | "no-etcd">, string>> = {

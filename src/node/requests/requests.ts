@@ -212,7 +212,7 @@ export class Requests {
   execute(call: DatabaseCall, options: CallOptions, caller: ReplyCallback, now?: Millis): void {
     this.counters.commands++;
     if (this.#tracer !== undefined) ({ options, caller } = this.#tracer.enter(call, options, caller));
-    const done = this.meter.start(call.spec.access, caller);
+    const done = options.unmetered === true ? caller : this.meter.start(call.spec.access, caller);
     const refusal = this.#refuse() ?? this.check(call) ?? refuseEnvelope(call.spec.access, options);
     if (refusal !== null) {
       this.#answer(refusal, done);

@@ -1,4 +1,5 @@
 /** How a keyspace of either kind takes the messages of served objects (../served/schedule/SPEC.md). */
+import type { AbortSignalLike } from "../../client/calls/abort-signal.ts";
 import type { ErrorRecord } from "../state/errors.ts";
 
 export const RECEIVER: unique symbol = Symbol.for("kvorum.objects.receiver.1");
@@ -52,11 +53,13 @@ export interface Receiver {
   readonly runsInSender?: true;
   /** Encodes a message's arguments. Throws for a name, a method or arguments that cannot work. */
   encode(object: string, method: string, args: readonly unknown[]): Encoded;
+  /** The signature that this program gives its messages for the method. */
+  signatureOf(method: string): string | undefined;
   /**
    * Runs the message unless it has run, however long ago. Several of a channel may be open at once, begun in
    * their order. A rejection means "repeat it later", whether or not it has run.
    */
-  deliver(object: string, delivery: Delivery): Promise<Receipt>;
+  deliver(object: string, delivery: Delivery, signal?: AbortSignalLike): Promise<Receipt>;
   /** Lets the object forget the origin, and raise its horizon to the stamp. May be repeated. */
   release(object: string, channel: ChannelIdentity): Promise<void>;
 }

@@ -93,6 +93,10 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
     return { args: this.definition.encodeCall(method, args), signature };
   }
 
+  signatureOf(method: string): string | undefined {
+    return this.definition.signatures.get(method)?.text;
+  }
+
   async deliver(object: string, delivery: Delivery): Promise<Receipt> {
     const { origin, sequence, acknowledged, stamp, method, args, awaitsMethod } = delivery;
     if (awaitsMethod && !this.definition.has(method))

@@ -99,7 +99,11 @@ function objectsAmong({ keyspace, prefix }: ClosedKeys): ClosedKeys[] {
 }
 
 const wakeSchema = z.object({ at: z.number(), id: z.string() });
-const progressSchema = z.object({ alarm: wakeSchema.nullable(), wake: wakeSchema.optional() });
+const progressSchema = z.object({
+  alarm: wakeSchema.nullable(),
+  wake: wakeSchema.optional(),
+  waiting: wakeSchema.optional(),
+});
 
 /** The entries of the due index for the timers and messages in a piece of a served object. */
 function dueEntriesIn({ saved }: Transfer, { key, elements }: Piece): Alarms["hints"] {

@@ -26,6 +26,9 @@ export function visibleStatus(status: NodeStatus, access: Access): NodeStatus {
     ...(status.stoppedCopies && { stoppedCopies: visibleAmong(status.stoppedCopies, access) }),
     ...(status.shardAdvice && { shardAdvice: visibleAmong(status.shardAdvice, access) }),
     ...(status.recentCommands && { recentCommands: visibleAmong(status.recentCommands, access) }),
+    ...(status.waitingWork && {
+      waitingWork: status.waitingWork.filter(({ keyspace }) => access.in(keyspace, "read")),
+    }),
     ...(status.placement && { placement: visiblePlacement(status.placement, access) }),
     keyspaces: visibleKeyspaces(status.keyspaces, access),
     replicas: status.replicas.filter(({ keyspace }) => access.sees(keyspace)),

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { crashesKey, type Suspect } from "../../../src/api/objects/crashes.ts";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
-import { connect, register, replicated, served, table } from "../../../src/entries/client.ts";
+import { connect, register, replicated, served, servedContext, table } from "../../../src/entries/client.ts";
 import { objectRoutes } from "../../../src/server/http/data/objects/routes.ts";
 import type { DataAnswers } from "../../../src/server/http/data/routes.ts";
 import { TestCluster, until } from "../../cluster/cluster.testkit.ts";
@@ -529,4 +529,55 @@ test("a keyspace without a log is refused, and so is a migration to one", async 
   await server.drain();
   for (const way of WAYS)
     await expect(cli(`keyspace alter kept-${way} --replication gossip`)).rejects.toThrow("cannot merge");
+});
+
+test("waiting work is shown with and without a server, and ends by a retry or a discard", async () => {
+  let isMended = false;
+  class Mailer extends Tally {
+    plan(at: number): void {
+      servedContext().timers.set("_mail", { at });
+    }
+    _mail(): void {
+      if (!isMended) throw new Error(`No mail for ${HOSTILE}`);
+      this.total++;
+    }
+  }
+  const keyspaces = { mail: served(Mailer) };
+  const db = await connect(cluster.url, { keyspaces, user: "root", password: PASSWORD, ensure: true });
+  onTestFinished(() => db.close());
+  const server = await db.mail.serve({ onError: () => undefined });
+  const waiting = async () =>
+    JSON.parse(await cli("object waiting mail --json")) as DataAnswers["GET /waiting-work"]["objects"];
+  for (const name of ["a", "b", HOSTILE]) await db.mail.get(name).call.plan(Date.now());
+  await db.mail.get("well").call.plan(Date.now() + 3_600_000);
+  await expect.poll(waiting).toHaveLength(3);
+  await expect.poll(() => cli("status --all")).toMatch(/Work waits in 3 objects of mail, in "a" for/);
+  for (const line of ["status --all", "object waiting", "object show mail:a"]) {
+    expect(await cli(line)).toContain("No mail for");
+    expect(await cli(line)).not.toContain("\u001b");
+  }
+  const headers = { authorization: `Basic ${btoa(`root:${PASSWORD}`)}` };
+  const scrapes = cluster.nodes.map(({ ports }) =>
+    fetch(`http://127.0.0.1:${ports.http}/metrics`, { headers }),
+  );
+  const pages = await Promise.all(scrapes.map(async (page) => (await page).text()));
+  expect(pages.join("")).toContain('kvorum_waiting_objects{keyspace="mail"} 3');
+
+  const id = (await waiting())[0]!.work[0]!.id!;
+  expect((await attempt("root", "object", "discard", "mail:a", id)).err).toContain("--yes");
+  expect(await cli(`object discard mail:a ${id} --yes`)).toContain("discarded 1 task");
+  expect((await attempt("root", "object", "retry", "mail:a", id)).err).toContain("retried 0 of 1 task");
+  expect(await cli("object retry mail --all")).toContain("retried 2 tasks");
+
+  await server.drain();
+  await expect
+    .poll(async () => (await waiting()).map(({ work }) => work[0]!.cause))
+    .toEqual(["no-server", "no-server"]);
+  expect((await attempt("root", "object", "retry", "mail", "--all")).err).toContain(
+    "No server of its class is up",
+  );
+  isMended = true;
+  await db.mail.serve();
+  await expect.poll(waiting).toEqual([]);
+  expect(await Promise.all(["a", "b"].map((name) => db.mail.get(name).call.add(0)))).toEqual([0, 1]);
 });

@@ -48,7 +48,7 @@ export function defineStatus(status: Command, context: CliContext): void {
         await watch(urls, flags, context);
         return;
       }
-      const view = await clusterView(urls);
+      const view = await clusterView(urls, { withWaitingWork: true });
       if (view.removed === undefined || flags.json === true) show(view, flags, context);
       if (view.removed !== undefined) throw noMember(view.removed);
       const problem = diagnose(view).problems.find(({ severity }) => severity === "critical");
@@ -114,7 +114,7 @@ async function watch(urls: readonly string[], flags: StatusFlags, context: CliCo
   const release = context.onSignal(() => stop());
   try {
     for (;;) {
-      const text = await clusterView(urls).then(
+      const text = await clusterView(urls, { withWaitingWork: true }).then(
         (view) => (flags.json === true ? `${JSON.stringify(view)}\n` : page(view, flags, context)),
         (error: unknown) => {
           // In watch mode, a briefly unreachable cluster is not fatal.

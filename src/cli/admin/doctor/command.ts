@@ -80,15 +80,17 @@ async function ofCluster(
   flags: DoctorFlags,
   { env, stdout, style }: CliContext,
 ): Promise<readonly Problem[]> {
-  const view = await clusterView(nodeUrls(flags.url, env)).catch((error: unknown) => {
-    if (!(error instanceof CliError) || error.exitCode !== EXIT.unreachable) throw error;
-    throw new CliError(
-      error.message,
-      `${error.advice} If a node does not start, run \`kvorum doctor DIRECTORY\`.`,
-      error.exitCode,
-      error,
-    );
-  });
+  const view = await clusterView(nodeUrls(flags.url, env), { withWaitingWork: true }).catch(
+    (error: unknown) => {
+      if (!(error instanceof CliError) || error.exitCode !== EXIT.unreachable) throw error;
+      throw new CliError(
+        error.message,
+        `${error.advice} If a node does not start, run \`kvorum doctor DIRECTORY\`.`,
+        error.exitCode,
+        error,
+      );
+    },
+  );
   const diagnosis = diagnose(view, { ignored: flags.ignore ?? [], further: await checkCluster(view) });
   const { summary, problems, notes } = diagnosis;
   stdout.write(

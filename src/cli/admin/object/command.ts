@@ -25,6 +25,7 @@ import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
 import { bytes, plural } from "../../shared/text/units.ts";
 import { type CallFlags, callObject } from "./call.ts";
+import { act, type ActionFlags, listWaiting, waitingText } from "./waiting.ts";
 
 interface Flags extends ReportFlags {
   readonly prefix?: string;
@@ -50,9 +51,12 @@ const EXAMPLES = [
   ["kvorum object rows rooms:a posts --by author ada", ""],
   ["kvorum object call rooms:a post hello --as ada", ""],
   ["kvorum object call accounts:ada deposit 100", "prints the result as JSON"],
+  ["kvorum object waiting", "what fails or is overdue"],
+  ["kvorum object retry accounts --all", "also after a rollback"],
 ] as const;
 
-export function defineObject(parent: Command, { env, stdout, stderr, style }: CliContext): void {
+export function defineObject(parent: Command, context: CliContext): void {
+  const { env, stdout, stderr, style } = context;
   const subcommand = subcommands(
     parent,
     EXAMPLES,
@@ -75,8 +79,13 @@ export function defineObject(parent: Command, { env, stdout, stderr, style }: Cl
     });
   subcommand("show <object>", "Show its state and its recent log.").action(
     async (name: string, flags: Flags) => {
-      const object = await showObject(await reachCurrent(flags.url, { env, stderr }), name);
+      const reached = await reachCurrent(flags.url, { env, stderr });
+      const object = await showObject(reached, name);
       stdout.write(flags.json ? jsonText(object) : objectText(object, style));
+      // Nodes before 0.7.0 do not tell.
+      if (flags.json || object.way !== "served" || object.waitingSince === undefined) return;
+      for (const each of await listWaiting(reached, `${object.keyspace}:${object.name}`, 1))
+        stdout.write(`\n${style.bold("WAITING IN")} ${waitingText(each, style)}`);
     },
   );
   subcommand("rows <object> <table> [key]", "List or find rows.")
@@ -120,6 +129,27 @@ export function defineObject(parent: Command, { env, stdout, stderr, style }: Cl
       else if (flags.json) stdout.write(jsonText(answer));
       else if ("result" in answer) await printLine(answer.result);
     });
+  subcommand("waiting [keyspace|object]", "List the work that fails or is overdue.")
+    .option("--limit <number>", `of objects; default: ${LISTED}`)
+    .action(async (target: string | undefined, flags: Flags) => {
+      const limit = count("--limit", flags.limit) ?? LISTED;
+      const found = await listWaiting(await reachCurrent(flags.url, { env, stderr }), target, limit + 1);
+      const shown = found.slice(0, limit);
+      const text = shown.map((each) => waitingText(each, style)).join("\n");
+      const next = "kvorum object retry|discard OBJECT ID, or --all for all of it\n";
+      stdout.write(
+        flags.json ? jsonText(shown) : text === "" ? "Nothing waits.\n" : `${text}\nTo act on it: ${next}`,
+      );
+      if (found.length > limit) stderr.write("There are more: raise --limit.\n");
+    });
+  const action = (name: "retry" | "discard", description: string): Command =>
+    subcommand(`${name} [keyspace|object] [ids...]`, description)
+      .option("--all", "all waiting work of the object, the keyspace or the cluster")
+      .action((target: string | undefined, ids: string[], flags: ActionFlags) =>
+        act(name, [target, [...new Set(ids)]], flags, context),
+      );
+  action("retry", "Run waiting work now, with the present code.");
+  action("discard", "Give up waiting work. This cannot be undone.").option("--yes", "really do it");
 }
 
 // Objects for a terminal. Names, states and calls are users' text.
@@ -139,6 +169,13 @@ const crashLines = ({ keyspace, name, crashing = [] }: ListedObject, style: Styl
 /** Nodes before 0.6.0 do not tell. */
 const upkeepLines = ({ keyspace, name, upkeep = [] }: ListedObject, style: Style): string[] =>
   upkeep.map((each) => `${style.yellow(oneLine(`${wholeKey(keyspace, name)}: ${upkeepText(each)}`))}\n`);
+
+const waitingLines = ({ keyspace, name, waitingSince }: ListedObject, style: Style): string[] =>
+  typeof waitingSince === "number"
+    ? [
+        `${style.yellow(oneLine(`${wholeKey(keyspace, name)}: work has waited since ${moment(waitingSince)}. See: kvorum object waiting`))}\n`,
+      ]
+    : [];
 
 /** Says for each served class whether its migrations can go. Needs all of its objects. */
 function migrationLines(all: readonly ListedObject[]): string {
@@ -162,7 +199,9 @@ function objectsText(objects: readonly ListedObject[], style: Style): string {
     figure(entries),
   ]);
   const header = ["OBJECT", "WAY", "OWNER", ...["VERSION", "SIZE", "CALLS", "LOG"].map(right)];
-  const notes = objects.flatMap((object) => [...crashLines(object, style), ...upkeepLines(object, style)]);
+  const notes = objects.flatMap((object) =>
+    [crashLines, upkeepLines, waitingLines].flatMap((lines) => lines(object, style)),
+  );
   return table(header, rows, style) + notes.join("");
 }
 

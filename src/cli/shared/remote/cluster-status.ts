@@ -1,4 +1,5 @@
 /** The state of a whole cluster, asked of each node over HTTP. */
+import type { NodeStatus } from "../../../api/status.ts";
 import { isCertificateRefused } from "../../../core/text/tls-problems.ts";
 import {
   assembleView,
@@ -7,11 +8,16 @@ import {
   unjoined,
 } from "../../../node/report/cluster-view.ts";
 import { whyUnreachable } from "./endpoint-probe.ts";
-import { fetchStatus, reachNode, urlOfHost } from "./http-client.ts";
+import { fetchStatus, lookUp, reachNode, urlOfHost } from "./http-client.ts";
 
 /** Asks one node for the list of nodes, then all the others at once. Throws when no node answers. */
-export async function clusterView(urls: readonly string[]): Promise<ClusterView> {
-  const reached = await reachNode(urls);
+export async function clusterView(
+  urls: readonly string[],
+  { withWaitingWork = false } = {},
+): Promise<ClusterView> {
+  let reached = await reachNode(urls);
+  if (withWaitingWork && reached.status.ready)
+    reached = { ...reached, status: (await lookUp(reached.url, "/v1/status?waiting=true")) as NodeStatus };
   const nodes = await Promise.all(
     reached.status.nodes.map(async (info): Promise<NodeView> => {
       if (info.id === reached.status.id) return { info, status: reached.status, problem: null };

@@ -2,6 +2,7 @@
  * Calls a served object from within a node, for clients that cannot use the relay themselves. Like the typed
  * client, it repeats a request until it is answered, and its errors are definite only if no copy can have run.
  */
+import { whyUnreadable } from "../../../api/compat/retrying-servers.ts";
 import {
   type Answer,
   readAnswer,
@@ -170,6 +171,8 @@ export class NodeCaller implements Endpoint {
         open.lastError = new KvorumError("no-server", `No server of "${this.#keyspace}" is up.`, hint);
         return this.#pause(open);
       }
+      const refusal = whyUnreadable(open.request.kind, server);
+      if (refusal !== null) return this.#fail(open, refusal);
       if (isRelayed(server) && (context.node.clusterVersion ?? 0) >= SINCE.relay)
         return this.#sendCopy(open, server);
       const detail = `This call needs Kvorum 0.4 or later on all nodes, and in the server ${server}.`;

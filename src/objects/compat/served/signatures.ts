@@ -4,9 +4,9 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import type { Outgoing } from "../../served/caller/outgoing.ts";
 
 /** Ends the names of later servers. */
-export const SERVER_SUFFIX = `_s${RELAYED_SUFFIX}`;
+const SUFFIX = `_s${RELAYED_SUFFIX}`;
 
-export const checksSignatures = (server: string): boolean => server.endsWith(SERVER_SUFFIX);
+export const checksSignatures = (server: string): boolean => server.endsWith(SUFFIX);
 
 /** The object may keep coming back, as for a method that only the older server has. */
 const MAX_MOVE_MS = 5_000;

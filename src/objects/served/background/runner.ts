@@ -91,6 +91,8 @@ export class BackgroundRunner {
       return this.#onEnded(task, stored, loaded, { kind: "returned" });
     if (task.verdict !== null || !host.definition.isStream(stored.method)) {
       this.#report(stored, `waits for a server that can run it. ${task.verdict?.message ?? ""}`);
+      const reason = task.verdict?.message ?? `The running class has no generator ${stored.method}().`;
+      this.#object.scheduler.onWaiting(task, { cause: "release", reason });
       queue.settle(task, AGAIN);
       entry.timer = null;
       return this.#plan(stored);
@@ -112,6 +114,14 @@ export class BackgroundRunner {
     table.set(work);
     this.#commit(loaded, UNCHANGED);
     this.#object.guard(() => host.telemetry.run(task, name, work.method, () => attempt.run()));
+  }
+
+  /** Has the next `reconcile` try the work without a pause. */
+  retry(id: string): void {
+    const entry = this.#entries.get(id);
+    if (entry?.attempt !== null) return;
+    entry.timer?.cancel();
+    [entry.timer, entry.tries] = [null, 0];
   }
 
   /** Work ends as if it had thrown itself. Each further attempt would interrupt all other generators again. */

@@ -1,5 +1,6 @@
 /** The fields of an object's hash that hold its schedule, each a JSON value (../schedule/SPEC.md, "Fields"). */
 import { bytesOfText, textOf } from "../../../api/objects/messages.ts";
+import { WAITING_PREFIX } from "../../../api/objects/waiting.ts";
 import type { Fields, StoredFields } from "./fields.ts";
 
 const PREFIXES = {
@@ -10,6 +11,7 @@ const PREFIXES = {
   sender: "i",
   times: "n",
   work: "b",
+  waiting: WAITING_PREFIX,
 } as const;
 const LETTERS: readonly string[] = /* @__PURE__ */ Object.values(PREFIXES);
 

@@ -141,7 +141,7 @@ export class CrashGuard {
     const pause = this.#pauseOf(work);
     if (pause === null) return this.#awaitsMark(task, work) ? WAITS.mark : null;
     if (task.kind !== "call" || (work.kind !== "message" && pause.isWaitedOutBy(task, this.#object.host)))
-      return { reason: pause.message, isLong: true, until: pause.until };
+      return { reason: pause.message, isLong: true, cause: "paused", until: pause.until };
     task.verdict = refusal(pause);
     return null;
   }
@@ -174,6 +174,14 @@ export class CrashGuard {
     if (id === undefined) return;
     this.#watch!.tasks.delete(task);
     this.#unmark(id, hasRun);
+  }
+
+  /** Lets a timer, background work or a backlog run now. Its crashes still count if it ends this server too. */
+  endPause({ method, args }: { readonly method: string; readonly args: string }): void {
+    const id = idOf({ kind: "timer", method, args, stamp: 0 });
+    const suspect = this.#watch?.record.suspects.get(id);
+    if (suspect?.isRunning === false)
+      void this.#watch!.record.set(id, { ...suspect, at: this.#object.host.time() });
   }
 
   /** A deleted object takes its pauses with it. */

@@ -1,4 +1,5 @@
 /** A server's machinery: takes tasks from callers, sockets and alarms, and hands them to its objects. */
+import { SERVER_SUFFIX } from "../../../api/compat/retrying-servers.ts";
 import { TRIGGER_MARK } from "../../../api/compat/trigger-claims.ts";
 import {
   AGAIN,
@@ -28,7 +29,6 @@ import type { TimerHandle } from "../../../core/world.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { hasRelay } from "../../compat/served/old-nodes.ts";
 import { writeAnswerTo } from "../../compat/served/old-servers.ts";
-import { SERVER_SUFFIX } from "../../compat/served/signatures.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
 import { UNOWNED } from "../caller/read-targets.ts";
 import { directoryOf } from "../caller/requests.ts";
@@ -51,6 +51,7 @@ import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { RecentCalls } from "../owner/recent-calls.ts";
 import { callTask, mayBeRefused, type Task } from "../owner/tasks.ts";
 import { Telemetry } from "../owner/telemetry.ts";
+import { WaitingSweep } from "./waiting-sweep.ts";
 
 /** After a server's death, the objects that are called move first. The others have nobody waiting. */
 const SETTLE_DELAY_MS = 500;
@@ -128,6 +129,7 @@ export class ServerHost implements HostServices {
   readonly #network: PeerNetwork;
   readonly #liveness: Liveness;
   readonly #dueSearch: DueSearch;
+  readonly #waitingSweep: WaitingSweep;
   /** The objects that wait for the next heartbeat before they start a call. */
   readonly #stalled = new Set<string>();
   readonly #objects = new Map<string, LiveObject>();
@@ -160,6 +162,7 @@ export class ServerHost implements HostServices {
     this.#terms = terms;
     this.commits = new Commits(caller, names.keyspace, this.dueIndex);
     this.#dueSearch = new DueSearch(this, (error) => this.#reportOnce(error));
+    this.#waitingSweep = new WaitingSweep(this, (error) => this.#reportOnce(error));
     this.#liveness = new Liveness(this, terms, {
       onServers: (others) => {
         this.#network.expect(others);
@@ -411,5 +414,6 @@ export class ServerHost implements HostServices {
     if (this.serving.status !== "up") return;
     this.socketIndex.tick();
     this.#dueSearch.tick();
+    this.#waitingSweep.tick();
   }
 }

@@ -338,7 +338,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   #setAside(task: Task, wait: Wait): void {
     (this.queue.aside ??= new TasksAside(this.host, this.name)).add(task, wait, () => this.takeBack());
     if (wait.isLong) this.crashes.clear(task, false);
-    if (task.kind === "timer") this.scheduler.onPaused(task.timer);
+    if (wait.cause !== undefined) this.scheduler.onWaiting(task, { cause: wait.cause, reason: wait.reason });
   }
 
   #isObsolete(task: Task, loaded: LoadedState): boolean {

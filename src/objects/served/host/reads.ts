@@ -120,6 +120,7 @@ function inspect(object: ReadObject, loaded: LoadedState): Answer {
     server: host.server,
     running: runner.method,
     waiting: queue.waiting.length,
+    waitsFor: queue.wait?.reason ?? null,
     streams: host.streams.countOf(name),
     sockets: object.sockets().length,
     timers: timers.list().slice(0, MAX_INSPECTED_TIMERS),

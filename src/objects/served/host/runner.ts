@@ -19,6 +19,7 @@ import { mustWait } from "../owner/tables/index-waits.ts";
 import { waitOfCall } from "../tables/unbuilt-index.ts";
 import { Run } from "../owner/run.ts";
 import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
+import { actOn } from "./retries.ts";
 
 const NONE: readonly never[] = [];
 const nothing = (): void => undefined;
@@ -220,6 +221,8 @@ export class TaskRunner {
       return unchanged(String(!loaded.isBlank));
     }
     if (loaded.replies.isErasedVisit(task)) return unchanged("null");
+    if (kind === "retry" || kind === "discard")
+      return unchanged(String(actOn(this.#object, loaded, kind, textOf(task.args!))));
     if (kind === "upgrade") {
       const { tables } = this.#object;
       tables?.upkeep.retry();

@@ -5,6 +5,7 @@
  *   open ── nothing waits for a while ──▶ closed ── the receiver has released it ──▶ removed
  * ```
  */
+import { OVERDUE_MS } from "../../../api/objects/waiting.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { type Backoff, pauseAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -24,8 +25,6 @@ const WINDOW_LENGTH = 256 * 1024;
 /** Messages that follow each other within this time share the cost of a channel. */
 export const LINGER_MS = 500;
 const RETRIES: Backoff = { base: 50, cap: 5000 };
-/** Failures that pass by themselves are reported once a message has waited this long. */
-const REPORT_AFTER_MS = 10_000;
 /** How long a message without `onRefused` waits for a deploy that brings its method. */
 const DEPLOY_MS = 600_000;
 
@@ -37,6 +36,7 @@ export interface SendingObject {
   committed(): Promise<boolean>;
   /** Runs `change` between two calls, for the next commit. Stays pending if the object is unloaded first. */
   update(change: () => void): Promise<void>;
+  onDelayed(channel: Channel, error: ErrorRecord): void;
   onRefused(refused: Refused): void;
   onReleased(channel: Channel): void;
 }
@@ -45,6 +45,7 @@ export class ChannelSender {
   readonly #object: SendingObject;
   readonly #sent: SentMessages;
   readonly #channel: Channel;
+  readonly #withdrawal = new AbortController();
   #isStopped = false;
   #failures = 0;
   #lastReported = "";
@@ -62,9 +63,20 @@ export class ChannelSender {
     if (this.#failures === 0) this.#endPause?.();
   }
 
-  stop(): void {
+  #stop(): void {
     this.#isStopped = true;
     this.#endPause?.();
+  }
+
+  /** Also ends the requests that are under way, which would else deliver a message after it was discarded. */
+  withdraw(): void {
+    this.#stop();
+    this.#withdrawal.abort();
+  }
+
+  /** A sender that is withdrawn before the change has its turn no longer knows the channel. */
+  #update(change: () => void): Promise<void> {
+    return this.#object.update(() => (this.#isStopped ? undefined : change()));
   }
 
   async #run(): Promise<void> {
@@ -122,7 +134,7 @@ export class ChannelSender {
     const ranAll = errors.length === channel.waiting.length && errors.every((error) => error === null);
     // No message waits for these receipts, so they commit with the next one, or with the channel's closing.
     if (ranAll && channel.end === undefined) return void this.#sent.settle(channel, errors);
-    await this.#object.update(() => {
+    await this.#update(() => {
       if (first.value.kind === "too-old")
         this.#sent.restamp(channel, Math.max(host.time(), first.value.horizon + 1));
       else for (const refused of this.#sent.settle(channel, errors)) this.#object.onRefused(refused);
@@ -133,33 +145,37 @@ export class ChannelSender {
   async #deliverTo(receiver: Receiver, delivery: Delivery): Promise<Receipt> {
     const [{ object }, { host }] = [this.#channel, this.#object];
     try {
-      return await receiver.deliver(object, delivery);
+      return await receiver.deliver(object, delivery, this.#withdrawal.signal);
     } catch (error) {
       const own = host.definition.release;
       const isIncompatible = error instanceof KvorumError && error.code === "incompatible";
       if (!isIncompatible || receiver.runsInSender || !isNamed(own)) throw error;
       const [isLater] = await areFromLater([delivery], host);
       if (isLater !== false || this.#isStopped) throw error;
-      return receiver.deliver(object, { ...delivery, signature: withRelease(delivery.signature!, own.id) });
+      return receiver.deliver(
+        object,
+        { ...delivery, signature: withRelease(delivery.signature!, own.id) },
+        this.#withdrawal.signal,
+      );
     }
   }
 
   async #linger(): Promise<void> {
     await this.#pause(LINGER_MS);
     if (this.#isStopped || this.#channel.waiting.length > 0) return;
-    await this.#object.update(() => this.#sent.closeIfIdle(this.#channel));
+    await this.#update(() => this.#sent.closeIfIdle(this.#channel));
   }
 
   async #release(): Promise<void> {
     const { object, origin, stamp } = this.#channel;
     await (await this.#receiverAfterCommit())?.release(object, { origin, stamp });
-    if (!this.#isStopped) await this.#object.update(() => this.#object.onReleased(this.#channel));
-    this.stop();
+    if (!this.#isStopped) await this.#update(() => this.#object.onReleased(this.#channel));
+    this.#stop();
   }
 
   /** Waits for the commit, so that every owner gives a number the same message. Null if this one has to stop. */
   async #receiverAfterCommit(): Promise<Receiver | null> {
-    if (!(await this.#object.committed())) this.stop();
+    if (!(await this.#object.committed())) this.#stop();
     return this.#isStopped ? null : receiverOf(this.#object.host.caller.handles, this.#channel.keyspace);
   }
 
@@ -178,8 +194,9 @@ export class ChannelSender {
     const [message] = this.#channel.waiting;
     const code = error instanceof KvorumError ? error.code : "invalid-value";
     if (message === undefined || code === this.#lastReported) return;
-    if (isTransient(error) && host.time() - message.sentAt < REPORT_AFTER_MS) return;
+    if (isTransient(error) && host.time() - message.sentAt < OVERDUE_MS) return;
     this.#lastReported = code;
+    void this.#update(() => this.#object.onDelayed(this.#channel, recordOf(error)));
     const problem = `${describe(message, name)} waits, and is repeated. ${recordOf(error).message}`;
     host.report(Object.assign(new KvorumError(code, problem), { cause: error }));
   }

@@ -54,11 +54,17 @@ const receiverIn = (handle: unknown): Receiver | undefined =>
 
 /** Throws unless the client has declared the keyspace. */
 export function receiverOf(handles: ReadonlyMap<string, object>, keyspace: string): Receiver {
+  const receiver = findReceiver(handles, keyspace);
+  if (receiver !== undefined) return receiver;
+  throw badRequest(`The client that serves the sender delivers its messages. Declare "${keyspace}" there.`);
+}
+
+export function findReceiver(handles: ReadonlyMap<string, object>, keyspace: string): Receiver | undefined {
   for (const handle of handles.values()) {
     const receiver = receiverIn(handle);
     if (receiver?.keyspace === keyspace) return receiver;
   }
-  throw badRequest(`The client that serves the sender delivers its messages. Declare "${keyspace}" there.`);
+  return undefined;
 }
 
 export class MessageDraft {

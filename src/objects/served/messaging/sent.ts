@@ -48,8 +48,8 @@ const keyOf = ({ keyspace, object }: Address): string => `${keyspace} ${object}`
 export class SentMessages {
   readonly channels = new Map<string, Channel>();
   readonly refused = new Map<number, Refused>();
-  /** The number of the waiting and the refused messages, and the characters of their arguments. */
-  count = 0;
+  /** The waiting and the refused messages by their ids, and the characters of their arguments. */
+  readonly all = new Map<number, Message>();
   length = 0;
   lastSentAt = 0;
   readonly #records: Records;
@@ -72,6 +72,10 @@ export class SentMessages {
       channel.isClosed ||= channel.waiting.length === 0;
       this.#save(channel);
     }
+  }
+
+  get count(): number {
+    return this.all.size;
   }
 
   get isEmpty(): boolean {
@@ -112,6 +116,28 @@ export class SentMessages {
     this.#records.remove("refusal", id);
   }
 
+  /** Gives up the first messages to a receiver. They may have arrived, so no others get their sequence numbers. */
+  skip(to: Address, count: number): Channel {
+    const channel = this.channels.get(keyOf(to))!;
+    for (const message of channel.waiting.splice(0, count)) {
+      this.#forget(message);
+      if (!channel.isClosed) channel.isClosed = ++channel.next === channel.end;
+    }
+    this.#save(channel);
+    return channel;
+  }
+
+  /** Changes the signatures of the messages that wait for a receiver. They keep their sequence numbers. */
+  rewrite(to: Address, changed: (message: Message) => Message): Channel {
+    const channel = this.channels.get(keyOf(to))!;
+    for (const [at, message] of channel.waiting.map(changed).entries()) {
+      if (message.signature === channel.waiting[at]!.signature) continue;
+      this.all.set(message.id, (channel.waiting[at] = message));
+      this.#records.put("message", message.id, message);
+    }
+    return channel;
+  }
+
   restamp(channel: Channel, stamp: number): void {
     channel.stamp = Math.max(channel.stamp, stamp);
     this.#save(channel);
@@ -141,15 +167,16 @@ export class SentMessages {
     this.#records.put("channel", stored.origin, stored);
   }
 
-  #count({ id, args, sentAt }: Message): void {
+  #count(message: Message): void {
+    const { id, args, sentAt } = message;
     this.#lastId = id;
     this.lastSentAt = sentAt;
-    this.count++;
+    this.all.set(id, message);
     this.length += args.length;
   }
 
   #forget({ id, args }: Message): void {
-    this.count--;
+    this.all.delete(id);
     this.length -= args.length;
     this.#records.remove("message", id);
   }

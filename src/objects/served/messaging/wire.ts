@@ -1,5 +1,6 @@
 /** Messages on their way to served objects: requests of the kind `message`, with JSON both ways. */
 import { type Answer, bytesOfText, textOf } from "../../../api/objects/messages.ts";
+import type { AbortSignalLike } from "../../../client/calls/abort-signal.ts";
 import { type ErrorCode, KvorumError } from "../../../core/errors.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { encodeArguments } from "../../classes/encoding.ts";
@@ -39,13 +40,16 @@ export function servedReceiver(
   definition: Definition | null,
   send: (outgoing: Outgoing, settle: Settle) => void,
 ): Receiver {
-  async function ask(object: string, method: string, body: Body, signature?: string): Promise<Receipt> {
+  async function ask(
+    object: string,
+    method: string,
+    body: Body,
+    signature?: string,
+    signal?: AbortSignalLike,
+  ): Promise<Receipt> {
     const [args, timeout] = [bytesOfText(JSON.stringify(body)), DEFAULT_CALL_TIMEOUT_MS];
     const answer = await new Promise<Answer | KvorumError>((settle) =>
-      send(
-        { kind: "message", object, method, args, signature, timeout, signal: undefined, madeBy: null },
-        settle,
-      ),
+      send({ kind: "message", object, method, args, signature, timeout, signal, madeBy: null }, settle),
     );
     if (answer instanceof KvorumError) throw answer;
     if (answer.kind !== "returned") throw errorOf(JSON.parse(textOf(answer.body)) as ErrorRecord);
@@ -64,7 +68,9 @@ export function servedReceiver(
         signature: known ?? (args.length === 0 ? undefined : signatureOfCall(undefined, args.length)),
       };
     },
-    deliver: (object, { signature, ...delivery }) => ask(object, delivery.method, delivery, signature),
+    signatureOf: (method) => definition?.signatures.get(method)?.text,
+    deliver: (object, { signature, ...delivery }, signal) =>
+      ask(object, delivery.method, delivery, signature, signal),
     release: async (object, channel) => void (await ask(object, "", channel)),
   };
 }

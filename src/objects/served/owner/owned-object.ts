@@ -40,7 +40,7 @@ export interface OwnedObject extends RunHost, QueueOwner {
     /** The task whose method has begun and not ended, and that method's name. */
     readonly running: object | null;
     readonly method: string | null;
-    readonly background: { onTriggerFailed(cause: string): void } | null;
+    readonly background: { onTriggerFailed(cause: string): void; retry(id: string): void } | null;
     finish(task: Task, run: Run, loaded: LoadedState, applied: Applied): Applied;
     abort(reason: KvorumError): void;
   };

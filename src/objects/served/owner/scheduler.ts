@@ -8,7 +8,7 @@ import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
 import { looksLikeBug } from "../../state/calls/frames.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
-import type { Channel, Refused } from "../messaging/sent.ts";
+import type { Channel, Refused, Unsent } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
 import { Run, type RunHost } from "./run.ts";
 import { type CallTask, event, type ObjectHost, type Task } from "./tasks.ts";
@@ -17,30 +17,43 @@ import type { LoadedState } from "../storage/loaded-state.ts";
 import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
 import type { Schedule } from "../schedule/schedule.ts";
+import { WaitingWork, type Why, whyOf } from "./waiting-work.ts";
 
 const RETRIES: Backoff = { base: 1000, cap: 3_600_000 };
 /** The clock is set again after this long, in case the driver's has drifted from the cluster's. */
 const MAX_DELAY_MS = 60_000;
 
+/** An object with messages or a backlog commits at each wake, so it is surveyed even without calls. */
+const SURVEY_EVERY_MS = 1000;
+
 const NONE: readonly never[] = [];
+
+type ScheduledObject = RunHost & { readonly loaded: LoadedState | null };
 
 export class ObjectScheduler implements SendingObject {
   readonly host: ObjectHost;
-  readonly #object: RunHost;
+  readonly #object: ScheduledObject;
   /** That of the loaded state. */
   #schedule: Schedule | null = null;
   #armed: { readonly id: string; readonly handle: TimerHandle } | null = null;
   #senders: Map<Channel, ChannelSender> | null = null;
   /** The timers that are due, but wait for the crash guard or an index. */
   #paused: readonly Timer[] = NONE;
+  #surveyAt = 0;
 
-  constructor(host: ObjectHost, object: RunHost) {
+  constructor(host: ObjectHost, object: ScheduledObject) {
     this.host = host;
     this.#object = object;
   }
 
   get name(): string {
     return this.#object.name;
+  }
+
+  get waiting(): WaitingWork {
+    const loaded = this.#object.loaded!;
+    this.#scheduleOf(loaded);
+    return new WaitingWork(this.host, loaded);
   }
 
   // The steps of a task
@@ -95,7 +108,7 @@ export class ObjectScheduler implements SendingObject {
       this.#saveTimers(run, loaded);
       this.#saveMessages(run, loaded);
       this.#saveWork(run, loaded);
-    } else if (task.kind === "timer") this.#retry(task.timer, run);
+    } else if (task.kind === "timer") this.#retry(task.timer, run, error);
     return run.delivery === null ? null : answerOf(this.#scheduleOf(loaded).inbox.add(run.delivery, error));
   }
 
@@ -114,6 +127,8 @@ export class ObjectScheduler implements SendingObject {
     if (schedule === null) return;
     schedule.hasUpkeep = hasUpkeep;
     if (schedule.work.all.size > 0) loaded.raiseFormat(fields);
+    if (schedule.waiting.size > 0) new WaitingWork(this.host, loaded).prune();
+    if (this.host.time() >= this.#surveyAt) this.#survey(loaded);
     schedule.save(fields, this.host.time(), () => this.#newId());
     this.#arm();
   }
@@ -123,25 +138,46 @@ export class ObjectScheduler implements SendingObject {
       this.host.dueIndex.remove({ object: this.name, id: task.id });
   }
 
-  onLoaded({ schedule }: LoadedState): void {
+  onLoaded(loaded: LoadedState): void {
+    const { schedule } = loaded;
     this.onUnloaded();
     this.#schedule = schedule;
     if (schedule === null) return;
     this.#arm();
     for (const channel of schedule.sent.channels.values()) this.#dispatch(channel);
+    this.waiting.prune();
+    this.#survey(loaded);
+    this.#commitNotes();
   }
 
   onUnloaded(): void {
     this.#disarm();
-    for (const sender of this.#senders?.values() ?? []) sender.stop();
+    for (const sender of this.#senders?.values() ?? []) sender.withdraw();
     this.#schedule = this.#senders = null;
     this.#paused = NONE;
   }
 
-  /** Lets the other timers ring meanwhile. */
-  onPaused(timer: Timer): void {
-    if (!this.#paused.includes(timer)) this.#paused = [...this.#paused, timer];
-    this.#arm();
+  /** The task cannot run for long. Notes that if it is stored work, and lets the other timers ring meanwhile. */
+  onWaiting(task: Task, why: Why): void {
+    if (task.kind === "step" && task.backlog !== undefined) this.waiting.noteTrigger(task.backlog, why);
+    else if (task.kind === "timer") {
+      this.waiting.noteTimer(task.timer, why);
+      if (!this.#paused.includes(task.timer)) this.#paused = [...this.#paused, task.timer];
+      this.#arm();
+    } else return;
+    this.#commitNotes();
+  }
+
+  #survey(loaded: LoadedState): void {
+    this.#surveyAt = this.host.time() + SURVEY_EVERY_MS;
+    new WaitingWork(this.host, loaded).survey(this.#object.tables?.declared);
+  }
+
+  /** Later, since the object is in the middle of a step. */
+  #commitNotes(): void {
+    queueMicrotask(() => {
+      if (this.#schedule?.hasChanged === true) void this.update(() => undefined);
+    });
   }
 
   #run(id: string, stamp: number | null, { schedule }: LoadedState): Run {
@@ -184,8 +220,22 @@ export class ObjectScheduler implements SendingObject {
       sent.discard(id);
       timers.remove(timerOfRefused(id));
     }
-    for (const unsent of messageDraft.unsent)
-      this.#dispatch(sent.add(unsent, this.host.time(), () => this.#newId()));
+    for (const unsent of messageDraft.unsent) this.send(unsent);
+  }
+
+  send(unsent: Unsent): void {
+    this.#dispatch(this.#schedule!.sent.add(unsent, this.host.time(), () => this.#newId()));
+  }
+
+  /** Begins anew with a channel whose messages an operator has changed. */
+  restart(channel: Channel): void {
+    this.#senders?.get(channel)?.withdraw();
+    this.#senders?.delete(channel);
+    this.#dispatch(channel);
+  }
+
+  onDelayed(channel: Channel, error: ErrorRecord): void {
+    this.waiting.noteChannel(channel, whyOf(error, "receiver"));
   }
 
   #dispatch(channel: Channel): void {
@@ -211,8 +261,10 @@ export class ObjectScheduler implements SendingObject {
   onRefused({ message, error }: Refused): void {
     const { id: refused, onRefused: method } = message;
     if (method === undefined) {
+      this.waiting.noteRefused({ message, error });
       const problem = `${describe(message, this.name)} was refused, and is kept in servedContext().refused: ${error.message}`;
-      const hint = "Resend or discard it in a method of the sender, or send with the option onRefused.";
+      const hint =
+        "Send it again with `kvorum object retry`, or in a method of the sender. The option onRefused handles refusals.";
       return this.host.report(
         Object.assign(new KvorumError("aborted", problem, hint), { cause: errorOf(error) }),
       );
@@ -256,10 +308,14 @@ export class ObjectScheduler implements SendingObject {
     }
   }
 
-  #retry(timer: Timer, run: Run): void {
+  #retry(rung: Timer, run: Run, error: ErrorRecord): void {
+    // An operator may have retried it while its task was in the queue.
+    const stored = this.#schedule!.timers.get(rung.name);
+    const timer = stored?.id === rung.id ? stored : rung;
     const failures = timer.failures + 1;
     const at = Math.min(this.host.time() + delayAfter(failures, RETRIES), run.timers.repeatsAt);
     this.#schedule!.timers.set({ ...timer, id: this.#newId(), at, failures });
+    this.waiting.noteTimer(timer, whyOf(error, "failing"));
   }
 
   /** Sets the clock for the next timer, or for an earlier wake, which then has to move on. */
@@ -316,5 +372,5 @@ export class ObjectScheduler implements SendingObject {
 }
 
 /** Whether the index entry with this id is still valid. */
-export const needsEntry = (id: string, { alarm, wake }: Progress): boolean =>
-  id === alarm?.id || id === wake?.id;
+export const needsEntry = (id: string, { alarm, wake, waiting }: Progress): boolean =>
+  id === alarm?.id || id === wake?.id || id === waiting?.id;

@@ -22,6 +22,7 @@ export interface QueueOwner {
   readonly crashes: {
     onSettled(task: Task, answer: Answer | null): void;
     clear(task: Task, hasRun?: boolean): void;
+    endPause(work: { readonly method: string; readonly args: string }): void;
   };
   resume(): void;
 }

@@ -2,6 +2,7 @@
  * How a task waits (../SPEC.md, "Waiting"). A part that delays a task only says why, with a `Wait`, and resumes the
  * object when that reason has passed. The queue keeps the task.
  */
+import type { Cause } from "../../../api/objects/waiting.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import type { ObjectHost, Task } from "./tasks.ts";
 
@@ -10,6 +11,8 @@ export interface Wait {
   readonly reason: string;
   /** The wait may be long, so the task is set aside and others pass it. Otherwise the whole queue waits. */
   readonly isLong?: true;
+  /** Lists stored work that has this wait for operators, and chooses its remedy. */
+  readonly cause?: Cause;
   /** The cluster's time at which a long wait ends by itself. */
   readonly until?: number;
 }

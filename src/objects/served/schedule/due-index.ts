@@ -4,6 +4,7 @@ import {
   dueMember,
   ALARMS_KEY,
   dueEntriesOf,
+  INDEX_OFFSETS,
   type Progress,
   WAKE_OFFSET,
 } from "../../../api/objects/served.ts";
@@ -21,8 +22,6 @@ import { canMakeRoom } from "../../compat/served/old-nodes.ts";
 const PAGE = BATCH;
 
 export type DueKind = "alarm" | "wake";
-
-const BASES: Record<DueKind, number> = { alarm: 0, wake: WAKE_OFFSET };
 
 export interface IndexEntry {
   readonly object: string;
@@ -47,10 +46,15 @@ function entriesOnlyIn(
   one: Progress | null,
   other: Progress | null,
 ): readonly sortedSetCalls.Scored<string>[] {
-  if (one === null || (one.alarm === other?.alarm && one.wake === other.wake)) return NONE;
+  if (
+    one === null ||
+    (one.alarm === other?.alarm && one.wake === other.wake && one.waiting === other.waiting)
+  )
+    return NONE;
   return dueEntriesOf(object, {
     alarm: one.alarm === other?.alarm ? null : one.alarm,
     wake: one.wake === other?.wake ? undefined : one.wake,
+    waiting: one.waiting === other?.waiting ? undefined : one.waiting,
   });
 }
 
@@ -118,8 +122,8 @@ export class DueIndex {
   }
 
   /** The entries that are due at this time. Some are missed if others are removed meanwhile. */
-  async *due(kind: DueKind, time: number): AsyncGenerator<readonly DueEntry[], void, undefined> {
-    const base = BASES[kind];
+  async *due(kind: DueKind | "waiting", time: number): AsyncGenerator<readonly DueEntry[], void, undefined> {
+    const base = INDEX_OFFSETS[kind];
     for (let offset = 0; ; offset += PAGE) {
       const entries = await this.#read([base, base + time], offset, PAGE);
       yield entries.map(({ member, score }) => {
@@ -136,7 +140,7 @@ export class DueIndex {
 
   /** When the first entry is due; infinity if there is none. */
   async earliest(kind: DueKind): Promise<number> {
-    const base = BASES[kind];
+    const base = INDEX_OFFSETS[kind];
     const [first] = await this.#read([base, base + WAKE_OFFSET - 1], 0, 1);
     return first === undefined ? Infinity : first.score - base;
   }

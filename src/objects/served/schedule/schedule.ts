@@ -4,6 +4,7 @@
  */
 import type { Alarm, Progress, Wake } from "../../../api/objects/served.ts";
 import { KeptField } from "../../compat/served/old-servers.ts";
+import { WaitingList } from "./waiting-list.ts";
 import { WorkTable } from "./work-table.ts";
 import { ChannelInbox } from "../messaging/inbox.ts";
 import { SentMessages } from "../messaging/sent.ts";
@@ -23,6 +24,7 @@ export class Schedule {
   readonly sent: SentMessages;
   readonly inbox: ChannelInbox;
   readonly work: WorkTable;
+  readonly waiting: WaitingList;
   wake: Wake | null;
   /** Its tables have work that another server is to take up. */
   hasUpkeep = false;
@@ -34,6 +36,7 @@ export class Schedule {
   static of(stored: StoredFields, progress: Progress | null): Schedule | null {
     if (progress === null || (progress.alarm === null && !hasRecords(stored))) return null;
     const schedule = new Schedule(stored, progress.alarm, progress.wake);
+    schedule.waiting.entry = progress.waiting;
     // A blank object has no timers, whichever fields its hash still has.
     if (progress.isBlank) schedule.timers.erase();
     return schedule;
@@ -44,6 +47,7 @@ export class Schedule {
     this.sent = new SentMessages(this.#records, stored);
     this.inbox = new ChannelInbox(this.#records, stored);
     this.work = new WorkTable(this.#records, stored);
+    this.waiting = new WaitingList(this.#records, stored);
     this.wake = wake;
     this.#keptField = new KeptField(stored);
     this.#times = new Map(recordsIn<[string, number][]>(stored, "times").get(""));
@@ -59,14 +63,19 @@ export class Schedule {
     return (
       !this.isKept &&
       (this.wake ?? this.timers.next) === null &&
-      this.#times.size === 0 &&
+      this.#times.size + this.waiting.size === 0 &&
       this.#records.isEmpty
     );
+  }
+
+  get hasChanged(): boolean {
+    return !this.#records.isEmpty;
   }
 
   /** Notes in `fields` what has changed since the last time. */
   save(fields: Fields, now: number, newId: () => string): void {
     this.#planWake(now, newId);
+    this.waiting.planEntry(newId);
     this.#records.moveTo(fields);
     this.#keptField.save(this.isKept, fields);
   }

@@ -172,6 +172,7 @@ export class LoadedState {
       isBlank: this.isBlank && !isKept,
       isKept,
       wake: schedule?.wake ?? undefined,
+      waiting: schedule?.waiting.entry,
       tables: this.tables,
     };
   }
@@ -224,6 +225,7 @@ export class LoadedState {
     this.isBlank = true;
     this.schedule?.timers.erase();
     this.schedule?.work.erase();
+    this.schedule?.waiting.erase();
     this.replies.eraseVisits(fields);
     this.#writeSnapshot(fields);
   }

@@ -62,6 +62,10 @@ export class TimerTable {
     return this.#timers.get(name);
   }
 
+  all(): Iterable<Timer> {
+    return this.#timers.values();
+  }
+
   /** The names of the user's timers. */
   names(): string[] {
     return [...this.#timers.values()].flatMap(({ name, refused }) => (refused === undefined ? name : []));

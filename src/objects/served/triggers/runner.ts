@@ -33,6 +33,8 @@ interface Pace {
   rows: number;
   failures: number;
   retryAt: number;
+  /** The key of the row that an operator has discarded. */
+  skipped?: string | undefined;
 }
 
 const superseded = (): Error => new SupersededError("its object has to be loaded again");
@@ -174,6 +176,13 @@ export class TriggerRunner implements Triggers {
       if (!this.#paces.has(table)) void this.#workOff(table);
   }
 
+  skipFailed(table: string): boolean {
+    const [pace, skipped] = [this.#paces.get(table), this.#next(table)?.failedKey];
+    if (pace === undefined || skipped === undefined) return false;
+    Object.assign(pace, { skipped, retryAt: 0 });
+    return true;
+  }
+
   #next(name: string): Backlog | undefined {
     const backlog = nextBacklog(this.#stored, name);
     return backlog && canPass(backlog, this.#tables.declared, this.#object.host) ? backlog : undefined;
@@ -277,6 +286,7 @@ export class TriggerRunner implements Triggers {
     if (runner.running !== null || JSON.stringify(this.#next(name)) !== JSON.stringify(backlog)) return;
     const changes = fields.flatMap((field, position): RowChange | [] => {
       const [key, text] = [keyIn(field), texts.get(field)!];
+      if (key === pace.skipped) return [];
       if (kind === "changed") return { key, before: text || null, after: current[position]! };
       if (kind === "added") return isUnseen(backlog, key) ? { key, before: null, after: text } : [];
       return isUnseen(backlog.unseen, key) ? [] : { key, before: text, after: null };
@@ -303,6 +313,8 @@ export class TriggerRunner implements Triggers {
         erased,
         { table: name, method, key: changes.length === 1 ? changes[0]!.key : undefined },
       );
+      if (pace.skipped !== undefined && (next === undefined || isOfStep(pace.skipped)))
+        pace.skipped = undefined;
       const factor = clock.now() - startedAt > MAX_STEP_MS ? 0.5 : 2;
       Object.assign(pace, { rows: Math.min(MAX_ROWS_PER_STEP, Math.ceil(factor * pace.rows)), failures: 0 });
     } catch (cause) {
@@ -337,6 +349,7 @@ export class TriggerRunner implements Triggers {
       host.caller.driver.clock.now() + delayAfter(++pace.failures, RETRIES),
     );
     host.report(new Error(`In ${JSON.stringify(name)}, ${problem}`, { cause }));
+    this.#object.scheduler.waiting.noteTrigger({ table, method }, { cause: "failing", reason: problem });
     this.#call(this.#loaded.state, (draft) => (draft.stored = stored));
   }
 

@@ -12,6 +12,7 @@ import type { Security } from "../../security/security.ts";
 import { visibleChannels, visibleKeyspaces, visibleStatus } from "../../security/visible.ts";
 import type { Authentication } from "../access/authentication.ts";
 import { catchingUp, catchUp } from "../data/catching-up.ts";
+import { surveyWaiting } from "../data/objects/waiting-survey.ts";
 import { errorAnswer } from "../errors.ts";
 import { metricsPage } from "../metrics/metrics.ts";
 import { HTML_TYPE, PAGE_POLICY } from "../pages/html.ts";
@@ -57,9 +58,10 @@ export function serveAdministration(
     const deprecated = request.query.deprecated !== "false";
     return reply.type(page.contentType).send(await page.render(access, { deprecated }));
   });
-  app.get<{ Querystring: { current?: unknown } }>("/v1/status", async (request) => {
+  app.get<{ Querystring: { current?: unknown; waiting?: unknown } }>("/v1/status", async (request) => {
     if (request.query.current === "true") await catchUp(node);
-    return visibleStatus(node.status(), authentication.accessOf(request));
+    const waiting = request.query.waiting === "true" && { waitingWork: await surveyWaiting(node) };
+    return visibleStatus({ ...node.status(), ...waiting }, authentication.accessOf(request));
   });
   app.get(
     "/v1/quarantine",

@@ -2,6 +2,7 @@
  * Keeps this node's event journal, and collects the statuses and journals of other nodes while there are
  * readers.
  */
+import type { WaitingSummary } from "../../../api/objects/waiting.ts";
 import type { NodeStatus, ReplicaStatus } from "../../../api/status.ts";
 import { untilNextPeriod } from "../../../core/algorithms/periods.ts";
 import type { NodeId } from "../../../core/ids.ts";
@@ -27,6 +28,7 @@ type Observed = Pick<KvorumNode, "status" | "nodes" | "inquiries">;
 
 export class ClusterObserver {
   readonly #node: Observed;
+  readonly #surveyWaiting: () => Promise<readonly WaitingSummary[]>;
   readonly #journal = new EventJournal();
   /** Keyed by node name, so that a node's events outlive its process. */
   #journals = new Map<string, readonly Observation[]>();
@@ -44,7 +46,8 @@ export class ClusterObserver {
   /** The events that go with the last reports. */
   #liveEvents: Promise<readonly ClusterEvent[]> | null = null;
 
-  constructor(node: Observed) {
+  constructor(node: Observed, surveyWaiting = async (): Promise<readonly WaitingSummary[]> => []) {
+    this.#surveyWaiting = surveyWaiting;
     this.#node = node;
   }
 
@@ -129,7 +132,10 @@ export class ClusterObserver {
     this.#liveEvents = null;
     const nodes = await Promise.all(
       own.nodes.map(async (info) => {
-        const status = info.id === own.id ? own : await this.#ask<NodeStatus>(info.id, "status", null);
+        const status =
+          info.id === own.id
+            ? Object.assign(own, { waitingWork: await this.#surveyWaiting() })
+            : await this.#ask<NodeStatus>(info.id, "status", null);
         return { info, status, problem: status !== null || info.up ? null : "unreachable" };
       }),
     );

@@ -3,6 +3,7 @@ import type { FastifyInstance } from "fastify";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { Access } from "../../security/access.ts";
 import type { Authentication } from "../access/authentication.ts";
+import { surveyWaiting } from "../data/objects/waiting-survey.ts";
 import { type Topic, topic } from "../live/hub.ts";
 import { ClusterObserver } from "./observer.ts";
 import { overviewOf, visibleEvents } from "./overview.ts";
@@ -29,7 +30,7 @@ export function serveCluster(
   node: KvorumNode,
   authentication: Authentication,
 ): Readonly<Record<string, Topic>> {
-  const observer = new ClusterObserver(node);
+  const observer = new ClusterObserver(node, () => surveyWaiting(node));
   app.addHook("onReady", async () => observer.start());
   app.addHook("onClose", async () => observer.stop());
   app.get("/v1/cluster", async (request) =>

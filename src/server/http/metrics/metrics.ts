@@ -24,6 +24,7 @@ import { PREFIX, processMetrics } from "./process-metrics.ts";
 import { queueMetrics } from "./queue-metrics.ts";
 import { requestMetrics } from "./request-metrics.ts";
 import { DIRECTORIES, LEDGERS, QUEUES, survey } from "./survey.ts";
+import { surveyLedKeyspaces, waitingMetrics } from "./waiting-metrics.ts";
 
 /** What prom-client tells of the event loop, by name, and what it is here. */
 const LOOP_DELAYS: Readonly<Record<string, { readonly help: string; of(delays: LoopDelays): number }>> = {
@@ -204,8 +205,14 @@ export function metricsPage(
   const updateQueues = queueMetrics(registry);
   const updateLedgers = ledgerMetrics(registry);
   const updateDirectories = directoryMetrics(registry);
+  const updateWaiting = waitingMetrics(registry);
   const surveyAll = () =>
-    Promise.all([survey(QUEUES, node), survey(LEDGERS, node), survey(DIRECTORIES, node)]);
+    Promise.all([
+      survey(QUEUES, node),
+      survey(LEDGERS, node),
+      survey(DIRECTORIES, node),
+      surveyLedKeyspaces(node),
+    ]);
   // Scrapes at the same time share one.
   let surveys: ReturnType<typeof surveyAll> | null = null;
 
@@ -215,7 +222,7 @@ export function metricsPage(
     contentType: registry.contentType,
     async render(access, { deprecated = true } = {}) {
       surveys ??= surveyAll().finally(() => (surveys = null));
-      const [queues, ledgers, directories] = await surveys;
+      const [queues, ledgers, directories, waiting] = await surveys;
       const page = previous.then(async () => {
         const counted = node.metrics();
         update(access, counted);
@@ -224,6 +231,7 @@ export function metricsPage(
         updateQueues(queues, access);
         updateLedgers(ledgers, access);
         updateDirectories(directories, access);
+        updateWaiting(waiting, access);
         const requests = counted.requests ? requestMetrics(counted.requests) : "";
         return (await registry.metrics()) + (deprecated ? await deprecatedOnes.metrics() : "") + requests;
       });

@@ -282,6 +282,10 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
         .enum(["true", "false"])
         .optional()
         .meta({ description: "`true`: with all keyspaces that exist, or else `no-leader`." }),
+      waiting: z
+        .enum(["true", "false"])
+        .optional()
+        .meta({ description: "`true`: with `waitingWork`, a summary for each keyspace of served objects." }),
     }),
   },
   get("/v1/cluster", "cluster", "All nodes and shards, with leaders, lag and problems.", overviewSchema),

@@ -184,6 +184,7 @@ export const allowedStatus = fields<NodeStatus>({
   handovers: count,
   stoppedCopies: count,
   shardAdvice: count,
+  waitingWork: count,
   recentCommands: count,
   restoring: count,
   placement: fields({

@@ -25,7 +25,7 @@ export class IndexWaits {
 
   waitOf(task: Task): Wait | null {
     const error = this.reasons.get(task.id);
-    return error === undefined ? null : { reason: error.message, isLong: true };
+    return error === undefined ? null : { reason: error.message, isLong: true, cause: "index" };
   }
 
   /** Forgets the reasons that have passed, and returns whether there were any. */

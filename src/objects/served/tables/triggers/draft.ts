@@ -62,6 +62,8 @@ export interface Triggers {
   pending(): Promise<void> | null;
   /** Works off the backlog. */
   resume(retriesNow?: boolean): void;
+  /** Goes on without the row at which the backlog of this table fails. False if there is none. */
+  skipFailed(table: string): boolean;
 }
 
 interface Draft {

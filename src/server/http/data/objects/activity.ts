@@ -24,6 +24,7 @@ const inspection = z.object({
   timers: z.array(timer).describe(`The next ${MAX_TIMERS}. Times are milliseconds since 1970.`),
   running: z.string().nullable().describe("The method that awaits now."),
   waiting: z.int().describe("Calls in the object's queue."),
+  waitsFor: z.string().nullish().describe("Why none of them starts, although no method runs."),
   recentCalls: z
     .array(
       z.object({
@@ -43,7 +44,7 @@ export const activity = inspection.extend({
 
 type Activity = z.infer<typeof activity>;
 
-async function storedTimers(keys: Keys, name: string): Promise<Activity["timers"]> {
+export async function storedTimers(keys: Keys, name: string): Promise<Activity["timers"]> {
   const timers: Activity["timers"] = [];
   let from: Uint8Array | null = Uint8Array.of(TIMER_LETTER);
   for (let reads = 0; reads < MAX_READS && from?.[0] === TIMER_LETTER; reads++) {

@@ -26,6 +26,7 @@ import { keysOf, noSuchObject, refuseWithoutLog } from "./keyspace.ts";
 import { parsed } from "./owner.ts";
 import { rowsRoute } from "./rows.ts";
 import { type Summary, summary, summaryOf } from "./summaries.ts";
+import { waitingRoutes } from "./waiting-routes.ts";
 
 // Asks the gateways of a keyspace which pages have an object open.
 
@@ -174,4 +175,5 @@ export const objectRoutes = [
     },
   }),
   rowsRoute,
+  ...waitingRoutes,
 ];

@@ -36,6 +36,10 @@ export const summary = z.strictObject({
       }),
     )
     .describe("The work of a served object that has ended its servers, and has not succeeded since."),
+  waitingSince: z
+    .number()
+    .nullable()
+    .describe("Since when work of a served object has been failing or held up: see `/waiting-work`."),
   migrated: count("The version up to which a served object and its rows are known to need no `migrate`."),
   upkeep: z
     .array(
@@ -73,6 +77,7 @@ const UNKNOWN = {
   owner: null,
   alarm: null,
   crashing: [],
+  waitingSince: null,
   migrated: null,
   upkeep: [],
 };
@@ -128,6 +133,7 @@ async function served(keys: Keys, name: string): Promise<Partial<Summary> | null
     calls,
     alarm,
     crashing,
+    waitingSince: stored?.waitingSince ?? null,
     migrated,
     upkeep,
     owner: placed.keys[0]?.owners[0]?.name ?? null,

@@ -1,0 +1,106 @@
+/** The work of served objects that does not get done, with buttons that retry or discard it. */
+import type { ReactNode } from "react";
+import { type Action, ageText } from "../../../src/api/objects/waiting.ts";
+import { call, type Output, useApi } from "../api/index.ts";
+import { Line, REFRESH } from "../listing/index.ts";
+import { ActionButton, Card, type Column, href, notify, plural, Table } from "../ui/index.ts";
+
+const WAITING = "GET /v1/keyspaces/{keyspace}/waiting-work";
+
+type Row = Output<typeof WAITING>["objects"][number]["work"][number] & { readonly object: string };
+
+const DISCARD = {
+  title: "Discard this work?",
+  body: "A timer is cancelled, also one that repeats. A message is not delivered, and a trigger skips its row. This cannot be undone.",
+  action: "Discard",
+};
+const DISCARD_ALL = {
+  ...DISCARD,
+  body: `${DISCARD.body} The messages that wait behind these are discarded too.`,
+};
+
+interface ButtonProps {
+  readonly keyspace: string;
+  readonly objects: readonly string[];
+  /** Default: all of their waiting work. */
+  readonly id?: string;
+}
+
+function Buttons({ keyspace, objects, id }: ButtonProps): ReactNode {
+  const run = (action: Action) => async (): Promise<void> => {
+    let done = 0;
+    for (const object of objects) {
+      const input = { params: { keyspace }, body: { object, ...(id !== undefined && { ids: [id] }) } };
+      done += (await call(`POST /v1/keyspaces/{keyspace}/waiting-work/${action}`, input)).done;
+    }
+    notify(`${action === "retry" ? "Retried" : "Discarded"} ${plural(done, "task")}.`);
+  };
+  const need = { role: "write", keyspace } as const;
+  return (
+    <div className="row">
+      <ActionButton need={need} run={run("retry")}>
+        {id === undefined ? "Retry all" : "Retry"}
+      </ActionButton>
+      <ActionButton need={need} run={run("discard")} confirm={id === undefined ? DISCARD_ALL : DISCARD}>
+        {id === undefined ? "Discard all" : "Discard"}
+      </ActionButton>
+    </div>
+  );
+}
+
+const columnsOf = (keyspace: string): Column<Row>[] => [
+  {
+    header: "Object",
+    cell: ({ object }) => (
+      <a href={href(["objects"], { keyspace, key: object })}>
+        <Line value={object} />
+      </a>
+    ),
+  },
+  {
+    header: "Work",
+    cell: ({ what, reason, remedy }) => (
+      <div style={{ whiteSpace: "normal", overflowWrap: "anywhere" }}>
+        <strong>{what}</strong>
+        <div>{reason}</div>
+        <div className="muted">{remedy}</div>
+      </div>
+    ),
+  },
+  { header: "Waiting for", end: true, cell: ({ ageMilliseconds }) => ageText(ageMilliseconds) },
+  {
+    header: "Actions",
+    cell: ({ object, id }) => id !== null && <Buttons keyspace={keyspace} objects={[object]} id={id} />,
+  },
+];
+
+/** Of one object, or of a whole keyspace. Shows nothing while nothing waits. */
+export function WaitingWork({
+  keyspace,
+  object,
+}: {
+  readonly keyspace: string;
+  readonly object?: string;
+}): ReactNode {
+  const query = { object, limit: "20", consistency: "stale" };
+  const { data } = useApi(WAITING, { params: { keyspace }, query }, REFRESH);
+  if (data === undefined || data.objects.length === 0) return null;
+  const title = object === undefined ? `Waiting work in ${keyspace}` : "Waiting work";
+  const isCut = data.cursor !== null || data.objects.some(({ hasMore }) => hasMore);
+  const rows = data.objects.flatMap(({ name, work }) => work.map((each) => ({ ...each, object: name })));
+  return (
+    <Card
+      title={title}
+      description={`These tasks fail or are overdue.${isCut ? " More appear once they are done." : ""}`}
+      actions={<Buttons keyspace={keyspace} objects={data.objects.map(({ name }) => name)} />}
+    >
+      <Table<Row>
+        label={title}
+        columns={columnsOf(keyspace).slice(object === undefined ? 0 : 1)}
+        rows={rows}
+        rowKey={(row) => JSON.stringify([row.object, row.id, row.what])}
+        empty={null}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,62 @@
+/** The work of served objects that does not get done, as operators see it (src/objects/served/schedule/SPEC.md). */
+import { plural } from "../../core/text/plural.ts";
+
+/** Begins the fields of an object's hash that each hold a `Waiting`. */
+export const WAITING_PREFIX = "d";
+
+/** Work that is late by less than this may merely be waiting for a failover, or for its turn. */
+export const OVERDUE_MS = 10_000;
+
+/** What to do about each cause. */
+export const REMEDIES = {
+  failing: "It is repeated ever less often. Mend the cause and retry it, or discard it.",
+  refused: "It is not repeated. Mend the cause and retry it, or discard it.",
+  release: "Deploy the release that it asks for, retry it to run it with the present code, or discard it.",
+  receiver: "It is repeated until it arrives. See that its receiver is served and can run it, or discard it.",
+  paused: "Look in the servers' logs for why they ended. A deploy or a retry ends the pause.",
+  index: "It runs once the index is built.",
+  "no-trigger": "Deploy a class that has the trigger, or raise its version to give the trigger up.",
+  "no-server": "Start a program that serves the class, with at least the object's version.",
+  overdue: "Look in the log of its server: the object may fail to load, or the server may be overloaded.",
+} as const;
+
+export type Cause = keyof typeof REMEDIES;
+
+export interface Waiting {
+  /** Names it among the work of its object, for a retry or a discard. */
+  readonly id: string;
+  readonly kind: "timer" | "message" | "work" | "trigger";
+  /** Such as "The timer expire()". */
+  readonly what: string;
+  readonly cause: Cause;
+  readonly reason: string;
+  /** Milliseconds since 1970. */
+  readonly since: number;
+}
+
+/** The kinds of the requests whose arguments are ids of `Waiting`, or null for all. They return how many they found. */
+export type Action = "retry" | "discard";
+
+/** The waiting work of one keyspace. */
+export interface WaitingSummary {
+  readonly keyspace: string;
+  readonly objects: number;
+  readonly oldest: {
+    readonly object: string;
+    readonly what: string;
+    readonly reason: string;
+    readonly remedy: string;
+    readonly ageMilliseconds: number;
+  };
+}
+
+export function ageText(milliseconds: number): string {
+  const seconds = Math.floor(milliseconds / 1000);
+  if (seconds < 120) return plural(seconds, "second");
+  if (seconds < 7200) return plural(Math.floor(seconds / 60), "minute");
+  const hours = Math.floor(seconds / 3600);
+  return hours < 48 ? plural(hours, "hour") : plural(Math.floor(hours / 24), "day");
+}
+
+export const timerText = ({ name, method }: { readonly name: string; readonly method: string }): string =>
+  name === method ? `The timer ${method}()` : `The timer ${JSON.stringify(name)} with ${method}()`;

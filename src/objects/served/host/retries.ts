@@ -1,0 +1,82 @@
+/**
+ * An operator's retry or discard of waiting work. It runs as a call of the object, so it commits with its reply, and
+ * takes effect once (../schedule/SPEC.md, W3).
+ */
+import type { Action } from "../../../api/objects/waiting.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import { refusal } from "../../state/errors.ts";
+import { findReceiver } from "../messaging/draft.ts";
+import type { Message } from "../messaging/sent.ts";
+import type { OwnedObject } from "../owner/owned-object.ts";
+import type { Schedule } from "../schedule/schedule.ts";
+import type { Note } from "../schedule/waiting-list.ts";
+import type { LoadedState } from "../storage/loaded-state.ts";
+import { nextBacklog } from "../tables/triggers/backlog.ts";
+import { uniqueId } from "../unique-id.ts";
+
+/** `args`: the ids as JSON, or null for all. Returns for how many it has done something. */
+export function actOn(object: OwnedObject, { schedule }: LoadedState, action: Action, args: string): number {
+  const ids: unknown = JSON.parse(args);
+  if (ids !== null && !Array.isArray(ids))
+    throw refusal(new KvorumError("bad-request", `A ${action} takes a list of ids.`));
+  if (schedule === null) return 0;
+  // Receipts remove messages between two commits.
+  object.scheduler.waiting.prune();
+  const chosen = ids && new Set<unknown>(ids);
+  const notes = schedule.waiting.all().filter(({ id }) => chosen?.has(id) ?? true);
+  // Refused messages are sent again in their first order.
+  const placeOf = ({ kind, key }: Note): number => (kind === "message" ? Number(key) : 0);
+  let done = 0;
+  for (const note of notes.sort((a, b) => placeOf(a) - placeOf(b)))
+    if (action === "retry" ? retry(object, schedule, note) : discard(object, schedule, note, ids === null))
+      done++;
+  queueMicrotask(() => object.guard(() => object.takeBack()));
+  return done;
+}
+
+/** The work gets the signature of the running code, as if that had asked for it, so it waits for no other release. */
+function retry(object: OwnedObject, { timers, work, sent, waiting }: Schedule, note: Note): boolean {
+  const { host, scheduler, crashes } = object;
+  const [{ kind, key }, now] = [note, host.time()];
+  const signatureOf = (method: string) => host.definition.signatures.get(method)?.text;
+  if (kind === "timer") {
+    const timer = timers.get(key)!;
+    // One that is due may have begun at a former owner, and its id keeps its calls from running twice.
+    const { id, at } = timer.at <= now ? timer : { id: uniqueId(host.caller.driver), at: now };
+    timers.set({ ...timer, id, at, failures: 0, signature: timer.signature && signatureOf(timer.method) });
+    waiting.set({ ...note, position: id });
+    crashes.endPause(timer);
+  } else if (kind === "work") {
+    const stored = work.all.get(key)!;
+    work.set({ ...stored, signature: stored.signature && signatureOf(stored.method) });
+    object.runner.background?.retry(key);
+    crashes.endPause(stored);
+  } else if (kind === "trigger") {
+    if (note.cause === "no-trigger") return false;
+    object.tables!.triggers.resume(true);
+    crashes.endPause({ method: nextBacklog(object.loaded!.tables!, key)!.method, args: key });
+  } else {
+    const message = sent.all.get(Number(key))!;
+    const receiver = findReceiver(host.caller.handles, message.keyspace);
+    if (receiver === undefined) return false;
+    const adopted = (each: Message): Message => ({ ...each, signature: receiver.signatureOf(each.method) });
+    if (sent.refused.has(message.id)) {
+      sent.discard(message.id);
+      scheduler.send(adopted(message));
+    } else scheduler.restart(sent.rewrite(message, adopted));
+  }
+  return true;
+}
+
+function discard(object: OwnedObject, { timers, work, sent }: Schedule, note: Note, isAll: boolean): boolean {
+  const { kind, key } = note;
+  if (kind === "trigger") return note.cause === "failing" && object.tables!.triggers.skipFailed(key);
+  if (kind === "work") work.remove(key);
+  else if (kind === "timer") {
+    const { refused } = timers.get(key)!;
+    if (refused !== undefined) sent.discard(refused);
+    timers.remove(key);
+  } else if (sent.refused.has(Number(key))) sent.discard(Number(key));
+  else object.scheduler.restart(sent.skip(sent.all.get(Number(key))!, isAll ? Infinity : 1));
+  return true;
+}

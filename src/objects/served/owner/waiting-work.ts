@@ -1,0 +1,123 @@
+/** Notes which work of a loaded object does not get done, and why (../schedule/SPEC.md, "Waiting work"). */
+import type { Backlog } from "../../../api/objects/tables.ts";
+import { type Cause, OVERDUE_MS, timerText } from "../../../api/objects/waiting.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { SINCE } from "../../../core/versions.ts";
+import type { TableDeclaration } from "../../classes/table.ts";
+import type { ErrorRecord } from "../../state/errors.ts";
+import type { Backend } from "../base/backend.ts";
+import type { Channel, Message, Refused } from "../messaging/sent.ts";
+import type { Schedule } from "../schedule/schedule.ts";
+import type { Note } from "../schedule/waiting-list.ts";
+import type { LoadedState } from "../storage/loaded-state.ts";
+import { canPass, nextBacklog } from "../tables/triggers/backlog.ts";
+import { type Timer, timerOfRefused } from "../timers/table.ts";
+
+export type Why = Pick<Note, "cause" | "reason">;
+
+export const whyOf = ({ code, message }: ErrorRecord, otherwise: Cause): Why => ({
+  cause: code === "incompatible" ? "release" : otherwise,
+  reason: message,
+});
+
+const messageText = ({ method, keyspace, object }: Message): string =>
+  `The message ${method}() to ${keyspace}:${object}`;
+
+export class WaitingWork {
+  readonly #host: Backend;
+  readonly #loaded: LoadedState;
+  readonly #schedule: Schedule;
+
+  constructor(host: Backend, loaded: LoadedState) {
+    this.#host = host;
+    this.#loaded = loaded;
+    this.#schedule = loaded.needSchedule();
+  }
+
+  /** Also for the timers that begin background work, or run an `onRefused`. */
+  noteTimer(timer: Timer, why: Why): void {
+    const { name, id, method, refused, isWork, at } = timer;
+    const message = refused === undefined ? undefined : this.#schedule.sent.refused.get(refused)?.message;
+    if (isWork) this.#note("work", id, `The background work ${method}()`, why);
+    else if (message !== undefined)
+      this.#note(
+        "timer",
+        name,
+        `${messageText(message)} was refused, and its onRefused ${method}()`,
+        why,
+        at,
+      );
+    // A timer may be set for a time that has long passed.
+    else this.#note("timer", name, timerText(timer), why);
+  }
+
+  noteRefused({ message, error }: Refused): void {
+    const why = whyOf(error, "refused");
+    this.#note("message", String(message.id), messageText(message), why, message.sentAt);
+  }
+
+  /** The first message stands for those that wait behind it. */
+  noteChannel({ waiting }: Channel, why: Why): void {
+    const [first] = waiting;
+    if (first === undefined) return;
+    const rest = waiting.length > 1 ? ` (with ${plural(waiting.length - 1, "later one")})` : "";
+    this.#note("message", String(first.id), messageText(first) + rest, why, first.sentAt);
+  }
+
+  noteTrigger({ table, method }: Pick<Backlog, "table" | "method">, why: Why): void {
+    this.#note("trigger", table, `The trigger ${method}() of ${table}`, why);
+  }
+
+  /** Notes what no event tells: silent receivers, missing triggers, and what was stored without a note. */
+  survey(declared: ReadonlyMap<string, TableDeclaration> = new Map()): void {
+    const { sent, timers, waiting } = this.#schedule;
+    for (const channel of sent.channels.values()) {
+      const [first] = channel.waiting;
+      if (first === undefined) continue;
+      const known = waiting.get("message", String(first.id));
+      if (known !== undefined || this.#host.time() - first.sentAt >= OVERDUE_MS)
+        this.noteChannel(channel, known ?? { cause: "receiver", reason: "Its receiver has not answered." });
+    }
+    for (const [id, refused] of sent.refused)
+      if (!waiting.get("message", String(id)) && !timers.get(timerOfRefused(id))) this.noteRefused(refused);
+    for (const timer of timers.all())
+      if (timer.failures > 0 && waiting.get("timer", timer.name) === undefined)
+        this.noteTimer(timer, {
+          cause: "failing",
+          reason: `It has failed ${plural(timer.failures, "time")}.`,
+        });
+    for (const backlog of this.#loaded.tables?.backlog ?? [])
+      if (!canPass(backlog, declared, this.#host))
+        this.noteTrigger(backlog, { cause: "no-trigger", reason: "The running class lacks this trigger." });
+  }
+
+  /** Removes the notes on work that has gone on, or is gone, in whichever way. */
+  prune(): void {
+    const { waiting } = this.#schedule;
+    for (const note of waiting.all())
+      if (this.#positionOf(note.kind, note.key) !== note.position) waiting.remove(note);
+  }
+
+  #note(kind: Note["kind"], key: string, what: string, { cause, reason }: Why, since = Infinity): void {
+    const { driver } = this.#host.caller;
+    // Nodes do not announce that they have been upgraded.
+    if ((driver.topology?.clusterVersion ?? 0) < SINCE.waitingWork) return void driver.transport.refresh();
+    const position = this.#positionOf(kind, key);
+    since = Math.floor(Math.min(since, this.#host.time()));
+    if (position !== undefined)
+      this.#schedule.waiting.set({ kind, key, what, cause, reason, position, since });
+  }
+
+  /** Undefined if there is no such work. */
+  #positionOf(kind: Note["kind"], key: string): string | undefined {
+    const { timers, sent, work } = this.#schedule;
+    if (kind === "timer") return timers.get(key)?.id;
+    if (kind === "work") return work.all.get(key)?.attempts.toString();
+    if (kind === "message") {
+      const message = sent.all.get(Number(key));
+      return message && `${message.sentAt} ${sent.refused.has(message.id) ? "refused" : "waits"}`;
+    }
+    const backlog = this.#loaded.tables && nextBacklog(this.#loaded.tables, key);
+    return backlog && `${backlog.kind} ${backlog.rows} ${backlog.from}`;
+  }
+}
