@@ -12,6 +12,7 @@ for (const [file, source, make] of [
   ["docs/reference/cli.md", "cli", "cliPage"],
   ["docs/reference/routes.md", "routes", "routePage"],
   ["docs/reference/errors.md", "errors", "errorPage"],
+  ["docs/reference/problems.md", "problems", "problemPage"],
   ["docs/reference/configuration.md", "configuration", "configurationPage"],
   ["docs/reference/performance.svg", "performance", "comparisonPlot"],
   ["src/server/embedded/settings.ts", "settings", "settingsSource"],

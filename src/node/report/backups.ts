@@ -68,7 +68,7 @@ export function judgeBackups(reports: readonly BackupReport[]): Record<"warnings
   const since = isInMemory
     ? " since the nodes started, and they keep no record until the upgrade is final"
     : "";
-  const note = {
+  const note: Finding = {
     code: "no-backup",
     text: `No backup of ${listOf(lacking.map(titleOf))} has been recorded${since}.`,
     advice:

@@ -17,13 +17,14 @@ import { cutOffSideOf } from "./cut-off.ts";
 import { type Finding, noCurrentAdvice, reducedViews, tooFewAdvice } from "./in-sync.ts";
 import { Reachability } from "./links.ts";
 import { alike, listOf, sentence, shardsIn, shardsOf } from "./phrases.ts";
+import type { ProblemCode } from "./problem-codes.ts";
 import { isSingleNode, redundancyFindings, unexplainedShortages } from "./redundancy.ts";
 import { runningOut } from "./running-out.ts";
 import { adviseOnShards } from "./shard-advice.ts";
 import { Stoppages } from "./stoppages.ts";
 
 export interface Problem {
-  /** A machine-readable identifier. */
+  /** A `ProblemCode`. A node of a later release may report others. */
   readonly code: string;
   /** `critical`: something cannot be read or written. */
   readonly severity: "critical" | "warning";
@@ -32,20 +33,22 @@ export interface Problem {
   readonly advice: string;
 }
 
+export type Note = Omit<Problem, "severity">;
+
 export interface Diagnosis {
   readonly health: "healthy" | "degraded" | "unavailable";
   readonly summary: string;
   /** Outages first. */
   readonly problems: readonly Problem[];
   /** What an operator should know, but may have chosen. They do not count for the health. */
-  readonly notes: readonly Finding[];
+  readonly notes: readonly Note[];
 }
 
 /** A busy follower is a few entries behind all the time. */
 export const LAGGING_ENTRIES = 1000;
 const SLOW_LOOP_MS = 250;
 
-export const critical = (code: string, text: string, advice: string): Problem => ({
+export const critical = (code: ProblemCode, text: string, advice: string): Problem => ({
   code,
   severity: "critical",
   text: sentence(text),
@@ -107,7 +110,7 @@ export function diagnose(
     ),
   );
   found.push(...statuses.flatMap(({ waitingWork = [] }) => waitingWork.map(waitingProblem)));
-  const isShown = ({ code }: Finding): boolean => !ignored.includes(code);
+  const isShown = ({ code }: Note): boolean => !ignored.includes(code);
   const problems = [...found, ...further].filter(isShown);
   const notes = [...stoppedCopies(statuses, false), ...backups.notes, ...adviseOnShards(statuses)].filter(
     isShown,

@@ -3,9 +3,10 @@ import { plural } from "../../core/text/plural.ts";
 import type { Outage } from "./availability.ts";
 import type { ClusterView, ShardView } from "./cluster-view.ts";
 import { alike, listOf, shardsIn } from "./phrases.ts";
+import type { ProblemCode } from "./problem-codes.ts";
 
 export interface Finding {
-  readonly code: string;
+  readonly code: ProblemCode;
   readonly text: string;
   readonly advice: string;
 }

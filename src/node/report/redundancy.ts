@@ -6,9 +6,10 @@ import type { NodeInfo } from "../../api/status.ts";
 import { plural } from "../../core/text/plural.ts";
 import type { ClusterView, ShardView } from "./cluster-view.ts";
 import type { Finding } from "./in-sync.ts";
+import type { ProblemCode } from "./problem-codes.ts";
 
 /** The codes that `kvorum doctor --ignore` takes. */
-const CODES: Readonly<Record<Shortfall["problem"], string>> = {
+const CODES: Readonly<Record<Shortfall["problem"], ProblemCode>> = {
   replicas: "replicas-missing",
   "single-copy": "one-replica",
   survives: "survival-unmet",

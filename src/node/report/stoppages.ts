@@ -5,6 +5,7 @@ import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { majorityOf, waitsForAll } from "../../core/replication/in-sync.ts";
 import type { ClusterView, ShardView } from "./cluster-view.ts";
 import { alike, listOf, shardsIn } from "./phrases.ts";
+import type { ProblemCode } from "./problem-codes.ts";
 
 /** A log that takes this long lets requests time out. */
 const HUNG_MS = 3000;
@@ -48,7 +49,9 @@ export class Stoppages {
   }
 
   /** `outages`: the groups that are reported as unavailable anyway. */
-  *warnings(outages: ReadonlyMap<number, unknown>): Iterable<[code: string, text: string, advice: string]> {
+  *warnings(
+    outages: ReadonlyMap<number, unknown>,
+  ): Iterable<[code: ProblemCode, text: string, advice: string]> {
     for (const { name, storage } of this.#statuses)
       if (storage.slow !== undefined)
         yield [

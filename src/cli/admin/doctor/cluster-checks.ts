@@ -57,7 +57,9 @@ export async function checkCluster(view: ClusterView): Promise<Problem[]> {
   const members = nodes.map(({ info }) => info);
   const diagnosed = new Set([...redundancyFindings(view)].map(({ keyspace }) => keyspace));
   // Nodes before 0.7.0 report neither their certificates nor their disks, so the probes still look at both.
-  const reported = new Set(runningOut(nodes.flatMap(({ status }) => status ?? [])).map(({ code }) => code));
+  const reported = new Set<string>(
+    runningOut(nodes.flatMap(({ status }) => status ?? [])).map(({ code }) => code),
+  );
   return [
     // Nodes that compare their clocks themselves have said so more exactly.
     ...[...probeProblems(probes.flat(), Date.now())].filter(
@@ -177,7 +179,8 @@ export function replicaProblems(
     );
     return together.some(({ length }) => 2 * length > replicas) ? "one-zone" : null;
   };
-  return Object.entries(RISKS).flatMap(([code, [what, advice]]) => {
+  return (Object.keys(RISKS) as (keyof typeof RISKS)[]).flatMap((code) => {
+    const [what, advice] = RISKS[code];
     const found = keyspaces.filter((keyspace) => riskOf(keyspace) === code);
     const names = listOf(found.map(({ name }) => name));
     return found.length === 0 ? [] : warning(code, `Shards of ${names} ${what}`, advice(found[0]!));

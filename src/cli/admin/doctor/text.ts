@@ -1,7 +1,6 @@
 /** Output shared by `kvorum doctor` and `kvorum recover`. */
 import type { ShardReport } from "../../../node/lifecycle/recovery/losses.ts";
-import type { Problem } from "../../../node/report/diagnosis.ts";
-import type { Finding } from "../../../node/report/in-sync.ts";
+import type { Note, Problem } from "../../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../../node/report/phrases.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { withProgress } from "../../shared/progress/progress.ts";
@@ -13,7 +12,7 @@ import { table } from "../../shared/text/table.ts";
 const MAX_ROWS = 40;
 
 /** A finding without a severity is a note. */
-export const problemsText = (problems: readonly (Finding & Partial<Problem>)[], style: Style): string =>
+export const problemsText = (problems: readonly (Note & Partial<Problem>)[], style: Style): string =>
   problems
     .map(({ severity, code, text, advice }) => {
       const labels = { critical: style.red("critical"), warning: style.yellow("warning ") };
