@@ -8,6 +8,8 @@ import { ROOT } from "../../runner/imports.ts";
 const PAGES = [
   "README.md",
   "CHANGELOG.md",
+  "CONTRIBUTING.md",
+  "SECURITY.md",
   "experiments/README.md",
   ...readdirSync(join(ROOT, "docs"), { recursive: true, encoding: "utf8" })
     .filter((path) => path.endsWith(".md"))
@@ -18,7 +20,7 @@ const PAGES = [
  * What developers read in a clone. The others are read in the npm package as well, which has no sources and no
  * experiments.
  */
-const FOR_DEVELOPERS = /internals|merging|experiments/;
+const FOR_DEVELOPERS = /internals|merging|experiments|CONTRIBUTING/;
 
 const textOf = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 
@@ -42,7 +44,9 @@ test("docs/README.md, from which the site takes its navigation, links to every p
   const links = [...textOf("docs/README.md").matchAll(/\]\(([^)#]+)\)/g)].map(([, link]) =>
     join("docs", link!),
   );
-  expect(PAGES.filter((page) => !/README|course/.test(page) && !links.includes(page))).toEqual([]);
+  expect(
+    PAGES.filter((page) => !/README|CONTRIBUTING|SECURITY|course/.test(page) && !links.includes(page)),
+  ).toEqual([]);
 });
 
 test("docs/reference/api.md has a topic for all that the entries export, without which the site fails to build", () => {
