@@ -10,10 +10,21 @@ import { extent } from "../../extent.ts";
 import { lacks } from "../../requirements.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
 import { launchChromium, watch } from "../console/chromium.testkit.ts";
-import { ROOT } from "../scripts/readme.testkit.ts";
+import { blocksOf, ROOT } from "../scripts/readme.testkit.ts";
 import { editsOf, Project } from "./project.testkit.ts";
 
-const EDITS = editsOf(readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8"));
+const TUTORIAL = readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8");
+const EDITS = editsOf(TUTORIAL);
+
+test("the code that the tutorial shows is the starter's", () => {
+  const unindented = (code: string): string => code.replaceAll(/^ +/gm, "");
+  const blocks = blocksOf(TUTORIAL).filter(({ language }) => language.startsWith("ts"));
+  expect(blocks).toHaveLength(3);
+  for (const { code } of blocks) {
+    const [, file, excerpt] = /^\/\/ (\S+)\n(.*)/s.exec(code)!;
+    expect(unindented(readFileSync(join(ROOT, "starter", file!), "utf8"))).toContain(unindented(excerpt!));
+  }
+});
 
 test.each(EDITS)("the tutorial's change of $file fits the starter", ({ file, before }) => {
   expect(readFileSync(join(ROOT, "starter", file), "utf8")).toContain(before);
