@@ -1,5 +1,6 @@
 /** What a lesson shows beside the stage: a table, a hash ring, or a walk down a hash tree. */
 import type { ReactNode } from "react";
+import { plural } from "../../../../src/core/text/plural.ts";
 import type { RingFigure, TableFigure, TreeFigure } from "../../../../src/sim/playground/lessons/view.ts";
 import { Prose } from "../controls.tsx";
 import { type PlayerProps, usePlayer } from "../player.ts";
@@ -60,7 +61,7 @@ function arc(start: number, end: number): string {
 function Ring({ points, shards }: RingFigure): ReactNode {
   const nodes = [...new Set(points.map(({ node }) => node))].sort();
   const shares = nodes.map(
-    (node) => `${node}: ${shards.filter((shard) => shard.node === node).length} shards`,
+    (node) => `${node}: ${plural(shards.filter((shard) => shard.node === node).length, "shard")}`,
   );
   const moved = shards.filter(({ movedFrom }) => movedFrom !== null).length;
   return (
