@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { slug } from "github-slugger";
 import { defineConfig } from "vitepress";
-import { searchOf } from "./search.mjs";
+import { search } from "./search.mjs";
 import { labelWideTables } from "./tables.mjs";
 
 const read = (name) => readFileSync(new URL(`../pages/${name}`, import.meta.url), "utf8");
@@ -71,6 +71,6 @@ export default defineConfig({
     ],
     sidebar,
     outline: [2, 3],
-    search: searchOf(read("contents.md")),
+    search,
   },
 });

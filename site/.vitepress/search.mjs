@@ -32,6 +32,7 @@ function processTerm(word) {
     .replace(/(?<=...)bility$/, "ble")
     .replace(/(?<=....)en(ce|cy)$/, "ent")
     .replace(/^encryption$/, "encrypt")
+    .replace(/^(paged|paging)$/, "paginate")
     .replace(/^ssl$/, "tls")
     .replace(/^k8s$/, "kubernetes")
     .replace(/(?<=..)ie[sd]$/, "y")
@@ -40,47 +41,36 @@ function processTerm(word) {
     .replace(/(?<=..)([^ls])\1$/, "$1");
 }
 
-/** A newcomer wants the guide before the reference, both before the internals, and a page before its sections. */
-function boostDocument(id, _term, { title, titles }) {
-  // Such a heading was written for those who search.
-  if (title.endsWith("?")) return 1.6;
+/**
+ * A newcomer wants the guides before the course and the reference, all of them before the internals, and a page
+ * before its sections. The course still wins questions of theory, whose words the guides hardly use.
+ */
+function boostDocument(id, _term, { titles }) {
   if (/\/(internals\/|experiments\/|changelog)/.test(id)) return 0.35;
   if (/\/reference\/(api|routes|performance)\b/.test(id)) return 0.55;
-  return (id.includes("/reference/") ? 0.8 : 1) * (titles.length === 0 ? 1.3 : 1);
+  return (/\/(course|reference)\//.test(id) ? 0.8 : 1) * (titles.length === 0 ? 1.3 : 1);
 }
 
 /** Source files, and overviews whose entries have pages of their own. */
 const NOT_INDEXED = /^(source\/|(contents|index|reference\/(api|routes|cli))\.md)/;
 
-/** What the tables of contents say that the page is for. */
-const purposesOf = (path, contents) =>
-  contents
-    .split("\n")
-    .flatMap((row) => (row.startsWith("|") && row.includes(`(./${path})`) ? row.split("|")[1].trim() : []));
-
 /** The HTML that is indexed: each of its headings becomes a result. */
-function indexedHtml(source, env, md, contents) {
+function indexedHtml(source, env, md) {
   if (NOT_INDEXED.test(env.relativePath)) return "";
-  const [purpose] = purposesOf(env.relativePath, contents);
   const html = md.render(source.replace(/^```\w+/gm, "```"), env);
   return (
     html
       .replace(/&#(?!39;|60;)\d+;|<br>/g, " ")
-      .replace(
-        / ?(?=<a class="header-anchor")/,
-        purpose === undefined ? " " : ` (${md.utils.escapeHtml(purpose.replaceAll("`", ""))}) `,
-      )
       // A row with an anchor, such as an error code, is a result of its own.
       .replace(/<td[^>]*><a id="([^"]+)"><\/a>(.*?)<\/td>/g, '<h3>$2<a href="#$1"></a></h3>')
   );
 }
 
-/** @param {string} contents The site's copy of docs/README.md. */
-export const searchOf = (contents) => ({
+export const search = {
   provider: "local",
   options: {
     detailedView: true,
-    _render: (source, env, md) => indexedHtml(source, env, md, contents),
+    _render: indexedHtml,
     miniSearch: {
       options: { processTerm, tokenize },
       searchOptions: {
@@ -94,4 +84,4 @@ export const searchOf = (contents) => ({
       },
     },
   },
-});
+};
