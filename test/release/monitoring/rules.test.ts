@@ -68,7 +68,6 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
     ['kvorum_backup_follow_lag_seconds{keyspace="*"}', 40, 30],
     ['kvorum_backup_max_follow_lag_seconds{keyspace="*"}', 31],
   ],
-  ["ObjectWorkWaits", ['kvorum_waiting_oldest_age_seconds{keyspace="a"}', "0+60x30", "0+60x4 0+0x30"]],
   ["BackupFailing", ['kvorum_backup_failing{keyspace="*"}', 1, 0]],
   ["BackupLeavesOut", ['kvorum_backup_left_out{keyspace="a"}', 1, 0]],
   ["StorageUnhealthy", ["kvorum_storage_healthy", 0, 1]],
@@ -100,6 +99,7 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
   ["LogTimeAhead", ["kvorum_log_time_ahead_seconds", 3600, "3600 0+0x30"]],
   ["FileDescriptorsLow", ["kvorum_process_max_fds", 100], ["kvorum_process_open_fds", 81, 79]],
   ["RequestQuarantined", ["kvorum_quarantined_requests", 1, 0]],
+  ["ObjectWorkWaits", ['kvorum_waiting_oldest_age_seconds{keyspace="a"}', "0+60x30", "0+60x4 0+0x30"]],
   ["QueueStalled", [`kvorum_queue_oldest_age_seconds{${QUEUE}}`, 1000, 800]],
   [
     "QueueStalled",
