@@ -411,7 +411,10 @@ export class LiveObject implements OwnedObject, CommitListener {
     const { waiting } = this.queue;
     if (driver.clock.now() - (this.#failedAt ?? -Infinity) < RELOAD_PAUSE_MS && waiting.every(isFromIndex))
       return this.#turnAway(AGAIN);
-    if (this.#token !== UNOWNED && this.host.deploys.placement.delaysLoad(this)) return;
+    if (this.#token !== UNOWNED && this.host.deploys.placement.delaysLoad(this)) {
+      this.queue.wait = WAITS.release;
+      return;
+    }
     this.#isLoading = true;
     try {
       const { loaded, version, isDeleted } = await this.store.load(

@@ -32,7 +32,7 @@ const isFirstTry = (task: Task): boolean => task.kind === "timer" && !task.timer
 export class TaskQueue {
   /** Reads are among them only while the object is not loaded. */
   waiting: Task[] = [];
-  /** Why none of them starts, although the object is loaded and no method runs. */
+  /** Why none of them starts, although no method runs. */
   wait: Wait | null = null;
   aside: TasksAside | null = null;
   readonly #object: QueueOwner;
