@@ -35,6 +35,14 @@ class Shop extends Till {
     const { db, send } = servedContext();
     for (const value of values) send(db[to], "t", options).take(value);
   }
+  paySlowly(value: number): void {
+    const { db, send } = servedContext();
+    send(db.shops, "t").takeSlowly(value);
+  }
+  async takeSlowly(value: number): Promise<void> {
+    await new Promise((resolve) => setTimeout(resolve, 17_000));
+    this.take(value);
+  }
   later(value: number, after: number): void {
     servedContext().timers.set(`hold ${value}`, { method: "take", args: [value], after });
   }
@@ -95,7 +103,7 @@ async function sceneOf(sim: Simulation<typeof keyspaces>) {
     shop: sim.db.shops.get("s").call,
     till: sim.db.tills.get("t").call,
     async serve(name: "shops" | "tills", declared = at("a")) {
-      const options = { idle: 1000, ttl: 2000, onError: nothing };
+      const options = { idle: 1000, ttl: 2000, methodTimeout: 30_000, onError: nothing };
       const server = sim.spawn(`server ${++servers}`, (db) => db[name].serve(options), {
         keyspaces: declared,
       });
@@ -188,6 +196,17 @@ test.each([
     await listed();
   }),
 );
+
+test("a message that is retried while its receiver runs it takes effect once", () =>
+  play(async ({ serve, shop, listed, sim }) => {
+    await serve("shops");
+    await shop.paySlowly(1);
+    await listed("message receiver");
+    expect(await shop.retry()).toBe(1);
+    await sim.sleep(25_000);
+    expect(await sim.db.shops.get("t").call.read()).toEqual([1]);
+    await listed();
+  }));
 
 test("a stuck trigger skips a discarded row, and is listed while a rollback lacks it", () =>
   play(async ({ serve, shop, listed, until }) => {
