@@ -33,7 +33,8 @@ export class Balancer {
       if (answer.statusCode === 404 && method === "GET" && others.length > 0) {
         answer.resume();
         this.#forward(request, response, others);
-      } else pipeline(answer, response.writeHead(answer.statusCode!, answer.headers), hangUp);
+      } else if (response.destroyed) answer.destroy();
+      else pipeline(answer, response.writeHead(answer.statusCode!, answer.headers), hangUp);
     }).on("error", () => response.destroy());
     if (method === "GET") upstream.end();
     else request.pipe(upstream);
