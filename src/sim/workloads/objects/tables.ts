@@ -95,9 +95,14 @@ function classOf(version: number, hasTrigger: boolean): new () => Shelf {
       ...(hasTrigger && { onChange: "_onRow" }),
     });
     numbers = new Map<string, number>();
+    /** Its one row counts the edits in a member, so that nothing else of it changes. */
+    tallies = table<{ edits: { count: number } }>();
+    edits = 0;
     /** Counts only if its call commits. */
     problem: string | null = null;
 
+    /** The row that a generator has last held, which edits prefer. */
+    steppedKey = "0";
     triggered = new Map<string, number>();
 
     _onRow(key: string, row?: Row, old?: Row): void {
@@ -125,11 +130,17 @@ function classOf(version: number, hasTrigger: boolean): new () => Shelf {
 
     /** Changes a row in place, and reads its own writes. */
     async edit(id: number): Promise<number> {
-      const key = someKey(this);
+      let tally = await this.tallies.get("all");
+      if (tally === undefined) this.tallies.set("all", (tally = { edits: { count: 0 } }));
+      if (++tally.edits.count !== ++this.edits)
+        this.problem ??= `a row has counted ${tally.edits.count} of ${this.edits} edits`;
+      const key = below(2) === 0 ? this.steppedKey : someKey(this);
       const row = await this.rows.get(key);
       if (row?.number !== this.numbers.get(key)) this.problem ??= `the row ${key} has ${row?.number}`;
       if (row !== undefined)
         this.numbers.set(key, Object.assign(row, { number: id, group: id % GROUPS }).number);
+      if (this.numbers.size < MANY_ROWS / 2 && below(6) === 0)
+        for (const each of [this.rows, this.numbers]) each.clear();
       const length = this.append(id);
       this.problem ??= await compareRows(this, version, hasIndex);
       if (below(8) === 0) throw new Error(ON_PURPOSE);
@@ -138,7 +149,7 @@ function classOf(version: number, hasTrigger: boolean): new () => Shelf {
 
     /** Gets a row or stores a new one, and then changes it. */
     async *editInSteps(): AsyncGenerator<null> {
-      for (let key = someKey(this), step = 0; step < 3; step++) {
+      for (let key = (this.steppedKey = someKey(this)), step = 0; step < 3; step++) {
         let row = await this.rows.get(key);
         if (row?.number !== this.numbers.get(key)) this.problem ??= `the row ${key} has ${row?.number}`;
         if (row === undefined) this.rows.set(key, (row = { number: 0, group: 0, version }));
