@@ -26,12 +26,16 @@ export const RELEASE_IN_HISTORY = `the released commit ${RELEASES["0.1.0"]} (git
 export const hasRelease = (): boolean =>
   spawnSync("git", ["cat-file", "-e", `${RELEASES["0.1.0"]}^{commit}`], { cwd: ROOT }).status === 0;
 
-/** Returns the path of its command line. */
-export function buildRelease(folder: string, commit: string, root = ROOT): string {
+export function checkOut(folder: string, commit: string, root = ROOT): void {
   const archive = join(folder, "release.tar");
   execFileSync("git", ["archive", "--output", archive, commit], { cwd: root });
   execFileSync("tar", ["-xf", archive], { cwd: folder });
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+}
+
+/** Returns the path of its command line. */
+export function buildRelease(folder: string, commit: string, root = ROOT): string {
+  checkOut(folder, commit, root);
   // A release that users run as a bundle is built as one, since its modules are slower.
   if (existsSync(join(folder, "scripts/bundles.mjs")))
     execFileSync(process.execPath, ["scripts/build.mjs"], { cwd: folder });

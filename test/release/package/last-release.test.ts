@@ -1,0 +1,98 @@
+/**
+ * Our tests change with the code, so they cannot notice that a released program breaks. This runs the tests of the last
+ * release, as they were, against today's package. `RELEASED=COMMIT` and `PACKAGE=FOLDER` compare any other two.
+ */
+import { cpSync, readdirSync, readFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import type { JsonTestResults } from "vitest/node";
+import { checkOut, LAST_RELEASE } from "../../cluster/released.testkit.ts";
+import { extent } from "../../extent.ts";
+import { ROOT } from "../../runner/imports.ts";
+import { Project } from "./project.testkit.ts";
+
+const { RELEASED = LAST_RELEASE, PACKAGE = ROOT } = process.env;
+
+/** Filters for those of its test files that reach the product through the public entries or the command line. */
+const PARTS: Readonly<Record<string, readonly string[]>> = {
+  tables: ["served/tables/tables.", "served/tables/model.", "served/triggers/triggers."],
+  objects: ["served/served.", "served/context.", "objects/concepts.", "objects/transient-views."],
+  pages: ["gateway/lists.", "gateway/releases.", "gateway/presence/views.", "page/kept/", "react/views."],
+  client: ["client/user-code.", "features/client/transactions.", "sim/testing/simulate."],
+  manual: [
+    "package/guides.",
+    "directory/guide.",
+    "queues/guide.",
+    "testing/guide.",
+    "objects/presence-guide.",
+  ],
+  examples: ["release/examples/example.", "release/examples/cards.", "release/examples/chat."],
+  starters: ["starter/server/", "objects/starter-health.", "package/starter.", "package/next."],
+};
+/** These install the package, which they do only in a soak. */
+const SOAKED = ["manual", "starters"];
+
+/** The tests that fail, by part and title, each with the reason why the release's result was wrong or is not public. */
+const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  objects: {
+    "a view of what a method has changed fails":
+      "The same refusal broke right views of 0.5.0. The view now goes on, and onError hears of the field.",
+  },
+};
+
+/** Puts the package in the place of the release's own build and entries. */
+function replaceProduct(release: Project): void {
+  for (const path of ["dist", "package.json"])
+    cpSync(join(PACKAGE, path), join(release.folder, path), { recursive: true });
+  const bundles = readdirSync(join(PACKAGE, "dist/import"));
+  for (const file of readdirSync(join(release.folder, "src/entries"))) {
+    const bundle = file.replace(/\.ts$/, ".js");
+    if (bundles.includes(bundle))
+      release.write(`src/entries/${file}`, `export * from "../../dist/import/${bundle}";`);
+  }
+  const ensure = readFileSync(join(release.folder, "scripts/ensure.mjs"), "utf8");
+  const checks = /function (install|build)Problem\(root\) \{/g;
+  expect(ensure.match(checks), "the checks that would install and build the release").toHaveLength(2);
+  release.write("scripts/ensure.mjs", ensure.replaceAll(checks, "$& return null;"));
+  release.write(
+    "package.config.ts",
+    `import config from "./vitest.config.ts";
+    export default { ...config, test: { ...config.test, experimental: {}, server: { deps: { external: [/dist.import/] } } } };`,
+  );
+}
+
+describe.each(extent<string[]>({ gate: [], soak: [RELEASED] }))("release %s", (commit) => {
+  let release: Project;
+  beforeAll(() => {
+    release = new Project();
+    checkOut(release.folder, commit);
+    replaceProduct(release);
+  });
+  afterAll(() => release.remove());
+
+  test.each(Object.entries(PARTS))("its tests of %s pass with today's package", async (part, filters) => {
+    const ofThisRun = Object.keys(process.env).filter((name) => /^(TEST_|VITEST)/.test(name));
+    const variables = Object.fromEntries(ofThisRun.map((name) => [name, undefined]));
+    const flags = ["--config", "package.config.ts", "--reporter=json", `--outputFile=${part}.json`];
+    const failure = await release
+      .run("node_modules/.bin/vitest", ["run", ...flags, ...filters], {
+        ...variables,
+        ...(SOAKED.includes(part) && { TEST_SOAK: "1" }),
+      })
+      .then(
+        () => null,
+        (error: unknown) => error,
+      );
+    const results = JSON.parse(readFileSync(join(release.folder, `${part}.json`), "utf8")) as JsonTestResults;
+    const failed = results.testResults.flatMap(({ name, message, assertionResults }) => [
+      ...(message === "" ? [] : [[relative(release.folder, name), message]]),
+      ...assertionResults
+        .filter(({ status }) => status === "failed")
+        .map(({ title, failureMessages }) => [title, failureMessages?.[0]?.slice(0, 600)]),
+    ]);
+    const expected = Object.keys(DIFFERENCES[part] ?? {}).map((title) => [title, expect.anything()]);
+    expect(Object.fromEntries(failed)).toEqual(Object.fromEntries(expected));
+    expect(failed.length === 0 ? failure : null).toBeNull();
+    expect(results.numPassedTests).toBeGreaterThan(0);
+  });
+});
