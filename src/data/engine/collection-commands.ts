@@ -22,7 +22,7 @@ export interface Definition<Collection, Parsed> extends CommandFacts {
   readonly run: (collection: Collection, parsed: Parsed, context: ShardContext) => Reply | Work;
 }
 
-interface Builders<Collection> {
+export interface Builders<Collection> {
   readonly read: <Parsed>(definition: Definition<Collection, Parsed>) => ReadCommand;
   readonly write: <Parsed>(definition: Definition<Collection, Parsed>) => WriteCommand;
 }

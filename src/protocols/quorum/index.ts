@@ -3,4 +3,3 @@ export { quorumCodec } from "./codec.ts";
 export { DEFAULT_QUORUM_OPTIONS } from "./options.ts";
 export type { QuorumOptions } from "./options.ts";
 export { Quorum } from "./quorum.ts";
-export type { QuorumMessage, QuorumTimer } from "./quorum.ts";

@@ -10,7 +10,6 @@ import { type ServerOptions, schema } from "./schema.ts";
 export { formatAddress } from "./notation.ts";
 export { contradictions } from "./contradictions.ts";
 export type { NamedAddress } from "./kinds.ts";
-export type { Contradiction } from "./schema.ts";
 export type { ServerOptions };
 
 /** One option of the table. */

@@ -191,7 +191,7 @@ test("all endpoints share the limit of connections, and a closed one makes room"
   const [[code], { status }, reply] = await Promise.all([
     once(page, "close"),
     http(user, "/v1/status"),
-    (await redis()).call("AUTH", user, password),
+    redis().then((client) => client.call("AUTH", user, password)),
   ]);
   expect([code, status, reply]).toEqual([
     CLOSE_CODES.throttled,

@@ -461,7 +461,7 @@ test("a restore reports objects that were called before they were back, and no c
 
 test("each call takes effect once while the keyspaces change their protocol and their shards", async () => {
   const { copies, owned } = await create("moved");
-  await Promise.all([owned.serve(SERVER), (await open("moved")).owned.serve(SERVER)]);
+  await Promise.all([owned.serve(SERVER), open("moved").then((db) => db.owned.serve(SERVER))]);
   const names = ["a", "b", "c", "d"];
   const watching = await open("moved");
   const followers = await Promise.all(names.map((name) => watching.copies.open(name)));

@@ -24,7 +24,8 @@ describe.each([2 ** 32 - 2, 2 ** 40, commandAtSerial(FIRST_DENSE_SERIAL) - 2, MA
         highest = d.owner(`last-${round}`).token;
         d.ask(calls.leave(lease));
         if (round === 2) d.run(".new-history", d.machine.commandNumber + 1000);
-        else expect(d.run("del", "d")).toBe(1);
+        else d.run("del", "d");
+        expect(d.run("exists", "d")).toBe(round === 2 ? 1 : 0);
       }
       expect(highest).toBeLessThan(Number.MAX_SAFE_INTEGER);
     });
