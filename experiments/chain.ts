@@ -35,12 +35,10 @@ export function render({ chains }: ReturnType<typeof measure>): Rendered {
   ]);
   const lines = chains
     .filter(({ members, readers }) => members !== 5 && (members === 3 || readers === "all"))
-    .map(
-      ({ name, members, reads }): Line => ({
-        name: `${members}: ${name}`,
-        points: reads.map((count, at) => [100 * SHARES[at]!, count / 1000]),
-      }),
-    );
+    .map(({ name, members, reads }): Line => ({
+      name: `${members}: ${name}`,
+      points: reads.map((count, at) => [100 * SHARES[at]!, count / 1000]),
+    }));
   return { page: page(rows), plot: plot(lines) };
 }
 

@@ -109,10 +109,13 @@ class Draw {
     // Some nodes restart again and again, so that only what is on their disks counts.
     const fragile = this.#some(1, 5);
     const when = random.pick(["sending", "writing late", "writing late"] as const);
-    const often = this.#repeat(
-      [0, 0, 20],
-      (): Item => ({ kind, at: this.#time(), node: random.pick(fragile), lasts: 0, when }),
-    );
+    const often = this.#repeat([0, 0, 20], (): Item => ({
+      kind,
+      at: this.#time(),
+      node: random.pick(fragile),
+      lasts: 0,
+      when,
+    }));
     return [...together.flat(), ...often];
   }
 

@@ -75,12 +75,10 @@ export default function raftLog({ self, peers, stored }: Setup<Stored>): Step<Me
   function commit(index: number): Effects {
     const entries = log.slice(commitIndex, index);
     commitIndex += entries.length;
-    return entries.flatMap(
-      ({ id, value }): Effects => [
-        { type: "deliver", value },
-        { type: "reply", id },
-      ],
-    );
+    return entries.flatMap(({ id, value }): Effects => [
+      { type: "deliver", value },
+      { type: "reply", id },
+    ]);
   }
 
   function receive(from: NodeId, message: Message): Effects {

@@ -68,9 +68,10 @@ export function Verification({ at }: { readonly at: At }): ReactNode {
     const controller = new AbortController();
     setRunning(controller);
     setFinding(["info", "Checking…"]);
-    const found = await check(controller.signal).catch(
-      (error: Error): Finding => ["warn", `The check did not finish. ${error.message}`],
-    );
+    const found = await check(controller.signal).catch((error: Error): Finding => [
+      "warn",
+      `The check did not finish. ${error.message}`,
+    ]);
     if (!controller.signal.aborted) end(found);
   };
   return (

@@ -266,7 +266,10 @@ export class Player {
       silences: frame.silences,
       end,
       nodes: kept(before?.nodes, nodes),
-      names: kept(before?.names, nodes.map(({ name }) => name)),
+      names: kept(
+        before?.names,
+        nodes.map(({ name }) => name),
+      ),
       clients: kept(before?.clients, [...new Set(operations.map(({ client }) => client))]),
       links: kept(before?.links, frame.links),
       intercepts: kept(before?.intercepts, frame.intercepts),

@@ -11,9 +11,11 @@ export default function broadcast({ peers }: Setup): Step<Message> {
     const open = known.get(value)!;
     if (open.missing.size === 0) return [];
     open.timeout *= 2;
-    const sends = [...open.missing].map(
-      (to): Effect<Message> => ({ type: "send", to, message: { value, isAnswer: false } }),
-    );
+    const sends = [...open.missing].map((to): Effect<Message> => ({
+      type: "send",
+      to,
+      message: { value, isAnswer: false },
+    }));
     return [...sends, { type: "set-timer", timer: String(value), min: open.timeout, max: open.timeout }];
   }
 

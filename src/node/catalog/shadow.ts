@@ -60,17 +60,15 @@ function created({ keyspaces, groups, nextGroup }: Shards, keyspace: CatalogKeys
   const name = shadowOf(keyspace.name);
   const added = groups
     .filter((group) => group.keyspace === keyspace.name)
-    .map(
-      ({ shard, replicas }): CatalogGroup => ({
-        id: groupId(nextGroup + shard),
-        keyspace: name,
-        shard,
-        founders: replicas,
-        departed: [],
-        replicas,
-        settled: replicas,
-      }),
-    );
+    .map(({ shard, replicas }): CatalogGroup => ({
+      id: groupId(nextGroup + shard),
+      keyspace: name,
+      shard,
+      founders: replicas,
+      departed: [],
+      replicas,
+      settled: replicas,
+    }));
   const shadow: CatalogKeyspace = {
     ...keyspace.migration!.to,
     name,

@@ -113,10 +113,8 @@ export class Administration {
   constructor(node: NodeContext, parts: AdministrationParts) {
     this.#node = node;
     this.#parts = parts;
-    node.inquiries.serve(
-      CATALOG_VERSION_TOPIC,
-      (): CatalogProgress =>
-        node.replicas.get(SYSTEM_GROUP)?.isWithdrawn === true ? "withdrawn" : node.table().catalog.version,
+    node.inquiries.serve(CATALOG_VERSION_TOPIC, (): CatalogProgress =>
+      node.replicas.get(SYSTEM_GROUP)?.isWithdrawn === true ? "withdrawn" : node.table().catalog.version,
     );
     this.upgrades = new Upgrades(node, {
       change: (command, done) => this.change(command, done),

@@ -44,9 +44,9 @@ type AnyTable = { readonly sortedBy: AnyFunction; readonly last: AnyFunction };
 
 /** The fields and getters of `T`, read-only at every depth, without its tables. */
 export type StateOf<T> = {
-  readonly [Name in keyof T as T[Name] extends AnyFunction | AnyTable
-    ? OnlyIfAny<T[Name], Name>
-    : Name]: DeepReadonly<T[Name]>;
+  readonly [
+    Name in keyof T as T[Name] extends AnyFunction | AnyTable ? OnlyIfAny<T[Name], Name> : Name
+  ]: DeepReadonly<T[Name]>;
 };
 
 type OnlyIfAny<Value, Name> = 0 extends 1 & Value ? Name : never;

@@ -75,14 +75,12 @@ const message: fc.Arbitrary<PrimaryMessage> = fc.oneof(
 const record: fc.Arbitrary<ShippingRecord> = fc.oneof(
   fc.record({ type: type("term"), term: number }),
   fc.record({ type: type("entries"), start: fc.integer({ min: 1, max: 1e9 }), entries }),
-  fc.tuple(runs, flag).map(
-    ([made, needsSnapshot]): ShippingRecord => ({
-      type: "log-start",
-      index: endOf(made),
-      runs: made,
-      needsSnapshot,
-    }),
-  ),
+  fc.tuple(runs, flag).map(([made, needsSnapshot]): ShippingRecord => ({
+    type: "log-start",
+    index: endOf(made),
+    runs: made,
+    needsSnapshot,
+  })),
   runs.map((made): ShippingRecord => ({ type: "installing", index: endOf(made), runs: made })),
 );
 

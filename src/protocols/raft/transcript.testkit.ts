@@ -89,9 +89,11 @@ class RaftTranscript extends TranscriptRunner<RaftVocabulary, TestHost> implemen
       const entries = (terms ?? "")
         .split(",")
         .filter((word) => word !== "")
-        .map(
-          (word, at): Entry => ({ kind: "command", term: Number(word), command: bytes(`${at + 1}/${word}`) }),
-        );
+        .map((word, at): Entry => ({
+          kind: "command",
+          term: Number(word),
+          command: bytes(`${at + 1}/${word}`),
+        }));
       const host = this.#add(
         nodeId(Number(id)),
         [

@@ -26,11 +26,10 @@ describe("liveness after healing", () => {
     const slow = "an operation did not succeed within 10 ms, although all faults had ended 50 ms before it";
     expect(problemOf(drawn([...fine, [3, 150, 161, "write", 4]]))).toContain(slow);
     expect(problemOf(drawn([...fine, [3, 150, null, "write", 4]]))).toContain(slow);
-    const failed = drawn([...fine, [3, 150, 151, "write", 4]]).map(
-      (operation): Operation =>
-        operation.invoked === 150
-          ? { ...operation, outcome: "fail", return: Infinity, error: "no-leader" }
-          : operation,
+    const failed = drawn([...fine, [3, 150, 151, "write", 4]]).map((operation): Operation =>
+      operation.invoked === 150
+        ? { ...operation, outcome: "fail", return: Infinity, error: "no-leader" }
+        : operation,
     );
     expect(checkLiveness(failed, options)).toMatchObject({
       ok: false,

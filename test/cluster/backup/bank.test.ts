@@ -162,7 +162,11 @@ test("accounts balance in every backup and restore point, and are restored uncha
       const copy = await take();
       for (const { saved, into } of transfers)
         expect(
-          await digestOf(repository, copy.keyspaces.find(({ spec }) => spec.name === into.name)!, 0),
+          await digestOf(
+            repository,
+            copy.keyspaces.find(({ spec }) => spec.name === into.name)!,
+            0,
+          ),
         ).toEqual(await digestOf(repository, saved, 0));
     }),
   );

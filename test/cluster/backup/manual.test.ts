@@ -353,10 +353,13 @@ test("later runs store only what changed; points in time; retention", async () =
 
 test("damage is found before anything is written, and the next backup does not inherit it", async () => {
   await backUp("backups-d --keyspace best");
-  const [chunk, manifest] = [".gz", ".json"].map(
-    (end) => filesOf("backups-d").find((file) => file.endsWith(end))!,
+  const [chunk, manifest] = [".gz", ".json"].map((end) =>
+    filesOf("backups-d").find((file) => file.endsWith(end))!,
   );
-  cpSync(filesOf("backups").find((file) => file.endsWith(".gz") && statSync(file).size > 1000)!, chunk!);
+  cpSync(
+    filesOf("backups").find((file) => file.endsWith(".gz") && statSync(file).size > 1000)!,
+    chunk!,
+  );
   for (const line of ["backup verify backups-d", "restore backups-d --as broken"])
     await expect(source.cli(line)).rejects.toThrow("checksum");
   expect(await source.cli("keyspace list")).not.toContain("broken");

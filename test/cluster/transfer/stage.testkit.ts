@@ -147,11 +147,9 @@ export async function contents(server: Redis): Promise<Record<string, unknown>> 
       ((await server.xinfo("GROUPS", key)) as unknown[][]).map((group) => group.slice(0, 8)),
     ],
   };
-  const all = (await server.keysBuffer("*")).map(
-    async (key): Promise<[string, unknown]> => [
-      key.toString("latin1"),
-      [JSON.stringify(await readers[await server.type(key)]!(key)), (await server.pttl(key)) > 0],
-    ],
-  );
+  const all = (await server.keysBuffer("*")).map(async (key): Promise<[string, unknown]> => [
+    key.toString("latin1"),
+    [JSON.stringify(await readers[await server.type(key)]!(key)), (await server.pttl(key)) > 0],
+  ]);
   return Object.fromEntries(await Promise.all(all));
 }

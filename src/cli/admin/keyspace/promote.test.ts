@@ -18,7 +18,12 @@ test("the best replica ends in the latest term, is the longest of those, and has
     problem: null,
   }));
   const view = assembleView({ url: "", status: state }, nodes);
-  expect(bestReplica(view, view.shards.find(({ group }) => group === replica.group)!).node).toBe("n3");
+  expect(
+    bestReplica(
+      view,
+      view.shards.find(({ group }) => group === replica.group)!,
+    ).node,
+  ).toBe("n3");
 });
 
 test("a promoted merging shard continues from a partial copy, or empty, and reports the loss", () => {
@@ -31,7 +36,10 @@ test("a promoted merging shard continues from a partial copy, or empty, and repo
       problem: null,
     }));
     const view = assembleView({ url: "", status: state }, nodes);
-    return choiceForOrphan(view, view.shards.find(({ group }) => group === replica.group)!);
+    return choiceForOrphan(
+      view,
+      view.shards.find(({ group }) => group === replica.group)!,
+    );
   };
   expect(choose(null, null, 7).node).toBe("n3");
   expect(choose(9, null, 7).loss).toContain("only an unfinished copy is left, at n1 and n3");

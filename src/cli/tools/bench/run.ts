@@ -197,16 +197,14 @@ export class BenchRun {
         first ??= failure;
       },
     };
-    const lanes = this.#lanes.map(
-      (lane): TypedLane => ({
-        close: () => lane.close(),
-        send: (operation, answered) =>
-          lane.send(operation, (failure) => {
-            done(operation.key, failure);
-            answered(failure);
-          }),
-      }),
-    );
+    const lanes = this.#lanes.map((lane): TypedLane => ({
+      close: () => lane.close(),
+      send: (operation, answered) =>
+        lane.send(operation, (failure) => {
+          done(operation.key, failure);
+          answered(failure);
+        }),
+    }));
     const ticker = setInterval(
       () =>
         this.#progress.note(

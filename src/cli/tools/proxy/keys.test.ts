@@ -2,8 +2,8 @@ import { expect, test } from "vitest";
 import { encodedKey, keyOf, parseKeySource } from "./keys.ts";
 import { ProxyRefusal } from "./refusal.ts";
 
-const SOURCES = ["path:/*/räume/{key}/*", "Header:X-Room", "cookie=room", "query:room"].map(
-  (text) => parseKeySource(text)!,
+const SOURCES = ["path:/*/räume/{key}/*", "Header:X-Room", "cookie=room", "query:room"].map((text) =>
+  parseKeySource(text)!,
 );
 
 test.each<[string, string[], string | null]>([

@@ -307,7 +307,7 @@ class Destinations {
     if (common.length > 0)
       yield (
         `note: default gets ${common.map(([prefix, keys]) => `${prefix}:* (${keys})`).join(", ")}. ` +
-          "Creating a keyspace of such a name later has to move these keys"
+        "Creating a keyspace of such a name later has to move these keys"
       );
   }
 }

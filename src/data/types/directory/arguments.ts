@@ -103,10 +103,10 @@ export const parseRenewal = (words: ArgumentReader): Renewal => ({
     load: () => loadWord(words),
     drain: flag,
     hot: () =>
-      Array.from(
-        { length: words.integer("the number of hot keys", 0, MAX_HOT_KEYS) },
-        (): HotKey => [serial(words, "a token"), decimal(words, "a key's fraction of the load", 0, 1)],
-      ),
+      Array.from({ length: words.integer("the number of hot keys", 0, MAX_HOT_KEYS) }, (): HotKey => [
+        serial(words, "a token"),
+        decimal(words, "a key's fraction of the load", 0, 1),
+      ]),
   }),
 });
 

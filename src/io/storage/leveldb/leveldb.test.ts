@@ -229,13 +229,13 @@ describe("a store of LevelDB", () => {
     };
     let cut: Promise<void> | undefined;
     // It is called twice, as a store also opens by itself.
-    const opening = vi
-      .spyOn(ClassicLevel.prototype, "open")
-      .mockImplementation(async function (this: ClassicLevel) {
-        await (cut ??= cutShort());
-        opening.mockRestore();
-        await this.open();
-      });
+    const opening = vi.spyOn(ClassicLevel.prototype, "open").mockImplementation(async function (
+      this: ClassicLevel,
+    ) {
+      await (cut ??= cutShort());
+      opening.mockRestore();
+      await this.open();
+    });
     const store = await new Promise<Store>((done, failed) => {
       openLevelStore(folder, (error, opened) => (error === null ? done(opened!) : failed(error)));
     });

@@ -3,10 +3,11 @@ import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import { loadInGroups } from "./group-load.ts";
 
 test("loading stops with the group that exceeds the bound, and the other ranges say that they were cut", () => {
-  const requests = Array.from(
-    { length: 14 },
-    (_, i): RangeRequest => ({ space: `s${i}`, from: "", limit: 1 }),
-  );
+  const requests = Array.from({ length: 14 }, (_, i): RangeRequest => ({
+    space: `s${i}`,
+    from: "",
+    limit: 1,
+  }));
   const loadWithin = (totalBytes: number): readonly LoadedRange[] => {
     let result: readonly LoadedRange[] = [];
     const rangeOf = ({ space }: RangeRequest): LoadedRange => ({

@@ -37,7 +37,11 @@ const receive = (node: TestNode, snapshot: SnapshotId, piece: Piece): ImportResu
 function transfer(node: TestNode, snapshot: SnapshotId, pieces: readonly Piece[]): ImportResult {
   for (;;) {
     const cursor = text(node.state.expectedCursor(G1, snapshot));
-    const result = receive(node, snapshot, pieces.find((piece) => text(piece.cursor) === cursor)!);
+    const result = receive(
+      node,
+      snapshot,
+      pieces.find((piece) => text(piece.cursor) === cursor)!,
+    );
     if (result.next === null) return result;
   }
 }

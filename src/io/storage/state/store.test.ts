@@ -49,7 +49,10 @@ test("a level store whose description is damaged in its last record is refused w
   await call<void>((done) =>
     openLevelStore(path, (error, store) => (error ? done(error) : store!.close(done))),
   );
-  const manifest = join(path, (await readdir(path)).find((name) => name.startsWith("MANIFEST"))!);
+  const manifest = join(
+    path,
+    (await readdir(path)).find((name) => name.startsWith("MANIFEST"))!,
+  );
   const content = await readFile(manifest);
   content[content.length - 1]! ^= 1;
   await writeFile(manifest, content);

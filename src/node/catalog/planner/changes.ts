@@ -24,9 +24,11 @@ export const urgencyOf = ({ reason }: Pick<Change, "reason">): number => MOVE_RE
 export function changesOf(present: Holders, target: Target, hosts: Hosts): Change[] {
   const reasonOf = ({ from, to }: Swap, ofCount: MoveReason, ofPlace: MoveReason): MoveReason =>
     from?.leaving ? "drain" : from?.lost ? "repair" : from === null || to === null ? ofCount : ofPlace;
-  const voters = swapsBetween(present.replicas, target.replicas, hosts).map(
-    (swap): Change => ({ ...swap, role: "voter", reason: reasonOf(swap, "replicas", target.reason) }),
-  );
+  const voters = swapsBetween(present.replicas, target.replicas, hosts).map((swap): Change => ({
+    ...swap,
+    role: "voter",
+    reason: reasonOf(swap, "replicas", target.reason),
+  }));
   const readers = swapsBetween(
     present.readers.filter((node) => !target.replicas.includes(node)),
     target.readers.filter((node) => !present.replicas.includes(node)),

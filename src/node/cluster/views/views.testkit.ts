@@ -30,8 +30,8 @@ export class ViewStory extends Story {
     super({ nodes, peerVersion: PEER_VERSION, defaultShards: 1, limits, ...options });
     this.createKeyspace({ name: "c", shards: 1, ...choice });
     expect(this.do("n1", "set c:a 0")).toBe("OK");
-    this.holders = this.shardAt(this.host("n1")).replicas.map(
-      (id) => this.cluster.hosts.find(({ node }) => node!.status().id === id)!,
+    this.holders = this.shardAt(this.host("n1")).replicas.map((id) =>
+      this.cluster.hosts.find(({ node }) => node!.status().id === id)!,
     );
   }
 

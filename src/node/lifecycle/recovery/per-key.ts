@@ -54,13 +54,11 @@ export async function salvagePerKey({ copies, blank: offline }: ShardRemains): P
       const store = new SlotStore(offline.records);
       for await (const page of chosen(acceptors)) {
         // Each key counts its own versions.
-        const changes = page.map(
-          ({ key, slot, value }): Change => ({
-            type: "put",
-            key,
-            slot: { ...slot, value: { ...value, content: { ...value.content, version } } },
-          }),
-        );
+        const changes = page.map(({ key, slot, value }): Change => ({
+          type: "put",
+          key,
+          slot: { ...slot, value: { ...value, content: { ...value.content, version } } },
+        }));
         store.apply({ type: "changes", index: offline.records.appliedIndex + 1, standing, changes });
         await offline.keepUp();
       }

@@ -38,15 +38,12 @@ export function serveArrivals({ inquiries, table, replicas, self, isUp }: NodeCo
       ? replica.machine.lastIndex + (replica.applier.floor ?? 0) >= index
       : replica !== undefined;
   };
-  inquiries.serve<Arrival>(
-    TOPIC,
-    ({ catalog, targets }): Answer => ({
-      hasArrived: table().catalog.version >= catalog && targets.every(has),
-      connected: table()
-        .catalog.nodes.map(({ id }) => id)
-        .filter(isUp),
-    }),
-  );
+  inquiries.serve<Arrival>(TOPIC, ({ catalog, targets }): Answer => ({
+    hasArrived: table().catalog.version >= catalog && targets.every(has),
+    connected: table()
+      .catalog.nodes.map(({ id }) => id)
+      .filter(isUp),
+  }));
 }
 
 export function* awaitArrival(sources: readonly GroupId[], arrival: Arrival): BackgroundTask {

@@ -43,8 +43,8 @@ test("retries of a transaction commit once, even if the first changed a watched 
 
 test("transactions that want the same keys, whoever decides them, all commit, one after the other", () => {
   const story = new TransactionStory();
-  const deciders = ["a:k", "b:k", "c:k"].map(
-    (key) => story.host("n1").node!.groupOfKey(binaryBytes(key), 0)!,
+  const deciders = ["a:k", "b:k", "c:k"].map((key) =>
+    story.host("n1").node!.groupOfKey(binaryBytes(key), 0)!,
   );
   const asked = Array.from({ length: 90 }, (_, i) =>
     story.begin(`n${1 + (i % 3)}`, ALL, { decider: deciders[Math.floor(i / 3) % 3]! }),

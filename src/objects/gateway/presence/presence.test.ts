@@ -108,14 +108,15 @@ test(
   "a state that is lost between gateways arrives after the next heartbeat",
   story(async ({ ada, bob, sleep }) => {
     const { send } = ChannelConnection.prototype;
-    const spy = vi
-      .spyOn(ChannelConnection.prototype, "send")
-      .mockImplementation(function (this: ChannelConnection, request) {
-        if (request.type === "publish")
-          for (const each of request.publications)
-            if (binaryString(each.message).includes('"set"')) each.channel.fill(0);
-        send.call(this, request);
-      });
+    const spy = vi.spyOn(ChannelConnection.prototype, "send").mockImplementation(function (
+      this: ChannelConnection,
+      request,
+    ) {
+      if (request.type === "publish")
+        for (const each of request.publications)
+          if (binaryString(each.message).includes('"set"')) each.channel.fill(0);
+      send.call(this, request);
+    });
     onTestFinished(() => spy.mockRestore());
     ada.room.announce(7);
     await sleep(200);

@@ -219,17 +219,14 @@ export class KeptViews {
       this.#refused.clear();
       if (visitor === undefined) return;
       const [session, savedAt] = [this.#connection.secret, this.#runtime.clock.now()];
-      const views = Array.from(
-        unsaved.values(),
-        ({ address, list, shown, base }): StoredView => ({
-          list,
-          address,
-          session,
-          savedAt,
-          base: textOf(base)!,
-          shown: shown === base ? undefined : textOf(shown),
-        }),
-      );
+      const views = Array.from(unsaved.values(), ({ address, list, shown, base }): StoredView => ({
+        list,
+        address,
+        session,
+        savedAt,
+        base: textOf(base)!,
+        shown: shown === base ? undefined : textOf(shown),
+      }));
       const stays = (view: StoredView): boolean =>
         this.#isFresh(view) && !unsaved.has(keyOf(view.address)) && !this.#isAmong(refused, view.address);
       const add = (old: StoredLogin): StoredLogin =>

@@ -200,14 +200,11 @@ export class Replies {
     return Array.from(this.#tables, ([kind, { horizon, origins }]) => [
       kind,
       horizon,
-      Array.from(
-        origins,
-        ([name, { last, acknowledged, stamp, time, replies }]): StoredOrigin => [
-          name,
-          [last, acknowledged, stamp, time],
-          [...replies],
-        ],
-      ),
+      Array.from(origins, ([name, { last, acknowledged, stamp, time, replies }]): StoredOrigin => [
+        name,
+        [last, acknowledged, stamp, time],
+        [...replies],
+      ]),
     ]);
   }
 

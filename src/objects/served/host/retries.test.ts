@@ -127,14 +127,16 @@ function play(
 ): Promise<void> {
   const send = Reflect.get(RequestSender.prototype, "send");
   onTestFinished(() => void vi.restoreAllMocks());
-  vi.spyOn(RequestSender.prototype, "send").mockImplementation(
-    function (this: RequestSender, outgoing, settle) {
-      const { method: kind, args } = outgoing;
-      if (kind !== "retry" && kind !== "discard") return send.call(this, outgoing, settle);
-      const ids = textOf(args) === "[]" ? bytesOfText("null") : args;
-      return send.call(this, { ...outgoing, kind, method: "", args: ids, signature: undefined }, settle);
-    },
-  );
+  vi.spyOn(RequestSender.prototype, "send").mockImplementation(function (
+    this: RequestSender,
+    outgoing,
+    settle,
+  ) {
+    const { method: kind, args } = outgoing;
+    if (kind !== "retry" && kind !== "discard") return send.call(this, outgoing, settle);
+    const ids = textOf(args) === "[]" ? bytesOfText("null") : args;
+    return send.call(this, { ...outgoing, kind, method: "", args: ids, signature: undefined }, settle);
+  });
   const world = seed === undefined ? { nodes: 1, seed: 1, faults: [] } : { seed };
   return simulate({ keyspaces, timeLimit: 300_000, ...world }, async (sim) => {
     bug = fail;

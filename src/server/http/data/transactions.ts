@@ -65,9 +65,10 @@ export const transactionRoute: DataRoute = route("POST /v1/transactions", {
       return one;
     });
     const calls = prepared.map(({ command }) => command);
-    const watched = body.if.map(
-      (each): WatchedKey => ({ key: keyIn(incoming, each), version: each.version ?? ABSENT }),
-    );
+    const watched = body.if.map((each): WatchedKey => ({
+      key: keyIn(incoming, each),
+      version: each.version ?? ABSENT,
+    }));
     const replies = await transact(request, calls, watched, { mode: "atomic", fence: body.fence });
     invariant(replies !== null, "an atomic transaction names the key that has changed");
     return { body: { results: prepared.map(({ resultOf }, i) => resultOf(replies[i]!)) } };

@@ -102,11 +102,10 @@ describe("sequential consistency", () => {
   it("is unknown when nothing succeeded, and when the budget is used up", () => {
     expect(check([[1, 1, null, "write", 1]]).ok).toBe("unknown");
     const operations = recorded({ clients: 8, operations: 100, lost: 0, ...listObject(false) }, 1);
-    const backwards = operations.map(
-      (operation): Operation =>
-        operation.f === "read"
-          ? { ...operation, output: [...(operation.output as HistoryValue[])].reverse() }
-          : operation,
+    const backwards = operations.map((operation): Operation =>
+      operation.f === "read"
+        ? { ...operation, output: [...(operation.output as HistoryValue[])].reverse() }
+        : operation,
     );
     expect(decideSequential(backwards, MODELS.list, { steps: 20, memory: 1000 }).verdict).toBe("undecided");
   });

@@ -10,9 +10,8 @@ import { checkSerializability, type ListStep } from "./serializability.ts";
 function judged(history: string): string {
   const operations = history.split(";").flatMap((phase, time) =>
     phase.split("|").map((text, process): Operation => {
-      const input = [...text.matchAll(/(\w+)([+=])([\d,]*)/g)].map(
-        ([, key, sign, value]): ListStep =>
-          sign === "+" ? ["a", key!, Number(value)] : ["r", key!, JSON.parse(`[${value}]`) as number[]],
+      const input = [...text.matchAll(/(\w+)([+=])([\d,]*)/g)].map(([, key, sign, value]): ListStep =>
+        sign === "+" ? ["a", key!, Number(value)] : ["r", key!, JSON.parse(`[${value}]`) as number[]],
       );
       const outcome = text.includes("?") ? "info" : text.includes("!") ? "fail" : "ok";
       const [call, end] = [2 * time + 1, outcome === "ok" ? 2 * time + 2 : Infinity];

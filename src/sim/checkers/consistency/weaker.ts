@@ -74,9 +74,12 @@ export function setByElement(operations: readonly Operation[]): readonly Operati
     const op = compileSetOp(operation);
     if (op.kind !== "read" || op.elements === null) return [];
     const seen = op.elements;
-    return [...elements].map(
-      ([element, input]): Operation => ({ ...operation, f: "contains", input, output: seen.has(element) }),
-    );
+    return [...elements].map(([element, input]): Operation => ({
+      ...operation,
+      f: "contains",
+      input,
+      output: seen.has(element),
+    }));
   });
 }
 

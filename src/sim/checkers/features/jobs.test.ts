@@ -25,9 +25,14 @@ const open = (job: string, state = "waiting", until: number | null = null): Open
 /** After a.1 and a.2 were enqueued. */
 function verdictOn(steps: readonly Step[]): string {
   const events = [enqueue("a.1"), enqueue("a.2"), ...steps].flatMap(([f, value, outcome], process) =>
-    (["invoke", outcome] as const).map(
-      (type): HistoryEvent => ({ process, type, f, key: "q", value, time: process }),
-    ),
+    (["invoke", outcome] as const).map((type): HistoryEvent => ({
+      process,
+      type,
+      f,
+      key: "q",
+      value,
+      time: process,
+    })),
   );
   return formatVerdict(checkJobs(pairOperations(events)));
 }

@@ -27,9 +27,14 @@ test.each<[string, Step[]]>([
   const list = steps.filter(([f]) => f === "write").map(([, entry]) => entry);
   const all: Step[] = [["lookup", []], ...steps, ["read", list]];
   const events = all.flatMap(([f, value], i) =>
-    (["invoke", "ok"] as const).map(
-      (type): HistoryEvent => ({ process: i, type, f, key: "k", value, time: 10 * i }),
-    ),
+    (["invoke", "ok"] as const).map((type): HistoryEvent => ({
+      process: i,
+      type,
+      f,
+      key: "k",
+      value,
+      time: 10 * i,
+    })),
   );
   expect(formatVerdict(checkOwners(pairOperations(events), () => 0))).toMatch(
     verdict === "ok" ? /^ok$/ : verdict,

@@ -32,13 +32,11 @@ function percentilePanel({ curves }: BenchSummary): LinePanel | null {
     ),
     logarithmic: true,
   };
-  const lines = drawn.map(
-    ({ name, points }): Line => ({
-      name,
-      points: points.map(({ percent, latency }) => [place(percent), latency] as const),
-      bare: true,
-    }),
-  );
+  const lines = drawn.map(({ name, points }): Line => ({
+    name,
+    points: points.map(({ percent, latency }) => [place(percent), latency] as const),
+    bare: true,
+  }));
   return {
     title: "Latency by percentile",
     x,

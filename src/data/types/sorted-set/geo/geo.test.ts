@@ -16,9 +16,8 @@ test("a search matches a brute-force scan, also near the poles and the date line
   const random = new SeededRandom();
   const nearEdge = (max: number): number =>
     (random.next() < 0.5 ? max : -max) * (1 - 0.999 * random.next() ** 3 - 1e-6);
-  const points = Array.from(
-    { length: 400 },
-    (): Point => pointOf(scoreOf({ longitude: nearEdge(180), latitude: nearEdge(85.05) })),
+  const points = Array.from({ length: 400 }, (): Point =>
+    pointOf(scoreOf({ longitude: nearEdge(180), latitude: nearEdge(85.05) })),
   );
   const shard = new Shard();
   shard.run("geoadd", "g", ...points.flatMap(({ longitude, latitude }, i) => [longitude, latitude, i]));
