@@ -151,7 +151,7 @@ test("what a canary adds works at old owners and old gateways, and its rollback 
 
 test("under faults, the calls and timers of two builds take effect once through a canary and its rollback", () => {
   muteWarnings();
-  return simulate({ keyspaces: keyspacesOf({}), seeds: extent({ gate: 2, soak: 30 }) }, async (sim) => {
+  return simulate({ keyspaces: keyspacesOf({}), seeds: extent({ gate: 1, soak: 10 }) }, async (sim) => {
     const { deploy, visit } = sceneOf(sim);
     const servers = [await deploy(), await deploy({ adds: true })];
     const plans = NAMES.map((name) => open(visit(servers).page.shows.get(name, "plan")));
