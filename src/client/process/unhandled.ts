@@ -38,7 +38,7 @@ export function guardProcess<Owner>(
   const { process } = globalThis as unknown as { process: NodeProcess };
   // Not at the import, since hooks slow all promises of a process.
   findEmptyContext();
-  const ownerOf = trackOwners(currentOwner);
+  const ownerOf = process.env["KVORUM_PROMISE_HOOK"] === "off" ? currentOwner : trackOwners(currentOwner);
   const handlers: Guard["handlers"] = new WeakMap();
   const handlerOf = (thrown: unknown): (() => void) | undefined =>
     handlers.get(thrown as object) ?? handlers.get((readable(thrown) as Error | null)?.cause as object);
