@@ -1,4 +1,4 @@
-/** The code of docs/guides/served-classes.md, on a real node and behind a real proxy. */
+/** The code of docs/guides/served-classes.md and its sequels, on a real node and behind a real proxy. */
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -20,7 +20,7 @@ import {
 import { createTestEnvironment } from "../../../src/entries/index.ts";
 import { PASSWORD, served as realNode } from "../queues/served.testkit.ts";
 
-const page = ["guides/served-classes.md", "reference/objects.md"]
+const page = ["guides/served-classes.md", "guides/streams.md", "guides/messages.md", "guides/timers.md", "reference/objects.md"]
   .map((path) => readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8"))
   .join("");
 const blocks = (language: string): string[] =>
@@ -326,4 +326,36 @@ test("a timer runs its method every minute until it is cancelled", async () => {
     await sleep(60_000);
     expect(await call.stop()).toBe(2);
   });
+});
+
+test("a repeating timer refills the quota again and again", async () => {
+class Quota {
+  left = 0;
+
+  open(every: number): void {
+    servedContext().timers.set("_refill", { every });
+  }
+
+  close(): void {
+    servedContext().timers.cancel("_refill");
+  }
+
+  take(): boolean {
+    if (this.left === 0) return false;
+    this.left--;
+    return true;
+  }
+
+  _refill(): void {
+    this.left = 1;
+  }
+}
+const db = await open({ quotas: served(Quota, { shards: 1 }) });
+const server = await db.quotas.serve();
+const { call } = db.quotas.get("ada");
+expect(await call.take()).toBe(false);
+await call.open(50);
+for (let refill = 0; refill < 2; refill++) await expect.poll(() => call.take()).toBe(true);
+await call.close();
+await server.drain();
 });
