@@ -20,7 +20,13 @@ import {
 import { createTestEnvironment } from "../../../src/entries/index.ts";
 import { PASSWORD, served as realNode } from "../queues/served.testkit.ts";
 
-const page = ["guides/served-classes.md", "guides/streams.md", "guides/messages.md", "guides/timers.md", "reference/objects.md"]
+const page = [
+  "guides/served-classes.md",
+  "guides/streams.md",
+  "guides/messages.md",
+  "guides/timers.md",
+  "reference/objects.md",
+]
   .map((path) => readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8"))
   .join("");
 const blocks = (language: string): string[] =>
@@ -329,33 +335,33 @@ test("a timer runs its method every minute until it is cancelled", async () => {
 });
 
 test("a repeating timer refills the quota again and again", async () => {
-class Quota {
-  left = 0;
+  class Quota {
+    left = 0;
 
-  open(every: number): void {
-    servedContext().timers.set("_refill", { every });
-  }
+    open(every: number): void {
+      servedContext().timers.set("_refill", { every });
+    }
 
-  close(): void {
-    servedContext().timers.cancel("_refill");
-  }
+    close(): void {
+      servedContext().timers.cancel("_refill");
+    }
 
-  take(): boolean {
-    if (this.left === 0) return false;
-    this.left--;
-    return true;
-  }
+    take(): boolean {
+      if (this.left === 0) return false;
+      this.left--;
+      return true;
+    }
 
-  _refill(): void {
-    this.left = 1;
+    _refill(): void {
+      this.left = 1;
+    }
   }
-}
-const db = await open({ quotas: served(Quota, { shards: 1 }) });
-const server = await db.quotas.serve();
-const { call } = db.quotas.get("ada");
-expect(await call.take()).toBe(false);
-await call.open(50);
-for (let refill = 0; refill < 2; refill++) await expect.poll(() => call.take()).toBe(true);
-await call.close();
-await server.drain();
+  const db = await open({ quotas: served(Quota, { shards: 1 }) });
+  const server = await db.quotas.serve();
+  const { call } = db.quotas.get("ada");
+  expect(await call.take()).toBe(false);
+  await call.open(50);
+  for (let refill = 0; refill < 2; refill++) await expect.poll(() => call.take()).toBe(true);
+  await call.close();
+  await server.drain();
 });

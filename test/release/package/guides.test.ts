@@ -169,11 +169,21 @@ const PROGRAMS: Readonly<Record<string, (guide: string) => Promise<unknown>>> = 
   },
 };
 
-/** It continues the program of gateway.md, which test/features/objects/presence-guide.test.ts does too. */
-const CONTINUATION = "presence";
+/** These have no program of their own: they continue that of served-classes.md or gateway.md. */
+const CONTINUATIONS = [
+  "debugging",
+  "messages",
+  "object-servers",
+  "payments",
+  "presence",
+  "second-deploy",
+  "streams",
+  "timers",
+  "waiting-work",
+];
 
 test("every guide has a program here, or continues another one", () => {
-  const listed = [...Object.keys(PROGRAMS), CONTINUATION].map((guide) => `${guide}.md`);
+  const listed = [...Object.keys(PROGRAMS), ...CONTINUATIONS].map((guide) => `${guide}.md`);
   expect(listed.sort()).toEqual(readdirSync(join(ROOT, "docs/guides")).sort());
 });
 

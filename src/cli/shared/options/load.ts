@@ -47,10 +47,11 @@ export interface LoadedOptions {
 }
 
 const PREFIX = "KVORUM_";
-/** Variables that the command line itself reads. */
+/** Variables that the command line itself or the client reads. */
 const OTHER_VARIABLES = [
   "KVORUM_CONFIG",
   "KVORUM_DEBUG",
+  "KVORUM_PROMISE_HOOK",
   "KVORUM_BACKUP_KEY",
   "KVORUM_BACKUP_KEY_FILE",
   SUPERVISED_VARIABLE,
