@@ -232,14 +232,14 @@ describe("the address of a peer", () => {
 
   it("may choose a version that was not offered", async () => {
     const welcome = encodeWelcome({
-      version: 9,
+      version: 99,
       cluster: CLUSTER,
       node: N2,
       incarnation: "",
       heartbeatInterval: 50,
     });
     const node = await dialsStranger((socket) => socket.write(encodeFirstPacket(KIND.welcome, welcome)));
-    await world.until(() => world.log.has("version 9"));
+    await world.until(() => world.log.has("version 99"));
     expect(node.seen.events).toEqual([]);
   });
 
