@@ -36,6 +36,15 @@ test("a restore begins above what a later backup has seen, and above a drill of 
   expect(floorAt(90 * DAY, [old, recent])).toBeGreaterThan(floorAt(90 * DAY, [old], { isSource: true }));
 });
 
+test.each([true, false])("the newest backup alone outruns a drill (dense serials: %s)", (hasDenseSerials) => {
+  const old = { time: 0, commandNumber: 5 };
+  for (const commandNumber of [5, 9]) {
+    const newest = { time: 90 * DAY, commandNumber };
+    const drill = floorAt(90 * DAY, [old, newest], { isSource: true, hasDenseSerials });
+    expect(floorAt(90 * DAY + 1000, [newest], { hasDenseSerials })).toBeGreaterThan(drill);
+  }
+});
+
 test.each([3e10, 2 ** 40 + 1, 1e15])(
   "tokens go on above a lock's or a directory's of command %i",
   (command) => {

@@ -41,11 +41,15 @@ export interface Fencing {
   readonly now: number;
 }
 
+const furthestFirst = (a: Count, b: Count): number => b.commandNumber - a.commandNumber || b.time - a.time;
+
 /** Throws if there is no room above the tokens that may have been issued. */
 export function floorOf({ counts, tokens, isSource, hasDenseSerials, now }: Fencing): number {
+  // A drill must not skip by the age of an old backup: once that is pruned, no later restore would get as far.
+  const bases = isSource ? counts.toSorted(furthestFirst).slice(0, 1) : counts;
   // The source may also have been recovered since, which lifts all keyspaces above the highest.
   const estimate = (skip: (ageMs: number) => number): number =>
-    counts.reduce(
+    bases.reduce(
       (floor, { commandNumber, time }) =>
         Math.max(floor, commandNumber + RECOVERY_LEAP + skip(Math.max(now - time, 0) + MIN_AGE_MS)),
       0,
