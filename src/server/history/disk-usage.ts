@@ -11,6 +11,8 @@ const PAUSE_PER_FILE_MS = 100;
 const BLOCK_BYTES = 512;
 /** Holds the directories of the machine's other nodes. */
 const OTHER_NODES = "processes";
+/** Holds hard links to LevelDB's tables while it is reopened, which would count twice. */
+const CHECKPOINT = "checkpoint";
 /** Files come and go during a walk, and a volume's `lost+found` is not ours. */
 const EXPECTED: ReadonlySet<unknown> = new Set(["ENOENT", "EACCES"]);
 
@@ -31,7 +33,7 @@ export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
   async function sizeWithin(folder: string): Promise<number> {
     let sum = 0;
     for (const name of await readdir(folder)) {
-      if (isStopped || name === OTHER_NODES) continue;
+      if (isStopped || name === OTHER_NODES || name === CHECKPOINT) continue;
       files++;
       try {
         const stats = await lstat(join(folder, name));
