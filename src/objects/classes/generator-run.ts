@@ -53,6 +53,7 @@ export class GeneratorRun {
       beforeWrite === null
         ? { context, ended: false, state: graph, isReadOnly: true }
         : {
+            method: call.method,
             context,
             ended: false,
             state: graph,

@@ -2,7 +2,7 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { SIGNATURES_KEY } from "../../../api/objects/served.ts";
 import { bytes, map, table } from "../../../entries/client.ts";
-import { blogWith, play, type Post, type Script, textsOf } from "./scene.testkit.ts";
+import { blogWith, play, type Post, type Script, scripts, textsOf } from "./scene.testkit.ts";
 
 let warnings: string[];
 beforeEach(() => {
@@ -50,7 +50,7 @@ test.each([
 
 test(
   "only where 0.5.0 has served, a table that leaves copy open warns of a later change, once for a method",
-  play(async ({ write, deploy, connect }) => {
+  play(async ({ db, write, deploy, connect }) => {
     await write(changeAfterAdd);
     const raw = await connect({ keyspaces: { blogs: map({ codec: bytes(), shards: 1 }) } });
     await raw.blogs.set(SIGNATURES_KEY, 'post [1,0,"",[],[]]', new TextEncoder().encode("1 1"));
@@ -63,8 +63,11 @@ test(
     expect(warnings).toEqual([]);
     await write(changeAfterAdd);
     await write(changeAfterAdd);
+    for await (const item of db.blogs.get("blog").call.stream(scripts.push(changeAfterAdd) - 1))
+      expect(item).toBeUndefined();
     expect(warnings).toEqual([
       expect.stringContaining("Blog.write() changes an object after storing it in posts"),
+      expect.stringContaining("Blog.stream() changes an object after storing it in posts"),
     ]);
   }),
 );
