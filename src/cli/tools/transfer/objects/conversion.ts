@@ -3,6 +3,7 @@
  * refused if not. Where nothing proves that the class would misread it, it stays, with a note.
  */
 import {
+  addToShape,
   ELEMENT,
   hasMembers,
   INSTANCE,
@@ -33,7 +34,7 @@ export class MisfitError extends CodecError {}
 const UNTELLING: ReadonlySet<string> = new Set(["null", "undefined", "reference", "tagged null"]);
 const PLAIN: ReadonlySet<string> = new Set(["string", "number", "boolean", "array", "object"]);
 const NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?(e[+-]?\d+)?$/i;
-const LIKE_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d/;
+const LIKE_TIME = /^\d{4}-\d\d-\d\d($|[T ]\d\d:\d\d)/;
 const BOOLEANS = { true: /^(true|t|1)$/i, false: /^(false|f|0)$/i };
 
 const EXAMPLES: Readonly<Record<string, string>> = {
@@ -115,13 +116,23 @@ function withKind(json: unknown, place: Place): unknown {
   if (expected.length === 0 || expected.includes(kind) || declared?.kinds.includes(kind)) return json;
   if (kind === "reference" || (!isDeclared && UNTELLING.has(kind))) return json;
   const has = `${isDeclared ? "the class has" : "stored objects have"} ${expected.map(an).join(" or ")}`;
+  const wanted = expected[0]!;
+  const result = expected.length === 1 && PLAIN.has(kind) ? converted(json, wanted, place) : undefined;
   // A writer of JSON could have chosen a plain kind, and a sample does not prove that it had to.
   if (!isDeclared && (!PLAIN.has(kind) || expected.some((each) => PLAIN.has(each)))) {
+    // "12.50" among numbers has two readings.
+    if (kind === "string" && result !== undefined)
+      throw new MisfitError(
+        `${path} is ${JSON.stringify(json)}, but ${has} there; write ${JSON.stringify(result)}`,
+      );
     note(`${path} stays ${an(kind)}, although ${has} there`);
     return json;
   }
-  const wanted = expected[0]!;
-  const result = expected.length === 1 && PLAIN.has(kind) ? converted(json, wanted, place) : undefined;
+  // The initial value of a `string | number` shows only one of its kinds.
+  if (result !== undefined && PLAIN.has(wanted) && stored?.kinds.includes(kind)) {
+    note(`${path} stays ${an(kind)}, as in stored objects, although ${has} there`);
+    return json;
+  }
   if (result !== undefined) {
     note(`${path}: ${an(kind)} is read as ${an(wanted)}`);
     return result;
@@ -171,6 +182,14 @@ export function fittedMembers(
     return [name, fitted(json, within(place, `.${name}`))];
   });
   return Object.fromEntries(entries);
+}
+
+/** Whether a member has a value or contents of which neither the class nor a stored object has an example. */
+export function isUnchecked(name: string, json: unknown, place: Place): boolean {
+  const { declared, stored } = within(place, `.${name}`);
+  const given = addToShape(json);
+  if (given.inner) return !declared?.inner && !stored?.inner;
+  return kindsIn(given).length > 0 && kindsIn(declared).length + kindsIn(stored).length === 0;
 }
 
 const folded = (name: string): string => name.replaceAll(/(?<=.)[-_ ]/g, "").toLowerCase();

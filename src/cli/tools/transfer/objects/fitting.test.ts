@@ -98,18 +98,50 @@ test(
 test(
   "rows, and fields that begin as null, are held against stored objects",
   play(async (customers, { imported, exported }) => {
-    const value = { shop_id: 1, placed_at: TIME, paidAt: null, extra: "7" };
+    const value = { shop_id: 1, placed_at: TIME, paidAt: null, extra: "none" };
     const text = line({ table: "orders", value }) + line({ fields: { leftAt: TIME } });
     expect(await imported(text)).toMatch(/placed_at stays text.*cannot be checked.*leftAt stays text/s);
     expect(await exported("customers:c")).toContain('"by":["shopId"]');
-    await customers.delete("c");
+    // What the first import has stored must not vouch for the second.
     await customers.get("other").call.put({ leftAt: at }, { placedAt: at, paidAt: at, extra: 1 });
     expect(await imported(text)).toContain("extra stays a string");
     const { call } = customers.get("c");
     expect([await call.read("leftAt"), await call.read("orders")]).toEqual([
       at,
-      { shopId: 1, placedAt: at, paidAt: null, extra: "7" },
+      { shopId: 1, placedAt: at, paidAt: null, extra: "none" },
     ]);
+    expect(await imported(text.replace("none", "12.50"))).toMatch(
+      /^refused line 1: orders...extra .* write 12.5/,
+    );
+  }),
+);
+
+test(
+  "text stays text in a field in which the class stores both text and numbers",
+  play(async (customers, { imported }) => {
+    await customers.get("other").call.put({ creditCents: "unlimited" });
+    expect(await imported(line({ fields: { creditCents: "7" } }))).toContain("stays a string");
+    expect(await customers.get("c").call.read("creditCents")).toBe("7");
+  }),
+);
+
+test(
+  "a note names each field that nothing shows the contents of",
+  play(async (_, { imported }) => {
+    expect(await imported(line({ fields: { leftAt: "2031-01-31", roles: [1] } }))).toMatch(
+      /leftAt stays text.*leftAt cannot be checked.*roles cannot be checked/s,
+    );
+  }),
+);
+
+test(
+  "editing one row of a large table converts no other",
+  play(async (customers, { imported, exported }) => {
+    const { call } = customers.get("c");
+    for (let count = 0; count < 8; count++) await call.put({}, { due: at, text: "x".repeat(200_000) });
+    await call.put({}, { due: "2031-01-31", text: "" });
+    expect(await imported((await exported("*:c")).replace("xxxxxxxx", "edited"))).toMatch(/^ok/);
+    expect((await exported("*:c")).slice(-100)).toContain('"due":"2031-01-31"');
   }),
 );
 
@@ -136,9 +168,8 @@ test(
   "a line without a version is migrated only if it is not written for the present class",
   play(
     async (customers, { imported }) => {
-      expect(await imported(line({ fields: { creditCents: 500 } }))).toMatch(
-        /^refused line 1: .*add "version":2/,
-      );
+      for (const fields of [{ creditCents: 500 }, { id: 1, credit_cents: 500 }])
+        expect(await imported(line({ fields }))).toMatch(/^refused line 1: .*add "version":2/);
       for (const members of [{ fields: { credit: 5 } }, { version: 2, fields: { credit_cents: 500 } }]) {
         expect(await imported(line(members))).toMatch(/^ok/);
         expect(await customers.get("c").call.read("creditCents")).toBe(500);

@@ -12,6 +12,7 @@ import {
   fitted,
   fittedMembers,
   isSimilar,
+  isUnchecked,
   knownName,
   MisfitError,
   namesIn,
@@ -31,6 +32,7 @@ const EXPORTED = /^\{("keyspace":"[^"]*",)?"object":"(\\.|[^"\\])*","type":"\w+"
 interface Survey {
   readonly address: Address;
   version: number;
+  isExport: boolean;
   isOldExport: boolean;
   hasEditedFields: boolean;
   /** The digests of its tables: as exported, and as they are in the file. */
@@ -63,6 +65,7 @@ export class Fitting {
     const survey = getOrInsert(this.#surveys, id, () => ({
       address: { prefix: this.#prefix, name: line.object, type: "type" in line ? line.type : "served" },
       version: 1,
+      isExport: false,
       isOldExport: false,
       hasEditedFields: false,
       exported: new Map(),
@@ -75,6 +78,7 @@ export class Fitting {
       );
     if (!("type" in line)) return;
     survey.version = line.version ?? 1;
+    survey.isExport = line.digest !== undefined;
     survey.isOldExport = line.digest === undefined && EXPORTED.test(text);
     survey.hasEditedFields = Object.entries(line.fields).some((field) => !isAsExported(line, ...field));
     if (line.type === "served") for (const { name, digest } of line.tables) survey.exported.set(name, digest);
@@ -87,28 +91,41 @@ export class Fitting {
   /** A class does not show the types of its rows, nor of a field that begins empty or null. Stored objects do. */
   async sample(target: Server, outline: ClassOutline | undefined): Promise<void> {
     this.#outline = outline;
-    const addresses = [...this.#surveys.values()]
+    const surveys = [...this.#surveys.values()];
+    const edited = surveys
       .filter((each) => each.hasEditedFields || [...each.found.keys()].some((table) => isEdited(each, table)))
-      .slice(0, SAMPLED_OBJECTS)
-      .map(({ address }) => address);
-    if (addresses.length === 0) return;
-    const wanted = addresses.length + SAMPLED_OBJECTS;
-    for await (const keys of scan(target, `${this.#prefix}${addresses[0]!.type}/{*`))
-      if (addresses.push(...keys.flatMap((key) => addressOf(key) ?? [])) >= wanted) break;
+      .slice(0, SAMPLED_OBJECTS);
+    if (edited.length === 0) return;
+    const foreign = new Set(surveys.flatMap(({ isExport, address }) => (isExport ? [] : address.name)));
+    const others: Address[] = [];
+    for await (const keys of scan(target, `${this.#prefix}${edited[0]!.address.type}/{*`)) {
+      others.push(...keys.flatMap((key) => addressOf(key) ?? []).filter(({ name }) => !foreign.has(name)));
+      if (others.length >= SAMPLED_OBJECTS) break;
+    }
     const reader = new ObjectReader(target.link, this.#report);
-    for (const address of addresses.slice(0, wanted))
-      try {
-        const [head, ...rows] = await reader.sample(address);
-        if (head === undefined) continue;
-        const add = (key: string, json: unknown) =>
-          this.#stored.set(key, addToShape(json, this.#stored.get(key)));
-        add(this.#keyOf(head.version!), head.fields);
-        for (const { version, table, value } of rows)
-          add(this.#keyOf(version ?? head.version!, table), value);
-      } catch (error) {
-        // Another program's key says nothing about the class.
-        if (!(error instanceof CodecError)) throw error;
-      }
+    for (const address of others.slice(0, SAMPLED_OBJECTS))
+      await this.#addShapes(reader.sample(address, false), this.#stored);
+    // An exported object is read whole, so that its unedited rows are all of known kinds. Any other may hold the
+    // mistakes of an earlier import of this file, and counts only where nothing else is stored.
+    const doubtful = new Map<string, Shape>();
+    for (const { address, isExport } of edited)
+      await this.#addShapes(reader.sample(address, isExport), isExport ? this.#stored : doubtful);
+    for (const [key, shape] of doubtful) if (!this.#stored.has(key)) this.#stored.set(key, shape);
+  }
+
+  async #addShapes(lines: AsyncIterable<Line>, shapes: Map<string, Shape>): Promise<void> {
+    const add = (key: string, json: unknown) => shapes.set(key, addToShape(json, shapes.get(key)));
+    let version = 1;
+    try {
+      for await (const line of lines)
+        if ("type" in line) {
+          version = line.version!;
+          add(this.#keyOf(version), line.fields);
+        } else if ("table" in line) add(this.#keyOf(line.version ?? version, line.table), line.value);
+    } catch (error) {
+      // Another program's key says nothing about the class.
+      if (!(error instanceof CodecError)) throw error;
+    }
   }
 
   /** The line as its class expects it. Throws `MisfitError`. */
@@ -165,6 +182,9 @@ export class Fitting {
     }
     // A method may create a field that the constructor does not.
     noteUnknown(unknown, place);
+    for (const name of edited)
+      if (!unknown.includes(name) && isUnchecked(name, Reflect.get(fields, name), place))
+        note(`fields.${name} cannot be checked, since it is empty in the class and in stored objects`);
     return { ...line, fields };
   }
 
@@ -175,8 +195,12 @@ export class Fitting {
     const names = Object.keys(fields).map((name) => knownName(name, place));
     if (version === 1 || !(migrates || [...found.keys()].some((name) => this.#tableOf(name)?.migrates)))
       return;
+    // `credit_cents` is a column for the present `creditCents`, whatever other columns its table has.
+    const isRespelled = names.some((name) => name !== undefined && !Object.hasOwn(fields, name));
     const isEarlier =
-      names.includes(undefined) && namesIn(place.declared).some((name) => !names.includes(name));
+      !isRespelled &&
+      names.includes(undefined) &&
+      namesIn(place.declared).some((name) => !names.includes(name));
     if (!isEarlier)
       throw new MisfitError(
         `version is missing, and the class migrates earlier versions; add "version":${version} if the object is ` +

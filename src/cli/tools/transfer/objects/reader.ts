@@ -28,7 +28,7 @@ import { listOf, pairsOf, type PipelineSender, textOf } from "../link.ts";
 import type { TransferReport } from "../report.ts";
 import { type Address, keysOf, titleOf } from "./address.ts";
 import { digestOfFields, Sum } from "./digests.ts";
-import { jsonText, type ObjectLine, type RowLine, Verbatim } from "./lines.ts";
+import { jsonText, type Line, Verbatim } from "./lines.ts";
 import { readReplicated } from "./replicated.ts";
 import { backloggedIds, readServed } from "./served.ts";
 import { type Servers, serversOf, sourceOf } from "./servers.ts";
@@ -111,12 +111,10 @@ export class ObjectReader {
     return [head, ...batches];
   }
 
-  /** The object's line, and the first rows of each of its tables. */
-  async sample(address: Address): Promise<[ObjectLine?, ...RowLine[]]> {
-    const lines: unknown[] = [];
-    for await (const texts of await this.read(address, address.prefix, true))
-      for (const text of texts) lines.push(JSON.parse(text));
-    return lines as [ObjectLine?, ...RowLine[]];
+  /** The object's line, and then the first rows of each of its tables, or all of them. */
+  async *sample(address: Address, isWhole: boolean): AsyncGenerator<Line> {
+    for await (const texts of await this.read(address, address.prefix, !isWhole))
+      for (const text of texts) yield JSON.parse(text) as Line;
   }
 
   /** A text that changes with each message that the object runs. Of a served one without senders, it is the horizon. */
