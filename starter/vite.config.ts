@@ -5,7 +5,7 @@ export default defineConfig({
   plugins: [react()],
   environments: {
     client: { build: { outDir: "dist/page" } },
-    ssr: { build: { outDir: "dist/server", ssr: "server/main.ts" } },
+    ssr: { build: { outDir: "dist/server", ssr: "server/main.ts", sourcemap: true } },
   },
   // Vite would bundle a package that is linked from a folder.
   ssr: { external: ["kvorum", "kvorum-client"] },
