@@ -14,6 +14,16 @@ export interface Accessible {
   [ACCESS](): ObjectAccess;
 }
 
+/** Registered as `ACCESS` is. */
+export const VERSION: unique symbol = Symbol.for("kvorum.objects.version.1");
+
+/** What a gateway's health check needs of a served keyspace, also of one that pages cannot reach. */
+export interface ServedVersion extends Pick<ObjectAccess, "caller" | "names"> {
+  readonly version: number;
+  /** Whether this client has started a server of the class. */
+  isServedHere(): boolean;
+}
+
 export interface ObjectAccess {
   readonly caller: Caller;
   readonly names: Names;

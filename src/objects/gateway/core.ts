@@ -20,7 +20,7 @@ import { openPresence } from "./presence/presence.ts";
 import { TokenBucket, Quotas } from "./quota.ts";
 import { Revocations } from "./revocations.ts";
 import { type AnyOptions, refuseOption, type Settings, settingsOf } from "./settings.ts";
-import { VersionCheck } from "./version-check.ts";
+import { checkVersions, type VersionCheck } from "./version-check.ts";
 
 /** After so long without the cluster, pages are better off at another gateway. */
 const MAX_CUT_OFF_MS = 8_000;
@@ -82,7 +82,7 @@ export class GatewayCore {
   readonly #exposed = new Map<string, Exposed>();
   readonly #presences = new Map<Exposed, Presence>();
   readonly #objects = new Map<string, OpenObject>();
-  readonly #versionChecks: VersionCheck[] = [];
+  readonly #versionChecks: readonly VersionCheck[];
   readonly #reports = new TokenBucket(REPORTS_PER_SECOND);
   /** When the first of the reads began that have failed since the cluster last answered. */
   #failingSince: Millis = Infinity;
@@ -113,16 +113,11 @@ export class GatewayCore {
         exposed,
         openPresence(exposed.access, exposed.presence, report, time, exposed.allowMethod),
       );
-      if (!exposed.definition.isReplicated)
-        this.#versionChecks.push(
-          new VersionCheck(exposed.access, exposed.definition.version, (error) =>
-            this.report("The health check", error),
-          ),
-        );
       exposed.releases.start(this.settings.release, [...this.#exposed.keys()], time, (error) =>
         this.report(`Publishing the methods of ${name}`, error),
       );
     }
+    this.#versionChecks = checkVersions(this.keyspaces, (error) => this.report("The health check", error));
   }
 
   get openObjects(): number {

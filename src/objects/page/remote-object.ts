@@ -148,7 +148,7 @@ export class RemoteObject {
       this.reset(retry ? "offline" : "closed", new PageError(error));
       if (isOutdated(error))
         this.#search ??= clock.setTimer(SEARCH_MS, () => {
-          if (this.holders) onRelease(keyOf(this.address), error);
+          if (this.holders && this.#connection.status !== "closed") onRelease(keyOf(this.address), error);
         });
       else this.#search = void this.#search?.cancel();
       if (message.waits) this.id = message.id;

@@ -13,7 +13,13 @@ import { nameText } from "../../client/calls/name-text.ts";
 import { BOUNDS, type Bounds } from "../../client/calls/options.ts";
 import type { Names } from "../../client/keyspaces/names.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { ACCESS, type CallOutcome, type ObjectAccess } from "../classes/access.ts";
+import {
+  ACCESS,
+  type CallOutcome,
+  type ObjectAccess,
+  type ServedVersion,
+  VERSION,
+} from "../classes/access.ts";
 import type { Definition } from "../classes/definition.ts";
 import { decodeValue, encodeArguments } from "../classes/encoding.ts";
 import { RECEIVER, type Receiver } from "../classes/receiver.ts";
@@ -79,6 +85,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
   readonly #definition: Definition | null;
   readonly #inventory: Inventory;
   #requests: RequestSender | null = null;
+  #isServedHere = false;
   readonly #methods: ProxyHandler<Target> = {
     get: (target, method, calls) => {
       if (typeof method === "symbol" || isProbe(method)) return undefined;
@@ -158,6 +165,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
     const definition = declared.servedWith(terms.dependencies ?? [], (error) => host.report(error));
     const host: ServerHost = new ServerHost(this.#caller, this.#names, definition, terms);
     await host.start();
+    this.#isServedHere = true;
     return new ObjectServer(host);
   }
 
@@ -171,6 +179,13 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
 
   [ACCESS](): ObjectAccess {
     return new ServedAccess(this.#caller, this.#names, this.#definition, this.#sender);
+  }
+
+  /** Undefined without the class. */
+  [VERSION](): ServedVersion | undefined {
+    if (this.#definition === null) return undefined;
+    const { version } = this.#definition;
+    return { caller: this.#caller, names: this.#names, version, isServedHere: () => this.#isServedHere };
   }
 
   get #sender(): RequestSender {

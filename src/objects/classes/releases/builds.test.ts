@@ -254,6 +254,32 @@ test("an old server works beside a later version, and is outdated without it unt
     expect([await call.sell("adult"), first.app.status.state]).toEqual([3, "serving"]);
   }));
 
+test("a rollback across the version of a class that pages cannot reach fails the health of its servers only", () =>
+  play(async ({ sim, deploy }) => {
+    const second = await deploy({ adds: true, version: 2 });
+    await second.app.as({ id: "ada" }).tours.get("a").call.sell("adult");
+    // The server records the version after its reply.
+    await sim.sleep(500);
+    second.process.kill();
+    const [bystander, app] = [await deploy(), gatewayOf(sim.db, {})];
+    await sim.db.tours.serve(quiet);
+    await sim.sleep(15_000);
+    expect(app.status).toMatchObject({ state: "outdated", reason: expect.stringContaining('"tours"') });
+    expect(bystander.app.status.state).toBe("serving");
+  }));
+
+test("a client that is closed while it looks for its view does not reload the page", () =>
+  play(async ({ sim, deploy, visit }) => {
+    const [blue, green] = [await deploy(), await deploy({ release: "2" })];
+    await open(visit([green], "2").page.shows.get("a", "plan")).read();
+    const { page, onOutdated } = visit([blue]);
+    const plan = open(page.shows.get("a", "plan"));
+    await sim.until("the view is refused", () => plan.error?.code === "outdated");
+    page.close();
+    await sim.sleep(10_000);
+    expect(onOutdated).not.toHaveBeenCalled();
+  }));
+
 test("in development, a field that is renamed without a version is reported, and an added one is not", () =>
   play(async ({ sim }) => {
     class Added extends First {
