@@ -37,10 +37,17 @@ export function checkOut(folder: string, commit: string, root = ROOT): void {
 export function buildRelease(folder: string, commit: string, root = ROOT): string {
   checkOut(folder, commit, root);
   // A release that users run as a bundle is built as one, since its modules are slower.
-  if (existsSync(join(folder, "scripts/bundles.mjs")))
-    execFileSync(process.execPath, ["scripts/build.mjs"], { cwd: folder });
+  if (existsSync(join(folder, "scripts/bundles.mjs"))) bundle(folder);
   else stripTypes(folder);
   return join(folder, "dist/cli/main.js");
+}
+
+function bundle(folder: string): void {
+  // From 7.1 on, TypeScript writes no declarations unless this type is exported, which releases up to 0.6.0 omit.
+  const file = join(folder, "src/data/engine/collection-commands.ts");
+  if (existsSync(file))
+    writeFileSync(file, readFileSync(file, "utf8").replace(/^(interface|type) Builders\b/m, "export $&"));
+  execFileSync(process.execPath, ["scripts/build.mjs"], { cwd: folder });
 }
 
 function stripTypes(folder: string): void {
