@@ -13,6 +13,8 @@ export interface Span {
   readonly to: Uint8Array;
 }
 
+type Purpose = "scan" | "replaced";
+
 /** A compaction for space frees at least this much, and rewrites at most `MAX_SPAN_RATIO` times as much. */
 const MIN_FREED_BYTES = 2 * 1024 * 1024;
 const MAX_SPAN_RATIO = 4;
@@ -49,6 +51,8 @@ export class Compactor {
   readonly #samples: { readonly key: Buffer; readonly at: number }[] = [];
   #writtenBytes = 0;
   #untilSample = 0;
+  /** The purposes that have had their compaction beside a snapshot which is still open. */
+  readonly #heldUp = new Set<Purpose>();
 
   constructor(database: Database, writeBufferBytes: number) {
     this.#database = database;
@@ -70,21 +74,39 @@ export class Compactor {
   cleared({ from, to }: Span, bytes: number): void {
     this.#unsampledBytes += bytes;
     if (this.#unsampledBytes < CLEARED_SAMPLE_BYTES) return;
-    this.#cleared.push({ from: new Uint8Array(from), to: new Uint8Array(to), bytes: this.#unsampledBytes });
-    if (this.#cleared.length > MAX_CLEARED) this.#cleared.shift();
-    this.#newlyClearedBytes += this.#unsampledBytes;
+    const range = { from: new Uint8Array(from), to: new Uint8Array(to), bytes: this.#unsampledBytes };
     this.#unsampledBytes = 0;
+    // A snapshot from before the deletion would keep the records through a compaction.
+    void this.#database.readersEnded().then(() => this.#addCleared(range));
+  }
+
+  #addCleared(range: Span & { readonly bytes: number }): void {
+    this.#cleared.push(range);
+    if (this.#cleared.length > MAX_CLEARED) this.#cleared.shift();
+    this.#newlyClearedBytes += range.bytes;
+  }
+
+  /**
+   * A snapshot keeps what was deleted after it, so repeated compactions beside it gain nothing. One is allowed,
+   * because a large node compares its shards without a break, and so always has some snapshot.
+   */
+  async mayCompact(purpose: Purpose): Promise<boolean> {
+    const database = this.#database;
+    if (await database.drain()) return true;
+    if (!database.isWorking || this.#heldUp.has(purpose)) return false;
+    this.#heldUp.add(purpose);
+    void database.readersEnded().then(() => this.#heldUp.delete(purpose));
+    return true;
   }
 
   /** Compacts where enough cleared ranges lie close together. */
   async freeCleared(): Promise<void> {
     const database = this.#database;
+    // The latest ranges count once the brief readers have ended.
+    await database.drain();
     if (this.#newlyClearedBytes < MIN_FREED_BYTES) return;
     const sorted = this.#cleared.toSorted((a, b) => Buffer.compare(a.from, b.from));
-    const noted = this.#newlyClearedBytes;
-    // An old snapshot would keep the records through the compaction.
-    if (!(await database.drain())) return;
-    this.#newlyClearedBytes -= noted;
+    this.#newlyClearedBytes = 0;
     let first = 0;
     let bytes = 0;
     for (const [last, range] of sorted.entries()) {
@@ -127,10 +149,12 @@ export class Compactor {
       }
       if (bytes < MIN_FREED_BYTES) continue;
       // Twice the working space, so that the node's reserve stays free.
-      if (!(await database.drain()) || !(await database.hasWorkingSpace(2))) break;
+      if (!(await database.hasWorkingSpace(2)) || !(await this.mayCompact("replaced"))) break;
       await this.compact(span);
+      const freed = bytes - (await sizeOf(span));
+      if (freed >= MIN_FREED_BYTES / 2) this.#heldUp.delete("replaced");
       // Where writes replace values as fast as this frees them, they make LevelDB compact anyway.
-      return bytes - (await sizeOf(span)) > 4 * (this.#writtenBytes - written);
+      return freed > 4 * (this.#writtenBytes - written);
     }
     return false;
   }
@@ -177,6 +201,7 @@ export class Compactor {
     });
     await database.level.compactRange(from, to);
     // Replaced tables that a scan was still reading are removed only with the next flush.
-    if (await database.drain()) await flush();
+    await database.drain();
+    if (database.isWorking) await flush();
   }
 }

@@ -98,9 +98,14 @@ export class Database {
     return { level: this.level, release };
   }
 
+  /** Resolves when the present readers have ended. */
+  readersEnded(): Promise<unknown> {
+    return Promise.all(this.#readers);
+  }
+
   /** Waits briefly for the present readers. Returns whether they have ended, and work may go on. */
   drain(): Promise<boolean> {
-    const ended = Promise.all(this.#readers).then(() => this.isWorking);
+    const ended = this.readersEnded().then(() => this.isWorking);
     return Promise.race([ended, sleep(MAX_DRAIN_MS, false)]);
   }
 

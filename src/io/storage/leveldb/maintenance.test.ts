@@ -213,3 +213,24 @@ test("large values that small ones have replaced are freed, also after a restart
   await expect.poll(storedBytes).toBeLessThan(200_000);
   expect((await scan(0, 2000, { limit: 1e6 })).entries).toHaveLength(2000);
 });
+
+test.each(["cleared", "replaced"])(
+  "%s values are freed although some snapshot is always open",
+  async (how) => {
+    await fill(0, 3000, 1000);
+    await restart({ historyCheckMs: 50 });
+    const earlier = store.snapshot();
+    await (how === "cleared" ? clear(0, 3000) : fill(0, 3000, 1));
+    await setTimeout(700);
+    expect((await scan(0, 1, { snapshot: earlier })).entries[0]!.value).toHaveLength(1000);
+    // Two are open, so that no brief wait sees all of them end.
+    const held = [earlier, store.snapshot()];
+    const overlap = (): number => {
+      held.push(store.snapshot());
+      held.shift()!.release();
+      return storedBytes();
+    };
+    await expect.poll(overlap, { interval: 500, timeout: 20_000 }).toBeLessThan(1_500_000);
+    for (const snapshot of held) snapshot.release();
+  },
+);

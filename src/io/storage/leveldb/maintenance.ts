@@ -93,9 +93,8 @@ export class Maintenance {
     const began = performance.now();
     try {
       const span = await this.#compactor.deadSpanOf(range, count);
-      // An old snapshot would keep the records through the compaction.
-      if (span !== null && (await this.#database.drain()) && (await this.#database.hasWorkingSpace()))
-        await this.#compactor.compact(span);
+      if (span === null || !(await this.#database.hasWorkingSpace())) return;
+      if (await this.#compactor.mayCompact("scan")) await this.#compactor.compact(span);
     } finally {
       const now = performance.now();
       this.#pausedUntil = now + Math.min(PAUSE_RATIO * (now - began), MAX_PAUSE_MS);
