@@ -115,6 +115,11 @@ const ROOT_ATTEMPTS = 40;
  * checksum, after which only a comparison finds a record whose key is damaged.
  */
 const UNCHANGED_PERIODS = 24;
+/**
+ * A longer comparison is followed by a rest of its own length. Otherwise those of large shards would hold snapshots
+ * without a break, and LevelDB could never be reopened to shorten its manifest.
+ */
+const REST_AFTER_MS = 10_000;
 
 /** A fingerprint that differs after every change of the replica. */
 function stateOf(replica: Replica): string {
@@ -154,7 +159,7 @@ export class Comparisons {
   /** Groups to compare without delay. Every replica notes them, as the leader may change first. */
   readonly #urgent = new Set<GroupId>();
   #isComparing = false;
-  /** Nothing was due when all were looked at. */
+  /** Nothing was due when all were looked at, or a long comparison has just ended. */
   #restUntil: Millis = 0;
   #closed = false;
 
@@ -209,6 +214,8 @@ export class Comparisons {
       this.#isComparing = true;
       this.verify(replica.group, self, share, ({ equal }) => {
         this.#isComparing = false;
+        const took = clock.now() - now;
+        if (took > REST_AFTER_MS) this.#restUntil = clock.now() + took;
         // What was written meanwhile is compared next time; the entry that the comparison itself ordered
         // changes nothing.
         this.#compared.set(replica.group, { at: clock.now(), state: equal ? stateOf(replica) : null });

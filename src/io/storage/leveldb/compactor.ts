@@ -148,8 +148,7 @@ export class Compactor {
         bytes = await sizeOf(span);
       }
       if (bytes < MIN_FREED_BYTES) continue;
-      // Twice the working space, so that the node's reserve stays free.
-      if (!(await database.hasWorkingSpace(2)) || !(await this.mayCompact("replaced"))) break;
+      if (!(await database.hasWorkingSpace()) || !(await this.mayCompact("replaced"))) break;
       await this.compact(span);
       const freed = bytes - (await sizeOf(span));
       if (freed >= MIN_FREED_BYTES / 2) this.#heldUp.delete("replaced");

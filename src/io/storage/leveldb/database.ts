@@ -36,8 +36,8 @@ const OPENING_DESCRIPTORS = 16;
 const MAX_DRAIN_MS = 250;
 /** LevelDB's minimum. */
 const CHECKPOINT_OPEN_FILES = 74;
-/** In write buffers: what reopening or one compaction may write before it frees anything. */
-const WORKING_SPACE = 12;
+/** In write buffers: 12 that reopening or a compaction may write before it frees any, and 12 for the node's reserve. */
+const WORKING_SPACE = 24;
 
 export class Database {
   /** Where look-ups go: the checkpoint while the store is reopened, and for good if that fails. */
@@ -126,8 +126,8 @@ export class Database {
     return this.#manifest;
   }
 
-  async hasWorkingSpace(times = 1): Promise<boolean> {
-    return (await volumeOf(this.#path)).freeBytes >= times * WORKING_SPACE * this.#settings.writeBufferSize;
+  async hasWorkingSpace(): Promise<boolean> {
+    return (await volumeOf(this.#path)).freeBytes >= WORKING_SPACE * this.#settings.writeBufferSize;
   }
 
   /** Reopens the store if its manifest and `LOG` have doubled, and have grown by `maxHistoryBytes`. */
