@@ -22,12 +22,12 @@ export const soakSeconds = (file: string): number => RECORDED_SECONDS[file] ?? D
 /** A file that runs alone keeps the second worker idle. */
 const workerSeconds = (file: string): number => soakSeconds(file) * (kindOf(file) === "alone" ? 2 : 1);
 
-/** Longer than a share in the soak. CI runs its short form with every commit. */
-const YEAR = "test/cluster/year/year.test.ts";
+/** Longer than a share, so only the whole soak has them. CI runs the short form of the year with every commit. */
+const TOO_LONG = ["test/cluster/year/year.test.ts", "test/release/package/last-release.test.ts"];
 
 /** The shares have the files of which the soak runs more than CI does. */
 export const isInShares = (file: string): boolean =>
-  file !== YEAR && (file in SLOW_TESTS || importsOf(file).has("test/extent.ts"));
+  !TOO_LONG.includes(file) && (file in SLOW_TESTS || importsOf(file).has("test/extent.ts"));
 
 /** Deals the files into shares of about equal length: the longest first, each to the shortest share. */
 export function deal(files: readonly string[], secondsOf = workerSeconds): string[][] {
