@@ -63,6 +63,8 @@ interface Needs {
   /** Whether a server with these entries has the task's method, and the one that has to allow it. */
   isKnownTo(entries: readonly string[]): boolean;
   readonly lacksMethod: boolean;
+  /** The gateway is then ahead of the servers, which no reload of the page mends. */
+  readonly lacksAllow: boolean;
   /** Why this server's schema refuses what that of another release has accepted. */
   readonly mismatch: KvorumError | null;
   readonly onHarmless: () => void;
@@ -222,9 +224,9 @@ export class Deploys {
     // A visitor has to leave, whichever release is up.
     else if (asked !== own && request && isVisit(request.origin)) asked = { ...asked, id: "" };
     if (asked.id === own.id && asked.version === own.version) this.placement.onOwnTask(object);
+    const lacksAllow = allow !== undefined && !definition.has(allow);
     const lacksMethod =
-      (request ? method !== "" && !this.#callable.has(method) : !definition.has(method)) ||
-      (allow !== undefined && !definition.has(allow));
+      (request ? method !== "" && !this.#callable.has(method) : !definition.has(method)) || lacksAllow;
     const call = { method, args: argumentsOf(task), signature };
     const ignored = ignoredIn(definition, call, forSignatures(asked, own));
     const isView = kind === "views" && method !== "";
@@ -252,6 +254,7 @@ export class Deploys {
       runsAnyway,
       isKnownTo,
       lacksMethod,
+      lacksAllow,
       mismatch,
       onHarmless,
     };
@@ -343,8 +346,8 @@ export class Deploys {
       );
     }
     const error = isEarlier && isNamed(asked) && !needs.runsAnyway ? tooEarly(method, asked) : dropped.error;
-    if (error === null && lacksMethod && (isView || needs.isOfPage))
-      return outdated(`No server that can take the object has ${method}(), or the method that allows it.`);
+    if (error === null && lacksMethod && !needs.lacksAllow && (isView || needs.isOfPage))
+      return outdated(`No server that can take the object has ${method}().`);
     // Where a later release has narrowed the schema, the run fails with `invalid-value`, which pages are not shown.
     if ((isEarlier || isLaterBuild(all, asked, own) || needs.isOfPage) && mismatch !== null) return mismatch;
     // What the other work of this object has decided does not hold for other objects.
