@@ -55,7 +55,14 @@ export interface ClassOutline {
   readonly tables: readonly string[] | null;
   /** Whether the class has a `migrate`. Servers of 0.6.0 publish neither this nor the members. */
   readonly migrates?: boolean;
-  readonly members?: { readonly fields: Shape; readonly tables: readonly TableOutline[] } | undefined;
+  readonly members?: MembersOutline | undefined;
+}
+
+interface MembersOutline {
+  readonly fields: Shape;
+  readonly tables: readonly TableOutline[];
+  /** The methods and accessors, which a stored field of the same name would hide. */
+  readonly functions?: readonly string[];
 }
 
 interface TableOutline {

@@ -220,7 +220,7 @@ export class Definition<T extends object = object> {
     this.report = server?.report;
     let mayHaveTriggers = [...this.#functions.keys()].some((name) => name.startsWith("_"));
     const lack = tryOut(this, (graph, initial) => {
-      if (server !== undefined) this.members = membersOfClass(initial, tablesIn(graph), this.classes);
+      if (server !== undefined) this.members = membersOfClass(Class, initial, tablesIn(graph), this.classes);
       this.tables = [...tablesIn(graph).keys()];
       mayHaveTriggers = [...tablesIn(graph).values()].some(({ onChange }) => onChange !== undefined);
     });

@@ -12,8 +12,14 @@ import type { TableDeclaration } from "./table.ts";
 const MAX_OUTLINE_BYTES = 16 * 1024;
 const MAX_INITIAL_BYTES = 256 * 1024;
 
+function functionsOf(Class: { readonly prototype?: object }): string[] {
+  if (Class.prototype === undefined) return [];
+  return [...Object.getOwnPropertyNames(Class.prototype), ...functionsOf(Reflect.getPrototypeOf(Class)!)];
+}
+
 /** Has names and kinds but no values, which may be secret or random. */
 export function membersOfClass(
+  Class: object,
   { fields, unset }: Initial,
   tables: ReadonlyMap<string, TableDeclaration>,
   classes: ValueClasses,
@@ -36,6 +42,7 @@ export function membersOfClass(
       onChange,
       migrates: migrate !== undefined,
     })),
+    functions: functionsOf(Class),
   };
 }
 

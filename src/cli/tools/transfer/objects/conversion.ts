@@ -111,10 +111,17 @@ function withKind(json: unknown, place: Place): unknown {
   }
   const isDeclared = kindsIn(declared).length > 0;
   const expected = kindsIn(isDeclared ? declared : stored);
-  if (expected.length === 0 && typeof json === "string" && LIKE_TIME.test(json))
-    note(`${path} stays text; if the class expects a Date, write {"$date":"…"}`);
+  // What stored objects have may be the mistake of an earlier import, so it silences no doubt.
+  if (!isDeclared && (expected.length === 0 || expected.includes(kind))) {
+    const other = expected.find((each) => !PLAIN.has(each));
+    if (other !== undefined && PLAIN.has(kind))
+      note(`${path} stays ${an(kind)}, although some stored objects have ${an(other)} there`);
+    if (typeof json === "string" && LIKE_TIME.test(json))
+      note(`${path} stays text; if the class expects a Date, write {"$date":"…"}`);
+  }
   if (expected.length === 0 || expected.includes(kind) || declared?.kinds.includes(kind)) return json;
-  if (kind === "reference" || (!isDeclared && UNTELLING.has(kind))) return json;
+  if (kind === "reference" || (!isDeclared && (kind === "undefined" || stored?.kinds.includes(kind))))
+    return json;
   const has = `${isDeclared ? "the class has" : "stored objects have"} ${expected.map(an).join(" or ")}`;
   const wanted = expected[0]!;
   const result = expected.length === 1 && PLAIN.has(kind) ? converted(json, wanted, place) : undefined;
@@ -125,7 +132,7 @@ function withKind(json: unknown, place: Place): unknown {
       throw new MisfitError(
         `${path} is ${JSON.stringify(json)}, but ${has} there; write ${JSON.stringify(result)}`,
       );
-    note(`${path} stays ${an(kind)}, although ${has} there`);
+    note(`${path} stays ${kind === "null" ? kind : an(kind)}, although ${has} there`);
     return json;
   }
   // The initial value of a `string | number` shows only one of its kinds.
@@ -164,6 +171,23 @@ export function fitted(given: unknown, place: Place): unknown {
   return { $map: contents.map(([key, value]) => [fitted(key, within(place, MAP_KEY)), element(value)]) };
 }
 
+/**
+ * The names of fields, rows and elements are columns. Any other object may be a dictionary, in which john_doe is not
+ * johnDoe, so only the class can show that a name in it is misspelled.
+ */
+function fittedName(given: string, place: Place): string {
+  const { path, declared, note } = place;
+  const name = knownName(given, place) ?? given;
+  if (name === given || path === "fields" || path.endsWith("[]") || namesIn(declared).includes(name))
+    return name;
+  if (!declared?.kinds.includes("object"))
+    throw new MisfitError(
+      `${path} has ${given}, but stored objects have ${name} there; rename it if that is meant`,
+    );
+  note(`${path}.${given} keeps its name, although stored objects have ${name} there`);
+  return given;
+}
+
 /** Members that are `asWritten` stay as they are. */
 export function fittedMembers(
   members: object,
@@ -173,7 +197,7 @@ export function fittedMembers(
   const names = new Set(Object.keys(members));
   const entries = Object.entries(members).map(([given, json]): [string, unknown] => {
     if (asWritten?.(given, json)) return [given, json];
-    const name = knownName(given, place) ?? given;
+    const name = fittedName(given, place);
     if (name !== given) {
       if (names.has(name)) throw new MisfitError(`${place.path} has both ${given} and ${name}; remove one`);
       names.add(name);

@@ -16,8 +16,12 @@ class Customer {
   isActive = false;
   address = { zipCode: "" };
   limit = new Money();
+  rights: Record<string, string> = {};
   orders = table<Record<string, unknown>>({ by: ["shopId"] });
 
+  get isAdmin(): boolean {
+    return this.roles.has("admin");
+  }
   put(fields: object, order?: Record<string, unknown>) {
     Object.assign(this, fields);
     if (order) this.orders.add(order);
@@ -84,6 +88,8 @@ test(
       [{ seen: { 1: 2 } }, /fields.seen .* pairs/],
       [{ creditCents: "1,234" }, /fields.creditCents .* 1234.5/],
       [{ creditCents: 1, credit_cents: 2 }, /both credit_cents and creditCents/],
+      [{ isAdmin: true }, /fields.isAdmin would hide .* remove/],
+      [{ read: true }, /fields.read would hide .* remove/],
       [{ credit: 1 }, /no field credit; rename it to creditCents/],
     ] as const)
       expect(await imported(line({ object: "good" }) + line({ fields }))).toMatch(
@@ -112,6 +118,32 @@ test(
     ]);
     expect(await imported(text.replace("none", "12.50"))).toMatch(
       /^refused line 1: orders...extra .* write 12.5/,
+    );
+  }),
+);
+
+test(
+  "the keys of a dictionary are never respelled",
+  play(async (customers, { imported }) => {
+    await customers.get("other").call.put({ rights: { johnDoe: "read" } }, { likes: { johnDoe: 1 } });
+    await imported(line({ fields: { rights: { john_doe: "admin" } } }));
+    expect(await customers.get("c").call.read("rights")).toEqual({ john_doe: "admin" });
+    expect(await imported(line({}) + line({ table: "orders", value: { likes: { johndoe: 1 } } }))).toMatch(
+      /^refused line 2: orders...likes has johndoe/,
+    );
+  }),
+);
+
+test(
+  "the mistakes of an earlier file silence no note about the next",
+  play(async (customers, { imported }) => {
+    const file = (object: string, value: object): string =>
+      line({ object }) + line({ object, table: "orders", value });
+    await imported(file("first", { due: TIME, tags: [] }));
+    expect(await imported(file("second", { due: TIME }))).toContain("due stays text");
+    await customers.get("other").call.put({}, { due: at, tags: new Set() });
+    expect(await imported(file("third", { due: null, tags: [] }))).toMatch(
+      /^ok.*due stays null.*tags stays an array, although some stored objects have a Set/s,
     );
   }),
 );
@@ -170,6 +202,9 @@ test(
     async (customers, { imported }) => {
       for (const fields of [{ creditCents: 500 }, { id: 1, credit_cents: 500 }])
         expect(await imported(line({ fields }))).toMatch(/^refused line 1: .*add "version":2/);
+      expect(await imported(line({ version: 1, fields: { creditCents: 500 } }))).toContain(
+        'write "version":2',
+      );
       for (const members of [{ fields: { credit: 5 } }, { version: 2, fields: { credit_cents: 500 } }]) {
         expect(await imported(line(members))).toMatch(/^ok/);
         expect(await customers.get("c").call.read("creditCents")).toBe(500);

@@ -169,12 +169,20 @@ export class Fitting {
 
   #fitObject(line: ObjectLine, survey: Survey, note: Place["note"]): ObjectLine {
     if (line.version === undefined) this.#checkFirstVersion(line, survey, note);
+    else if (!survey.isExport && this.#outline?.migrates && line.version < this.#outline.version)
+      note(
+        `the fields are migrated from version ${line.version}; if they are written for the present class, write "version":${this.#outline.version}`,
+      );
     if (!survey.hasEditedFields) return line;
     const place = this.#fieldsAt(survey.version, note);
     const fields = fittedMembers(line.fields, place, (...field) => isAsExported(line, ...field));
     const missing = namesIn(place.declared).filter((name) => !Object.hasOwn(fields, name));
     const edited = Object.entries(fields).flatMap((field) => (isAsExported(line, ...field) ? [] : field[0]));
     const unknown = edited.filter((name) => knownName(name, place) === undefined);
+    const functions = (place.declared && this.#outline?.members?.functions) ?? [];
+    for (const name of edited)
+      if (functions.includes(name) && !namesIn(place.declared).includes(name))
+        throw new MisfitError(`fields.${name} would hide the class's getter or method; remove or rename it`);
     for (const name of unknown) {
       const meant = missing.find((each) => isSimilar(name, each));
       if (meant !== undefined)
