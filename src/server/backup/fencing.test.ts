@@ -45,6 +45,27 @@ test.each([true, false])("the newest backup alone outruns a drill (dense serials
   }
 });
 
+test.each([true, false])(
+  "a backup outruns drills of its later moments (dense serials: %s)",
+  (hasDenseSerials) => {
+    const backup = { time: 0, commandNumber: 5 };
+    let moment: Count = backup;
+    for (let time = 1000; time <= 100_000; time += 1000)
+      moment = {
+        time,
+        commandNumber: floorAt(time, [backup], { moment, isSource: true, hasDenseSerials }) + 10,
+      };
+    expect(floorAt(101_000, [backup], { hasDenseSerials })).toBeGreaterThan(moment.commandNumber);
+  },
+);
+
+test("a restore begins no lower than its moment, and in another cluster skips from there", () => {
+  const counts = [{ time: 0, commandNumber: 5 }];
+  const moment = { time: 1000, commandNumber: 1e12 };
+  expect(floorAt(2000, counts, { moment, isSource: true })).toBe(1e12);
+  expect(floorAt(2000, counts, { moment })).toBeGreaterThan(1e12 + 1e10);
+});
+
 test.each([3e10, 2 ** 40 + 1, 1e15])(
   "tokens go on above a lock's or a directory's of command %i",
   (command) => {

@@ -32,6 +32,8 @@ export interface Fencing {
    * earlier one may have been restored since. None if the restore needs no skip.
    */
   readonly counts: readonly Count[];
+  /** Of the restored point in time, which may be later than its backup. */
+  readonly moment?: Count;
   /** The tokens that the operator has named. */
   readonly tokens: readonly number[];
   /** The destination is the cluster that made the backup. */
@@ -44,22 +46,24 @@ export interface Fencing {
 const furthestFirst = (a: Count, b: Count): number => b.commandNumber - a.commandNumber || b.time - a.time;
 
 /** Throws if there is no room above the tokens that may have been issued. */
-export function floorOf({ counts, tokens, isSource, hasDenseSerials, now }: Fencing): number {
+export function floorOf({ counts, moment, tokens, isSource, hasDenseSerials, now }: Fencing): number {
   // A drill must not skip by the age of an old backup: once that is pruned, no later restore would get as far.
-  const bases = isSource ? counts.toSorted(furthestFirst).slice(0, 1) : counts;
+  // Nor from a moment, which may include the last drill's skip: a restore of an earlier moment does not see it.
+  const all = moment === undefined ? counts : [...counts, moment];
+  const bases = isSource ? counts.toSorted(furthestFirst).slice(0, 1) : all;
   // The source may also have been recovered since, which lifts all keyspaces above the highest.
   const estimate = (skip: (ageMs: number) => number): number =>
     bases.reduce(
       (floor, { commandNumber, time }) =>
         Math.max(floor, commandNumber + RECOVERY_LEAP + skip(Math.max(now - time, 0) + MIN_AGE_MS)),
-      0,
+      moment?.commandNumber ?? 0,
     );
   if (!hasDenseSerials) return sparseFloorOf(estimate, tokens);
   const estimated = estimate(isSource ? skipInSource : skipElsewhere);
   const named = tokens.map((token) => floorAbove(token, estimated));
   // Without room for the estimate, the operator's tokens say how far the source has counted.
   const known =
-    estimated > HIGHEST_FLOOR && named.length > 0 ? counts.map((each) => each.commandNumber) : [estimated];
+    estimated > HIGHEST_FLOOR && named.length > 0 ? all.map((each) => each.commandNumber) : [estimated];
   const floor = Math.max(...known, ...named);
   if (floor <= HIGHEST_FLOOR) return floor;
   throw new BackupError(

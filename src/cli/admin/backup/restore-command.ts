@@ -195,7 +195,9 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           const isSource = manifest.cluster === target;
           // A shard that the object has never left counts on by itself.
           const skips = object === undefined || as !== undefined || !isSource;
-          const counts = skips ? [countOf(manifest), ...(await repository.counts())] : [];
+          const known = skips
+            ? { counts: [countOf(point.manifest), ...(await repository.counts())], moment: countOf(manifest) }
+            : { counts: [] };
           const name = transfers[0]?.into.name ?? DEFAULT_KEYSPACE;
           const { hasDenseSerials = false } = await withRetries(session, () =>
             cluster.inspect(name, keyPrefixOf(name)),
@@ -208,7 +210,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             merges: !replace && (flags.merge === true || unfinished !== null),
             replaces: replace === true,
             closesAll: flags.close === true,
-            floor: floorOf({ counts, tokens, isSource, hasDenseSerials, now: Date.now() }),
+            floor: floorOf({ ...known, tokens, isSource, hasDenseSerials, now: Date.now() }),
           };
           const restore = new Restore(cluster, chunks, plan, session);
           await restore.check();
