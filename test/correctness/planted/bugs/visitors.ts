@@ -128,7 +128,7 @@ export const VISITOR_BUGS: readonly PlantedBug[] = [
     file: "owner/deploys.ts",
     find: `if (!lacksMethod && !isForeign && hasVersion && ignored.length === 0) return null;`,
     replace: `if (!lacksMethod && hasVersion) return null;`,
-    scenarios: ["visitors"],
+    scenarios: ["served-deploys", "visitors"],
   },
   {
     name: "earlier-release-answers",
