@@ -11,11 +11,15 @@ class Account {
 
   _onOrder(key: string, order?: { cents: number }, old?: { cents: number }): void {
     const { db, send } = servedContext<Database<typeof keyspaces>>();
+    if (order && order.cents < 0) throw new Error("negative amount");
     this.total += (order?.cents ?? 0) - (old?.cents ?? 0);
     send(db.audits, "all").record(`${Number(key)}: ${old?.cents ?? "none"} to ${order?.cents ?? "none"}`);
   }
   order(...amounts: number[]) {
     for (const cents of amounts) this.orders.add({ cents });
+  }
+  cancel(key: string) {
+    this.orders.delete(key);
   }
   async read() {
     const orders = await this.orders.sortedBy("cents").first(99);
@@ -81,9 +85,30 @@ test("an edit is refused if a call has changed the rows since the export, even a
     const text = edited(await exported("accounts:a"));
     expect(await imported(text, {}, () => call.order(1))).toMatch(/^refused.*Export the object again/s);
     expect(await imported(text)).toMatch(/^refused.*Nothing was written.*kvorum restore/s);
+    const ofOtherCluster = text.replace(/@\d+"/, '@1"');
+    expect(await imported(ofOtherCluster)).toMatch(/^refused.*or remove it.*kvorum restore/s);
     expect(await call.read()).toEqual(["ada", 31, [1, 10, 20]]);
     expect(await imported(edited(await exported("accounts:a")))).toMatch(/^ok/);
     expect(await call.read()).toEqual(["Ada", 17, [1, 5, 11]]);
+  }));
+
+test("after an edit for which the trigger fails, the refusal of the next names a remedy that works", () =>
+  simulateTransfers(calm, async ({ db, sleep, exported, imported }) => {
+    await db.accounts.serve(quietly);
+    const { call } = db.accounts.get("a");
+    const edit = async (from: string, to: string, added = ""): Promise<string> => {
+      const outcome = await imported((await exported("accounts:a")).replace(from, to) + added);
+      await sleep(5_000);
+      return outcome;
+    };
+    await call.order(10);
+    expect(await edit('"cents":10', '"cents":-1')).toMatch(/^ok/);
+    expect(await edit('"cents":-1', '"cents":1')).toMatch(/^refused.*correct the row by a call/s);
+    await call.cancel("000000000001");
+    await sleep(30_000);
+    const row = JSON.stringify({ keyspace: "accounts", object: "a", table: "orders", value: { cents: 3 } });
+    expect(await edit('"rows":0', '"rows":1', row)).toMatch(/^ok/);
+    expect(await call.read()).toEqual(["ada", 3, [3]]);
   }));
 
 test("a receiver that is replaced does not run a message again whose receipt its sender has lost", () =>

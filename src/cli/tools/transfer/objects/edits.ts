@@ -27,13 +27,13 @@ const triggeredRows = (tables: ServedLine["tables"]): string =>
 
 /**
  * Sets `object.edit` if the file has an edit of the stored object. Otherwise it may tell why not: that object has
- * `changed` since the export, or these very lines were `imported` before.
+ * `changed` since the export, its trigger has a `backlog`, or these very lines were `imported` before.
  */
 export async function planEdit(
   link: PipelineSender,
   reader: ObjectReader,
   object: IncomingObject,
-): Promise<"changed" | "imported" | undefined> {
+): Promise<"changed" | "backlog" | "imported" | undefined> {
   const head = object.head!;
   const triggered = head.tables.filter(({ onChange }) => onChange);
   if (triggered.length === 0 || triggered.some(({ digest }) => !digest)) return undefined;
@@ -42,6 +42,8 @@ export async function planEdit(
   const stored = progress instanceof Uint8Array ? progressOf(progress).tables : undefined;
   if (!stored?.tables.length) return undefined;
   const isRepeated = stored.tables.some(({ edit }) => edit === String(object.checked));
+  // The object of another cluster never had the exported rows, so repeating that export would not help.
+  const refusal = stored.backlog ? "backlog" : object.isAtSource ? "changed" : undefined;
   const olds = new Map(
     triggered.map(({ name }) => [name, { keys: new NameSet(), same: 0, texts: new Map<string, string>() }]),
   );
@@ -51,7 +53,7 @@ export async function planEdit(
       if ("tables" in line) {
         version = line.version!;
         isAsExported = !head.backlog?.length && triggeredRows(line.tables) === triggeredRows(triggered);
-        if (!isAsExported && !isRepeated) return "changed";
+        if (!isAsExported && !isRepeated) return refusal;
       } else if ("table" in line && olds.has(line.table)) {
         const [old, key] = [olds.get(line.table)!, line.key!];
         old.keys.add(binaryOf(key));
@@ -62,7 +64,7 @@ export async function planEdit(
   const edited = [...olds].filter(
     ([name, old]) => old.texts.size > 0 || old.same < named(tables, name)!.rows,
   );
-  if (!isAsExported) return isRepeated && edited.length === 0 ? "imported" : "changed";
+  if (!isAsExported) return isRepeated && edited.length === 0 ? "imported" : refusal;
   tables.revision = stored.revision + 1;
   const marks: Field[] = [];
   const backlogs = edited.map(([name, { keys, texts }]) => {

@@ -188,7 +188,8 @@ test(
     const text = await exported("*:c");
     expect(text).toContain(`"since":"${TIME}"`);
     const ofRelease060 = text.replaceAll(/,"digest":"[^"]*"/g, "");
-    for (const file of [text, ofRelease060, text.replace('{"$set":[]}', "[]")]) {
+    const throughPython = ofRelease060.replaceAll('":', '": ');
+    for (const file of [text, ofRelease060, throughPython, text.replace('{"$set":[]}', "[]")]) {
       await customers.delete("c");
       expect(await imported(file)).toMatch(/^ok/);
       expect(await exported("*:c")).toBe(text);

@@ -28,6 +28,10 @@ const MAX_NOTES = { usually: 40, verbose: 10_000 };
 /** An export of 0.6.0 has no digests, and is known by these very characters. */
 const EXPORTED = /^\{("keyspace":"[^"]*",)?"object":"(\\.|[^"\\])*","type":"\w+","version":\d+,"fields":/;
 
+/** These members show an export also after a program has rewritten its lines with spaces or in another order. */
+const hasMembersOfExport = (line: ObjectLine): boolean =>
+  line.type === "served" && (line.source !== undefined || line.tables.some(({ rows }) => rows !== undefined));
+
 /** What a first reading finds of one object, whose line may follow its rows. */
 interface Survey {
   readonly address: Address;
@@ -79,7 +83,7 @@ export class Fitting {
     if (!("type" in line)) return;
     survey.version = line.version ?? 1;
     survey.isExport = line.digest !== undefined;
-    survey.isOldExport = line.digest === undefined && EXPORTED.test(text);
+    survey.isOldExport = line.digest === undefined && (EXPORTED.test(text) || hasMembersOfExport(line));
     survey.hasEditedFields = Object.entries(line.fields).some((field) => !isAsExported(line, ...field));
     if (line.type === "served") for (const { name, digest } of line.tables) survey.exported.set(name, digest);
   }

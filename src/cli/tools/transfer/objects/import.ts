@@ -46,6 +46,11 @@ const OBSTACLES: Record<Obstacle, readonly [why: string, advice: string]> = {
     "its rows are no longer those that were exported, so its trigger would go wrong",
     "Export the object again, and repeat your edit",
   ],
+  backlog: [
+    "its trigger has yet to get some of its rows",
+    "Export the object again once the trigger has caught up. If `kvorum object waiting` shows that it fails, " +
+      "correct the row by a call, or deploy a trigger that handles it",
+  ],
   told: ["its trigger would miss the return of its rows", `Import the lines ${AS_NEW_ROWS}`],
   sent: [
     "it may have sent the messages of its line already",

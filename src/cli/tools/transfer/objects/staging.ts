@@ -50,7 +50,7 @@ const hasTrigger = ({ tables }: IncomingObject): boolean =>
   tables !== undefined && (tables.backlog !== undefined || tables.tables.some(({ trigger }) => trigger));
 
 /** Why an object is not written. */
-export type Obstacle = "exists" | "sending" | "triggered" | "changed" | "told" | "sent";
+export type Obstacle = "exists" | "sending" | "triggered" | "changed" | "backlog" | "told" | "sent";
 export type Blocked = readonly [IncomingObject, Obstacle];
 
 /**
