@@ -191,7 +191,12 @@ export interface NodeStatus {
     readonly logAheadMilliseconds: number;
   };
   /** Only with TLS: how long the node's certificate and its authority are still valid; negative: expired. */
-  readonly certificateMilliseconds?: { readonly cert: number; readonly ca: number };
+  readonly certificateMilliseconds?: {
+    readonly cert: number;
+    readonly ca: number;
+    /** The certificate's whole period of validity. */
+    readonly lifetime: number;
+  };
   /** Absent before 0.7.0, and until the data directory has been measured. */
   readonly disk?: { readonly freeBytes: number; readonly usedBytes: number };
   /** The numbers that are closest to their end. Absent before 0.7.0. */

@@ -181,8 +181,8 @@ export interface NodeOptions {
   readonly fixedTimes?: boolean;
   /** Bytes in the data directory; null while unknown. */
   readonly diskUsed?: () => number | null;
-  /** When the certificate in use and its authority expire, by the wall clock. Only with TLS. */
-  readonly certificateEnds?: () => { readonly cert: number; readonly ca: number };
+  /** When the certificate in use and its authority expire, by the wall clock, and its lifetime. Only with TLS. */
+  readonly certificateEnds?: () => { readonly cert: number; readonly ca: number; readonly lifetime: number };
   /** Bytes of its volume; null while unknown. */
   readonly diskSize?: () => number | null;
   /**

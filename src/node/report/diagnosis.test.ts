@@ -25,10 +25,18 @@ const texts = (view: ClusterView): string[] => diagnose(view).problems.map(({ te
 test("what will run out is a warning weeks before", () => {
   const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
   story.pass(5000);
-  const withDaysLeft = (cert: number, ca: number): ClusterView =>
-    viewOf(story, { certificateMilliseconds: { cert: cert * 86_400_000, ca: ca * 86_400_000 } });
+  const withDaysLeft = (cert: number, ca: number, lifetime = 825): ClusterView =>
+    viewOf(story, {
+      certificateMilliseconds: {
+        cert: cert * 86_400_000,
+        ca: ca * 86_400_000,
+        lifetime: lifetime * 86_400_000,
+      },
+    });
   expect(texts(withDaysLeft(31, 3000))).toEqual([]);
   expect(texts(withDaysLeft(29, 3000))).toEqual(["The certificate of n1 expires in 29 days."]);
+  expect(texts(withDaysLeft(10, 3000, 30))).toEqual([]);
+  expect(texts(withDaysLeft(7, 3000, 30))).toEqual(["The certificate of n1 expires in 7 days."]);
   expect(diagnose(withDaysLeft(400, -1)).problems).toMatchObject([
     {
       severity: "warning",

@@ -173,7 +173,9 @@ export class Report {
     const [freeBytes, usedBytes] = [running.space.free, options.diskUsed?.() ?? null];
     const whole: NodeStatus = {
       ...status,
-      ...(ends && { certificateMilliseconds: { cert: until(ends.cert), ca: until(ends.ca) } }),
+      ...(ends && {
+        certificateMilliseconds: { cert: until(ends.cert), ca: until(ends.ca), lifetime: ends.lifetime },
+      }),
       ...(freeBytes !== null && usedBytes !== null && { disk: { freeBytes, usedBytes } }),
       numbersUsed: numbersUsedIn(table.catalog),
       ...(handovers.length > 0 && { handovers }),

@@ -13,6 +13,8 @@ import type { Finding } from "./in-sync.ts";
 import { alike, listOf, roughly } from "./phrases.ts";
 
 export const RENEW_WITHIN_MS = 30 * 86_400_000;
+/** Tools renew a short-lived certificate when a third of its lifetime is left, so less means that they failed. */
+const OVERDUE_RATIO = 0.25;
 const MIN_FREE_BYTES = 512 * 2 ** 20;
 /** The rest lasts for a month at 100,000 commands a second even before `SINCE.denseSerials`. */
 const MAX_NUMBERS_RATIO = 0.75;
@@ -52,8 +54,10 @@ const CERTIFICATES = {
 function expiringCertificates(statuses: readonly NodeStatus[], file: "cert" | "ca"): Finding[] {
   const { title, advice } = CERTIFICATES[file];
   const due = statuses.flatMap(({ name, certificateMilliseconds }) => {
-    const left = certificateMilliseconds?.[file] ?? Infinity;
+    if (certificateMilliseconds === undefined) return [];
+    const left = certificateMilliseconds[file];
     if (left >= RENEW_WITHIN_MS) return [];
+    if (file === "cert" && left > OVERDUE_RATIO * certificateMilliseconds.lifetime) return [];
     return { name, when: left > 0 ? `expires in ${roughly(left)}` : "has expired, so new connections fail" };
   });
   return alike(due, ({ when }) => when).map((same) => ({

@@ -25,17 +25,31 @@ export function issuerOf({
   return certificatesIn(ca).find(({ publicKey }) => chain.some((link) => link.verify(publicKey)));
 }
 
-export type CertificateEnds = Readonly<Record<"cert" | "ca", number>>;
+export type CertificateEnds = Readonly<Record<"cert" | "ca" | "lifetime", number>>;
+
+const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+
+/** An intermediate authority is trusted only as long as one of those that have signed it. */
+function trustedUntil(authority: X509Certificate, all: readonly X509Certificate[]): number {
+  const others = all.filter(({ publicKey }) => !publicKey.equals(authority.publicKey));
+  const signers = others.filter(({ publicKey }) => authority.verify(publicKey));
+  if (signers.length === 0) return endOf(authority);
+  return Math.min(endOf(authority), Math.max(...signers.map((signer) => trustedUntil(signer, others))));
+}
 
 /**
  * When the chain in `cert` expires, which it does with its first link, and when its authority in `ca` does.
- * An authority may be listed again with a later end.
+ * An authority may be listed again with a later end. `lifetime` is the whole period of validity of that link.
  */
 export function endsOf(files: { readonly cert: string; readonly ca: string }): CertificateEnds {
-  const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
   const authorities = certificatesIn(files.ca);
   const { publicKey } = issuerOf(files) ?? authorities[0]!;
   const isIssuer = (each: X509Certificate): boolean => each.publicKey.equals(publicKey);
   const chain = certificatesIn(files.cert).filter((link, at) => at === 0 || !isIssuer(link));
-  return { cert: Math.min(...chain.map(endOf)), ca: Math.max(...authorities.filter(isIssuer).map(endOf)) };
+  const first = chain.reduce((a, b) => (endOf(b) < endOf(a) ? b : a));
+  return {
+    cert: endOf(first),
+    ca: Math.max(...authorities.filter(isIssuer).map((issuer) => trustedUntil(issuer, authorities))),
+    lifetime: endOf(first) - Date.parse(first.validFrom),
+  };
 }

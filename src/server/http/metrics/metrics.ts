@@ -278,7 +278,8 @@ function certificateMetrics(registry: Registry, tls: TlsIdentity): void {
       labelNames: ["file"],
       registers: [],
       collect() {
-        for (const [file, end] of Object.entries(endsOf(tls.options))) this.set({ file }, end / 1000);
+        const ends = endsOf(tls.options);
+        for (const file of ["cert", "ca"] as const) this.set({ file }, ends[file] / 1000);
       },
     }),
   );

@@ -159,7 +159,7 @@ export const allowedStatus = fields<NodeStatus>({
     slow: fields({ part: word("log", "store"), milliseconds: number }),
   }),
   clock: fields(numbers("skewMilliseconds", "logAheadMilliseconds")),
-  certificateMilliseconds: fields(numbers("cert", "ca")),
+  certificateMilliseconds: fields(numbers("cert", "ca", "lifetime")),
   disk: fields(numbers("freeBytes", "usedBytes")),
   numbersUsed: fields({ of: word("commands", "shards", "nodes"), ratio: number }),
   roundTrips: list(fields(numbers("node", "milliseconds"))),
