@@ -1,5 +1,5 @@
 /** Selects a backup from a directory, and the point in time after it to restore. */
-import { unlessMissing } from "../../../server/backup/errors.ts";
+import { BackupError, unlessMissing } from "../../../server/backup/errors.ts";
 import { type Manifest, stampOf, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Outlines } from "../../../server/backup/repository/outlines.ts";
 import type { Pin } from "../../../server/backup/repository/pins.ts";
@@ -94,6 +94,21 @@ export async function choosePoint(
   const best = await outlines.bestFor(isNeeded, found.time);
   const time = (await outlines.lastWith(keyspaces, best)) === best ? best : found.time;
   return { manifest, time, shortfall: (limit ?? time) - time };
+}
+
+/** The last moment kept of any cluster but this one; null if there is none, or it cannot be read. */
+export async function lastOfOtherCluster(repository: Repository, cluster: string): Promise<number | null> {
+  try {
+    for (const id of (await repository.ids()).toReversed()) {
+      const manifest = await unlessMissing(repository.manifest(id));
+      if (manifest?.whole === true && manifest.cluster !== cluster)
+        return await repository.momentUpTo(manifest, Infinity);
+    }
+  } catch (error) {
+    // Damage to another backup must not prevent a restore.
+    if (!(error instanceof BackupError)) throw error;
+  }
+  return null;
 }
 
 /** Chooses anew if the backup is pruned before it is pinned. */

@@ -28,7 +28,7 @@ import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
 import { addHelp } from "../../shared/help.ts";
 import { duration, plural } from "../../shared/text/units.ts";
-import { choosePinned, choosePoint, type Point } from "./choose.ts";
+import { choosePinned, choosePoint, lastOfOtherCluster, type Point } from "./choose.ts";
 import { identityOf, KEY_OPTION, type KeyFlag, S3_HELP, withSource } from "./places.ts";
 import { type ClusterFlags, failureOf, inSession, type Session, withClusterOptions } from "./session.ts";
 
@@ -184,6 +184,14 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           );
 
         const isWhole = (keyspace ?? prefix ?? as) === undefined;
+        // After a total loss, a schedule that still runs backs up the empty replacement within seconds.
+        if (isWhole && at === undefined && point.manifest.cluster === target) {
+          const last = await lastOfOtherCluster(repository, point.manifest.cluster);
+          if (last !== null)
+            session.warn(
+              `note: this backup is of the present cluster; for the data of the cluster that it replaces, add --at ${timeText(last)}`,
+            );
+        }
         const kept = await (await repository.outlines(point.manifest, point.time)).at(point.time, isNeeded);
         const chosen = chosenOf(
           [...kept.values()].filter((each) => each !== null),
