@@ -82,7 +82,7 @@ export function WaitingWork({
   readonly keyspace: string;
   readonly object?: string;
 }): ReactNode {
-  const query = { object, limit: "20", consistency: "stale" };
+  const query = { object, limit: "20", consistency: "stale" } as const;
   const { data } = useApi(WAITING, { params: { keyspace }, query }, REFRESH);
   if (data === undefined || data.objects.length === 0) return null;
   const title = object === undefined ? `Waiting work in ${keyspace}` : "Waiting work";
