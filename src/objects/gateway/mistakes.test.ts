@@ -44,7 +44,6 @@ class Show extends Board {
   bug(text: string): void {
     lineThatThrows(text, TypeError);
   }
-  takeBack(): void {}
   async act(how: string): Promise<void> {
     const { db, send, timers, signal } = servedContext();
     if (how === "nested") await db.shows.get("b").call.fail(how);

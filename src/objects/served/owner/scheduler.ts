@@ -269,10 +269,6 @@ export class ObjectScheduler implements SendingObject {
         Object.assign(new KvorumError("aborted", problem, hint), { cause: errorOf(error) }),
       );
     }
-    if (looksLikeBug(error))
-      this.host.report(
-        new Error(`${describe(message, this.name)} failed: ${error.message}`, { cause: errorOf(error) }),
-      );
     const [name, id, at] = [timerOfRefused(refused), this.#newId(), this.host.time()];
     this.#schedule!.timers.set({ name, id, at, method, args: NO_ARGUMENTS, failures: 0, refused });
   }
