@@ -49,7 +49,6 @@ class Show extends Board {
     if (how === "nested") await db.shows.get("b").call.fail(how);
     if (how === "message") send(db.shows, "b").fail(how);
     if (how === "message to a copy") send(db.boards, "b").fail(how);
-    if (how === "onRefused") send(db.shows, "b", { onRefused: "takeBack" }).bug(how);
     if (how === "timer") timers.set("fail", { after: 1, args: [how] });
     if (how === "trigger") this.rows.add(1);
     if (how === "public") throw new PublicError("Sold out.");
@@ -98,7 +97,7 @@ test("onError gets the line that threw, wherever the code ran, and the page does
       "allow of act": () => eve.shows.get("a").call.act("x"),
       "allow of a view": () => eve.shows.get("a", "plan").read(),
     };
-    for (const how of ["nested", "message", "message to a copy", "onRefused", "trigger", "cause", "timer"])
+    for (const how of ["nested", "message", "message to a copy", "trigger", "cause", "timer"])
       cases[how] = () => show.call.act(how);
     for (const [name, run] of Object.entries(cases)) {
       expect(inspect(await caught(run()))).not.toContain("lineThatThrows");

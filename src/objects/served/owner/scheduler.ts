@@ -5,7 +5,6 @@ import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
-import { looksLikeBug } from "../../state/calls/frames.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
 import type { Channel, Refused, Unsent } from "../messaging/sent.ts";
