@@ -2,12 +2,14 @@
  * Our tests change with the code, so they cannot notice that a released program breaks. This runs the tests of the last
  * release, as they were, against today's package. `RELEASED=COMMIT` and `PACKAGE=FOLDER` compare any other two.
  */
+import { execFileSync } from "node:child_process";
 import { cpSync, readdirSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { JsonTestResults } from "vitest/node";
-import { checkOut, LAST_RELEASE } from "../../cluster/released.testkit.ts";
+import { checkOut, hasRelease, LAST_RELEASE, RELEASE_IN_HISTORY } from "../../cluster/released.testkit.ts";
 import { extent } from "../../extent.ts";
+import { missing } from "../../requirements.ts";
 import { ROOT } from "../../runner/imports.ts";
 import { Project } from "./project.testkit.ts";
 
@@ -60,6 +62,22 @@ function replaceProduct(release: Project): void {
     export default { ...config, test: { ...config.test, experimental: {}, server: { deps: { external: [/dist.import/] } } } };`,
   );
 }
+
+test.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))(
+  "each filter finds a test of the last release",
+  () => {
+    const listed = execFileSync("git", ["ls-tree", "-r", "--name-only", LAST_RELEASE], {
+      cwd: ROOT,
+      encoding: "utf8",
+    });
+    const tests = listed.split("\n").filter((file) => file.endsWith(".test.ts"));
+    expect(
+      Object.values(PARTS)
+        .flat()
+        .filter((filter) => !tests.some((file) => file.includes(filter))),
+    ).toEqual([]);
+  },
+);
 
 describe.each(extent<string[]>({ gate: [], soak: [RELEASED] }))("release %s", (commit) => {
   let release: Project;
