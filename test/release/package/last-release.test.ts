@@ -34,9 +34,13 @@ const PARTS: Readonly<Record<string, readonly string[]>> = {
 /** These install the package, which they do only in a soak. */
 const SOAKED = ["manual", "starters"];
 
+const SPIES = "It intercepts an internal class of the release's sources, which no package exports.";
+
 /** The tests that fail, by part and title, each with the reason why the release's result was wrong or is not public. */
 const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   objects: {
+    "that are lost or unanswered are repeated, later each time": SPIES,
+    "a method that a delayed first copy runs again gets unknown for its calls, never a definite error": SPIES,
     "a view of what a method has changed fails":
       "The same refusal broke right views of 0.5.0. The view now goes on, and onError hears of the field.",
   },
