@@ -11,26 +11,32 @@ export interface Published {
   readonly entry: string;
   readonly first: number;
   readonly last: number;
-  /** When a program up to 0.6.0 last published it, or 0. Those write only the two times above. */
+  /** When a program up to 0.6.0 last published it, to the hour, or 0. */
   readonly lastByOlder: number;
   /** Has no space, and is empty for most kinds of entries. */
   readonly content: string;
 }
 
+const HOUR_MS = 3_600_000;
+const hourOf = (time: number): number => Math.ceil(time / HOUR_MS);
+
+/**
+ * A value is `FIRST LAST HOURS CONTENT`, or only `FIRST` for a new entry. Programs up to 0.6.0 write `FIRST LAST`.
+ * `HOURS` says how long before `LAST` one of them did so, and is empty if none has.
+ */
 export function publishedOf([entry, value]: readonly [Uint8Array, Uint8Array]): Published {
   const words = textOf(value).split(" ");
-  const [first = 0, last = first, lastByOlder = last] = words.slice(0, 3).map(Number);
+  const [first = 0, last = first, hours = 0] = words.slice(0, 3).map(Number);
+  const lastByOlder = words.length === 2 || words[2] ? (hourOf(last) - hours) * HOUR_MS : 0;
   return { entry: textOf(entry), first, last, lastByOlder, content: words[3] ?? "" };
 }
 
 /** The reverse of `publishedOf`. */
-export const fieldOf = ({
-  entry,
-  first,
-  last,
-  lastByOlder,
-  content,
-}: Published): readonly [string, string] => [entry, `${first} ${last} ${lastByOlder} ${content}`.trimEnd()];
+export function fieldOf({ entry, first, last, lastByOlder, content }: Published): readonly [string, string] {
+  const hours = lastByOlder === 0 ? "" : hourOf(last) - hourOf(lastByOlder);
+  const rest = `${hours}${content && ` ${content}`}`;
+  return [entry, last === first && rest === "" ? String(first) : `${first} ${last} ${rest}`];
+}
 
 export const isRecent = ({ last }: Published, now: number): boolean => now - last < GRACE_MS;
 
@@ -44,7 +50,7 @@ export const RELEASE = "release=";
 /** Begins a gateway's entry, which ends with the ids of the releases of its class and of its pages. */
 export const PAGES = "pages=";
 
-/** Begins a server's entry, which ends with its `ClassOutline` as JSON. */
+/** Begins a server's entry, which ends with its `ClassOutline` (objects/classes/outline.ts). */
 export const OUTLINE = "class=";
 
 /** What an import has to know of a served class. */
@@ -62,13 +68,13 @@ interface MembersOutline {
   readonly fields: Shape;
   readonly tables: readonly TableOutline[];
   /** The methods and accessors, which a stored field of the same name would hide. */
-  readonly functions?: readonly string[];
+  readonly functions: readonly string[];
 }
 
-interface TableOutline {
+export interface TableOutline {
   readonly name: string;
   readonly by: readonly string[];
-  readonly onChange: string | undefined;
+  readonly onChange?: string | undefined;
   readonly migrates: boolean;
 }
 

@@ -1,5 +1,5 @@
 /** What a server publishes of its class, so that an import can check a file without the code. */
-import type { ClassOutline } from "../../api/objects/published.ts";
+import type { ClassOutline, TableOutline } from "../../api/objects/published.ts";
 import { addToShape, type Shape } from "../../api/objects/shape.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Initial } from "../state/construct.ts";
@@ -42,13 +42,53 @@ export function membersOfClass(
       onChange,
       migrates: migrate !== undefined,
     })),
-    functions: functionsOf(Class),
+    functions: [...new Set(functionsOf(Class))],
   };
 }
 
-/** Leaves the members out if they do not fit. */
-export function outlineText(outline: ClassOutline, maxBytes: number): string {
-  const text = JSON.stringify(outline);
-  const fits = utf8Length(text) <= Math.min(maxBytes, MAX_OUTLINE_BYTES);
-  return fits ? text : JSON.stringify({ ...outline, members: undefined });
+/** Every build stores an outline, so the usual cases are short: a field is its kind, and a table its indexes. */
+interface StoredOutline extends Omit<ClassOutline, "members"> {
+  readonly has?: readonly [
+    fields: Readonly<Record<string, string | Shape>>,
+    tables: readonly (readonly string[] | TableOutline)[],
+    ...functions: string[],
+  ];
+}
+
+/** Leaves out the `methods`, which have entries of their own, and all members if they do not fit. */
+export function outlineText(
+  { members, ...outline }: ClassOutline,
+  methods: readonly string[],
+  maxBytes: number,
+): string {
+  if (members === undefined) return JSON.stringify(outline);
+  const fields = Object.entries(members.fields.inner ?? {}).map(
+    ([step, shape]) => [step.slice(1), shape.inner ? shape : (shape.kinds[0] ?? shape)] as const,
+  );
+  const has: StoredOutline["has"] = [
+    Object.fromEntries(fields),
+    members.tables.map((table) => (table.onChange || table.migrates ? table : table.by)),
+    ...members.functions.filter((name) => name !== "constructor" && !methods.includes(name)),
+  ];
+  const text = JSON.stringify({ ...outline, migrates: outline.migrates || undefined, has });
+  return utf8Length(text) <= Math.min(maxBytes, MAX_OUTLINE_BYTES) ? text : JSON.stringify(outline);
+}
+
+/** The reverse of `outlineText`. */
+export function parseOutline(text: string, methods: readonly string[]): ClassOutline {
+  const { has, ...outline } = JSON.parse(text) as StoredOutline;
+  if (has === undefined) return outline;
+  const [fields, tables, ...functions] = has;
+  const inner = Object.entries(fields).map(([name, shape]): [string, Shape] => [
+    `.${name}`,
+    typeof shape === "string" ? { kinds: [shape] } : shape,
+  ]);
+  const members = {
+    fields: { kinds: ["object"], inner: Object.fromEntries(inner) },
+    tables: tables.map((table, at) =>
+      "by" in table ? table : { name: outline.tables![at]!, by: table, migrates: false },
+    ),
+    functions: ["constructor", ...methods, ...functions],
+  };
+  return { migrates: false, ...outline, members };
 }

@@ -5,6 +5,7 @@
 import { bytesOfText } from "../../../api/objects/messages.ts";
 import { isRecent, OUTLINE, PAGES, type Published, RELEASE, SERVES } from "../../../api/objects/published.ts";
 import { hash64 } from "../../../core/encoding/hash64.ts";
+import { signatureOf05 } from "../../compat/classes/copied-rows.ts";
 import { mayOlderProgramsRead, widestSignatures } from "../../compat/classes/kept-entries.ts";
 
 /** An item has 19 bytes. A deploy adds one for its servers, one for its gateways, and one for each changed signature. */
@@ -76,6 +77,7 @@ function neededIn(all: readonly Published[], now: number): Set<Published> {
     ...served.slice(0, 1),
     ...[...served, ...ofKind(all, OUTLINE)].filter((each) => isRecent(each, lastServed)),
     ...lastPagesOfServers(all, recent),
+    ...signatureOf05(all),
     ...widestSignatures(all, recent),
   ]);
 }

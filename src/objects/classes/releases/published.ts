@@ -16,7 +16,7 @@ import type { Caller } from "../../../client/calls/caller.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { TimerHandle } from "../../../core/world.ts";
-import { noteServersOf05 } from "../../compat/classes/copied-rows.ts";
+import { mayExpectCopies, signatureOf05 } from "../../compat/classes/copied-rows.ts";
 import { firstPublished, pruningOf } from "./pruning.ts";
 import { idOfName, isOtherBuild, type Release } from "./release.ts";
 
@@ -135,8 +135,8 @@ export class Publisher {
     // Most renewals read no other entry, so their cost does not depend on the history.
     const readsAll = own.length < this.#entries.length || now - this.#prunedAt >= GRACE_MS;
     const all = readsAll ? await published(this.#keyspace) : own;
-    const marks = readsAll ? noteServersOf05(this.#keyspace.names, all) : [];
-    const renewed = [...this.#entries, ...marks].map((entry) => renewal(all, entry, now));
+    if (readsAll && signatureOf05(all).length > 0) mayExpectCopies.add(this.#keyspace.names);
+    const renewed = this.#entries.map((entry) => renewal(all, entry, now));
     await write(this.#keyspace, hashCalls.set(renewed.map(fieldOf)));
     if (!readsAll) return;
     const others = all.filter(({ entry }) => !this.#entries.includes(entry));

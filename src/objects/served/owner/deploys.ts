@@ -135,6 +135,7 @@ export class Deploys {
       OUTLINE +
       outlineText(
         { version, maxStateBytes, tables, migrates: migrate !== undefined, members },
+        [...backend.definition.signatures.keys()],
         backend.directory.maxValueBytes - OUTLINE.length,
       );
     this.#publisher = new Publisher(backend, [...this.#entries, outline], () => backend.time(), report);

@@ -56,8 +56,6 @@ test(
     await raw.blogs.set(SIGNATURES_KEY, 'post [1,0,"",[],[]]', new TextEncoder().encode("1 1"));
     await deploy(blogWith(() => table({ copy: false })));
     await write(changeAfterAdd);
-    // As when the signature is pruned.
-    await raw.blogs.delete(SIGNATURES_KEY, 'post [1,0,"",[],[]]');
     await deploy(blogWith(() => table()));
     await write(async (posts) => void ((await posts.first(1))[0]!.value.text = "edited"));
     expect(warnings).toEqual([]);

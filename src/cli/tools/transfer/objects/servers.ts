@@ -9,6 +9,7 @@ import {
 } from "../../../../api/objects/published.ts";
 import { SIGNATURES_KEY } from "../../../../api/objects/served.ts";
 import { check } from "../../../../data/commands/rdb/input.ts";
+import { parseOutline } from "../../../../objects/classes/outline.ts";
 import { listOf, pairsOf, type PipelineSender, textOf } from "../link.ts";
 import type { Address } from "./address.ts";
 import type { IncomingObject } from "./incoming.ts";
@@ -27,10 +28,12 @@ export async function serversOf(link: PipelineSender, prefix: string): Promise<S
   const all = pairsOf(listOf<Uint8Array>(reply)).map(publishedOf);
   const releases = all.filter(({ entry }) => entry.startsWith(SERVES));
   const latest = Math.max(...releases.map(({ last }) => last));
+  const methodsAt = (time: number): string[] =>
+    all.flatMap((each) => (isRunning(each, time) && /^([^= ]+) \[/.exec(each.entry)?.[1]) || []);
   const classes = all
     .filter((each) => each.entry.startsWith(OUTLINE) && isRecent(each, latest))
     .sort((a, b) => Number(isRunning(b, latest)) - Number(isRunning(a, latest)) || b.first - a.first)
-    .map(({ entry }) => JSON.parse(entry.slice(OUTLINE.length)) as ClassOutline);
+    .map(({ entry, last }) => parseOutline(entry.slice(OUTLINE.length), methodsAt(last)));
   return {
     since: Math.min(...releases.map(({ first }) => first)),
     classes: classes.filter(({ version }) => classes.every((other) => other.version <= version)),
