@@ -5,19 +5,26 @@ import { expect, test } from "vitest";
 import { passing } from "../../../src/client/cluster.testkit.ts";
 import type { Keyspaces } from "../../../src/client/connect.ts";
 import { Failure, type Reply } from "../../../src/core/reply.ts";
-import { counter, type Job, queue, replicated, served, servedContext } from "../../../src/entries/client.ts";
-import { gateway } from "../../../src/entries/gateway.ts";
+import {
+  counter,
+  type Job,
+  queue,
+  replicated,
+  served,
+  servedContext,
+  table as rows,
+} from "../../../src/entries/client.ts";
+import { type Gateway, gateway } from "../../../src/entries/gateway.ts";
 import { HELLO, RawPage } from "../../../src/objects/gateway/scene.testkit.ts";
 import type { SimulatedHost } from "../../../src/sim/simulated-host.ts";
 import { NO_CLIENT_FAULTS } from "../../../src/sim/typed/client-network.ts";
 import { commandCall } from "../../../src/sim/workloads/workload.ts";
 import { extent, seeds } from "../../extent.ts";
-import { COLUMNS, type Costs, costsBy, Meter } from "./meter.testkit.ts";
+import { ALL_ROUNDS, COLUMNS, type Costs, costsBy, DISTANCE_MS, Meter, only } from "./meter.testkit.ts";
 import { JOB_KEYS, JOB_SCRIPTS } from "./scripted-job.testkit.ts";
 
 const FILE = new URL("costs.txt", import.meta.url);
-/** So far away that the followers have caught up between two requests, however their timers stand. */
-const NETWORK = { ...NO_CLIENT_FAULTS, distance: (): number => 13 };
+const NETWORK = { ...NO_CLIENT_FAULTS, distance: (): number => DISTANCE_MS };
 const VALUE = "x".repeat(100);
 /** Random ids and times vary in length. All other columns are exact. */
 const BYTES_TOLERANCE = 0.05;
@@ -42,6 +49,22 @@ class Tally {
 
   addLater(): void {
     servedContext().timers.set("add", { after: 200 });
+  }
+}
+
+class Board extends Tally {
+  posts = rows<string>();
+
+  post(): void {
+    this.posts.add(VALUE);
+  }
+
+  latest(): Promise<unknown> {
+    return this.posts.last(10);
+  }
+
+  addTomorrow(): void {
+    servedContext().timers.set("add", { after: 86_400_000 });
   }
 }
 
@@ -129,14 +152,62 @@ async function measureAll(meter: Meter): Promise<Table> {
     authenticate: () => ({ id: "ada" }),
     objects: { owned: { expose: ["add"], allow: () => true, view: ({ count }) => ({ count }) } },
   });
-  const until = (_what: string, holds: () => unknown): Promise<void> =>
-    meter.sleepUntil(() => holds() === true);
-  const page = Object.assign(new RawPage({ until }, app), { keyspace: "owned" });
-  page.send({ ...HELLO, token: "ada" });
+  const page = Object.assign(openPage(meter, app), { keyspace: "owned" });
   await page.open();
   let acknowledged = 0;
   await row("a page's call, with its view", () => page.call("add", [], { acknowledged: ++acknowledged }));
   return table;
+}
+
+/** A server renews its lease every two seconds, and unloads idle objects then. */
+const UNLOADING_MS = 6000;
+
+/** These take too long to be free of periodic messages and reads. */
+async function measureLifeOfObjects(meter: Meter): Promise<Table> {
+  const table: Table = new Map();
+  const row = async (name: string, operation: (round: number) => Promise<unknown>): Promise<void> =>
+    void table.set(name, only(await meter.measure(operation), "entries", "trips"));
+  const keyspaces = { boards: served(Board, { shards: 1 }) };
+  await create(meter, keyspaces);
+  const { db } = await meter.open({ keyspaces }, NETWORK);
+  const { db: serving } = await meter.open({ keyspaces }, NETWORK);
+  const server = await serving.boards.serve({ idle: 1000 });
+  const board = (kind: string, number: number) => db.boards.get(`${kind} ${number}`).call;
+
+  await row("the first call of an object", (round) => board("plain", round).add());
+  for (let round = 0; round < ALL_ROUNDS; round++)
+    await Promise.all([board("timer", round).addTomorrow(), board("rows", round).post()]);
+  await meter.sleep(UNLOADING_MS);
+  expect(server.objects()).toEqual([]);
+  await row("a call that wakes an object", (round) => board("plain", round).add());
+  await row("the same, if it has a timer", (round) => board("timer", round).add());
+
+  const app = await gateway(serving, {
+    authenticate: () => ({ id: "ada" }),
+    objects: { boards: { expose: [], allow: () => true, views: { latest: true } } },
+  });
+  const page = openPage(meter, app);
+  await row("a first view with a table", (id) => {
+    page.send({ type: "watch", id: id + 2, keyspace: "boards", name: `rows ${id}`, view: "latest" });
+    return meter.sleepUntil(() => page.all("view").length + page.all("closed").length > id);
+  });
+  expect(page.all("closed")).toEqual([]);
+  await app.drain();
+
+  const wake = async (): Promise<void> => {
+    await Promise.all(Array.from({ length: 100 }, (_, number) => board("many", number).add()));
+    await meter.sleep(2 * DISTANCE_MS);
+  };
+  const unloading = await meter.measure(() => meter.sleep(UNLOADING_MS), wake);
+  return table.set("unloading 100 objects", only(unloading, "entries"));
+}
+
+function openPage(meter: Meter, app: Gateway): RawPage {
+  const until = (_what: string, holds: () => unknown): Promise<void> =>
+    meter.sleepUntil(() => holds() === true);
+  const page = new RawPage({ until }, app);
+  page.send({ ...HELLO, token: "ada" });
+  return page;
 }
 
 function format(table: Table): string {
@@ -170,11 +241,14 @@ const withoutNoise = (costs: Costs, recorded = costs): Costs =>
 test.each(seeds(extent({ gate: 1, soak: 6 })))(
   "typical operations cost what costs.txt records (seed %i)",
   async (seed) => {
-    const meter = new Meter(seed);
-    const measured = await passing(meter.cluster, measureAll(meter));
+    const measured: [string, Costs][] = [];
+    for (const measure of [measureAll, measureLifeOfObjects]) {
+      const meter = new Meter(seed);
+      measured.push(...(await passing(meter.cluster, measure(meter))));
+    }
     const recorded = parse(readFileSync(FILE, "utf8"));
     const text = format(
-      new Map([...measured].map(([name, costs]) => [name, withoutNoise(costs, recorded.get(name))])),
+      new Map(measured.map(([name, costs]) => [name, withoutNoise(costs, recorded.get(name))])),
     );
     if (seed === 1 && process.env["UPDATE_TRANSCRIPTS"] === "1") writeFileSync(FILE, text);
     expect(text, "if the change is meant, record it with UPDATE_TRANSCRIPTS=1").toBe(

@@ -7,7 +7,13 @@ import { MarkExchange } from "../../../src/node/lifecycle/running/mark-exchange.
 import { decodePeerFrame, type PeerFrame } from "../../../src/node/network/peers/frames.ts";
 import { DEFAULT_NODE_LIMITS } from "../../../src/node/options.ts";
 
-/** Sums over all nodes. `look-ups` and `records` count reads and writes of the store, above its caches. */
+/** From a client to a node, one way. So far that the followers have caught up between two requests. */
+export const DISTANCE_MS = 13;
+
+/**
+ * Sums over all nodes. `look-ups` and `records` count reads and writes of the store, above its caches. `trips` is the time
+ * until the answer, in round trips between a client and a node. The way from a caller to a server and back is two.
+ */
 export const COLUMNS = [
   "entries",
   "messages",
@@ -16,12 +22,14 @@ export const COLUMNS = [
   "log bytes",
   "look-ups",
   "records",
+  "trips",
 ] as const;
 export type Costs = Record<(typeof COLUMNS)[number], number>;
 
 /** Sessions are opened, objects loaded and groups woken in these. */
 const WARM_UP_ROUNDS = 2;
 const ROUNDS = 3;
+export const ALL_ROUNDS = WARM_UP_ROUNDS + ROUNDS;
 /** For the followers that the answer does not wait for. */
 const SETTLE_MS = 40;
 /** Covers a timer, and the end of a channel of messages. */
@@ -32,6 +40,10 @@ const PERIODIC = new Set<PeerFrame["kind"]>(["membership", "load", "clock", "dis
 export const costsBy = (count: (column: keyof Costs, at: number) => number): Costs =>
   Object.fromEntries(COLUMNS.map((column, at) => [column, count(column, at)])) as Costs;
 
+export const only = (costs: Costs, ...columns: (keyof Costs)[]): Costs =>
+  costsBy((column) => (columns.includes(column) ? costs[column] : NaN));
+
+type Operation = (round: number) => Promise<unknown>;
 type Method = (this: unknown, ...args: unknown[]) => unknown;
 
 /** Until the test ends. A spy would record each of very many calls. */
@@ -75,14 +87,17 @@ export class Meter extends ClientStory {
   }
 
   /** The least of several rounds, since periodic work falls into some of them, and only adds. */
-  async measure(operation: () => Promise<unknown>): Promise<Costs> {
+  async measure(operation: Operation, prepare?: Operation): Promise<Costs> {
     let least = costsBy(() => Infinity);
-    for (let round = -WARM_UP_ROUNDS; round < ROUNDS; round++) {
-      const before = this.#read();
-      await operation();
+    for (let round = 0; round < ALL_ROUNDS; round++) {
+      await prepare?.(round);
+      const [before, startedAt] = [this.#read(), this.cluster.scheduler.now()];
+      await operation(round);
+      this.#totals.trips += Math.floor((this.cluster.scheduler.now() - startedAt + 0.01) / (2 * DISTANCE_MS));
       await this.sleep(SETTLE_MS);
       const after = this.#read();
-      if (round >= 0) least = costsBy((column) => Math.min(least[column], after[column] - before[column]));
+      if (round >= WARM_UP_ROUNDS)
+        least = costsBy((column) => Math.min(least[column], after[column] - before[column]));
     }
     return least;
   }
@@ -92,8 +107,11 @@ export class Meter extends ClientStory {
    * NaN.
    */
   async measureWrites(operation: () => Promise<unknown>): Promise<Costs> {
-    const costs = await this.measure(() => operation().then(() => this.sleep(FOLLOW_UP_MS)));
-    return costsBy((column) => (column === "entries" || column === "records" ? costs[column] : NaN));
+    return only(
+      await this.measure(() => operation().then(() => this.sleep(FOLLOW_UP_MS))),
+      "entries",
+      "records",
+    );
   }
 
   async sleepUntil(holds: () => boolean): Promise<void> {
