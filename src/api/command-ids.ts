@@ -108,6 +108,7 @@ const READS = {
   hexpiretime: 826,
   hpexpiretime: 827,
   ".hrange": 836,
+  ".hload": 837,
   digest: 858,
   ".versions": 990,
 };
@@ -257,6 +258,7 @@ const WRITES = {
   "directory.resume": 572,
   "directory.rebalance": 573,
   "directory.configure": 574,
+  ".acquire": 578,
   hexpire: 820,
   hpexpire: 821,
   hexpireat: 822,

@@ -223,4 +223,6 @@ export const SINCE = {
   departedFounders: 9,
   /** Directories have fencing tokens for command numbers above 2^40. */
   denseSerials: 9,
+  /** `.acquire` and `.hload`, by which servers wake objects in one round trip. */
+  waking: 9,
 } as const;

@@ -63,6 +63,8 @@ export interface Request {
   readonly traceparent?: string | undefined;
   /** Carries the release of the caller's class. Servers of 0.4.0 cannot read it. */
   readonly signature?: string | undefined;
+  /** The sender has not just looked the object up, so it may have no owner. Servers up to 0.6.0 are not told. */
+  readonly isGuess?: boolean;
 }
 
 /** Whether such a request waits at the owner for the object's next change. */
@@ -96,6 +98,7 @@ const HAS = {
   signature: 32,
   allow: 64,
   onBehalfOf: 128,
+  isGuess: 256,
 } as const;
 const HAS_POSITION = 0x80;
 
@@ -136,7 +139,8 @@ export function writeRequest(writer: ByteWriter, request: Request): void {
       (traceparent === undefined ? 0 : HAS.traceparent) |
       (signature === undefined ? 0 : HAS.signature) |
       (allow === undefined ? 0 : HAS.allow) |
-      (onBehalfOf === undefined ? 0 : HAS.onBehalfOf),
+      (onBehalfOf === undefined ? 0 : HAS.onBehalfOf) |
+      (request.isGuess === true ? HAS.isGuess : 0),
   );
   if (request.args !== null) writer.bytes(request.args);
   writer.binary(request.origin);
@@ -180,6 +184,7 @@ export function readRequest(reader: ByteReader): Request {
     signature: (flags & HAS.signature) === 0 ? undefined : textOf(reader.bytes()),
     allow: (flags & HAS.allow) === 0 ? undefined : textOf(reader.bytes()),
     onBehalfOf: (flags & HAS.onBehalfOf) === 0 ? undefined : textOf(reader.bytes()),
+    isGuess: (flags & HAS.isGuess) !== 0,
   };
 }
 

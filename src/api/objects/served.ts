@@ -82,6 +82,21 @@ export const CLAIM_FIELD = "o";
 export const PROGRESS_FIELD = "m";
 /** Present while the hash has messages or channels, which have to outlast an erasure. */
 export const KEPT_FIELD = "k";
+/** The fields of a small object with few callers, the most common first. `.hload` answers in this order, so it is fixed. */
+export const USUAL_FIELDS: readonly string[] = [
+  "o",
+  "m",
+  "s0",
+  "r0",
+  "r1",
+  "p0",
+  "r2",
+  "p1",
+  "r3",
+  "p2",
+  "p3",
+  "w",
+];
 
 /** Written by each new owner. */
 export interface Claim {

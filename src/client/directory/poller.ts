@@ -57,18 +57,27 @@ export class Poller {
   }
 
   #setTimer(): void {
-    const { clock } = this.#remote.driver;
+    const { driver } = this.#remote;
+    const delay = this.#nextAt - driver.clock.now();
     this.#timer?.cancel();
-    this.#timer = clock.setTimer(Math.max(0, this.#nextAt - clock.now()), () => {
+    if (delay > 0) this.#timer = driver.clock.setTimer(delay, () => this.#read());
+    else {
+      // Even the shortest timer would delay a waiting request by a millisecond.
       this.#state = "reading";
-      this.#lastAt = clock.now();
-      this.#nextAt = Infinity;
-      this.#poll((after) => {
-        if (this.#state === "stopped") return;
-        this.#readAt(clock.now() + after);
-        this.#state = "waiting";
-        this.#setTimer();
-      });
+      driver.defer(() => this.#state === "reading" && this.#read());
+    }
+  }
+
+  #read(): void {
+    const { clock } = this.#remote.driver;
+    this.#state = "reading";
+    this.#lastAt = clock.now();
+    this.#nextAt = Infinity;
+    this.#poll((after) => {
+      if (this.#state === "stopped") return;
+      this.#readAt(clock.now() + after);
+      this.#state = "waiting";
+      this.#setTimer();
     });
   }
 }

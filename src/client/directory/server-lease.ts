@@ -5,14 +5,14 @@
 import type { DirectoryCall, Release, Renewal } from "../../api/types/directory/calls.ts";
 import * as directoryCalls from "../../api/types/directory/calls.ts";
 import { BATCH, BATCH_BYTES, MAX_BACKLOG } from "../../api/types/directory/limits.ts";
-import type { Lease, Order, Orders } from "../../api/types/directory/replies.ts";
+import type { Acquired, Lease, Order, Orders } from "../../api/types/directory/replies.ts";
 import { renewalPeriod } from "../../api/types/lock/limits.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { isTransient } from "../watch/waiting.ts";
 import { PACE_MS, Poller } from "./poller.ts";
-import { type Remote, RETRY_MS } from "./remote.ts";
+import { type Remote, type Result, RETRY_MS } from "./remote.ts";
 
 export interface LeaseTimes {
   readonly ttl: Millis;
@@ -36,6 +36,15 @@ export const leaseClock = ({ driver }: Remote, { watchedTtl }: LeaseTimes): Remo
 
 /** The pause per order by which the backlog exceeds its limit. */
 const PAUSE_PER_ORDER_MS = 1;
+
+/** Their orders leave room for others in the reply. */
+const MAX_ASKED_AT_ONCE = BATCH / 2;
+
+interface Asked {
+  readonly key: string;
+  /** Gets the token if the key had no owner, and this server has got it. */
+  readonly done: (token?: number) => void;
+}
 
 type Heartbeat = Omit<Renewal, "lease" | "seen">;
 
@@ -63,6 +72,8 @@ export class ServerLease {
   readonly #releases: { readonly key: string; readonly release: Release }[] = [];
   /** States that were too large to hand over, until their keys are back (D10). */
   readonly #kept = new Map<string, Uint8Array>();
+  /** The keys to have assigned with the next orders. Those of the request under way come first. */
+  readonly #asked: Asked[] = [];
   #over = false;
   #validUntil: Millis = -Infinity;
   /** Until then, the directory's lease lasts so long that a read confirms it. */
@@ -114,6 +125,11 @@ export class ServerLease {
     this.#poller.pollNow();
   }
 
+  askFor(key: string, done: Asked["done"]): void {
+    this.#asked.push({ key, done });
+    this.#poller.pollNow();
+  }
+
   renew(heartbeat: Heartbeat, then?: (sentAt: Millis) => void): void {
     this.#unconfirmed = 0;
     const call = directoryCalls.renew({ ...heartbeat, lease: this.id, seen: this.#cursor });
@@ -154,6 +170,7 @@ export class ServerLease {
     this.#over = true;
     this.#poller.stop();
     for (const timer of this.#timers) timer.cancel();
+    for (const { done } of this.#asked.splice(0)) done();
   }
 
   #withinLimit(key: string, release: Release, mayStay: boolean): Release {
@@ -215,24 +232,53 @@ export class ServerLease {
   }
 
   #poll(again: (after: Millis) => void): void {
-    this.#sendWhileHeld(directoryCalls.orders(this.id, this.#cursor), this.#remote.timeout, (reply) => {
-      const { cursor, orders, dueIn } = reply;
-      this.#cursor = cursor;
-      this.#unconfirmed += orders.length;
-      this.confirming = true;
-      const obey = (): void => {
-        this.confirming = false;
-        const completed = { ...reply, orders: orders.map((order) => this.#withKeptState(order)) };
-        this.#listener.onOrders(completed, () => again(Math.max(PACE_MS, dueIn)));
-      };
-      // Until receipt is confirmed, the next owner would get the state unchanged. A renewal also settles what
-      // is due, and announces further orders.
-      const hasState = orders.some(({ state }) => state !== null);
-      this.#dueSince = dueIn === 0 ? (this.#dueSince ?? this.#now()) : null;
-      const delays = this.#dueSince !== null && this.#now() - this.#dueSince < (this.#times.settleDelay ?? 0);
-      if (hasState || (!delays && (dueIn === 0 || this.#unconfirmed >= BATCH))) this.renew({}, obey);
-      else obey();
-    });
+    if (this.#asked.length > 0) return this.#acquire(again);
+    this.#readOrders(again);
+  }
+
+  #readOrders(again: (after: Millis) => void): void {
+    const call = directoryCalls.orders(this.id, this.#cursor);
+    this.#sendWhileHeld(call, this.#remote.timeout, (reply) => this.#onOrders(reply, again));
+  }
+
+  /** After a failure, those who have asked look their keys up, which tells them its cause. */
+  #acquire(again: (after: Millis) => void): void {
+    const keys = this.#asked.slice(0, MAX_ASKED_AT_ONCE).map(({ key }) => key);
+    const onResult = (result: Result<Acquired>): void => {
+      if (!this.isHeld()) return;
+      if (!result.ok) {
+        for (const { done } of this.#asked.splice(0)) done();
+        return this.#readOrders(again);
+      }
+      const { orders, assignedAfter } = result.value;
+      const tokens = new Map<string, number>();
+      for (const { key, token } of orders) if (token > assignedAfter) tokens.set(key, token);
+      this.#unconfirmed = 0;
+      this.#onOrders(result.value, (after) => {
+        for (const { key, done } of this.#asked.splice(0, keys.length)) done(tokens.get(key));
+        again(this.#asked.length > 0 ? 0 : after);
+      });
+    };
+    this.#remote.send(directoryCalls.acquire(this.id, this.#cursor, keys), onResult, this.#renewalTimeout);
+  }
+
+  #onOrders(reply: Orders, again: (after: Millis) => void): void {
+    const { cursor, orders, dueIn } = reply;
+    this.#cursor = cursor;
+    this.#unconfirmed += orders.length;
+    this.confirming = true;
+    const obey = (): void => {
+      this.confirming = false;
+      const completed = { ...reply, orders: orders.map((order) => this.#withKeptState(order)) };
+      this.#listener.onOrders(completed, () => again(Math.max(PACE_MS, dueIn)));
+    };
+    // Until receipt is confirmed, the next owner would get the state unchanged. A renewal also settles what
+    // is due, and announces further orders.
+    const hasState = orders.some(({ state }) => state !== null);
+    this.#dueSince = dueIn === 0 ? (this.#dueSince ?? this.#now()) : null;
+    const delays = this.#dueSince !== null && this.#now() - this.#dueSince < (this.#times.settleDelay ?? 0);
+    if (hasState || (!delays && (dueIn === 0 || this.#unconfirmed >= BATCH))) this.renew({}, obey);
+    else obey();
   }
 
   #nextReleases(): Release[] {

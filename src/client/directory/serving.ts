@@ -102,7 +102,7 @@ export class Serving {
       remote,
       { ...termsOf(options, (run) => this.#guarded(run), terms.instance), ...terms },
       {
-        acquire: (holding, acquired) => void this.#acquire(holding).then(acquired),
+        acquire: (holding, acquired) => this.#acquire(holding, acquired),
         release: (holding, released) => this.#release(holding, released),
         onStopped: (holding) => ownershipOf(holding)?.abort(),
         onSettled: (key) => this.#wake(key),
@@ -215,6 +215,16 @@ export class Serving {
     await this.#over.promise;
   }
 
+  /**
+   * Has a key assigned in the request that brings this server's orders. Resolves to its token if it had no owner,
+   * and has come here. Undefined if there is nothing to ask. @internal
+   */
+  askFor(key: string): Promise<number | undefined> | undefined {
+    const { lease, holdings, status } = this.#member;
+    if (lease === null || status !== "up" || holdings.find(key) !== undefined) return undefined;
+    return new Promise((resolve) => lease.askFor(key, resolve));
+  }
+
   /** Resolves when the key may be here. */
   async #awaitKey(key: string, deadline: Millis): Promise<void> {
     const { clock } = this.#remote.driver;
@@ -252,18 +262,26 @@ export class Serving {
     for (const wake of this.#waiters.get(key) ?? []) wake(failure);
   }
 
-  async #acquire(holding: Holding): Promise<boolean> {
+  /** Ends at once if the handler does, so that a request that waits for its order finds the key held. */
+  #acquire(holding: Holding, done: (succeeded: boolean) => void): void {
     const { key, state } = holding;
     const ownership = new HeldKey(this.#remote.name, holding);
     holding.attachment = ownership;
+    let result: unknown;
     try {
-      await this.#handlers.acquired?.(key, state && this.#codec.decode(state), ownership);
-      return true;
+      result = this.#handlers.acquired?.(key, state && this.#codec.decode(state), ownership);
     } catch (error) {
-      this.#report(error);
-      this.#wake(key, { error });
-      return false;
+      result = Promise.reject(error);
     }
+    if (!isThenable(result)) return done(true);
+    Promise.resolve(result).then(
+      () => done(true),
+      (error: unknown) => {
+        this.#report(error);
+        this.#wake(key, { error });
+        done(false);
+      },
+    );
   }
 
   /** Ends at once if the handler does: with a lease, all keys go in one turn, and each that waits takes memory. */

@@ -35,6 +35,8 @@ export function rendezvousOrder(members: readonly Weighted[], key: Uint8Array, s
     .map(({ node }) => node);
 }
 
+export const rendezvousSeed = (name: Uint8Array): number => hash64(name).high;
+
 /**
  * The member with the highest score. Fast for many members: the key is hashed once and mixed with each
  * member's 32-bit `seed`.

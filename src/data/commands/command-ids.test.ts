@@ -23,7 +23,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   141: "hincrbyfloat hrandfield",
   820: "hexpire hpexpire hexpireat hpexpireat httl hpttl hexpiretime hpexpiretime hpersist hgetex",
   830: "hsetex hgetdel",
-  835: ".hcommit .hrange",
+  835: ".hcommit .hrange .hload",
   176: "sadd srem sismember smismember smembers scard spop srandmember smove sinter sinterstore",
   187: "sintercard sunion sunionstore sdiff sdiffstore",
   192: "bitfield bitfield_ro bitop pfadd pfcount pfmerge sort sort_ro dump restore",
@@ -75,6 +75,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   560: "directory.join directory.renew directory.orders directory.release directory.leave directory.lookup",
   566: "directory.owners directory.changes directory.report directory.move directory.share directory.drain",
   572: "directory.resume directory.rebalance directory.configure directory.info directory.keys .directories",
+  578: ".acquire",
 
   // Ranges
   600: ".range-expect .range-freeze .range-release .range-adopt .range-flush .range-keys .range-elements",

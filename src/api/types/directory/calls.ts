@@ -4,6 +4,7 @@ import type { CommandName } from "../../command-ids.ts";
 import { type Call, call, type Optional, whole, withOptions, type Word } from "../call.ts";
 import type { DirectorySettings } from "./limits.ts";
 import {
+  type Acquired,
   type Changes,
   type DirectoryInfo,
   fromReply,
@@ -107,6 +108,10 @@ export const renew = ({ lease, seen, load, drain, hot }: Renewal) =>
 
 export const orders = (lease: number, cursor: number, wait?: number) =>
   directoryCall<Orders>("directory.orders", "read", [lease, cursor], { block: whole(wait) || undefined });
+
+/** Confirms the orders up to the cursor, gives an owner to each key that is not in the directory, and reads further orders. */
+export const acquire = (lease: number, cursor: number, keys: readonly string[]) =>
+  directoryCall<Acquired>(".acquire", "repeatable", [lease, cursor, ...keys]);
 
 export const release = (lease: number, releases: readonly Release[]) =>
   directoryCall<Released>("directory.release", "repeatable", [

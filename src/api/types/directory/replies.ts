@@ -87,6 +87,11 @@ export interface Orders {
   readonly dueIn: number;
 }
 
+export interface Acquired extends Orders {
+  /** Orders with a higher token are for keys that had no owner until this command. */
+  readonly assignedAfter: number;
+}
+
 export interface ServerInfo extends DirectoryServer {
   readonly keys: number;
   readonly load: number;

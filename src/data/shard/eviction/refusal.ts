@@ -10,7 +10,12 @@ import { findCommand } from "../command-table.ts";
 const grows = ({ spec, args }: CommandCall): boolean =>
   mayGrow(spec.name === ".part" ? (findCommand(binaryString(args[2]!)) ?? spec) : spec);
 
-const PLACING: ReadonlySet<string> = new Set(["directory.join", "directory.lookup", "directory.move"]);
+const PLACING: ReadonlySet<string> = new Set([
+  "directory.join",
+  "directory.lookup",
+  "directory.move",
+  ".acquire",
+]);
 
 /** An object needs a server to be read or emptied. Its entry in the directory goes once it is idle. */
 const placesObject = ({ spec, args }: CommandCall): boolean =>

@@ -1,7 +1,8 @@
 /** The commands of directories: docs/guides/directories.md. */
 import { BATCH, MAX_KEYS, MAX_OWNERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
-import { fromReply, toReply } from "../../../api/types/directory/replies.ts";
+import { type Acquired, fromReply, toReply } from "../../../api/types/directory/replies.ts";
 import type { RecordReader } from "../../../core/records.ts";
+import { SINCE } from "../../../core/versions.ts";
 import {
   type ArgumentReader,
   noWords,
@@ -214,6 +215,31 @@ const ofServers: readonly CommandSpec[] = [
   }),
 ];
 
+const acquire: CommandSpec = {
+  ...write({
+    id: 578,
+    name: ".acquire",
+    summary: "Assign unowned keys, and get a server's orders",
+    arity: -5,
+    forClients: true,
+    peerVersion: SINCE.waking,
+    parse: (words) => ({
+      lease: serial(words, "a lease"),
+      seen: serial(words, "a cursor"),
+      keys: batch(words, keyWord),
+    }),
+    run(directory, { lease, seen, keys }): Acquired {
+      const server = holderOf(directory, lease);
+      confirm(directory, server, seen);
+      const assignedAfter = directory.root.serial;
+      // The keys of an ended lease are left to a look-up, since their former owner may still be at work.
+      for (const key of keys) if (directory.entries.find(key) === undefined) assign(directory, key);
+      return { ...ordersAfter(directory, server, seen), assignedAfter };
+    },
+  }),
+  doc: undefined,
+};
+
 const ofClients: readonly CommandSpec[] = [
   write({
     id: 565,
@@ -349,4 +375,9 @@ const ofOperators: readonly CommandSpec[] = [
   }),
 ];
 
-export const directoryCommands: readonly CommandSpec[] = [...ofServers, ...ofClients, ...ofOperators];
+export const directoryCommands: readonly CommandSpec[] = [
+  ...ofServers,
+  acquire,
+  ...ofClients,
+  ...ofOperators,
+];

@@ -2,7 +2,7 @@
 import type { Registration } from "../../../api/types/directory/calls.ts";
 import { BATCH, MAX_SERVERS, type ServerStatus } from "../../../api/types/directory/limits.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
-import { hash64 } from "../../../core/encoding/hash64.ts";
+import { rendezvousSeed } from "../../../core/placement/rendezvous.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure } from "../../../core/reply.ts";
 import { shown } from "../../engine/arguments/argument-reader.ts";
@@ -57,7 +57,7 @@ export function join(directory: DirectoryState, registration: Registration, lost
   return directory.servers.add(lease, {
     ...registration,
     lease,
-    seed: hash64(binaryBytes(name)).high,
+    seed: rendezvousSeed(binaryBytes(name)),
     status: "up",
     expiry: now + ttl,
     progressAt: 0,

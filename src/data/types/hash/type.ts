@@ -6,6 +6,7 @@ import { commitCommand } from "./commit.ts";
 import { liveFields } from "./deadlines.ts";
 import { fieldExpiryCommands } from "./field-expiry.ts";
 import { HASH, hashCommands, hashCounterCommands } from "./hashes.ts";
+import { loadCommand } from "./load.ts";
 import { rangeCommand } from "./range.ts";
 import { wholeHash } from "./whole.ts";
 
@@ -19,6 +20,7 @@ export const hashType: DataType<"hash"> = {
     ...fieldExpiryCommands,
     commitCommand,
     rangeCommand,
+    loadCommand,
     elementScan(HASH, { id: 23, name: ".hscan" }, liveFields),
   ],
   whole: wholeHash,

@@ -1,4 +1,4 @@
-/** Nodes of 0.3.0 lack the relay, `.hcommit`, `.making-room` and `.versions`. */
+/** Nodes of 0.3.0 lack the relay, `.hcommit`, `.making-room` and `.versions`. Those up to 0.6.0 lack `.hload` and `.acquire`. */
 import type { WatchedKey } from "../../../api/operation.ts";
 import type { ClientCommand, ClientOperation } from "../../../api/transport.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
@@ -13,6 +13,8 @@ export const hasRelay = (driver: ClientDriver): boolean =>
 export const hasHashCommit = (driver: ClientDriver): boolean => versionOf(driver) >= SINCE.hashCommit;
 
 export const canMakeRoom = (driver: ClientDriver): boolean => versionOf(driver) >= SINCE.makingRoom;
+
+export const hasWaking = (driver: ClientDriver): boolean => versionOf(driver) >= SINCE.waking;
 
 export const maxVersionsPerRead = (driver: ClientDriver): number => (hasRelay(driver) ? Infinity : 1);
 

@@ -8,6 +8,7 @@
  *      └──────────────────────────────┘ again, lost, too-old; no answer in time; the owner has moved or died
  * ```
  */
+import { SERVER_SUFFIX } from "../../../api/compat/retrying-servers.ts";
 import {
   AGAIN,
   type Answer,
@@ -43,7 +44,7 @@ import { PeerNetwork } from "../network/network.ts";
 import { MAX_OPEN_CALLS } from "../options.ts";
 import { uniqueId } from "../unique-id.ts";
 import type { Outgoing, Settle } from "./outgoing.ts";
-import { ReadTargets, UNOWNED } from "./read-targets.ts";
+import { GUESSED, Targets, UNOWNED } from "./targets.ts";
 
 const TICK_MS = 100;
 const KNOWN_OWNERS = 131_072;
@@ -98,6 +99,9 @@ const originOf = ({ identity, madeBy }: Outgoing): string => (identity ?? madeBy
 const isOrdered = ({ kind }: Outgoing): boolean =>
   !isFollowing(kind) && kind !== "inspect" && kind !== "pull";
 
+/** A server that does not have a stream says that it has ended. One that has not answered may be the wrong one. */
+const mayGuess = ({ outgoing, server }: Pending): boolean => outgoing.kind !== "pull" && server === "";
+
 function areReads(from: Pending | null): boolean {
   for (let call = from; call !== null; call = call.next) if (call.outgoing.isRead !== true) return false;
   return true;
@@ -111,7 +115,7 @@ export class RequestSender {
   readonly #keyspace: string;
   readonly #directory: Remote;
   readonly #lookups: Lookups;
-  readonly #readTargets: ReadTargets;
+  readonly #targets: Targets;
   /** May be outdated: a server, or its node, sends back the calls that are not for it. */
   readonly #owners = new RecentMap<string, Owner>(KNOWN_OWNERS);
   readonly #network: PeerNetwork;
@@ -125,7 +129,7 @@ export class RequestSender {
     this.#driver = caller.driver;
     this.#keyspace = names.keyspace;
     this.#directory = directoryOf(caller, names);
-    this.#readTargets = new ReadTargets(this.#directory);
+    this.#targets = new Targets(this.#directory);
     this.#lookups = new Lookups(this.#directory);
     this.#network = new PeerNetwork(caller, names, uniqueId(caller.driver) + RELAYED_SUFFIX, null, {
       onOpen: () => this.#repeat(() => true),
@@ -196,12 +200,12 @@ export class RequestSender {
     this.#sendUnsent(line, call);
   }
 
-  #copyOf(call: Pending, args: Uint8Array | null, now: Millis, isUnowned: boolean): Request {
+  #copyOf(call: Pending, args: Uint8Array | null, now: Millis, owner: Owner, isGuess: boolean): Request {
     const { outgoing } = call;
     // A maker that runs again needs its replies again.
     const acknowledges = outgoing.madeBy === null && isOrdered(outgoing);
     return {
-      kind: isUnowned ? "read" : outgoing.kind,
+      kind: owner.token === UNOWNED ? "read" : outgoing.kind,
       number: call.number,
       object: outgoing.object,
       method: outgoing.method,
@@ -219,6 +223,7 @@ export class RequestSender {
       idempotencyKey: outgoing.idempotencyKey,
       traceparent: readsAllRequests(call.server) ? outgoing.traceparent : undefined,
       signature: checksSignatures(call.server) ? outgoing.signature : undefined,
+      isGuess: isGuess && call.server.endsWith(SERVER_SUFFIX),
     };
   }
 
@@ -241,11 +246,11 @@ export class RequestSender {
   #sendUnsent(line: CallLine, from = line.first): void {
     if (line.isWaiting || from === null || !this.#network.isOpen) return;
     const owner = this.#owners.get(line.object);
-    if (owner === undefined) void this.#lookUp(line);
-    else this.#sendTo(owner, from);
+    if (owner === undefined || (owner.token === GUESSED && !mayGuess(from))) void this.#lookUp(line);
+    else this.#sendTo(owner, from, true);
   }
 
-  #sendTo(owner: Owner, from: Pending | null): void {
+  #sendTo(owner: Owner, from: Pending | null, isGuess: boolean): void {
     const now = this.#driver.clock.now();
     if (from === null) return;
     if (owner.token === UNOWNED && !areReads(from)) return void this.#lookUp(from.line);
@@ -258,7 +263,7 @@ export class RequestSender {
       const hasArgs = call.lease === owner.lease && args.length > MAX_REPEATED_BYTES;
       writeRequest(
         this.#network.to(owner.name),
-        this.#copyOf(call, hasArgs ? null : args, now, owner.token === UNOWNED),
+        this.#copyOf(call, hasArgs ? null : args, now, owner, isGuess),
       );
       call.unanswered++;
       call.isSent = true;
@@ -272,13 +277,19 @@ export class RequestSender {
   async #lookUp(line: CallLine): Promise<void> {
     line.isWaiting = true;
     try {
-      const reader =
-        line.failures === 0 && areReads(line.first) ? await this.#readTargets.find(line.object) : undefined;
-      const owner = reader ?? (await this.#lookups.ask(line.object)).owners[0]!;
+      const { object, first } = line;
+      let owner: Owner | undefined;
+      // The role `call` may not ask for the servers.
+      if (line.failures === 0 && !this.#network.onlyCalls) {
+        if (areReads(first)) owner = await this.#targets.find(object, true);
+        else if (mayGuess(first!))
+          owner = this.#targets.guess(object) ?? (await this.#targets.find(object, false));
+      }
+      owner ??= (await this.#lookups.ask(object)).owners[0]!;
       this.#owners.set(line.object, owner);
       line.isWaiting = false;
       line.lastError = null;
-      this.#sendTo(owner, line.first);
+      this.#sendTo(owner, line.first, owner.token === GUESSED);
     } catch (thrown) {
       line.isWaiting = false;
       const error = thrown as KvorumError;

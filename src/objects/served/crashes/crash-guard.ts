@@ -13,6 +13,7 @@ import type { OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask, ObjectHost, Task } from "../owner/tasks.ts";
 import { PausedError } from "../owner/paused-error.ts";
 import { type Wait, WAITS } from "../owner/waits.ts";
+import type { FirstRead } from "../storage/first-read.ts";
 import { CrashRecord } from "./record.ts";
 
 /** Each crash doubles it twice, since each attempt costs a server. */
@@ -97,18 +98,25 @@ export class CrashGuard {
    * Returns what runs the constructor and the migration. That rejects with `PausedError`, or for a server that is not
    * the owner with `NotMineError`, if they must not run here now.
    */
-  beforeLoad(isOwner: boolean): <R>(load: () => Promise<R>) => Promise<R> {
+  beforeLoad(
+    isOwner: boolean,
+    first: Promise<FirstRead>,
+    wasAsleep: boolean,
+  ): <R>(load: () => Promise<R>) => Promise<R> {
     const { host, name, queue } = this.#object;
-    // Beside the read of the hash, so that it adds no time.
-    const stored = this.#isRead ? null : CrashRecord.read(host, name);
+    const stored = this.#isRead
+      ? null
+      : first.then(({ mayHaveCrashes }) => (mayHaveCrashes ? CrashRecord.read(host, name) : null));
     stored?.catch(() => undefined);
+    // The objects of a server that has just died keep an owner while this one is up, so the last survey suffices.
+    if (wasAsleep && host.lostAt > 0) this.#lostAt ??= host.lostAt;
     const stamp = queue.waiting.reduce((first, task) => Math.min(first, stampOf(task, host)), Infinity);
     const asked = isOwner && stamp < this.#arrivedAt ? this.#askForLoss() : null;
     // A deletion needs the hash, but none of the class's code.
     if (this.#isRead && !queue.waiting.some(isDeletion)) this.#checkLoad();
     return async (load) => {
       const suspects = await stored;
-      if (!isOwner && suspects!.size > 0) throw new NotMineError(name);
+      if (!isOwner && suspects?.size) throw new NotMineError(name);
       if (!isOwner) return load();
       if (suspects !== null && suspects.size > 0) this.#watched(suspects);
       this.#isRead = true;

@@ -27,10 +27,10 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import type { Definition } from "../../classes/definition.ts";
-import { hasRelay } from "../../compat/served/old-nodes.ts";
+import { hasRelay, hasWaking } from "../../compat/served/old-nodes.ts";
 import { writeAnswerTo } from "../../compat/served/old-servers.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
-import { UNOWNED } from "../caller/read-targets.ts";
+import { UNOWNED } from "../caller/targets.ts";
 import { directoryOf } from "../caller/requests.ts";
 import { Liveness } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
@@ -41,7 +41,8 @@ import { DueSearch } from "./due-search.ts";
 import { CLOSE } from "../owner/socket-connection.ts";
 import { SocketIndex } from "../sockets/socket-index.ts";
 import { Commits } from "../storage/commits.ts";
-import { VersionReader } from "../storage/versions.ts";
+import { BatchedReads } from "../storage/batched-reads.ts";
+import { readFirst } from "../storage/first-read.ts";
 import { OpenStreams } from "../streams/streams.ts";
 import { lacksTables } from "../tables/catalog.ts";
 import { uniqueId } from "../unique-id.ts";
@@ -108,7 +109,8 @@ export class ServerHost implements HostServices {
   readonly dueIndex: DueIndex;
   readonly socketIndex: SocketIndex;
   readonly owners: Lookups;
-  readonly versions: VersionReader;
+  readonly versions: BatchedReads;
+  readonly loads: BatchedReads;
   readonly streams: OpenStreams;
   readonly deploys: Deploys;
   readonly telemetry: Telemetry;
@@ -153,7 +155,8 @@ export class ServerHost implements HostServices {
     this.server = `${terms.name}.v${definition.version}${mark}.${uniqueId(driver).slice(0, 12)}${SERVER_SUFFIX}`;
     this.socketIndex = new SocketIndex(this);
     this.owners = new Lookups(this.directory, { assigns: false });
-    this.versions = new VersionReader(caller, names.keyspace);
+    this.versions = new BatchedReads(caller, names.keyspace, ".versions");
+    this.loads = new BatchedReads(caller, names.keyspace, ".hload");
     this.streams = new OpenStreams(this, terms.streamTimeout);
     const isStreaming = (name: string): boolean => this.streams.countOf(name) > 0;
     this.deploys = new Deploys(this, isStreaming, (error) => this.#reportOnce(error));
@@ -348,9 +351,16 @@ export class ServerHost implements HostServices {
       if (this.#arriving.get(name) === tasks) this.#arriving.delete(name);
       return tasks.splice(0);
     };
+    const [first] = tasks;
     try {
+      const mayBeAsleep =
+        first?.kind === "call" && first.request.isGuess === true && hasWaking(this.caller.driver);
+      const asked = mayBeAsleep ? this.serving.askFor(name) : undefined;
+      const earlyRead = asked === undefined ? null : readFirst(this, name);
+      const assigned = asked && (await asked);
       await this.serving.handle(name, ({ token }) => {
-        this.renew(name, token);
+        // If the object has come from another owner, that one may have committed after the read.
+        this.renew(name, token).earlyRead = token === assigned ? earlyRead : null;
         for (const task of arrived()) this.#objects.get(name)!.add(task);
       });
     } catch (error) {

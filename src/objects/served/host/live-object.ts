@@ -17,7 +17,7 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { recordOf, refusal as ofTheCall } from "../../state/errors.ts";
-import { UNOWNED } from "../caller/read-targets.ts";
+import { UNOWNED } from "../caller/targets.ts";
 import { CrashGuard } from "../crashes/crash-guard.ts";
 import { PausedError } from "../owner/paused-error.ts";
 import type { Followers } from "../following/followers.ts";
@@ -28,6 +28,7 @@ import type { SocketIndex } from "../sockets/socket-index.ts";
 import type { ObjectSocket } from "../base/socket.ts";
 import type { Backend } from "../base/backend.ts";
 import { type CommitListener, CommitQueue, type Ended } from "../owner/commit-queue.ts";
+import { type FirstRead, readFirst } from "../storage/first-read.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { ObjectStore, OutdatedError } from "../owner/store.ts";
 import type { Generators } from "../streams/generators.ts";
@@ -66,6 +67,8 @@ export class LiveObject implements OwnedObject, CommitListener {
   /** Null unless the loaded state has any. */
   tables: ObjectTables | null = null;
   #triggers: TriggerRunner | null = null;
+  /** For the first load of an object that had no owner: the read that ran beside its assignment. */
+  earlyRead: Promise<FirstRead> | null = null;
   upkeepRefusedAt: Millis = -Infinity;
   readonly #token: number;
   #queue: TaskQueue | null = null;
@@ -416,12 +419,20 @@ export class LiveObject implements OwnedObject, CommitListener {
       return;
     }
     this.#isLoading = true;
+    const wasAsleep = this.earlyRead !== null;
+    const first = this.earlyRead ?? readFirst(this.host, this.name);
+    this.earlyRead = null;
     try {
       const { loaded, version, isDeleted } = await this.store.load(
-        this.#token,
-        waiting.every(needsNoClaim),
+        {
+          token: this.#token,
+          first,
+          wasAsleep,
+          onlyReads: waiting.every(needsNoClaim),
+          willCommit: !waiting.every(isRead),
+        },
         (blank) => this.queue.dueDeletion(blank),
-        this.crashes.beforeLoad(this.#token !== UNOWNED),
+        this.crashes.beforeLoad(this.#token !== UNOWNED, first, wasAsleep),
       );
       this.#onLoaded(loaded, version);
       if (isDeleted) this.#onDeleted();

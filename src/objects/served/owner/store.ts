@@ -1,4 +1,4 @@
-/** One object's hash in the cluster: loading and claiming it , and committing to it. */
+/** One object's hash in the cluster: loading and claiming it, and committing to it. */
 import { claimText } from "../../../api/compat/trigger-claims.ts";
 import { textOf } from "../../../api/objects/messages.ts";
 import {
@@ -10,6 +10,7 @@ import {
   progressOf,
   SERVED_FORMAT,
   servedKey,
+  USUAL_FIELDS,
 } from "../../../api/objects/served.ts";
 import {
   BEFORE_TABLES,
@@ -29,7 +30,7 @@ import type { Lookups } from "../../../client/directory/lookups.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { remedyFor } from "../../classes/releases/stored-version.ts";
-import { UNOWNED } from "../caller/read-targets.ts";
+import { UNOWNED } from "../caller/targets.ts";
 import { returned } from "../network/answers.ts";
 import type { CallTask } from "./tasks.ts";
 import { dueChange, type DueIndex } from "../schedule/due-index.ts";
@@ -38,21 +39,28 @@ import { uniqueId } from "../unique-id.ts";
 import type { Backend } from "../base/backend.ts";
 import { type Commits, type Extras, NO_EXTRAS } from "../storage/commits.ts";
 import { type Fields, pooledBytes, type StoredFields } from "../base/fields.ts";
-import {
-  BLANK_LIFETIME_MS,
-  LoadedState,
-  storedClaim,
-  USUAL_FIELDS,
-  withProgress,
-} from "../storage/loaded-state.ts";
-import type { VersionReader } from "../storage/versions.ts";
+import { BLANK_LIFETIME_MS, LoadedState, storedClaim, withProgress } from "../storage/loaded-state.ts";
+import type { BatchedReads } from "../storage/batched-reads.ts";
+import { type FirstRead, type UsualFields, usualFields } from "../storage/first-read.ts";
 
 export interface StoreBackend extends Backend {
   /** Assigns none. */
   readonly owners: Lookups;
   readonly commits: Commits;
-  readonly versions: VersionReader;
+  readonly versions: BatchedReads;
+  readonly loads: BatchedReads;
   readonly dueIndex: DueIndex;
+}
+
+/** What a load knows beforehand. */
+interface Loading {
+  readonly token: number;
+  readonly first: Promise<FirstRead>;
+  /** The object had no owner before this one, so no claim has to stop any. */
+  readonly wasAsleep: boolean;
+  /** All its tasks are reads, or one of them is going to commit. Followers are neither. */
+  readonly onlyReads: boolean;
+  readonly willCommit: boolean;
 }
 
 /** The stored state belongs to a later version of the class. */
@@ -118,7 +126,7 @@ export class ObjectStore {
   readVersion(): Promise<number | Error> {
     return new Promise((resolve) =>
       this.#backend.versions.read(this.#key, (found) =>
-        resolve(typeof found === "number" && found % 2 === 1 ? ABSENT : found),
+        resolve(found instanceof Error ? found : countOf(found) % 2 === 1 ? ABSENT : countOf(found)),
       ),
     );
   }
@@ -134,13 +142,15 @@ export class ObjectStore {
    * If its state cannot, the `delete` that `deletionOf` finds commits with the claim. `guarded` runs the class's code.
    */
   async load(
-    token: number,
-    onlyReads: boolean,
+    { token, first, wasAsleep, onlyReads, willCommit }: Loading,
     deletionOf: (loaded: LoadedState) => CallTask | undefined,
     guarded: (load: () => Promise<LoadedState>) => Promise<LoadedState>,
   ): Promise<{ readonly loaded: LoadedState; readonly version: number; readonly isDeleted: boolean }> {
     const { definition, dueIndex } = this.#backend;
-    const [version, stored] = await this.#readFields();
+    const usual = (await first).usual ?? (await this.#readUsual());
+    const [version, stored] = usual.isWhole
+      ? [usual.version, usual.fields]
+      : await this.#readAll(usual.fields);
     const claim = storedClaim(stored);
     if (token === UNOWNED || (claim !== null && claim.token > token)) {
       // If the directory confirms the lower token, the hash was copied from another cluster.
@@ -178,8 +188,9 @@ export class ObjectStore {
     this.version = result.version;
     this.#progress = claim === null ? null : loaded.progress;
     // The claim can go with the first commit if there is no earlier owner to stop, or nothing to do but read.
+    const canWait = !loaded.wasMigrated && deletion === undefined && (loaded.schedule === null || willCommit);
     const isLater =
-      claim === null || token === UNOWNED || (onlyReads && !loaded.wasMigrated && loaded.schedule === null);
+      claim === null || token === UNOWNED || (canWait && (onlyReads || (wasAsleep && !this.mayExpire)));
     this.#claim = isLater ? fields : null;
     if (isLater) return result;
     if (loaded.imported.length > 0) await this.#import(loaded, stored, { ...claim, token }, fields);
@@ -214,14 +225,15 @@ export class ObjectStore {
    * Asks for the usual fields by name first. HGETALL scans the node's disk, which a node does for only a few
    * reads at a time, and during which the shard applies no write.
    */
-  async #readFields(): Promise<readonly [version: number, StoredFields]> {
+  async #readUsual(): Promise<UsualFields> {
     const [[version, values], [versionOfSize, size]] = await Promise.all([
       this.read(hashCalls.getMany(USUAL_FIELDS)),
       this.read(hashCalls.size()),
     ]);
-    const usual = new Map<string, Uint8Array>();
-    for (const [at, value] of values.entries()) if (value !== null) usual.set(USUAL_FIELDS[at]!, value);
-    if (usual.size === size && (size === 0 || version === versionOfSize)) return [version, usual];
+    return usualFields(version, size === 0 || version === versionOfSize ? size : Infinity, values);
+  }
+
+  async #readAll(usual: StoredFields): Promise<readonly [version: number, StoredFields]> {
     if (usual.has(PROGRESS_FIELD) && progressOf(usual.get(PROGRESS_FIELD)!).tables !== undefined)
       return this.#readSpans([BEFORE_TABLES]);
     const [versionOfAll, all] = await this.read(hashCalls.getAll());
@@ -299,7 +311,10 @@ export class ObjectStore {
       bytesOfTables(progress.tables) > LARGE_TABLES_BYTES ||
       Boolean(progress.tables?.garbage.length || progress.tables?.backlog) ||
       extras.drops !== undefined;
-    const due = dueChange(this.#name, stored, progress);
+    let due = dueChange(this.#name, stored, progress);
+    // With a claim go all index entries, which a hash that was restored by itself lacks.
+    const added = this.#claim === null ? [] : dueEntriesOf(this.#name, progress);
+    if (added.length > 0) due = { added, removed: due?.removed ?? [] };
     const change = { fields: withProgress(all, progress), expiry, freed, isLarge, due, extras };
     this.#claim = null;
     const write = (): void =>

@@ -3,6 +3,7 @@
  * That fences off former owners. Concurrent commits share one transaction for each shard.
  */
 import { bytesOfText } from "../../../api/objects/messages.ts";
+import { USUAL_FIELDS } from "../../../api/objects/served.ts";
 import type { WatchedKey } from "../../../api/operation.ts";
 import type { ClientCommand, ClientOperation } from "../../../api/transport.ts";
 import { encodeTerms } from "../../../api/types/hash/commit.ts";
@@ -21,7 +22,6 @@ import { KEPT_REPLY_LIFETIME_MS } from "../options.ts";
 import type { DueChange, DueIndex } from "../schedule/due-index.ts";
 import { CommitBatches } from "./commit-batches.ts";
 import type { Fields } from "../base/fields.ts";
-import { USUAL_FIELDS } from "./loaded-state.ts";
 
 /** Gets the new version of the hash, or the error: `conflict` if it had another version. */
 export type Committed = (outcome: number | Error) => void;

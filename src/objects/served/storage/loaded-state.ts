@@ -39,15 +39,6 @@ const MAX_PIECE_BYTES = 256 * 1024;
 
 export const BLANK_LIFETIME_MS = 2 * MAX_TIMEOUT_MS;
 
-/** The fields of a small object with few callers. */
-export const USUAL_FIELDS: readonly string[] = [
-  CLAIM_FIELD,
-  PROGRESS_FIELD,
-  SOCKET_FIELD,
-  `${SNAPSHOT_PREFIX}0`,
-  ...[0, 1, 2, 3].flatMap((at) => [PATCH_PREFIX + at, REPLY_PREFIX + at]),
-];
-
 /** Null for an object that does not exist. Throws for a hash that this release cannot read. */
 export function storedClaim(stored: StoredFields): Claim | null {
   if (stored.size === 0) return null;

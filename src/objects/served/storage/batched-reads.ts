@@ -1,24 +1,27 @@
-/** Reads the versions of objects' hashes, linearizably. Those of one turn share a request for each shard. */
-import { arrayOf, countOf } from "../../../api/types/replies.ts";
+/** Linearizable reads of single keys by one command. Those of one turn share a request for each shard. */
+import { arrayOf } from "../../../api/types/replies.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { maxVersionsPerRead } from "../../compat/served/old-nodes.ts";
 
-const MAX_BATCH_KEYS = 512;
+/** A node reads up to a dozen records from its disk for each load. */
+const MAX_BATCH_KEYS = { ".versions": 512, ".hload": 128 } as const;
 
 interface Question {
   readonly key: Uint8Array;
-  readonly done: (version: number | Error) => void;
+  readonly done: (reply: Reply | Error) => void;
 }
 
-export class VersionReader {
+export class BatchedReads {
   readonly #caller: Caller;
   readonly #keyspace: string;
+  readonly #name: keyof typeof MAX_BATCH_KEYS;
   #batches = new Map<GroupId | null, Question[]>();
 
-  constructor(caller: Caller, keyspace: string) {
+  constructor(caller: Caller, keyspace: string, name: keyof typeof MAX_BATCH_KEYS) {
+    this.#name = name;
     this.#caller = caller;
     this.#keyspace = keyspace;
   }
@@ -34,7 +37,7 @@ export class VersionReader {
   }
 
   #flush(): void {
-    const size = Math.min(MAX_BATCH_KEYS, maxVersionsPerRead(this.#caller.driver));
+    const size = Math.min(MAX_BATCH_KEYS[this.#name], maxVersionsPerRead(this.#caller.driver));
     for (const batch of this.#batches.values())
       for (let at = 0; at < batch.length; at += size) void this.#ask(batch.slice(at, at + size));
     // Not `clear`, after which the old table keeps its values alive (core/algorithms/pending-map.ts).
@@ -43,20 +46,21 @@ export class VersionReader {
 
   async #ask(batch: readonly Question[]): Promise<void> {
     const keys = batch.map(({ key }) => key);
-    let versions: readonly Reply[];
+    const name = keys.length === 1 && this.#name === ".versions" ? ".version" : this.#name;
+    let replies: readonly Reply[];
     try {
       const reply = await this.#caller.read(
         { kind: "keys", keyspace: this.#keyspace, keys },
-        { kind: "command", name: keys.length === 1 ? ".version" : ".versions", args: keys },
+        { kind: "command", name, args: keys },
         { consistency: "linearizable" },
       );
-      versions = keys.length === 1 ? [reply] : arrayOf(reply);
+      replies = name === ".version" ? [reply] : arrayOf(reply);
     } catch (error) {
       // The keys may no longer share a shard.
       if (keys.length > 1 && !isTransient(error)) for (const question of batch) void this.#ask([question]);
       else for (const { done } of batch) done(error as Error);
       return;
     }
-    batch.forEach(({ done }, at) => done(countOf(versions[at]!)));
+    batch.forEach(({ done }, at) => done(replies[at]!));
   }
 }

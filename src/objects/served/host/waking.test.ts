@@ -1,0 +1,93 @@
+/** How a call wakes an object (../SPEC.md, "Waking"). `test/correctness/costs` counts its steps. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ClientDriver } from "../../../client/driver.ts";
+import { events, play } from "../room.testkit.ts";
+
+const NAMES = Array.from({ length: 20 }, (_, at) => `room ${at}`);
+
+/** Counts the requests of all clients from now on, by command. */
+function countRequests(): (name: string) => number {
+  const submit = vi.spyOn(ClientDriver.prototype, "submit");
+  onTestFinished(() => submit.mockRestore());
+  return (name) =>
+    submit.mock.calls.filter(([{ operation }]) => operation.kind === "command" && operation.name === name)
+      .length;
+}
+
+test(
+  "callers choose the server that the directory does, and concurrent calls share their requests",
+  play(async ({ db, serve }) => {
+    const servers = [await serve(), await serve({ weight: 2 })];
+    await db.rooms.get("first").call.say("a");
+    const count = countRequests();
+    await Promise.all(NAMES.map((name) => db.rooms.get(`${name} ü`).call.say("a")));
+    expect([".acquire", ".hload", "directory.owners", "directory.lookup", ".versioned"].map(count)).toEqual([
+      2, 2, 0, 0, 0,
+    ]);
+    expect(servers.flatMap(({ value }) => value!.objects())).toHaveLength(NAMES.length + 1);
+  }),
+);
+
+test(
+  "calls that go to the wrong server reach the owner, once and in order",
+  play(async ({ db, serve, spawn }) => {
+    await serve();
+    await spawn("other", (own) =>
+      Promise.all(NAMES.map((name) => own.rooms.get(name).call.say("a"))),
+    ).ready();
+    const later = await serve({ weight: 100 });
+    await db.rooms.get(NAMES[0]!).call.texts();
+    const count = countRequests();
+    const calls = NAMES.flatMap((name) => ["b", "c"].map((text) => db.rooms.get(name).call.say(text)));
+    expect(await Promise.all(calls)).toEqual(NAMES.flatMap(() => [2, 3]));
+    expect([count(".acquire") > 0, later.value!.objects(), events.length]).toEqual([
+      true,
+      [],
+      3 * NAMES.length,
+    ]);
+  }),
+);
+
+test(
+  "an object that is handed over after the early read is read again, so that its method runs once",
+  play(async ({ db, serve, spawn, sleep }) => {
+    const former = await serve();
+    const other = spawn("other", async (own) => own.rooms.get("room"));
+    await other.ready();
+    await other.value!.call.say("a");
+    await serve({ weight: 1000 });
+    await db.rooms.get("another").call.say("first");
+    const { submit } = ClientDriver.prototype;
+    const delayed = vi.spyOn(ClientDriver.prototype, "submit").mockImplementation(function (
+      this: ClientDriver,
+      call,
+      done,
+    ) {
+      if (call.operation.kind !== "command" || call.operation.name !== ".acquire")
+        return submit.call(this, call, done);
+      this.clock.setTimer(400, () => submit.call(this, call, done));
+      return 0;
+    });
+    onTestFinished(() => delayed.mockRestore());
+    const guessed = db.rooms.get("room").call.say("c");
+    await sleep(100);
+    await other.value!.call.say("b");
+    await former.value!.drain();
+    expect([await guessed, events]).toEqual([3, ["a", "first", "b", "c"]]);
+  }),
+);
+
+test(
+  "large objects that wake together, beyond what one reply holds, have their whole states",
+  play(async ({ db, serve, sleep }) => {
+    const server = await serve({ idle: 1000 });
+    const rooms = NAMES.slice(0, 8).map((name) => db.rooms.get(name).call);
+    await Promise.all(rooms.map((room, at) => room.say("x".repeat(200_000 + at))));
+    await sleep(6000);
+    expect(server.value!.objects()).toEqual([]);
+    expect(await Promise.all(rooms.map((room) => room.say("b")))).toEqual(rooms.map(() => 2));
+    expect(await Promise.all(rooms.map((room) => room.firstLength()))).toEqual(
+      rooms.map((_, at) => 200_000 + at),
+    );
+  }),
+);
