@@ -1,20 +1,37 @@
 /** Notices changes of plain data at a bounded cost, without a proxy around it. */
 
 const MAX_MEMBERS = 512;
+const MAX_NAMED_MEMBERS = 16;
 /** Plain objects have no size, and counting their keys again would cost as much as reading them. */
 const LARGE = new WeakSet<object>();
 
-/** The fields that were used, each with whether it has been seen to differ from its first value. */
+/**
+ * The fields that were used, each with whether it has been seen to differ from its first value. For a field that began
+ * as a plain object, it also has the members that have, as `field.member`.
+ */
 export type FieldUsage = Readonly<Record<string, boolean>>;
 
 export class FieldWatch {
   readonly #sample: (name: unknown) => unknown[];
   readonly #first: ReadonlyMap<unknown, readonly unknown[]>;
   readonly #usage = new Map<unknown, boolean>();
+  /** By field: the paths of its members, each with a test of whether it has changed. */
+  readonly #members = new Map<unknown, (readonly [string, () => boolean])[]>();
 
   constructor(fields: ReadonlyMap<unknown, unknown>, isOpaque: (member: object) => boolean) {
     this.#sample = (name) => sampleOf(fields.get(name), isOpaque);
     this.#first = new Map([...fields.keys()].map((name) => [name, this.#sample(name)]));
+    for (const [name, value] of fields) {
+      if (typeof value !== "object" || value === null || isOpaque(value) || !isPlain(value)) continue;
+      const members = Object.keys(value)
+        .slice(0, MAX_NAMED_MEMBERS)
+        .map((key) => {
+          const sample = (): unknown[] => sampleOf(ownValue(fields.get(name), key), isOpaque);
+          const first = sample();
+          return [`${String(name)}.${key}`, () => !isSame(first, sample())] as const;
+        });
+      this.#members.set(name, members);
+    }
   }
 
   onUse(name: unknown): void {
@@ -27,6 +44,9 @@ export class FieldWatch {
 
   usage(): FieldUsage {
     for (const [name, isChanged] of this.#usage) this.#usage.set(name, isChanged || this.hasChanged(name));
+    for (const [name, members] of this.#members)
+      for (const [path, hasChanged] of this.#usage.get(name) ? members : [])
+        if (!this.#usage.has(path) && hasChanged()) this.#usage.set(path, true);
     return Object.fromEntries(this.#usage) as FieldUsage;
   }
 }
@@ -48,16 +68,22 @@ function sampleOf(value: unknown, isOpaque: (member: object) => boolean): unknow
   return sample;
 }
 
+const ownValue = (holder: unknown, key: string): unknown =>
+  Object.getOwnPropertyDescriptor(Object(holder), key)?.value;
+
+function isPlain(value: object): boolean {
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
 function membersOf(value: object): unknown[] {
   if (value instanceof Date) return [value.getTime()];
   if (value instanceof Map || value instanceof Set)
     return value.size > MAX_MEMBERS ? [value.size] : [value.size, ...value.keys(), ...value.values()];
   if (Array.isArray(value) || (ArrayBuffer.isView(value) && "length" in value))
     return [value.length, ...(value as unknown[]).slice(0, MAX_MEMBERS)];
-  const prototype = Object.getPrototypeOf(value) as object | null;
-  if (LARGE.has(value) || (prototype !== null && Object.getPrototypeOf(prototype) !== null)) return [];
+  if (LARGE.has(value) || !isPlain(value)) return [];
   const keys = Object.keys(value);
   if (keys.length > MAX_MEMBERS) LARGE.add(value);
-  const valueOf = (key: string): unknown => Object.getOwnPropertyDescriptor(value, key)?.value;
-  return LARGE.has(value) ? [] : [keys.length, ...keys, ...keys.map(valueOf)];
+  return LARGE.has(value) ? [] : [keys.length, ...keys, ...keys.map((key) => ownValue(value, key))];
 }

@@ -173,8 +173,13 @@ export class Exposed {
     else if (this.#isFirst(what)) console.warn(`kvorum: ${what} may give a wrong result. ${problem}`);
   }
 
-  /** The view goes on, since nothing shows whether its result depends on the change: a cache may just be idle. */
-  onStaleField(field: string): void {
+  /** A view that has not read the change goes on, since it may be using a cache or a constant. */
+  onStaleField(field: string, isRead: boolean): void {
+    if (isRead)
+      throw new KvorumError(
+        "bad-request",
+        `A view cannot use this.${field}: ${STALE} Store what the view needs.`,
+      );
     const problem = `The view is wrong if it depends on the changes to this.${field}: ${STALE}`;
     this.#reportOnce(
       `Following this.${field} in ${this.#where}.view`,

@@ -13,6 +13,7 @@ import type { Graph } from "./graph.ts";
 import { isObject } from "./originals/relinking.ts";
 import { partOf } from "./parts/part.ts";
 import { withdrawRevision } from "./parts/revisions.ts";
+import { readsChange } from "./stale-reads.ts";
 
 /** What is needed of a definition. */
 interface Viewed extends Recipe {
@@ -24,8 +25,11 @@ export interface View {
   compute(): unknown;
   /** The view has used a field that is not stored. `isMissing`: this copy lacks even its initial value. */
   onTransient(field: string, isMissing: boolean): void;
-  /** A method has changed that field at the owner, and the view has not filled it. May throw, to fail the view. */
-  onStale?(field: string): void;
+  /**
+   * A method has changed that field at the owner, and the view has not filled it. `isRead`: the view has read what
+   * has changed. May throw, to fail the view.
+   */
+  onStale?(field: string, isRead: boolean): void;
 }
 
 /** Returns what `copy` makes of the view's result, in the view's context. */
@@ -42,15 +46,18 @@ export function runView<R>(state: object, view: View, copy: (result: unknown) =>
       view.onTransient(String(name), unstored.get(name)!);
     },
   };
+  const run = (): R => {
+    const result = new BuiltInsWatch().around(() => view.compute());
+    if (graph.scope === scope) takeBack(graph);
+    // The view may have caught it.
+    if (scope.failure !== undefined) throw scope.failure;
+    // Copying runs getters and `toJSON`, which may read transient fields too.
+    return copy(result);
+  };
   return within(scope, () => {
     try {
-      const result = new BuiltInsWatch().around(() => view.compute());
-      if (graph.scope === scope) takeBack(graph);
-      // The view may have caught it.
-      if (scope.failure !== undefined) throw scope.failure;
-      // Copying runs getters and `toJSON`, which may read transient fields too.
-      const copied = copy(result);
-      for (const name of used) if (isStale(graph, name)) view.onStale?.(name);
+      const copied = run();
+      for (const name of used) if (isStale(graph, name)) view.onStale?.(name, readsChange(graph, name, run));
       return copied;
     } finally {
       graph.view = null;

@@ -19,7 +19,7 @@ interface ViewHost {
   /** A view has read a field that its visitor does not have. */
   onMissingField(name: string): void;
   onTransientField(name: string, isMissing: boolean): void;
-  onStaleField(name: string): void;
+  onStaleField(name: string, isRead: boolean): void;
 }
 
 /** The views that have read the same fields, by the values of those. */
@@ -85,7 +85,7 @@ export class Views {
           {
             context: new ViewContext(this.#name, visitor),
             onTransient: (field, isMissing) => this.#host?.onTransientField(field, isMissing),
-            onStale: (field) => this.#host?.onStaleField(field),
+            onStale: (field, isRead) => this.#host?.onStaleField(field, isRead),
             compute: () => synchronous(this.#view(state, visitor), awaits),
           },
           (view) => this.copier.copy(view),

@@ -9,6 +9,7 @@ const metrics = { edits: 0, prefix: ">" };
 class Doc {
   metrics = metrics;
   text = "a";
+  isLocked = false;
   banned = new Set<string>();
   stats = { edits: [0], unit: "kg" };
   length: number | null = null;
@@ -20,6 +21,7 @@ class Doc {
     stats.edits[0]!++;
     this.text += units.suffix;
     this.length = null;
+    this.isLocked = true;
     this.metrics.edits++;
     return this.html();
   }
@@ -35,15 +37,23 @@ class Doc {
   }
 }
 
-const docs = served(Doc, { shards: 1, transient: ["banned", "stats", "length", "memo", "units", "metrics"] });
+const docs = served(Doc, {
+  shards: 1,
+  transient: ["isLocked", "banned", "stats", "length", "memo", "units", "metrics"],
+});
 
 test.each<[string, "edit" | "ban", (doc: Doc) => unknown, string]>([
+  ["a view of what a method has changed fails", "edit", (doc) => doc.stats.edits, "cannot use this.stats"],
   [
-    "a view of what a method has changed is reported",
+    "a view of a changed flag fails",
     "edit",
-    (doc) => doc.stats.edits,
-    "changes to this.stats",
+    (doc) => (doc.isLocked ? "" : doc.text),
+    "cannot use this.isLocked",
   ],
+  ["a view that lists a changed map fails", "edit", (doc) => [...doc.memo.keys()], "cannot use this.memo"],
+  ["a view that returns it fails", "edit", ({ memo }) => ({ memo }), "cannot use this.memo"],
+  ["a view that clones it fails", "edit", (doc) => structuredClone(doc.memo), "cannot use this.memo"],
+  ["a lookup in it is reported", "edit", (doc) => doc.memo.has(doc.text), "changes to this.memo"],
   ["a cache that the view leaves unfilled works", "edit", (doc) => doc.memo.get("") ?? doc.text, "shows a!"],
   ["a constant beside a counter works", "edit", (doc) => doc.text + doc.stats.unit, "shows a!kg"],
   ["allow fails, although no stored field has changed", "ban", (doc) => doc.text, "cannot use this.banned"],

@@ -41,8 +41,6 @@ const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = 
   objects: {
     "that are lost or unanswered are repeated, later each time": SPIES,
     "a method that a delayed first copy runs again gets unknown for its calls, never a definite error": SPIES,
-    "a view of what a method has changed fails":
-      "The same refusal broke right views of 0.5.0. The view now goes on, and onError hears of the field.",
   },
 };
 
