@@ -56,6 +56,11 @@ const withCommonOptions = (target: Command): Command =>
 export function defineImport(target: Command, context: CliContext): void {
   withCommonOptions(target)
     .option("--as-written", "store fields and rows as the file has them, whatever their class holds")
+    .addOption(
+      new Option("--strict", "convert or refuse the values of objects that would get a warning").conflicts(
+        "asWritten",
+      ),
+    )
     .option("--live", "follow the changes of Redis until --switch; nothing expires here before")
     .addOption(
       new Option("--switch", "finish the live import that is running: set expiries, compare").conflicts([

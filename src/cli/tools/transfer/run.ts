@@ -50,6 +50,7 @@ export interface Flags extends RedisFlags, DatabaseFlags {
   readonly compare: boolean;
   readonly compareOnly?: true;
   readonly asWritten?: true;
+  readonly strict?: true;
   readonly dryRun?: true;
   readonly verbose?: true;
   readonly live?: true;
@@ -75,6 +76,7 @@ const choicesOf = (flags: Flags): Choices => ({
   ),
   existing: flags.existing,
   asWritten: flags.asWritten === true,
+  strict: flags.strict === true,
   skipUnsupported: flags.skipUnsupported === true,
   functions: flags.functions && flags.match === undefined && flags.keyspace === undefined,
 });

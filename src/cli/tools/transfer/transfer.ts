@@ -27,6 +27,8 @@ export interface Choices {
   readonly functions: boolean;
   /** Objects are not held against the fields of their class. */
   readonly asWritten: boolean;
+  /** What a class may or may not handle is converted or refused, instead of stored with a warning. */
+  readonly strict: boolean;
 }
 
 export const EXISTING_ADVICE = "Choose --existing keep or --existing replace";

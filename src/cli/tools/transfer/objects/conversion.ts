@@ -1,6 +1,7 @@
 /**
- * Fits a value of a file to the place that it goes to. A value of another kind is converted if it has one reading, and
- * refused if not. Where nothing proves that the class would misread it, it stays, with a note.
+ * Fits a value of a file to the place that it goes to. JSON has no dates, sets and the like, so plain JSON in such a
+ * place is converted if it has one reading, and refused if not. Any other difference may be meant, since a value shows
+ * only one kind of a union type. It is a *doubt*: the value stays, with a warning, unless the import is strict.
  */
 import {
   addToShape,
@@ -17,6 +18,11 @@ import { editDistance } from "../../../../core/text/edit-distance.ts";
 import { isObject } from "../json-values.ts";
 import { isExactDate } from "./lines.ts";
 
+export interface Remarks {
+  readonly isStrict: boolean;
+  readonly say: (level: "note" | "warning", text: string) => void;
+}
+
 export interface Place {
   /** For messages, such as `fields.address.city`. */
   readonly path: string;
@@ -24,11 +30,17 @@ export interface Place {
   readonly declared: Shape | undefined;
   /** What some stored objects have there. Others may have further kinds. */
   readonly stored: Shape | undefined;
-  readonly note: (text: string) => void;
+  readonly remarks: Remarks;
 }
 
 /** A well-formed line that its class would misread. */
 export class MisfitError extends CodecError {}
+
+/** For what is wrong in most classes, and right in some. */
+export function doubt({ isStrict, say }: Remarks, problem: string): void {
+  if (isStrict) throw new MisfitError(problem);
+  say("warning", problem);
+}
 
 /** These say nothing about what else a place may hold. */
 const UNTELLING: ReadonlySet<string> = new Set(["null", "undefined", "reference", "tagged null"]);
@@ -55,11 +67,11 @@ const kindsIn = (shape: Shape | undefined): string[] =>
 export const namesIn = (shape: Shape | undefined): string[] =>
   Object.keys(shape?.inner ?? {}).flatMap((step) => (step.startsWith(".") ? step.slice(1) : []));
 
-const within = ({ path, declared, stored, note }: Place, step: string): Place => ({
+const within = ({ path, declared, stored, remarks }: Place, step: string): Place => ({
   path: path + (step.startsWith(".") ? step : "[]"),
   declared: declared?.inner?.[step],
   stored: stored?.inner?.[step],
-  note,
+  remarks,
 });
 
 /** Undefined unless the plain JSON has exactly one reading as that kind. */
@@ -103,7 +115,8 @@ const isPair = (json: unknown): json is [unknown, unknown] => Array.isArray(json
 
 /** One level of `fitted`. */
 function withKind(json: unknown, place: Place): unknown {
-  const { path, declared, stored, note } = place;
+  const { path, declared, stored, remarks } = place;
+  const note = (text: string): void => remarks.say("note", text);
   const [kind] = kindOfJson(json);
   if (kind === "tagged null") {
     note(`${path}: ${JSON.stringify(json)} is read as null`);
@@ -115,9 +128,15 @@ function withKind(json: unknown, place: Place): unknown {
   if (!isDeclared && (expected.length === 0 || expected.includes(kind))) {
     const other = expected.find((each) => !PLAIN.has(each));
     if (other !== undefined && PLAIN.has(kind))
-      note(`${path} stays ${an(kind)}, although some stored objects have ${an(other)} there`);
-    if (typeof json === "string" && LIKE_TIME.test(json))
-      note(`${path} stays text; if the class expects a Date, write {"$date":"…"}`);
+      doubt(
+        remarks,
+        `${path} is ${an(kind)}, but some stored objects have ${an(other)} there; write its exact form`,
+      );
+    if (typeof json === "string" && LIKE_TIME.test(json)) {
+      const problem = `${path} is text; if the class expects a Date, write {"$date":"…"}`;
+      if (expected.length === 0) doubt(remarks, problem);
+      else note(problem);
+    }
   }
   if (expected.length === 0 || expected.includes(kind) || declared?.kinds.includes(kind)) return json;
   if (kind === "reference" || (!isDeclared && (kind === "undefined" || stored?.kinds.includes(kind))))
@@ -125,31 +144,27 @@ function withKind(json: unknown, place: Place): unknown {
   const has = `${isDeclared ? "the class has" : "stored objects have"} ${expected.map(an).join(" or ")}`;
   const wanted = expected[0]!;
   const result = expected.length === 1 && PLAIN.has(kind) ? converted(json, wanted, place) : undefined;
-  // A writer of JSON could have chosen a plain kind, and a sample does not prove that it had to.
-  if (!isDeclared && (!PLAIN.has(kind) || expected.some((each) => PLAIN.has(each)))) {
-    // "12.50" among numbers has two readings.
-    if (kind === "string" && result !== undefined)
-      throw new MisfitError(
-        `${path} is ${JSON.stringify(json)}, but ${has} there; write ${JSON.stringify(result)}`,
-      );
-    note(`${path} stays ${kind === "null" ? kind : an(kind)}, although ${has} there`);
-    return json;
-  }
-  // The initial value of a `string | number` shows only one of its kinds.
-  if (result !== undefined && PLAIN.has(wanted) && stored?.kinds.includes(kind)) {
-    note(`${path} stays ${an(kind)}, as in stored objects, although ${has} there`);
-    return json;
-  }
-  if (result !== undefined) {
+  const isBeyondJson = !expected.some((each) => PLAIN.has(each));
+  const isMisread = isBeyondJson && (PLAIN.has(kind) || (isDeclared && kind === "null" && wanted === "Date"));
+  if (
+    result !== undefined &&
+    (isMisread || (remarks.isStrict && isDeclared && !stored?.kinds.includes(kind)))
+  ) {
     note(`${path}: ${an(kind)} is read as ${an(wanted)}`);
     return result;
   }
-  if (stored?.kinds.includes(kind)) return json;
+  const given = kind === "null" ? kind : an(kind);
+  // Nulls are too common in columns for a sample to rule them out.
+  if (stored?.kinds.includes(kind) || (!isDeclared && kind === "null")) {
+    note(`${path} stays ${given}, although ${has} there`);
+    return json;
+  }
   const otherwise =
     kind === "null" && /^fields\.[^.[]+$/.test(path) ? ", or leave it out for its initial value" : "";
-  throw new MisfitError(
-    `${path} is ${JSON.stringify(json).slice(0, 60)}, but ${has} there; write ${EXAMPLES[wanted] ?? "it as {…}"}${otherwise}`,
-  );
+  const problem = `but ${has} there; write ${EXAMPLES[wanted] ?? "it as {…}"}${otherwise}`;
+  if (isMisread) throw new MisfitError(`${path} is ${JSON.stringify(json).slice(0, 60)}, ${problem}`);
+  doubt(remarks, `${path} is ${given}, ${problem}`);
+  return json;
 }
 
 /** Takes and returns JSON with tags. Throws `MisfitError`. */
@@ -159,7 +174,8 @@ export function fitted(given: unknown, place: Place): unknown {
   if (hasMembers(kind) && isObject(contents)) {
     const fields = fittedMembers(contents, place);
     for (const name of namesIn(place.declared))
-      if (!Object.hasOwn(fields, name)) place.note(`${place.path} lacks ${name}, which will be undefined`);
+      if (!Object.hasOwn(fields, name))
+        place.remarks.say("note", `${place.path} lacks ${name}, which will be undefined`);
     if (contents === json) return fields;
     return { $map: { class: kind === "object" ? null : kind.slice(INSTANCE.length), fields } };
   }
@@ -176,15 +192,14 @@ export function fitted(given: unknown, place: Place): unknown {
  * johnDoe, so only the class can show that a name in it is misspelled.
  */
 function fittedName(given: string, place: Place): string {
-  const { path, declared, note } = place;
+  const { path, declared, remarks } = place;
   const name = knownName(given, place) ?? given;
   if (name === given || path === "fields" || path.endsWith("[]") || namesIn(declared).includes(name))
     return name;
-  if (!declared?.kinds.includes("object"))
-    throw new MisfitError(
-      `${path} has ${given}, but stored objects have ${name} there; rename it if that is meant`,
-    );
-  note(`${path}.${given} keeps its name, although stored objects have ${name} there`);
+  if (declared?.kinds.includes("object"))
+    remarks.say("note", `${path}.${given} keeps its name, although stored objects have ${name} there`);
+  else
+    doubt(remarks, `${path} has ${given}, but stored objects have ${name} there; rename it if that is meant`);
   return given;
 }
 
@@ -199,9 +214,12 @@ export function fittedMembers(
     if (asWritten?.(given, json)) return [given, json];
     const name = fittedName(given, place);
     if (name !== given) {
-      if (names.has(name)) throw new MisfitError(`${place.path} has both ${given} and ${name}; remove one`);
+      if (names.has(name)) {
+        doubt(place.remarks, `${place.path} has both ${given} and ${name}; remove one`);
+        return [given, json];
+      }
       names.add(name);
-      place.note(`${place.path}.${given} is read as ${name}`);
+      place.remarks.say("note", `${place.path}.${given} is read as ${name}`);
     }
     return [name, fitted(json, within(place, `.${name}`))];
   });
@@ -230,8 +248,24 @@ export function knownName(name: string, { declared, stored }: Place): string | u
   return only(namesIn(declared)) ?? (stored?.inner?.[`.${name}`] ? name : ofStored());
 }
 
+/** Whether the members are all that the place has, or respell one of them: nothing in them is of an earlier version. */
+export function looksCurrent(members: object, place: Place): boolean {
+  const shape = place.declared ?? place.stored;
+  if (Object.keys(members).some((name) => !Object.hasOwn(members, knownName(name, place) ?? name)))
+    return true;
+  const required = namesIn(shape).filter((name) => !shape!.inner![`.${name}`]!.kinds.includes("undefined"));
+  const fits = (name: string): boolean => {
+    const [kind] = kindOfJson(Reflect.get(members, name));
+    const plain = kindsIn(shape!.inner![`.${name}`]).filter((each) => PLAIN.has(each));
+    return Object.hasOwn(members, name) && (kind === "null" || plain.length === 0 || plain.includes(kind));
+  };
+  return required.length > 0 && required.every(fits);
+}
+
 /** Whether one name looks like a typing error for the other, or like a part of it. */
-export function isSimilar(one: string, other: string): boolean {
+export function likeness(one: string, other: string): "typo" | "part" | undefined {
   const [short = "", long = ""] = [folded(one), folded(other)].sort((a, b) => a.length - b.length);
-  return short.length > 3 && (long.includes(short) || editDistance(short, long) <= long.length / 4);
+  if (short.length <= 3) return undefined;
+  if (editDistance(short, long) <= long.length / 4) return "typo";
+  return long.includes(short) ? "part" : undefined;
 }

@@ -5,6 +5,14 @@
 import { addToShape } from "../../../../api/objects/shape.ts";
 import { hash64 } from "../../../../core/encoding/hash64.ts";
 import { digestOf } from "../../../../objects/state/patches/format.ts";
+import { isObject } from "../json-values.ts";
+
+function sortedText(json: unknown): string {
+  if (Array.isArray(json)) return `[${json.map(sortedText).join()}]`;
+  if (!isObject(json)) return JSON.stringify(json);
+  const names = Object.keys(json).sort();
+  return `{${names.map((name) => JSON.stringify(name) + sortedText(json[name])).join()}}`;
+}
 
 /** A digest of texts in any order. */
 export class Sum {
@@ -17,9 +25,9 @@ export class Sum {
     this.#low = (this.#low + low) >>> 0;
   }
 
-  /** `json` is the row's value without spaces. `JSON.stringify` writes -0 as 0, so the two count as equal. */
-  addRow(key: string, json: string): void {
-    this.add(`${key}\0${json.replaceAll(/-0(?![\d.])/g, "0")}`);
+  /** The order of a row's members makes no difference, since `jq -S` and PostgreSQL's `jsonb` change it. */
+  addRow(key: string, json: unknown): void {
+    this.add(`${key}\0${sortedText(json)}`);
   }
 
   toString(): string {

@@ -50,6 +50,7 @@ const play =
       },
     );
 
+const STRICT = { strict: true };
 const TIME = "2031-01-31T12:00:00.000Z";
 const at = new Date(TIME);
 const line = (members: object): string =>
@@ -70,7 +71,7 @@ test(
       [{ limit: { cents: 7 } }, "limit", Object.assign(new Money(), { cents: 7n })],
       [{ nickname: "a" }, "nickname", "a"],
     ] as const) {
-      expect(await imported(line({ fields }))).toMatch(/^ok.*note: line 1: fields/s);
+      expect(await imported(line({ fields }), STRICT)).toMatch(/^ok.*note: line 1: fields/s);
       expect(await customers.get("c").call.read(field)).toStrictEqual(expected);
     }
   }),
@@ -92,7 +93,7 @@ test(
       [{ read: true }, /fields.read would hide .* remove/],
       [{ credit: 1 }, /no field credit; rename it to creditCents/],
     ] as const)
-      expect(await imported(line({ object: "good" }) + line({ fields }))).toMatch(
+      expect(await imported(line({ object: "good" }) + line({ fields }), STRICT)).toMatch(
         new RegExp(`^refused line 2: .*${why.source}`),
       );
     expect(await exported("*")).toBe("");
@@ -102,22 +103,70 @@ test(
 );
 
 test(
+  "without --strict, what may be a union type or a further field is stored as 0.6.0 did, with a warning",
+  play(async (customers, { imported }) => {
+    for (const fields of [
+      { creditCents: null },
+      { creditCents: "unlimited" },
+      { creditCents: "7" },
+      { isActive: 1 },
+      { limit: null },
+      { address: { zipCode: 10115 } },
+      { creditCents: 1, credit_cents: 2 },
+    ]) {
+      await customers.delete("c");
+      expect(await imported(line({ fields }))).toMatch(/^ok.*warning: line 1: /s);
+      for (const [name, value] of Object.entries(fields))
+        expect(await customers.get("c").call.read(name)).toEqual(value);
+    }
+    for (const choices of [{}, STRICT]) await imported(line({ fields: { creditCents: "7" } }), choices);
+    expect(await customers.get("c").call.read("creditCents")).toBe(7);
+  }),
+);
+
+test(
+  "kinds that JSON lacks and misspelled fields need no --strict",
+  play(async (customers, { imported }) => {
+    for (const fields of [{ since: null }, { since: "today" }, { roles: "{a}" }, { creditCent: 1 }])
+      expect(await imported(line({ fields }))).toMatch(/^refused line 1/);
+    expect(await imported(line({ fields: { credit: 1 } }))).toMatch(/^ok.*warning: .* no field credit/s);
+    await imported(line({ fields: { since: TIME, roles: ["a"], credit_cents: 5 } }));
+    const read = ["since", "roles", "creditCents"].map((name) => customers.get("c").call.read(name));
+    expect(await Promise.all(read)).toEqual([at, new Set(["a"]), 5]);
+  }),
+);
+
+test(
+  "sorting the members of an exported row is no edit",
+  play(async (customers, { imported, exported }) => {
+    await customers.get("c").call.put({}, { z: 1, due: TIME });
+    const text = (await exported("*:c")).replace(/("z":1),("due":"[^"]*")/, "$2,$1");
+    expect(text).toContain('"z":1}');
+    await customers.delete("c");
+    await customers.get("other").call.put({}, { due: at });
+    await imported(text);
+    expect(await customers.get("c").call.read("orders")).toEqual({ due: TIME, z: 1 });
+  }),
+);
+
+test(
   "rows, and fields that begin as null, are held against stored objects",
   play(async (customers, { imported, exported }) => {
     const value = { shop_id: 1, placed_at: TIME, paidAt: null, extra: "none" };
     const text = line({ table: "orders", value }) + line({ fields: { leftAt: TIME } });
-    expect(await imported(text)).toMatch(/placed_at stays text.*cannot be checked.*leftAt stays text/s);
+    expect(await imported(text, STRICT)).toMatch(/^refused line 1: orders...placed_at is text/);
+    expect(await imported(text)).toMatch(/placed_at is text.*cannot be checked.*leftAt is text/s);
     expect(await exported("customers:c")).toContain('"by":["shopId"]');
     // What the first import has stored must not vouch for the second.
     await customers.get("other").call.put({ leftAt: at }, { placedAt: at, paidAt: at, extra: 1 });
-    expect(await imported(text)).toContain("extra stays a string");
+    expect(await imported(text)).toContain("extra is a string");
     const { call } = customers.get("c");
     expect([await call.read("leftAt"), await call.read("orders")]).toEqual([
       at,
       { shopId: 1, placedAt: at, paidAt: null, extra: "none" },
     ]);
-    expect(await imported(text.replace("none", "12.50"))).toMatch(
-      /^refused line 1: orders...extra .* write 12.5/,
+    expect(await imported(text.replace("none", "12.50"), STRICT)).toMatch(
+      /^refused line 1: orders...extra is a string/,
     );
   }),
 );
@@ -129,7 +178,7 @@ test(
     await imported(line({ fields: { rights: { john_doe: "admin" } } }));
     expect(await customers.get("c").call.read("rights")).toEqual({ john_doe: "admin" });
     expect(await imported(line({}) + line({ table: "orders", value: { likes: { johndoe: 1 } } }))).toMatch(
-      /^refused line 2: orders...likes has johndoe/,
+      /warning: line 2: orders...likes has johndoe/,
     );
   }),
 );
@@ -140,10 +189,10 @@ test(
     const file = (object: string, value: object): string =>
       line({ object }) + line({ object, table: "orders", value });
     await imported(file("first", { due: TIME, tags: [] }));
-    expect(await imported(file("second", { due: TIME }))).toContain("due stays text");
+    expect(await imported(file("second", { due: TIME }))).toContain("due is text");
     await customers.get("other").call.put({}, { due: at, tags: new Set() });
     expect(await imported(file("third", { due: null, tags: [] }))).toMatch(
-      /^ok.*due stays null.*tags stays an array, although some stored objects have a Set/s,
+      /^ok.*due stays null.*tags is an array, but some stored objects have a Set/s,
     );
   }),
 );
@@ -152,7 +201,7 @@ test(
   "text stays text in a field in which the class stores both text and numbers",
   play(async (customers, { imported }) => {
     await customers.get("other").call.put({ creditCents: "unlimited" });
-    expect(await imported(line({ fields: { creditCents: "7" } }))).toContain("stays a string");
+    expect(await imported(line({ fields: { creditCents: "7" } }), STRICT)).toContain("stays a string");
     expect(await customers.get("c").call.read("creditCents")).toBe("7");
   }),
 );
@@ -161,7 +210,7 @@ test(
   "a note names each field that nothing shows the contents of",
   play(async (_, { imported }) => {
     expect(await imported(line({ fields: { leftAt: "2031-01-31", roles: [1] } }))).toMatch(
-      /leftAt stays text.*leftAt cannot be checked.*roles cannot be checked/s,
+      /leftAt is text.*leftAt cannot be checked.*roles cannot be checked/s,
     );
   }),
 );
@@ -201,7 +250,23 @@ test(
   "a line without a version is migrated only if it is not written for the present class",
   play(
     async (customers, { imported }) => {
-      for (const fields of [{ creditCents: 500 }, { id: 1, credit_cents: 500 }])
+      const whole = {
+        since: TIME,
+        leftAt: null,
+        roles: [],
+        seen: [],
+        creditCents: 500,
+        isActive: true,
+        address: {},
+        limit: {},
+        rights: {},
+      };
+      for (const fields of [{ isActive: true }, { ...whole, address: "Main Street 1" }]) {
+        expect(await imported(line({ fields }), STRICT)).toMatch(/^refused line 1: version is missing/);
+        expect(await imported(line({ fields }))).toMatch(/^ok.*warning: line 1: version is missing/s);
+        await customers.delete("c");
+      }
+      for (const fields of [whole, { id: 1, credit_cents: 500 }])
         expect(await imported(line({ fields }))).toMatch(/^refused line 1: .*add "version":2/);
       expect(await imported(line({ version: 1, fields: { creditCents: 500 } }))).toContain(
         'write "version":2',

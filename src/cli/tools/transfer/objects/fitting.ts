@@ -9,14 +9,17 @@ import type { TransferReport } from "../report.ts";
 import type { Server } from "../server.ts";
 import { type Address, addressOf } from "./address.ts";
 import {
+  doubt,
   fitted,
   fittedMembers,
-  isSimilar,
   isUnchecked,
   knownName,
+  likeness,
+  looksCurrent,
   MisfitError,
   namesIn,
   type Place,
+  type Remarks,
 } from "./conversion.ts";
 import { digestOfField, Sum } from "./digests.ts";
 import type { Line, ObjectLine, RowLine } from "./lines.ts";
@@ -36,6 +39,7 @@ const hasMembersOfExport = (line: ObjectLine): boolean =>
 interface Survey {
   readonly address: Address;
   version: number;
+  hasVersion: boolean;
   isExport: boolean;
   isOldExport: boolean;
   hasEditedFields: boolean;
@@ -57,10 +61,12 @@ export class Fitting {
   readonly #surveys = new Map<string, Survey>();
   /** By version, and for rows also by table. */
   readonly #stored = new Map<string, Shape>();
-  readonly #notes = new Set<string>();
+  readonly #said = { note: new Set<string>(), warning: new Set<string>() };
+  readonly #isStrict: boolean;
   #outline: ClassOutline | undefined;
 
-  constructor(prefix: string, report: TransferReport) {
+  constructor(prefix: string, report: TransferReport, isStrict: boolean) {
+    this.#isStrict = isStrict;
     this.#prefix = prefix;
     this.#report = report;
   }
@@ -69,6 +75,7 @@ export class Fitting {
     const survey = getOrInsert(this.#surveys, id, () => ({
       address: { prefix: this.#prefix, name: line.object, type: "type" in line ? line.type : "served" },
       version: 1,
+      hasVersion: false,
       isExport: false,
       isOldExport: false,
       hasEditedFields: false,
@@ -76,12 +83,10 @@ export class Fitting {
       found: new Map(),
     }));
     if ("table" in line)
-      getOrInsert(survey.found, line.table, () => new Sum()).addRow(
-        line.key ?? "",
-        JSON.stringify(line.value),
-      );
+      getOrInsert(survey.found, line.table, () => new Sum()).addRow(line.key ?? "", line.value);
     if (!("type" in line)) return;
     survey.version = line.version ?? 1;
+    survey.hasVersion = line.version !== undefined;
     survey.isExport = line.digest !== undefined;
     survey.isOldExport = line.digest === undefined && (EXPORTED.test(text) || hasMembersOfExport(line));
     survey.hasEditedFields = Object.entries(line.fields).some((field) => !isAsExported(line, ...field));
@@ -110,10 +115,12 @@ export class Fitting {
     for (const address of others.slice(0, SAMPLED_OBJECTS))
       await this.#addShapes(reader.sample(address, false), this.#stored);
     // An exported object is read whole, so that its unedited rows are all of known kinds. Any other may hold the
-    // mistakes of an earlier import of this file, and counts only where nothing else is stored.
+    // mistakes of an earlier import of this file, and counts only where nothing else is stored. A strict import
+    // is how such mistakes are corrected, so for it they never count.
     const doubtful = new Map<string, Shape>();
     for (const { address, isExport } of edited)
       await this.#addShapes(reader.sample(address, isExport), isExport ? this.#stored : doubtful);
+    if (this.#isStrict) return;
     for (const [key, shape] of doubtful) if (!this.#stored.has(key)) this.#stored.set(key, shape);
   }
 
@@ -136,18 +143,23 @@ export class Fitting {
   fit(id: string, line: Line, number: number): Line {
     const survey = this.#surveys.get(id);
     if (survey === undefined || "backlogged" in line) return line;
-    const note = (text: string): void => this.#note(number, text);
-    const fit = (tell: Place["note"]): Line =>
-      "table" in line ? this.#fitRow(line, survey, tell) : this.#fitObject(line, survey, tell);
-    if (!survey.isOldExport) return fit(note);
+    const say: Remarks["say"] = (level, text) => this.#say(level, number, text);
+    const fit = (tell: Remarks["say"], isStrict: boolean): Line => {
+      const remarks = { say: tell, isStrict };
+      return "table" in line ? this.#fitRow(line, survey, remarks) : this.#fitObject(line, survey, remarks);
+    };
+    if (!survey.isOldExport || this.#isStrict) return fit(say, this.#isStrict);
     // Nothing shows whether it was edited, so it is never changed or refused.
-    const doubt = 'stored as exported; to have an edited object converted, add "digest":"" to its line';
     try {
-      if (JSON.stringify(fit(() => undefined)) !== JSON.stringify(line))
-        fit((text) => note(`${doubt}: then ${text}`));
+      const changed = fit((level, text) => level === "warning" && say(level, text), false);
+      if (JSON.stringify(changed) !== JSON.stringify(line))
+        fit(
+          (level, text) => level === "note" && say("warning", `stored as exported; with --strict, ${text}`),
+          false,
+        );
     } catch (error) {
       if (!(error instanceof MisfitError)) throw error;
-      note(`stored as exported, although ${error.message}`);
+      say("warning", `stored as exported, although ${error.message}`);
     }
     return line;
   }
@@ -166,19 +178,22 @@ export class Fitting {
     return `${this.#isCurrent(version, table) ? this.#outline!.version : version} ${table ?? ""}`;
   }
 
-  #fieldsAt(version: number, note: Place["note"]): Place {
+  #fieldsAt(version: number, remarks: Remarks): Place {
     const declared = this.#isCurrent(version) ? this.#outline!.members?.fields : undefined;
-    return { path: "fields", declared, stored: this.#stored.get(this.#keyOf(version)), note };
+    return { path: "fields", declared, stored: this.#stored.get(this.#keyOf(version)), remarks };
   }
 
-  #fitObject(line: ObjectLine, survey: Survey, note: Place["note"]): ObjectLine {
-    if (line.version === undefined) this.#checkFirstVersion(line, survey, note);
-    else if (!survey.isExport && this.#outline?.migrates && line.version < this.#outline.version)
-      note(
-        `the fields are migrated from version ${line.version}; if they are written for the present class, write "version":${this.#outline.version}`,
+  #fitObject(line: ObjectLine, survey: Survey, remarks: Remarks): ObjectLine {
+    const { version: present = 1, migrates } = this.#outline ?? {};
+    if (migrates && !survey.hasVersion)
+      this.#checkFirstVersion(line.fields, this.#fieldsAt(present, remarks));
+    else if (migrates && !survey.isExport && survey.version < present)
+      remarks.say(
+        "note",
+        `the fields are migrated from version ${line.version}; if they are written for the present class, write "version":${present}`,
       );
     if (!survey.hasEditedFields) return line;
-    const place = this.#fieldsAt(survey.version, note);
+    const place = this.#fieldsAt(survey.version, remarks);
     const fields = fittedMembers(line.fields, place, (...field) => isAsExported(line, ...field));
     const missing = namesIn(place.declared).filter((name) => !Object.hasOwn(fields, name));
     const edited = Object.entries(fields).flatMap((field) => (isAsExported(line, ...field) ? [] : field[0]));
@@ -187,43 +202,36 @@ export class Fitting {
     for (const name of edited)
       if (functions.includes(name) && !namesIn(place.declared).includes(name))
         throw new MisfitError(`fields.${name} would hide the class's getter or method; remove or rename it`);
-    for (const name of unknown) {
-      const meant = missing.find((each) => isSimilar(name, each));
-      if (meant !== undefined)
-        throw new MisfitError(`the class has no field ${name}; rename it to ${meant}, or remove it`);
-    }
+    for (const name of unknown)
+      for (const meant of missing) {
+        const problem = `the class has no field ${name}; rename it to ${meant}, or remove it`;
+        const found = likeness(name, meant);
+        if (found === "typo") throw new MisfitError(problem);
+        if (found === "part") doubt(remarks, problem);
+      }
     // A method may create a field that the constructor does not.
     noteUnknown(unknown, place);
     for (const name of edited)
       if (!unknown.includes(name) && isUnchecked(name, Reflect.get(fields, name), place))
-        note(`fields.${name} cannot be checked, since it is empty in the class and in stored objects`);
+        remarks.say(
+          "note",
+          `fields.${name} cannot be checked, since it is empty in the class and in stored objects`,
+        );
     return { ...line, fields };
   }
 
   /** A line without a version has version 1. If it was written for the present class, `migrate` would spoil it. */
-  #checkFirstVersion({ fields }: ObjectLine, { found }: Survey, note: Place["note"]): void {
-    const { version = 1, migrates } = this.#outline ?? {};
-    const place = this.#fieldsAt(version, note);
-    const names = Object.keys(fields).map((name) => knownName(name, place));
-    if (version === 1 || !(migrates || [...found.keys()].some((name) => this.#tableOf(name)?.migrates)))
-      return;
-    // `credit_cents` is a column for the present `creditCents`, whatever other columns its table has.
-    const isRespelled = names.some((name) => name !== undefined && !Object.hasOwn(fields, name));
-    const isEarlier =
-      !isRespelled &&
-      names.includes(undefined) &&
-      namesIn(place.declared).some((name) => !names.includes(name));
-    if (!isEarlier)
-      throw new MisfitError(
-        `version is missing, and the class migrates earlier versions; add "version":${version} if the object is ` +
-          'written for the present class, or "version":1 to have it migrated',
-      );
-    note(
-      `version is missing, and the fields are not those of version ${version}, so they are migrated from version 1`,
-    );
+  #checkFirstVersion(json: unknown, present: Place): void {
+    const { version } = this.#outline!;
+    if (version === 1) return;
+    const problem =
+      `version is missing, so ${present.path} would be migrated from version 1; add "version":${version} if the ` +
+      'object is written for the present class, or "version":1 to have it migrated';
+    if (isObject(json) && looksCurrent(json, present)) throw new MisfitError(problem);
+    doubt(present.remarks, problem);
   }
 
-  #fitRow(line: RowLine, survey: Survey, note: Place["note"]): RowLine {
+  #fitRow(line: RowLine, survey: Survey, remarks: Remarks): RowLine {
     const { table } = line;
     if (!isEdited(survey, table)) return line;
     const version = line.version ?? survey.version;
@@ -236,8 +244,12 @@ export class Fitting {
       path: `${table}[]`,
       declared,
       stored: this.#stored.get(this.#keyOf(version, table)),
-      note,
+      remarks,
     };
+    if (!survey.hasVersion && !line.version && this.#tableOf(table)?.migrates) {
+      const stored = this.#stored.get(this.#keyOf(this.#outline!.version, table));
+      this.#checkFirstVersion(line.value, { ...place, declared: undefined, stored });
+    }
     const value = fitted(line.value, place);
     const names = isObject(value) ? Object.keys(value).filter((name) => !name.startsWith("$")) : [];
     noteUnknown(
@@ -248,23 +260,28 @@ export class Fitting {
   }
 
   /** Each is said once, with the first line that it is about. */
-  #note(number: number, text: string): void {
-    const [notes, limit] = [this.#notes, this.#report.verbose ? MAX_NOTES.verbose : MAX_NOTES.usually];
+  #say(level: "note" | "warning", number: number, text: string): void {
+    const [notes, limit] = [this.#said[level], this.#report.verbose ? MAX_NOTES.verbose : MAX_NOTES.usually];
     if (notes.size > limit || notes.has(text)) return;
     const isTooMany = notes.add(text).size > limit;
     this.#report.say(
-      isTooMany ? `note: more than ${limit} notes (--verbose shows more)` : `note: line ${number}: ${text}`,
+      isTooMany
+        ? `${level}: more than ${limit} ${level}s (--verbose shows more)`
+        : `${level}: line ${number}: ${text}`,
     );
+    if (level === "warning" && notes.size === 1)
+      this.#report.say("note: what has a warning is imported as written; --strict converts or refuses it");
   }
 }
 
-function noteUnknown(names: readonly string[], { path, declared, stored, note }: Place): void {
+function noteUnknown(names: readonly string[], { path, declared, stored, remarks }: Place): void {
   if (names.length === 0) return;
   const known = namesIn(declared ?? stored)
     .slice(0, 20)
     .join(", ");
   const why = known && `${declared ? "the class has" : "stored objects have"} ${known}`;
-  note(
+  remarks.say(
+    "note",
     `${path}: ${names.slice(0, 20).join(", ")} cannot be checked, since ${why || "nothing of the kind is stored yet"}`,
   );
 }

@@ -246,7 +246,11 @@ export class ObjectImport {
       for (const { id, prefix, line, number, text } of lines)
         this.#atLine(number, () => {
           getOrInsert(this.#objects, id, () => this.#begin(prefix, line.object, number, isCompared));
-          getOrInsert(this.#fittings, prefix, () => new Fitting(prefix, this.#report)).survey(id, line, text);
+          getOrInsert(
+            this.#fittings,
+            prefix,
+            () => new Fitting(prefix, this.#report, this.#choices.strict),
+          ).survey(id, line, text);
         });
     if (this.#objects.size === 0) this.#report.say(`note: ${NO_MATCH}`);
     for (const [prefix, fitting] of this.#fittings) {

@@ -471,7 +471,7 @@ describe("lines of another program", () => {
   test("are compared without regard to the order of members", async () => {
     const lines = (fields: object, value: object) =>
       linesOf({ object: "o", fields }, { object: "o", table: "messages", value });
-    const command = `${INTO_COPIES} --as-written`;
+    const command = INTO_COPIES;
     await run(command, lines({ topic: { a: 1, b: 2 }, total: { $ref: "/topic" } }, { a: [1, 2], b: 2 }));
     const fields = { total: { b: 2, a: 1 }, topic: { $ref: "/total" } };
     await run(`${command} --compare-only`, lines(fields, { b: 2, a: [1, 2] }));

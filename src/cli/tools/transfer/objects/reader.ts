@@ -212,7 +212,7 @@ export class ObjectReader {
           const row = utf8(bytes);
           const version = versionOfRow(row) === object.version ? "" : `,"version":${versionOfRow(row)}`;
           const value = exportedValue(valueInRow(row));
-          sum.addRow(keyIn(field), value);
+          sum.addRow(keyIn(field), JSON.parse(value));
           return printable(`${start},"key":${JSON.stringify(keyIn(field))}${version},"value":${value}}`);
         });
         await take(lines);
