@@ -59,13 +59,18 @@ export const warning = (...words: Parameters<typeof critical>): Problem => ({
   severity: "warning",
 });
 
-/** `ignored`: codes of warnings to omit. `further`: problems that the caller found by other means. */
+interface DiagnosisOptions {
+  /** The codes of findings to omit. */
+  readonly ignored?: readonly string[];
+  /** The codes of warnings to list as notes. */
+  readonly noted?: readonly string[];
+  /** Problems that the caller found by other means. */
+  readonly further?: readonly Problem[];
+}
+
 export function diagnose(
   view: ClusterView,
-  {
-    ignored = [],
-    further = [],
-  }: { readonly ignored?: readonly string[]; readonly further?: readonly Problem[] } = {},
+  { ignored = [], noted = [], further = [] }: DiagnosisOptions = {},
 ): Diagnosis {
   const statuses = view.nodes.flatMap(({ status }) => status ?? []);
   // A removed node's catalog is out of date, so all else that follows from it would mislead.
@@ -111,10 +116,13 @@ export function diagnose(
   );
   found.push(...statuses.flatMap(({ waitingWork = [] }) => waitingWork.map(waitingProblem)));
   const isShown = ({ code }: Note): boolean => !ignored.includes(code);
-  const problems = [...found, ...further].filter(isShown);
-  const notes = [...stoppedCopies(statuses, false), ...backups.notes, ...adviseOnShards(statuses)].filter(
-    isShown,
-  );
+  const problems = [...found, ...further].filter((each) => isShown(each) && !noted.includes(each.code));
+  const notes = [
+    ...found.flatMap(({ code, text, advice }) => (noted.includes(code) ? { code, text, advice } : [])),
+    ...stoppedCopies(statuses, false),
+    ...backups.notes,
+    ...adviseOnShards(statuses),
+  ].filter(isShown);
   if (problems.some(({ severity }) => severity === "critical"))
     return { health: "unavailable", summary: "Not all requests can be served.", problems, notes };
   if (problems.length > 0)
