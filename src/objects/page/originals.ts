@@ -3,7 +3,6 @@
  * each part that is handed out has an original, and the next view is made from those.
  */
 import { sameBytes } from "../../core/bytes.ts";
-import { INSTANCES } from "../compat/page/instances.ts";
 import { join, split } from "../gateway/protocol/values.ts";
 
 /** Shallow copies, which the application never gets. */
@@ -41,28 +40,9 @@ export function withOriginals<T>(value: T): T {
   return newPart(kind, slots.map(withOriginals));
 }
 
-/** A quick check of the commonest parts, since only a look at each finds what an application has changed. */
-function isIntact(part: unknown): boolean {
-  if (typeof part !== "object" || part === null) return true;
-  const original = ORIGINALS.get(part) as Record<string, unknown> | undefined;
-  if (Array.isArray(original)) return areSame(original, part as unknown[]) && original.every(isIntact);
-  if (original instanceof Date) return +original === +part;
-  if (original?.constructor !== Object || INSTANCES.has(part)) return false;
-  const names = Object.keys(part);
-  let at = 0;
-  for (const name in original)
-    if (
-      name !== names[at++] ||
-      original[name] !== (part as typeof original)[name] ||
-      !isIntact(original[name])
-    )
-      return false;
-  return at === names.length;
-}
-
 /** Shares the parts that equal their originals, and replaces the others, with or without their changes. */
 export function reconciled<T>(value: T, changes: "keep" | "undo"): T {
-  if (isIntact(value) || !isData(value)) return value;
+  if (!isData(value)) return value;
   const original = ORIGINALS.get(value);
   if (original && ArrayBuffer.isView(value) && sameBytes(bytesOf(value), bytesOf(original as Uint8Array)))
     return value;
