@@ -86,6 +86,10 @@ export function withNumbersReturned(
 
 const nextFloor = ({ numbers }: CatalogGroup): number => (numbers?.reached ?? 0) + HISTORY_LEAP;
 
+/** Above all numbers that a keyspace of this name has used, also if it has been dropped. */
+export const floorAboveKeyspace = ({ groups, dropped }: Catalog, name: string): number =>
+  Math.max(floorOfName(dropped, name), ...groups.filter(({ keyspace }) => keyspace === name).map(nextFloor));
+
 export const withFloor = (group: CatalogGroup, floor: number): CatalogGroup =>
   floor === 0 ? group : { ...group, numbers: { floor, reached: floor } };
 

@@ -170,6 +170,14 @@ export const targetSchema = z.object({
     .meta({ description: "For `default`: the keyspaces that own a prefix." }),
 });
 
+export const historySchema = z.object({
+  lastBackup: z
+    .int()
+    .nullable()
+    .meta({ description: "The time of the cluster's last backup, in any place." }),
+  floor: z.int().meta({ description: "Above the command numbers that the keyspace has used." }),
+});
+
 export const diskSchema = z.object({
   node: z.string(),
   room: z.number().meta({ description: "The bytes that a restore may take." }),
@@ -227,6 +235,7 @@ export type Changes = z.infer<typeof changesSchema>;
 export type Destination = z.infer<typeof destinationSchema>;
 export type Alarms = z.infer<typeof alarmsSchema>;
 export type Target = z.infer<typeof targetSchema>;
+export type TargetHistory = z.infer<typeof historySchema>;
 export type TargetDisk = z.infer<typeof diskSchema>;
 export type Selection = z.infer<typeof selectionSchema>;
 export type Cleared = z.infer<typeof clearedSchema>;

@@ -82,3 +82,17 @@ test("a restore without room for its skip is refused, unless the highest tokens 
   expect(floorAt(100_000 * DAY, counts, { tokens: [2 ** 41] })).toBe(2 ** 41);
   expect(() => floorAt(0, [], { tokens: [Number.MAX_SAFE_INTEGER] })).toThrow("no room");
 });
+
+test.each([true, false])(
+  "the last backup outruns drills of an old stream (dense serials: %s)",
+  (hasDenseSerials) => {
+    const stream = { time: 0, commandNumber: 5 };
+    for (const commandNumber of [5, 1e11]) {
+      const last = { time: 90 * DAY, commandNumber };
+      const source = { isSource: true, lastBackup: last.time, original: commandNumber + 1, hasDenseSerials };
+      const drill = floorAt(last.time, [stream], source);
+      expect(drill).toBeGreaterThan(commandNumber);
+      expect(floorAt(last.time + 1000, [last], { hasDenseSerials })).toBeGreaterThan(drill);
+    }
+  },
+);

@@ -38,6 +38,10 @@ export interface Fencing {
   readonly tokens: readonly number[];
   /** The destination is the cluster that made the backup. */
   readonly isSource: boolean;
+  /** The time of the destination's last backup, which may be in another place than `counts`. */
+  readonly lastBackup?: number;
+  /** For a copy beside its original: above all that the original has counted. */
+  readonly original?: number;
   /** As in `Target`. */
   readonly hasDenseSerials: boolean;
   readonly now: number;
@@ -46,17 +50,20 @@ export interface Fencing {
 const furthestFirst = (a: Count, b: Count): number => b.commandNumber - a.commandNumber || b.time - a.time;
 
 /** Throws if there is no room above the tokens that may have been issued. */
-export function floorOf({ counts, moment, tokens, isSource, hasDenseSerials, now }: Fencing): number {
+export function floorOf(fencing: Fencing): number {
+  const { counts, moment, tokens, isSource, lastBackup = 0, original = 0, hasDenseSerials, now } = fencing;
   // A drill must not skip by the age of an old backup: once that is pruned, no later restore would get as far.
   // Nor from a moment, which may include the last drill's skip: a restore of an earlier moment does not see it.
   const all = moment === undefined ? counts : [...counts, moment];
   const bases = isSource ? counts.toSorted(furthestFirst).slice(0, 1) : all;
+  // The same holds if the later backup is in another place, as with streams.
+  const ageOf = (time: number): number => (isSource && lastBackup > time ? 0 : Math.max(now - time, 0));
   // The source may also have been recovered since, which lifts all keyspaces above the highest.
   const estimate = (skip: (ageMs: number) => number): number =>
     bases.reduce(
       (floor, { commandNumber, time }) =>
-        Math.max(floor, commandNumber + RECOVERY_LEAP + skip(Math.max(now - time, 0) + MIN_AGE_MS)),
-      moment?.commandNumber ?? 0,
+        Math.max(floor, commandNumber + RECOVERY_LEAP + skip(ageOf(time) + MIN_AGE_MS)),
+      Math.max(moment?.commandNumber ?? 0, original),
     );
   if (!hasDenseSerials) return sparseFloorOf(estimate, tokens);
   const estimated = estimate(isSource ? skipInSource : skipElsewhere);

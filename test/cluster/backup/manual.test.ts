@@ -192,6 +192,41 @@ test("a restore into a new cluster has every key type, and fencing tokens stay i
   for (const key of changed) expect(await target.redis.get(key)).toBe("newer");
 });
 
+test("tokens rise through a drill of an old stream, and a loss before the next backup", async () => {
+  const { cli, send } = await start();
+  const clock = vi.spyOn(Date, "now");
+  onTestFinished(() => clock.mockRestore());
+  await cli("backup - > old.kvorum");
+  clock.mockImplementation(() => new Date().getTime() + 7 * 86_400_000);
+  await cli("backup backups-drilled");
+  const before = (await send("lock.acquire a me 100")) as number;
+  await cli("restore old.kvorum --as drill");
+  expect(await send("lock.acquire drill:a me 100")).toBeGreaterThan(before);
+  await cli("keyspace drop drill --yes");
+  const issued = (await send("lock.acquire drill:a me 100")) as number;
+
+  const replacement = await start();
+  await replacement.cli("restore backups-drilled");
+  expect(await replacement.send("lock.acquire drill:a me 100")).toBeGreaterThan(issued);
+});
+
+test("backups of an empty replacement neither pass for those of the lost cluster nor displace them", async () => {
+  const [lost, { cli, send }] = [await start(), await start()];
+  await lost.send("set precious 1");
+  await lost.cli("backup backups-lost --keep 1");
+  for (let round = 0; round < 2; round++) await cli("backup backups-lost --keep 1");
+  for (const flags of ["", " --dry-run", " --keyspace default"])
+    await expect(cli(`restore backups-lost${flags}`)).rejects.toThrow("replaced another one");
+
+  await send("set written-since 1");
+  await cli("backup backups-lost --keep 1");
+  const refusal = await cli("restore backups-lost --merge").catch(String);
+  await cli(`restore backups-lost --merge ${/--at \S+/.exec(refusal)![0]}`);
+  expect(await send("get precious")).toBe("1");
+  await cli("backup backups-lost --keep 1");
+  expect(await cli("restore backups-lost --merge")).toContain("2 already there");
+});
+
 test("--replace rolls back what is named, and only from an intact backup", async () => {
   const { cli, send } = await start();
   const own = (line: string): Promise<string> => cli(line.replace("backups", "backups-replaced"));

@@ -1,6 +1,7 @@
 /** Selects a backup from a directory, and the point in time after it to restore. */
+import { RECOVERY_LEAP } from "../../../core/replication/recovery-leap.ts";
 import { BackupError, unlessMissing } from "../../../server/backup/errors.ts";
-import { type Manifest, stampOf, timeText } from "../../../server/backup/repository/manifest.ts";
+import { countOf, type Manifest, stampOf, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Outlines } from "../../../server/backup/repository/outlines.ts";
 import type { Pin } from "../../../server/backup/repository/pins.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
@@ -96,19 +97,28 @@ export async function choosePoint(
   return { manifest, time, shortfall: (limit ?? time) - time };
 }
 
-/** The last moment kept of any cluster but this one; null if there is none, or it cannot be read. */
-export async function lastOfOtherCluster(repository: Repository, cluster: string): Promise<number | null> {
-  try {
-    for (const id of (await repository.ids()).toReversed()) {
-      const manifest = await unlessMissing(repository.manifest(id));
-      if (manifest?.whole === true && manifest.cluster !== cluster)
-        return await repository.momentUpTo(manifest, Infinity);
+/**
+ * After a total loss, a schedule that still runs backs up the empty replacement within seconds. Returns the last
+ * moments with these keyspaces of the clusters before `newest`, latest first, unless its own was restored or recovered.
+ */
+export async function endsOfEarlierClusters(
+  repository: Repository,
+  newest: Manifest,
+  keyspaces: readonly string[],
+): Promise<number[]> {
+  if (countOf(newest).commandNumber >= RECOVERY_LEAP) return [];
+  const ends: number[] = [];
+  for (const [cluster, ids] of await repository.idsByCluster()) {
+    if (cluster === newest.cluster) continue;
+    try {
+      const found = await newestWith(repository, ids, keyspaces, Infinity);
+      if (found !== undefined && found.time < newest.time) ends.push(found.time);
+    } catch (error) {
+      // Damage to another backup must not prevent a restore.
+      if (!(error instanceof BackupError)) throw error;
     }
-  } catch (error) {
-    // Damage to another backup must not prevent a restore.
-    if (!(error instanceof BackupError)) throw error;
   }
-  return null;
+  return ends.sort((a, b) => b - a);
 }
 
 /** Chooses anew if the backup is pruned before it is pinned. */

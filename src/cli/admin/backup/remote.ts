@@ -2,7 +2,12 @@
 import { Agent } from "node:http";
 import { Agent as SecureAgent } from "node:https";
 import { inParallel } from "../../../server/backup/attempts.ts";
-import type { BackupEndpoint, ReportEndpoint, RestoreEndpoint } from "../../../server/backup/endpoint.ts";
+import type {
+  BackupEndpoint,
+  ReportEndpoint,
+  RestoreEndpoint,
+  TargetHistory,
+} from "../../../server/backup/endpoint.ts";
 import { BackupError, Interruption } from "../../../server/backup/errors.ts";
 import { whyUnreachable } from "../../shared/remote/endpoint-probe.ts";
 import { checkLogin, fetchStatus, reachNode, urlOfHost, countKeys } from "../../shared/remote/http-client.ts";
@@ -15,6 +20,8 @@ const COUNTS_AT_ONCE = 32;
 
 export interface Cluster extends BackupEndpoint, ReportEndpoint, RestoreEndpoint {
   id(): Promise<string>;
+  /** Null: the node is older than 0.7.0. */
+  history(keyspace: string): Promise<TargetHistory | null>;
 }
 
 export async function withCluster<T>(
@@ -56,7 +63,8 @@ export async function withCluster<T>(
         },
       ),
     );
-    if (answer.ok || (isOptional && answer.status === 404)) return answer.body as Answer;
+    if (answer.ok) return answer.body as Answer;
+    if (isOptional && answer.status === 404) return null as Answer;
     if (answer.status === 404)
       throw new BackupError(`${url} runs a version without online backups`, "Upgrade all nodes first.");
     const { message = `HTTP status ${answer.status}`, hint = "See the node's log." } =
@@ -91,6 +99,7 @@ export async function withCluster<T>(
       inspect: (keyspace, prefix, regions) =>
         post("restore/inspect", { keyspace, prefix, ...(regions && { regions }) }),
       disks: (keyspace, prefix) => post("restore/disks", { keyspace, prefix }),
+      history: (keyspace) => post("restore/history", { keyspace }, { isOptional: true }),
       create: (spec) => post("restore/create", spec),
       close: (keys) => post("restore/close", keys),
       open: (keys) => post("restore/open", keys),

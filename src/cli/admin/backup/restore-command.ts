@@ -28,7 +28,7 @@ import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
 import { addHelp } from "../../shared/help.ts";
 import { duration, plural } from "../../shared/text/units.ts";
-import { choosePinned, choosePoint, lastOfOtherCluster, type Point } from "./choose.ts";
+import { choosePinned, choosePoint, endsOfEarlierClusters, type Point } from "./choose.ts";
 import { identityOf, KEY_OPTION, type KeyFlag, S3_HELP, withSource } from "./places.ts";
 import { type ClusterFlags, failureOf, inSession, type Session, withClusterOptions } from "./session.ts";
 
@@ -146,6 +146,15 @@ function transfersOf(manifest: Manifest, flags: Flags): Transfer[] {
   return flags.object === undefined ? transfers : narrowedTo(flags.object, transfers[0]!);
 }
 
+const OF_REPLACEMENT =
+  "the newest backup is of a cluster that has replaced another one without getting its data";
+
+const adviceFor = (ends: readonly number[]): string =>
+  `For the earlier cluster's data, add ${ends.map((time) => `--at ${timeText(time)}`).join(", or for the one before it, ")}`;
+
+const onlyOfReplacement = (ends: readonly number[]): CliError =>
+  new CliError(`no key was restored: ${OF_REPLACEMENT}`, adviceFor(ends));
+
 const run = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
   session.withCluster((cluster) =>
     withSource(source, flags, context, session, async (repository) => {
@@ -184,14 +193,8 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           );
 
         const isWhole = (keyspace ?? prefix ?? as) === undefined;
-        // After a total loss, a schedule that still runs backs up the empty replacement within seconds.
-        if (isWhole && at === undefined && point.manifest.cluster === target) {
-          const last = await lastOfOtherCluster(repository, point.manifest.cluster);
-          if (last !== null)
-            session.warn(
-              `note: this backup is of the present cluster; for the data of the cluster that it replaces, add --at ${timeText(last)}`,
-            );
-        }
+        const lost =
+          at === undefined ? await endsOfEarlierClusters(repository, point.manifest, keyspace ?? []) : [];
         const kept = await (await repository.outlines(point.manifest, point.time)).at(point.time, isNeeded);
         const chosen = chosenOf(
           [...kept.values()].filter((each) => each !== null),
@@ -200,6 +203,10 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
         const only = isWhole ? undefined : chosen.map(({ spec }) => spec.name);
         await withPoint(repository, { ...point, only }, session, async (chunks, manifest) => {
           const transfers = transfersOf(manifest, flags);
+          if (lost.length > 0) {
+            if (transfers.every(({ saved }) => saved.keys === 0)) throw onlyOfReplacement(lost);
+            session.warn(`note: ${OF_REPLACEMENT}. ${adviceFor(lost)}`);
+          }
           const isSource = manifest.cluster === target;
           // A shard that the object has never left counts on by itself.
           const skips = object === undefined || as !== undefined || !isSource;
@@ -210,6 +217,11 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           const { hasDenseSerials = false } = await withRetries(session, () =>
             cluster.inspect(name, keyPrefixOf(name)),
           );
+          const history = await withRetries(session, () =>
+            cluster.history(transfers[0]?.saved.spec.name ?? name),
+          );
+          const lastBackup = history?.lastBackup ?? 0;
+          const original = isSource && as !== undefined ? (history?.floor ?? 0) : 0;
           const plan = {
             manifest,
             transfers,
@@ -218,7 +230,15 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             merges: !replace && (flags.merge === true || unfinished !== null),
             replaces: replace === true,
             closesAll: flags.close === true,
-            floor: floorOf({ ...known, tokens, isSource, hasDenseSerials, now: Date.now() }),
+            floor: floorOf({
+              ...known,
+              tokens,
+              isSource,
+              lastBackup,
+              original,
+              hasDenseSerials,
+              now: Date.now(),
+            }),
           };
           const restore = new Restore(cluster, chunks, plan, session);
           await restore.check();
@@ -234,6 +254,16 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           isUnfinished = true;
           const result = await runResumably(restore, repository, bookmark, point, replace === true);
           isUnfinished = false;
+          if (
+            lost.length > 0 &&
+            unfinished === null &&
+            result.keyspaces.every(({ restored }) => restored === 0)
+          )
+            throw onlyOfReplacement(lost);
+          if (!isSource && lastBackup > 0)
+            result.notes.push(
+              "take a new backup of this cluster, to record how far its fencing tokens have skipped",
+            );
           if (
             !replace &&
             result.keyspaces.every(({ restored, kept, expired }) => restored + kept + expired === 0)

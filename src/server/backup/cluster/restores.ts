@@ -21,6 +21,7 @@ import { internalCallOf } from "../../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { dropsSafely, ordersHandovers } from "../../../node/catalog/handovers.ts";
 import { localityOf, maxReplicas, whyPinUnmet, withLocality } from "../../../node/catalog/locality.ts";
+import { floorAboveKeyspace } from "../../../node/catalog/numbers.ts";
 import {
   type ClosedKeys,
   clusterVersion,
@@ -42,6 +43,7 @@ import {
   type Tally,
   type Target,
   type TargetDisk,
+  type TargetHistory,
 } from "../endpoint.ts";
 import { BackupError, Interruption } from "../errors.ts";
 import { checkKeyLength } from "../replacing.ts";
@@ -92,6 +94,16 @@ export class Restores implements RestoreEndpoint {
       ...(name === DEFAULT_KEYSPACE && {
         others: this.#node.keyspaces().flatMap((other) => (keyPrefixOf(other.name) === "" ? [] : other.name)),
       }),
+    };
+  }
+
+  async history(name: string): Promise<TargetHistory> {
+    await currentKeyspaces(this.#node);
+    const { catalog } = accessOf(this.#node);
+    const times = catalog.backups?.map(({ time }) => time) ?? [];
+    return {
+      lastBackup: times.length === 0 ? null : Math.max(...times),
+      floor: floorAboveKeyspace(catalog, name),
     };
   }
 

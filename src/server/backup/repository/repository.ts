@@ -42,6 +42,7 @@ interface Rank {
   /** False if the value is derived from the date in the id. */
   readonly isRecorded: boolean;
   readonly count: Count | null;
+  readonly cluster: string | null;
 }
 
 const MANIFESTS_AT_ONCE = 4;
@@ -142,6 +143,14 @@ export class Repository implements Sink {
     return (await this.#ranks()).flatMap(({ count }) => count ?? []);
   }
 
+  /** Like `ids`, without the backups that cannot be read. */
+  async idsByCluster(): Promise<Map<string, string[]>> {
+    const ids = new Map<string, string[]>();
+    for (const { id, cluster } of await this.#ranks())
+      if (cluster !== null && ids.get(cluster)?.push(id) === undefined) ids.set(cluster, [id]);
+    return ids;
+  }
+
   async #idsByDate(): Promise<string[]> {
     const ids: string[] = [];
     for await (const name of this.storage.namesIn("manifests"))
@@ -167,6 +176,7 @@ export class Repository implements Sink {
       rank: manifest?.rank ?? (timeOfId(id) || 0),
       isRecorded: manifest?.rank !== undefined,
       count: manifest && countOf(manifest),
+      cluster: manifest && manifest.cluster,
     };
     if (rank.isRecorded) this.#recordedRanks.set(id, rank);
     return rank;

@@ -21,6 +21,7 @@ import {
   diskSchema,
   failedSchema,
   finishedSchema,
+  historySchema,
   reachedSchema,
   selectionSchema,
   tallySchema,
@@ -156,6 +157,12 @@ export const BACKUP_ROUTES: readonly Route[] = [
     input: z.strictObject({ keyspace: z.string(), prefix: z.string() }),
     answer: z.array(diskSchema),
     run: ({ restores }, { keyspace, prefix }) => restores.disks(keyspace, prefix),
+  }),
+  post("restore/history", {
+    summary: "How far a keyspace has counted, and when the cluster was last backed up",
+    input: z.strictObject({ keyspace: z.string() }),
+    answer: historySchema,
+    run: ({ restores }, { keyspace }) => restores.history(keyspace),
   }),
   post("restore/create", {
     summary: "Create a keyspace of a backup unless it exists",
