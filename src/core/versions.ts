@@ -225,4 +225,6 @@ export const SINCE = {
   denseSerials: 9,
   /** `.acquire` and `.hload`, by which servers wake objects in one round trip. */
   waking: 9,
+  /** Receipts and cursors of queues may name jobs from number 2^48 on. */
+  longJobNumbers: 9,
 } as const;

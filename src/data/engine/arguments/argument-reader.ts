@@ -16,11 +16,13 @@ export const shown = (word: string): string => `'${word.slice(0, 64).replace(/[^
 
 export class ArgumentReader {
   readonly #args: Args;
+  readonly #clusterVersion: number;
   /** Index of the next argument; starts after the key. */
   #at = 1;
 
-  constructor(args: Args) {
+  constructor(args: Args, clusterVersion: number) {
     this.#args = args;
+    this.#clusterVersion = clusterVersion;
   }
 
   get more(): boolean {
@@ -81,7 +83,8 @@ export class ArgumentReader {
     const bytes = this.bytes(what);
     const dash = bytes.indexOf(0x2d);
     const [first, second] = [parseInteger(bytes, 0, dash), parseInteger(bytes, dash + 1)];
-    if (typeof first === "number" && typeof second === "number" && second >= 0 && second < 2 ** 48)
+    const end = this.#clusterVersion < SINCE.longJobNumbers ? 2 ** 48 : Infinity;
+    if (typeof first === "number" && typeof second === "number" && second >= 0 && second < end)
       return [first, second];
     return refuse(`${this.#last()} is not ${what}`);
   }
@@ -93,8 +96,12 @@ export class ArgumentReader {
 
 export const noWords = (): null => null;
 
-export function parsed<Request>(parse: (words: ArgumentReader) => Request, args: Args): Request {
-  const words = new ArgumentReader(args);
+export function parsed<Request>(
+  parse: (words: ArgumentReader) => Request,
+  args: Args,
+  clusterVersion = Infinity,
+): Request {
+  const words = new ArgumentReader(args, clusterVersion);
   const request = parse(words);
   words.end();
   return request;

@@ -31,3 +31,10 @@ test("a numbered id is its prefix and six bytes, whatever was asked for before",
 test("the space of a collection is a letter and eight bytes", () => {
   for (const id of [...NUMBERS, Number.MAX_SAFE_INTEGER]) expect(elementSpaceOf(id)).toBe(`e${u64(id)}`);
 });
+
+test("numbers beyond 48 bits are stored under ids of their own", () => {
+  const numbers = [0, 2 ** 48 - 1, 2 ** 48, 2 ** 49, Number.MAX_SAFE_INTEGER];
+  expect(new Set(numbers.map((number) => binaryBytes(numberedId("j", number)).join())).size).toBe(
+    numbers.length,
+  );
+});

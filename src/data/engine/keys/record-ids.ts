@@ -49,8 +49,10 @@ const numberedIds = slots();
 const prefixes = slots();
 const numbers = new Float64Array(SLOTS);
 
-/** A prefix that is not empty, and 48 bits. */
+/** A prefix that is not empty, and 48 bits. Higher bits follow after a plus sign, which no other id has there. */
 export function numberedId(prefix: string, number: number): string {
+  if (number >= 2 ** 48)
+    return `${numberedId(prefix, number % 2 ** 48)}+${String.fromCharCode(Math.floor(number / 2 ** 48))}`;
   const last = prefix.length - 1;
   const slot = (97 * prefix.charCodeAt(0) + 211 * prefix.charCodeAt(last) + (number | 0)) & (SLOTS - 1);
   if (numbers[slot] === number && prefixes[slot] === prefix) return numberedIds[slot]!;

@@ -16,6 +16,9 @@ import {
 } from "./page.ts";
 
 const ROOT = 0;
+/** Pages store numbers in 48 bits. The upper half is used in a circle, so only there can a number be taken. */
+const REUSED_FROM = 2 ** 47;
+const MAX_NUMBER = 2 ** 48 - 1;
 
 export class Pages {
   /** For an empty tree, an empty leaf that has no record. */
@@ -130,7 +133,10 @@ export class Pages {
 
   #nextNumber(): number {
     this.update(this.root);
-    return ++this.root.lastNumber;
+    let number = this.root.lastNumber;
+    do number = number === MAX_NUMBER ? REUSED_FROM : number + 1;
+    while (number >= REUSED_FROM && this.#draft.find(this.#id(number)) !== undefined);
+    return (this.root.lastNumber = number);
   }
 
   #id(number: number): string {

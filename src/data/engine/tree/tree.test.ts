@@ -5,6 +5,7 @@ import { MapRecords } from "../../data.testkit.ts";
 import { Draft } from "../keys/draft.ts";
 import { SeededRandom } from "../keys/random.ts";
 import { atOnce } from "../work.ts";
+import { Pages } from "./pages.ts";
 import { Tree } from "./tree.ts";
 
 type Entry = readonly [key: string, value: string];
@@ -114,4 +115,15 @@ test("small trees share a space, with one record each", () => {
   for (const name of names) command(records, (tree) => tree.insertAt(0, binaryBytes(name)), name);
   for (const name of names) command(records, (tree) => expect(entries(tree, 1)).toBe(`,${name}`), name);
   expect(recordCount(records)).toBe(3);
+});
+
+test("at the end of 48 bits, pages take numbers that are free again", () => {
+  const pages = new Pages(new Draft(new MapRecords(), "e", 0), "T");
+  pages.createRoot();
+  pages.root.lastNumber = 2 ** 47 - 1;
+  const [freed, kept] = [pages.create(true), pages.create(true)];
+  pages.delete(freed);
+  pages.root.lastNumber = 2 ** 48 - 2;
+  const numbers = Array.from({ length: 3 }, () => pages.create(true).number);
+  expect(numbers).toEqual([2 ** 48 - 1, freed.number, kept.number + 1]);
 });

@@ -47,7 +47,7 @@ export function queueWrite<Request>(
     *run(records, args, context): Work {
       try {
         const key = keyArg(args, 0);
-        const request = parsed(parse, args);
+        const request = parsed(parse, args, context.clusterVersion);
         const queue = open(records, context, key, context.time);
         const { dead } = queue.totals;
         settle(queue, ALWAYS_SETTLED);
@@ -79,7 +79,7 @@ export function queueRead<Request>(
         const now = overview ? Math.floor(context.clock) : context.time;
         const queue = open(records, context, keyArg(args, 0), now);
         if (overview) settleUnfinished(queue, MAX_JOBS_PER_COMMAND);
-        return run(queue, parsed(parse, args));
+        return run(queue, parsed(parse, args, context.clusterVersion));
       }),
   });
 }

@@ -2,6 +2,7 @@ import { expect, test, vi } from "vitest";
 import { bytes } from "../../data.testkit.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import * as queueCalls from "../../../api/types/queue/calls.ts";
+import { Queue } from "./queue.ts";
 import { TestQueue } from "./queues.testkit.ts";
 
 function filled(count: number, options = {}): TestQueue {
@@ -218,4 +219,18 @@ test("in a group, the newest data waits for the attempt of the job that it repla
   expect(queue.work()).toEqual([]);
   queue.say(`ack ${receipt}`);
   expect([queue.work(), queue.work()]).toEqual([["newest"], []]);
+});
+
+test.each([2 ** 32, 2 ** 48])("jobs keep their order while their numbers and tokens pass %i", (edge) => {
+  const saving = vi.spyOn(Queue.prototype, "save").mockImplementation(function (this: Queue, ...args) {
+    saving.mockRestore();
+    this.totals.added = this.lastToken = edge - 3;
+    this.save(...args);
+  });
+  const queue = filled(1);
+  const later = Array.from({ length: 50 }, (_, i) => `job-${i}`);
+  for (const data of later) queue.say("add", data);
+  expect(queue.ask(queueCalls.job(`@${edge + 1}`))).toMatchObject({ state: "waiting" });
+  expect(queue.work()).toEqual(["0", ...later]);
+  queue.expectNoLeak();
 });
