@@ -143,7 +143,9 @@ groups:
           description: Finish the upgrade. New features wait for the last node.
 
       - alert: KvorumCertificateExpiring
-        expr: kvorum_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+        expr: >-
+          kvorum_certificate_expiry_timestamp_seconds - time() < 21 * 86400 unless
+          kvorum_certificate_renewal_due == 0
         for: 10m
         labels: { severity: warning }
         annotations:

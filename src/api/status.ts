@@ -198,7 +198,12 @@ export interface NodeStatus {
     readonly lifetime: number;
   };
   /** Absent before 0.7.0, and until the data directory has been measured. */
-  readonly disk?: { readonly freeBytes: number; readonly usedBytes: number };
+  readonly disk?: {
+    readonly freeBytes: number;
+    readonly usedBytes: number;
+    /** By how much the free space has been falling; 0 until the node has run for three days. */
+    readonly growthBytesPerDay: number;
+  };
   /** The numbers that are closest to their end. Absent before 0.7.0. */
   readonly numbersUsed?: NumbersUsed;
   /** The measured round trips to the nodes that have answered. Absent in older versions. */

@@ -1,6 +1,6 @@
 /** Stories of replicas that have come to differ, in virtual time. */
 import type { Replication } from "../../core/replication/replications.ts";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { Verification } from "../../api/admin.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
@@ -9,6 +9,7 @@ import { withChecksum } from "../../io/storage/state/checked-store.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
+import { Comparisons } from "./comparison.ts";
 
 const KEYS = 60;
 
@@ -157,6 +158,24 @@ test("a record that vanishes from a shard without writes is found too", () => {
   const host = story.host("n3");
   expect(host.store.loseRecord(groupOf(story), 0.3)).toBe(true);
   story.until("n3 to be whole", () => isWhole(host, 3), 60_000);
+});
+
+test.each([
+  [5000, 0],
+  [20_000, 20_000],
+])("a comparison of %i ms is followed by a rest of %i ms, although another shard is due", (length, rest) => {
+  const story = new Story({ nodes: 1, defaultShards: 2, integrity: { compareEvery: 1000 } });
+  const { scheduler } = story.cluster;
+  const comparing = vi.spyOn(Comparisons.prototype, "verify").mockImplementation(() => undefined);
+  onTestFinished(() => comparing.mockRestore());
+  story.until("a comparison", () => comparing.mock.calls.length === 1);
+  story.pass(length);
+  const ended = scheduler.now();
+  comparing.mock.calls[0]![3]({ equal: true } as Verification);
+
+  story.until("the next comparison", () => comparing.mock.calls.length === 2);
+  expect(scheduler.now() - ended).toBeGreaterThanOrEqual(rest);
+  expect(scheduler.now() - ended).toBeLessThan(rest + 2000);
 });
 
 test("a node that is down is unknown, and not taken to be equal", () => {

@@ -44,8 +44,14 @@ test("what will run out is a warning weeks before", () => {
       advice: expect.stringContaining("certs rotate"),
     },
   ]);
-  expect(texts(viewOf(story, { disk: { freeBytes: 2 ** 30, usedBytes: 2 ** 31 } }))).toEqual([
-    "The volume of n1 has only 1 GiB free.",
+  const withGiB = (free: number, used: number, perDay: number): ClusterView =>
+    viewOf(story, {
+      disk: { freeBytes: free * 2 ** 30, usedBytes: used * 2 ** 30, growthBytesPerDay: perDay * 2 ** 30 },
+    });
+  expect(texts(withGiB(1, 2, 0))).toEqual(["The volume of n1 has only 1 GiB free."]);
+  expect(texts(withGiB(100, 20, 3))).toEqual([]);
+  expect(texts(withGiB(100, 20, 4))).toEqual([
+    "The volume of n1 has only 100 GiB free, and will be full in 25 days at 4 GiB a day.",
   ]);
 
   story

@@ -40,7 +40,8 @@ export const PROBLEM_CODES = {
     "certificate-refused": "A node runs, but its certificate is not accepted.",
   },
   Disks: {
-    "disk-low": "A node has less free space than its data takes, or less than 512 MiB.",
+    "disk-low":
+      "A node has less free space than its data takes, less than 512 MiB, or too little for 30 more days of growth.",
     "disk-full": "A node's disk is full. The node accepts writes again as soon as there is room.",
     "disk-slow": "A node's disk hangs or is slow.",
     storage: "A node's storage has failed or is damaged.",

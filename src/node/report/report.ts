@@ -176,7 +176,10 @@ export class Report {
       ...(ends && {
         certificateMilliseconds: { cert: until(ends.cert), ca: until(ends.ca), lifetime: ends.lifetime },
       }),
-      ...(freeBytes !== null && usedBytes !== null && { disk: { freeBytes, usedBytes } }),
+      ...(freeBytes !== null &&
+        usedBytes !== null && {
+          disk: { freeBytes, usedBytes, growthBytesPerDay: running.space.lossPerDay },
+        }),
       numbersUsed: numbersUsedIn(table.catalog),
       ...(handovers.length > 0 && { handovers }),
       ...(this.#state.isRemoved && { removed: true }),

@@ -12,7 +12,8 @@ import { MARKS_GROUP } from "../replicas/rollback/marks.ts";
 import type { Finding } from "./in-sync.ts";
 import { alike, listOf, roughly } from "./phrases.ts";
 
-export const RENEW_WITHIN_MS = 30 * 86_400_000;
+const DAY_MS = 86_400_000;
+const WARN_WITHIN_MS = 30 * DAY_MS;
 /** Tools renew a short-lived certificate when a third of its lifetime is left, so less means that they failed. */
 const OVERDUE_RATIO = 0.25;
 const MIN_FREE_BYTES = 512 * 2 ** 20;
@@ -34,7 +35,7 @@ export const runningOut = (statuses: readonly NodeStatus[]): Finding[] => [
   ...expiringCertificates(statuses, "cert"),
   // A full disk is reported as such.
   ...statuses.flatMap(({ name, disk, storage }) =>
-    disk && storage.healthy ? lowDisk(name, disk.freeBytes, disk.usedBytes) : [],
+    disk && storage.healthy ? lowDisk(name, disk.freeBytes, disk.usedBytes, disk.growthBytesPerDay) : [],
   ),
   ...scarceNumbers(statuses),
 ];
@@ -51,13 +52,16 @@ const CERTIFICATES = {
   },
 };
 
+/** The rule for `status`, `doctor` and the alert. `lifetime` is that of the node's certificate. */
+export const isRenewalDue = (file: "cert" | "ca", left: number, lifetime: number): boolean =>
+  left < WARN_WITHIN_MS && (file === "ca" || left <= OVERDUE_RATIO * lifetime);
+
 function expiringCertificates(statuses: readonly NodeStatus[], file: "cert" | "ca"): Finding[] {
   const { title, advice } = CERTIFICATES[file];
   const due = statuses.flatMap(({ name, certificateMilliseconds }) => {
     if (certificateMilliseconds === undefined) return [];
     const left = certificateMilliseconds[file];
-    if (left >= RENEW_WITHIN_MS) return [];
-    if (file === "cert" && left > OVERDUE_RATIO * certificateMilliseconds.lifetime) return [];
+    if (!isRenewalDue(file, left, certificateMilliseconds.lifetime)) return [];
     return { name, when: left > 0 ? `expires in ${roughly(left)}` : "has expired, so new connections fail" };
   });
   return alike(due, ({ when }) => when).map((same) => ({
@@ -67,11 +71,15 @@ function expiringCertificates(statuses: readonly NodeStatus[], file: "cert" | "c
   }));
 }
 
-export function lowDisk(owner: string, free: number, used: number): Finding[] {
-  const text = `The volume of ${owner} has only ${bytes(free)} free`;
+export function lowDisk(owner: string, free: number, used: number, growthPerDay = 0): Finding[] {
+  const left = (free / growthPerDay) * DAY_MS;
+  const isFilling = left < WARN_WITHIN_MS;
+  const text =
+    `The volume of ${owner} has only ${bytes(free)} free` +
+    (isFilling ? `, and will be full in ${roughly(left)} at ${bytes(growthPerDay)} a day` : "");
   const advice =
     "Enlarge it or delete data: a node that repairs itself needs as much room again as its data takes.";
-  return free < MIN_FREE_BYTES || free < used ? [{ code: "disk-low", text, advice }] : [];
+  return isFilling || free < MIN_FREE_BYTES || free < used ? [{ code: "disk-low", text, advice }] : [];
 }
 
 const NUMBERS = { commands: "versions and fencing tokens", shards: "ids for shards", nodes: "ids for nodes" };

@@ -52,6 +52,11 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
     "CertificateExpiring",
     ['kvorum_certificate_expiry_timestamp_seconds{file="ca"}', 20 * 86_400, 22 * 86_400],
   ],
+  [
+    "CertificateExpiring",
+    ['kvorum_certificate_expiry_timestamp_seconds{file="cert"}', 86_400],
+    ['kvorum_certificate_renewal_due{file="cert"}', 1, 0],
+  ],
   ["NumbersRunningOut", ["kvorum_numbers_used_ratio", 0.8, 0.7]],
   [
     "BackupOverdue",

@@ -15,13 +15,21 @@ import {
 const DAY = 86_400_000;
 const disk = (free: number, used: number): string =>
   `kvorum_disk_free_bytes ${free}\nkvorum_disk_used_bytes ${used}\n`;
-const WELL: Probe = { name: "n1", ahead: [-500, 500], expires: 31 * DAY, metrics: disk(2e9, 1e9) };
+const inDays = (cert: number, lifetime = 825, ca = 3000): Probe["ends"] => ({
+  cert: cert * DAY,
+  ca: ca * DAY,
+  lifetime: lifetime * DAY,
+});
+const WELL: Probe = { name: "n1", ahead: [-500, 500], ends: inDays(31), metrics: disk(2e9, 1e9) };
 
 test.each<[Partial<Probe>, string[]]>([
-  [{ expires: null }, []],
+  [{ ends: null }, []],
   [{ ahead: [-20_000, 20_000] }, []],
   [{ ahead: [-4000, -3000] }, ["The clock of n1 is at least 2.5 s ahead of that of n2."]],
-  [{ expires: 29 * DAY }, ["The certificate of n2, or its authority, expires in 29 d 0 h."]],
+  [{ ends: inDays(10, 30) }, []],
+  [{ ends: inDays(7, 30) }, ["The certificate of n2, or its authority, expires in 7 d 0 h."]],
+  [{ ends: inDays(10, 30, 20) }, ["The certificate of n2, or its authority, expires in 20 d 0 h."]],
+  [{ ends: inDays(29) }, ["The certificate of n2, or its authority, expires in 29 d 0 h."]],
   [{ metrics: disk(2 ** 30, 2e9) }, ["The volume of n2 has only 1 GiB free."]],
   [{ metrics: null }, ["The disks of n2 could not be checked."]],
 ])("a node with %j", (change, expected) => {

@@ -13,8 +13,9 @@ import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import { type Problem, warning } from "../../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../../node/report/phrases.ts";
 import { redundancyFindings, storesData } from "../../../node/report/redundancy.ts";
-import { lowDisk, RENEW_WITHIN_MS, runningOut } from "../../../node/report/running-out.ts";
+import { isRenewalDue, lowDisk, runningOut } from "../../../node/report/running-out.ts";
 import type { PrefixReport } from "../../../server/http/admin/prefixes.ts";
+import type { CertificateEnds } from "../../../server/security/authorities.ts";
 import { messageOf } from "../../shared/failure.ts";
 import { urlOfHost } from "../../shared/remote/http-client.ts";
 import { requestJson, requestWith } from "../../shared/remote/http-request.ts";
@@ -29,8 +30,8 @@ export interface Probe {
   readonly name: string;
   /** Bounds of how far its clock is ahead of ours: a slow answer widens them, and so raises no alarm. */
   readonly ahead: readonly [least: number, most: number];
-  /** When its certificate or that of its authority ends; null without TLS. */
-  readonly expires: number | null;
+  /** Null without TLS. */
+  readonly ends: CertificateEnds | null;
   /** Null: this user may not read them. */
   readonly metrics: string | null;
 }
@@ -84,13 +85,16 @@ function probe({ name, http }: NodeInfo): Promise<Probe> {
   const read = async (response: IncomingMessage): Promise<Probe> => {
     const { socket, headers, statusCode } = response;
     const own = socket instanceof TLSSocket ? socket.getPeerCertificate(true) : null;
-    const expires =
-      own && Math.min(Date.parse(own.valid_to), Date.parse((own.issuerCertificate ?? own).valid_to));
+    const ends = own && {
+      cert: Date.parse(own.valid_to),
+      ca: own.issuerCertificate ? Date.parse(own.issuerCertificate.valid_to) : Infinity,
+      lifetime: Date.parse(own.valid_to) - Date.parse(own.valid_from),
+    };
     // The header has whole seconds.
     const date = Date.parse(headers.date ?? "");
     const ahead = [date - Date.now(), date + 1000 - sent] as const;
     const body = await text(response);
-    return { name, ahead, expires, metrics: statusCode === 200 ? body : null };
+    return { name, ahead, ends, metrics: statusCode === 200 ? body : null };
   };
   return requestWith(read, "GET", `${urlOfHost(http)}/metrics`, TIMEOUT_MS);
 }
@@ -104,11 +108,13 @@ export function* probeProblems(probes: readonly Probe[], now: number): Iterable<
       `The clock of ${fast.name} is at least ${duration(fast.ahead[0] - slow.ahead[1])} ahead of that of ${slow.name}`,
       "Run NTP on all machines: expiry, the leases of locks and the order of merging writes depend on it.",
     );
-  for (const { name, expires, metrics } of probes) {
-    if (expires !== null && expires - now < RENEW_WITHIN_MS)
+  for (const { name, ends, metrics } of probes) {
+    const due =
+      ends && (["cert", "ca"] as const).find((file) => isRenewalDue(file, ends[file] - now, ends.lifetime));
+    if (ends && due)
       yield warning(
         "certificate-expiring",
-        `The certificate of ${name}, or its authority, expires in ${duration(expires - now)}`,
+        `The certificate of ${name}, or its authority, expires in ${duration(ends[due] - now)}`,
         "Make a new one with `kvorum certs issue`, and replace the files: the node reloads them. For a new authority, see `kvorum certs rotate --help`.",
       );
     const gauge = (metric: string): number =>

@@ -230,6 +230,11 @@ export class StateStore {
     if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand, this.#limits.indexBytes);
   }
 
+  /** See `FiledStore.collectorBytes`. */
+  get collectorBytes(): number {
+    return this.#filed.collectorBytes;
+  }
+
   latencyOf(kind: "writes" | "scans"): Latency {
     return this.#store[kind];
   }

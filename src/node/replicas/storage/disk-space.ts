@@ -6,6 +6,7 @@ import { untilNextPeriod } from "../../../core/algorithms/periods.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Clock, Disk, Logger } from "../../../core/world.ts";
 import type { Ballast } from "./ballast.ts";
+import { SpaceTrend } from "./space-trend.ts";
 
 /** The polling interval while free space is far above the reserve. */
 const FAR_POLL_MS: Millis = 2000;
@@ -32,6 +33,7 @@ export interface SpaceHost {
 }
 
 export class DiskSpace {
+  readonly trend = new SpaceTrend();
   readonly #clock: Clock;
   readonly #disk: Pick<Disk, "free">;
   readonly #logger: Logger;
@@ -79,6 +81,7 @@ export class DiskSpace {
     this.#disk.free((error, free = 0) => {
       if (this.#stopped) return;
       this.#free = error === null ? free : null;
+      if (error === null) this.trend.note(this.#clock.now(), free);
       this.#writtenAtPoll = written;
       const reserve = this.#host.reserve();
       // If the disk does not report its free space, a failing write will reveal it.

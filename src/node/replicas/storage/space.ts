@@ -48,7 +48,7 @@ export class Space {
     this.#own = new DiskSpace(clock, disk, logger, {
       reliefMargin: 2 * this.#headroom,
       ballast: new Ballast(clock, disk, logger, sizes.ballastBytes),
-      reserve: () => reserveOf(sizes, state.overlayBytes()) + persister.pendingBytes,
+      reserve: () => reserveOf(sizes, state.overlayBytes()) + persister.pendingBytes + state.collectorBytes,
       written: () => state.flushedBytes + persister.appendedBytes,
       isBlocked: () => persister.full || state.problem !== null,
       relieve: () => {
@@ -70,6 +70,11 @@ export class Space {
   /** Bytes on the volume; null while it is not known. */
   get free(): number | null {
     return this.#own.free;
+  }
+
+  /** See `SpaceTrend.lossPerDay`. */
+  get lossPerDay(): number {
+    return this.#own.trend.lossPerDay;
   }
 
   /** Free bytes above the reserve; negative below it, and infinite while that is not known. */

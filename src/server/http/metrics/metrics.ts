@@ -11,6 +11,7 @@ import { promisesOf } from "../../../core/replication/replications.ts";
 import type { TlsIdentity } from "../../../io/transport/tls-sockets.ts";
 import type { LoopDelays } from "../../../io/world/loop-lag.ts";
 import type { KvorumNode, NodeMetrics } from "../../../node/api.ts";
+import { isRenewalDue } from "../../../node/report/running-out.ts";
 import { takeDeprecated } from "../../compat/metric-names.ts";
 import type { Access } from "../../security/access.ts";
 import { endsOf, fingerprintsIn, issuerOf } from "../../security/authorities.ts";
@@ -280,6 +281,19 @@ function certificateMetrics(registry: Registry, tls: TlsIdentity): void {
       collect() {
         const ends = endsOf(tls.options);
         for (const file of ["cert", "ca"] as const) this.set({ file }, ends[file] / 1000);
+      },
+    }),
+  );
+  registry.registerMetric(
+    new Gauge({
+      name: "kvorum_certificate_renewal_due",
+      help: "1 if the node's certificate, or its authority, expires so soon that kvorum status warns of it, else 0.",
+      labelNames: ["file"],
+      registers: [],
+      collect() {
+        const ends = endsOf(tls.options);
+        for (const file of ["cert", "ca"] as const)
+          this.set({ file }, Number(isRenewalDue(file, ends[file] - Date.now(), ends.lifetime)));
       },
     }),
   );

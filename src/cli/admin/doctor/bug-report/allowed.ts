@@ -160,7 +160,7 @@ export const allowedStatus = fields<NodeStatus>({
   }),
   clock: fields(numbers("skewMilliseconds", "logAheadMilliseconds")),
   certificateMilliseconds: fields(numbers("cert", "ca", "lifetime")),
-  disk: fields(numbers("freeBytes", "usedBytes")),
+  disk: fields(numbers("freeBytes", "usedBytes", "growthBytesPerDay")),
   numbersUsed: fields({ of: word("commands", "shards", "nodes"), ratio: number }),
   roundTrips: list(fields(numbers("node", "milliseconds"))),
   claimedBy: isSet,

@@ -61,6 +61,7 @@ export class Collector {
   readonly #steps: Pacer;
   readonly #lookups: Pacer;
   #isBusy = false;
+  #awaitsRemoval = false;
 
   constructor(host: CollectorHost, volume: Volume, demand: Readonly<Demand>) {
     this.#host = host;
@@ -92,6 +93,13 @@ export class Collector {
     else if (this.#due().length > 0) this.#run(COLLECTED_PER_WRITTEN * bytes, () => undefined);
   }
 
+  /** The files of earlier steps are gone. */
+  onRemoved(): void {
+    if (!this.#awaitsRemoval) return;
+    this.#awaitsRemoval = false;
+    this.wake();
+  }
+
   #run(bytes: number, ended: () => void): void {
     this.#host.exclusively((next) =>
       this.#collect(bytes, (error) => {
@@ -113,8 +121,11 @@ export class Collector {
     if (list.usedBytes >= minShare * list.sharedBytes) return [];
     // While a reader keeps a file, moving its values only takes more room.
     const files = list.emptiest(FILES_PER_STEP, minShare, this.hasRoomToShare ? 0 : unneeded.heldUpTo);
-    // One file is collected even without room, or deletions could never relieve a full disk.
-    return lengthOf(files) <= room ? files : files.slice(0, 1);
+    if (lengthOf(files) <= room) return files;
+    // Deletions must relieve a full disk, so the node keeps space for one file on top of its reserve. That space is
+    // free again only once the last step's file is gone.
+    this.#awaitsRemoval = unneeded.isRemoving;
+    return this.#awaitsRemoval ? [] : files.slice(0, 1);
   }
 
   /** Takes one step, and more until files of `bytes` are collected. */

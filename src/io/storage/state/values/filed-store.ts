@@ -26,7 +26,7 @@ import { Collector, type Volume } from "./collector.ts";
 import type { FileList } from "./file-list.ts";
 import { PageReader } from "./page-reader.ts";
 import { isWhole, type Reference, type References } from "./reference.ts";
-import { intoFiles, minFiledBytes, type Sharing } from "./shared-file.ts";
+import { intoFiles, MAX_SHARED_FILE_BYTES, minFiledBytes, type Sharing } from "./shared-file.ts";
 import { UnneededFiles } from "./unneeded-files.ts";
 import type { ValueFolder, WrittenFiles } from "./value-folder.ts";
 import { ValueScrubber } from "./value-scrubber.ts";
@@ -134,7 +134,12 @@ export class FiledStore implements Store {
     this.#lastFile = [...this.#list.files.keys()].reduce((last, file) => Math.max(last, file), 0);
     this.#announcement = options.announcement;
     const fail = (error: DiskError): void => this.#fail(error);
-    this.#unneeded = new UnneededFiles(this.#clock, (file, done) => this.#folder.remove(file, done), fail);
+    this.#unneeded = new UnneededFiles(
+      this.#clock,
+      (file, done) => this.#folder.remove(file, done),
+      fail,
+      () => this.#collector?.onRemoved(),
+    );
     this.#scrubber = new ValueScrubber(this.#clock, this.#folder, this.#list.files, this.#unneeded, fail);
     const { store, clock, folder, references } = options;
     const refusal = (): DiskError | null => (this.#closing === null ? null : closedError());
@@ -151,6 +156,11 @@ export class FiledStore implements Store {
   /** The bytes in the files of the generation with this prefix; null: of all. */
   fileBytes(prefix: Uint8Array | null): number {
     return this.#list.bytesOf(prefix);
+  }
+
+  /** The free space that the collector needs to copy one file. */
+  get collectorBytes(): number {
+    return Math.min(this.#list.sharedBytes, MAX_SHARED_FILE_BYTES);
   }
 
   /**

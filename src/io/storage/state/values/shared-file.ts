@@ -22,6 +22,8 @@ const MAX_BYTES = 2 * 1024 * 1024;
  */
 const SHARED_FROM = 1 / 32;
 const MAX_VALUE_BYTES = 16 * 1024;
+/** The last value of a file may begin just below `MAX_BYTES`. */
+export const MAX_SHARED_FILE_BYTES = MAX_BYTES + 2 * MAX_VALUE_BYTES;
 /** Fewer samples would say too little about a file. */
 const MIN_SAMPLES = 8;
 const MAX_SAMPLES = 32;

@@ -327,6 +327,23 @@ test("a file that another program holds is removed later, and holds up no other"
   expect(node.files.paths()).toEqual([]);
 });
 
+test("without room, the collector copies no further file until the last one is removed", () => {
+  const story = new Sharing(1000);
+  const { node } = story;
+  const [files, used] = [node.files.paths().length, node.files.used()];
+  const held = vi
+    .spyOn(node.files, "discard")
+    .mockImplementation((path, done) => node.clock.defer(() => done(new DiskError("locked", path, "EBUSY"))));
+  story.room = 0;
+  story.change(story.some(1000, 0.5), 0);
+  story.settle();
+  expect(node.files.paths()).toHaveLength(files + 1);
+  expect(node.files.used() - used).toBeLessThan(node.state.collectorBytes);
+  held.mockRestore();
+  node.clock.run(4000);
+  expect([story.growth, story.wrong()]).toEqual([1, []]);
+});
+
 test("the store closes at any point of collecting", () => {
   for (const steps of upTo(20)) {
     const story = new Sharing(140);
@@ -407,7 +424,13 @@ test("the scrubber skips any number of files that were removed during its round"
   const read = vi.spyOn(folder, "read").mockImplementation((_, done) => clock.defer(() => done(null, bytes)));
   const whole = { length: bytes.length, checksum: 0, offset: 0, weight: bytes.length };
   const listed = new Map(upTo(50_000).map((file) => [file, { ...whole, file }]));
-  new ValueScrubber(clock, folder, listed, new UnneededFiles(clock, vi.fn(), vi.fn()), vi.fn()).start();
+  new ValueScrubber(
+    clock,
+    folder,
+    listed,
+    new UnneededFiles(clock, vi.fn(), vi.fn(), vi.fn()),
+    vi.fn(),
+  ).start();
   clock.runUntil(() => read.mock.calls.length === 1);
   for (const file of listed.keys()) if (file > 0) listed.delete(file);
   clock.runUntil(() => read.mock.calls.length === 2);

@@ -27,6 +27,7 @@ export class UnneededFiles {
   readonly #clock: Clock;
   readonly #remove: (file: number, done: Done) => void;
   readonly #fail: (error: DiskError) => void;
+  readonly #onRemoved: () => void;
   /** Rises whenever files are added. */
   #now: Moment = 0;
   readonly #readers = new Set<Reader>();
@@ -38,10 +39,16 @@ export class UnneededFiles {
   #retry: TimerHandle | null = null;
   #stopped: (() => void) | null = null;
 
-  constructor(clock: Clock, remove: (file: number, done: Done) => void, fail: (error: DiskError) => void) {
+  constructor(
+    clock: Clock,
+    remove: (file: number, done: Done) => void,
+    fail: (error: DiskError) => void,
+    onRemoved: () => void,
+  ) {
     this.#clock = clock;
     this.#remove = remove;
     this.#fail = fail;
+    this.#onRemoved = onRemoved;
   }
 
   /** Registers a reader of the current state, until `ended` is called. It sees no file after `lastFile`. */
@@ -62,6 +69,11 @@ export class UnneededFiles {
     for (const { held, lastFile } of this.#readers)
       if (lastFile < Infinity || held.length > 0) last = Math.max(last, lastFile);
     return last;
+  }
+
+  /** Files that no reader can see still take space. */
+  get isRemoving(): boolean {
+    return this.#busy || this.#refused.length > 0;
   }
 
   add(files: readonly number[]): void {
@@ -98,6 +110,7 @@ export class UnneededFiles {
       if (error?.kind === "full" || error?.kind === "locked") this.#tryLater(first);
       else if (error !== null) return this.#fail(error);
       this.#next();
+      if (!this.isRemoving) this.#onRemoved();
     });
   }
 
