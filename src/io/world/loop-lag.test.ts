@@ -41,3 +41,11 @@ describe("event-loop lag", () => {
     vi.restoreAllMocks();
   });
 });
+
+it("a pause of a year is recorded, and does not end the process", async () => {
+  let time = 0;
+  const paused = measureLoopLag(() => time);
+  time = 365 * 86_400_000;
+  await expect.poll(() => paused.delays.count).toBeGreaterThan(0);
+  paused.stop();
+});

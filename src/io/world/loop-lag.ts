@@ -80,7 +80,8 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
     }
     current = Math.max(current, late);
     longest = Math.max(longest, late);
-    delays.record(Math.max(1, Math.round(late * 1e6)));
+    // The histogram throws beyond 104 days, for which a virtual machine may have been paused.
+    delays.record(Math.min(Number.MAX_SAFE_INTEGER, Math.max(1, Math.round(late * 1e6))));
     arm();
   };
   let timer: NodeJS.Timeout;
