@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import type { NodeStatus } from "../../../src/api/status.ts";
 import { entryArguments, type Ports, serveArguments } from "../../../src/cli/shared/launch/layout.ts";
 import { redundancyMissing } from "../../../src/cli/shared/launch/redundancy.ts";
+import { RECOVERY_LEAP } from "../../../src/core/replication/recovery-leap.ts";
 import { extent } from "../../extent.ts";
 import { MAIN } from "../../runner/bundle.ts";
 import { SHORT_LIVED, until } from "../cluster.testkit.ts";
@@ -26,6 +27,8 @@ const NODE_FLAGS = [
   "--raft-election-timeout-min=1s",
   "--raft-election-timeout-max=1500ms",
 ];
+/** The year has only a few drills, so the first one skips as far as a month of nightly ones. */
+const TOKENS_OF_EARLIER_DRILLS = 2 ** 39;
 
 export class Deployment {
   readonly folder = mkdtempSync(join(tmpdir(), "kvorum-year-"));
@@ -43,6 +46,8 @@ export class Deployment {
     for (const name of NODES) this.#startNode(name);
     await this.#startScript("operator");
     await this.#untilWhole();
+    // A node writes its reserve of disk space after a minute, which must not count as the work of a round.
+    await this.#moveClocks(120_000);
     const { http: site, resp: proxy } = this.#ports[3]!;
     await this.#startScript("application", String(site));
     const routing = ["--key=path:/:key", `--backend=127.0.0.1:${site}`, "--forget-after=1s"];
@@ -67,9 +72,7 @@ export class Deployment {
 
   /** Moves all clocks of all processes, and waits until the cluster and the proxy serve again. */
   async leap(milliseconds: number): Promise<void> {
-    this.#ageMs += milliseconds;
-    await Promise.all(Array.from(this.#programs.values(), (each) => each.ask("setAge", this.#ageMs)));
-    await this.#untilWhole();
+    await this.#moveClocks(milliseconds);
     const proxy = `http://127.0.0.1:${this.#ports[3]!.resp}/health`;
     await until(async () => (await this.ask("operator", "get", proxy)) !== null, "the proxy");
   }
@@ -94,17 +97,26 @@ export class Deployment {
     await this.#kvorum("backup", this.#path("backups"), "--keyspace=default", "--keep=3");
   }
 
-  /** Restores `default` under another name. Returns whether the copy's tokens exceed those issued since the backup. */
+  /**
+   * Restores `default` under another name. Returns whether the copy's tokens have skipped ahead, as they must after
+   * a loss. Merely higher ones would prove nothing, since any new keyspace begins above `default`.
+   */
   async restoreDrill(copy: string): Promise<boolean> {
     const tokenOf = async (prefix: string): Promise<number> => {
       const reply = await this.#kvorum("exec", "LOCK.ACQUIRE", prefix + copy, "operator", "1000");
       return Number(/\d+$/m.exec(reply)![0]);
     };
     const issued = await tokenOf("");
-    await this.#kvorum("restore", this.#path("backups"), "--keyspace=default", `--as=${copy}`);
+    await this.#kvorum(
+      "restore",
+      this.#path("backups"),
+      "--keyspace=default",
+      `--as=${copy}`,
+      `--tokens-above=${TOKENS_OF_EARLIER_DRILLS}`,
+    );
     const restored = await tokenOf(`${copy}:`);
     await this.#kvorum("keyspace", "drop", copy, "--yes");
-    return restored > issued;
+    return restored > issued + RECOVERY_LEAP / 2;
   }
 
   async count(): Promise<Counts> {
@@ -128,6 +140,12 @@ export class Deployment {
     rmSync(this.folder, { recursive: true });
   }
 
+  async #moveClocks(milliseconds: number): Promise<void> {
+    this.#ageMs += milliseconds;
+    await Promise.all(Array.from(this.#programs.values(), (each) => each.ask("setAge", this.#ageMs)));
+    await this.#untilWhole();
+  }
+
   #path(...names: readonly string[]): string {
     return join(this.folder, ...names);
   }
@@ -144,7 +162,8 @@ export class Deployment {
         KVORUM_CA: authority,
       }),
     };
-    const program = new Program(args, env, this.#path(`${name}.log`));
+    const options = extent({ gate: true, soak: name === "n3" }) ? SHORT_LIVED : [];
+    const program = new Program([...options, ...args], env, this.#path(`${name}.log`));
     this.#programs.set(name, program);
     return program;
   }
@@ -160,7 +179,6 @@ export class Deployment {
   #startNode(name: string): void {
     const files = Object.entries({ cert: "node.crt", key: "node.key", ca: "ca.crt" });
     this.#start(name, [
-      ...(extent({ gate: false, soak: LONG_LIVED.includes(name) }) ? [] : SHORT_LIVED),
       MAIN,
       ...serveArguments({ ...this.#ports[NODES.indexOf(name)]!, name, dataDir: this.#path(name) }),
       ...entryArguments({ initial: NODES.map((each, at) => ({ name: each, peer: this.#ports[at]!.peer })) }),

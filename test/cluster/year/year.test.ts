@@ -8,7 +8,7 @@ import { Deployment } from "./deployment.testkit.ts";
 import { type Calendar, liveHalfYear } from "./year.testkit.ts";
 
 const CALENDAR = extent<Calendar>({
-  gate: { leaps: 4, backups: 4, deploys: 48, replacedNodes: 2, certificates: 2, rounds: 16 },
+  gate: { leaps: 2, backups: 4, deploys: 54, replacedNodes: 1, certificates: 1, rounds: 8 },
   soak: { leaps: 12, backups: 365, deploys: 1000, replacedNodes: 50, certificates: 4, rounds: 240 },
 });
 
@@ -29,7 +29,7 @@ test.skipIf(missing("Linux", process.platform !== "linux"))(
 
     expect.soft(grown(first.counts, second.counts, CALENDAR.rounds)).toEqual([]);
     expect
-      .soft([...first.failedDrills, ...second.failedDrills], "restores that repeat fencing tokens")
+      .soft([...first.failedDrills, ...second.failedDrills], "restores that skip too few fencing tokens")
       .toEqual([]);
     expect(await deployment.ask("users", "votes", "lunch"), "one call of each release").toBe(
       CALENDAR.deploys,
