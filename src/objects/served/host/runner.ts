@@ -294,7 +294,7 @@ export class TaskRunner {
     answer: Answer,
     { fields = new Map(), run, kept }: Extras = {},
   ): void {
-    const { host, scheduler, connections, commitQueue } = this.#object;
+    const { host, scheduler, connections, commitQueue, tables } = this.#object;
     if (task.kind !== "due" && task.kind !== "update") loaded.calls++;
     scheduler.save(loaded, fields);
     if (task.kind === "call") {
@@ -307,6 +307,8 @@ export class TaskRunner {
       answer,
       fields,
       saving: loaded.saving,
+      admitsNext:
+        loaded.saving !== null && loaded.pendingSnapshots === 0 && tables?.revisions.hasRoom === true,
       progress: loaded.progress,
       writes: run?.operations.splice(0) ?? NONE,
       kept,

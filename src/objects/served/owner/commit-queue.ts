@@ -24,6 +24,8 @@ export interface Ended {
   readonly fields: Fields;
   /** Resolves when `fields` is complete; null if it is. */
   readonly saving: Promise<void> | null;
+  /** The next call need not wait for `saving`. */
+  readonly admitsNext?: boolean;
   readonly progress: Progress;
   /** The writes of other keys. */
   readonly writes: readonly Operation<unknown>[];
@@ -106,9 +108,9 @@ export class CommitQueue {
   /** A call waits for the writes of those before, which it may read, and which the cluster may refuse. */
   get admitsCall(): boolean {
     if (this.#holds > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
-    this.#awaited ??= this.#entries.at(-1);
-    if (this.#awaited && (!this.#awaited.isComplete || this.#awaited.writers > this.#writing.ended))
-      return false;
+    const awaited = (this.#awaited ??= this.#entries.at(-1));
+    if (awaited && !awaited.isComplete && awaited.ended.admitsNext !== true) return false;
+    if (awaited && awaited.writers > this.#writing.ended) return false;
     this.#awaited = undefined;
     return true;
   }
@@ -158,21 +160,27 @@ export class CommitQueue {
       listeners: null,
     };
     this.#entries.push(entry);
-    if (ended.saving === null) this.#onComplete(entry);
-    else
-      ended.saving.then(
-        () => this.#entries.includes(entry) && this.#listener.guard(() => this.#onComplete(entry)),
-        (error: Error) => {
-          entry.failure = error;
-          this.#listener.guard(() => this.#commit());
-        },
-      );
+    if (ended.saving === null) return this.#onComplete(entry);
+    this.#countBytes(entry);
+    ended.saving.then(
+      () => this.#entries.includes(entry) && this.#listener.guard(() => this.#onComplete(entry)),
+      (error: Error) => {
+        entry.failure = error;
+        this.#listener.guard(() => this.#commit());
+      },
+    );
+  }
+
+  #countBytes(entry: Entry): void {
+    this.#bytes -= entry.bytes;
+    entry.bytes = 0;
+    for (const value of entry.ended.fields.values()) entry.bytes += value?.length ?? 0;
+    this.#bytes += entry.bytes;
   }
 
   #onComplete(entry: Entry): void {
     entry.isComplete = true;
-    for (const value of entry.ended.fields.values()) entry.bytes += value?.length ?? 0;
-    this.#bytes += entry.bytes;
+    this.#countBytes(entry);
     this.#commit();
   }
 

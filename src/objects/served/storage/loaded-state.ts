@@ -57,6 +57,8 @@ export class LoadedState {
   kept: KeptReplies | null = null;
   /** Resolves when the snapshots and rows that were begun are in their `fields`. Null if they are. */
   saving: Promise<void> | null = null;
+  /** The snapshots that `saving` waits for. */
+  pendingSnapshots = 0;
   wasMigrated = false;
   /** As of the last call that ended. Undefined until it has written a row. */
   tables: StoredTables | undefined;
@@ -230,10 +232,16 @@ export class LoadedState {
     this.#size = this.#largestSize = this.state.size;
     this.#patches = 0;
     this.#patchBytes = 0;
-    if (this.#size <= LARGE_STATE_BYTES && this.saving === null)
+    if (this.#size <= LARGE_STATE_BYTES && this.pendingSnapshots === 0)
       return this.#writePieces(this.state.snapshot(), fields);
     const snapshot = this.state.snapshotInSlices(() => this.#backend.caller.driver.sleep(1));
-    this.saveAfter(Promise.all([snapshot, this.saving]).then(([text]) => this.#writePieces(text, fields)));
+    this.pendingSnapshots++;
+    this.saveAfter(
+      Promise.all([snapshot, this.saving]).then(([text]) => {
+        this.pendingSnapshots--;
+        return this.#writePieces(text, fields);
+      }),
+    );
   }
 
   /** Holds back the commits from now on, until `work` has completed the fields of one. If it rejects, they fail. */

@@ -220,10 +220,10 @@ export class OpenTable implements Table<unknown> {
   /** The number of all rows, which the catalog has. */
   async #size({ revision, stored, written }: Source): Promise<number> {
     if (stored === undefined) return written.growth;
+    await revision.ready;
     do {
       const keys = [...written.uncounted];
-      const fields = keys.map((key) => tableField(stored.id, key));
-      for (const [at, text] of (await this.#draft.tables.revisions.texts(revision, fields)).entries())
+      for (const [at, text] of (await this.#texts(revision, stored, keys)).entries())
         if (written.uncounted.delete(keys[at]!) && text !== null) written.growth--;
     } while (written.uncounted.size > 0);
     return stored.rows + written.growth;
@@ -236,11 +236,22 @@ export class OpenTable implements Table<unknown> {
     const replaced = written.replaced.rows;
     while (replaced.rows.size < written.rows.size) {
       const keys = [...written.rows.keys()].slice(replaced.rows.size);
-      const fields = keys.map((key) => tableField(stored!.id, key));
-      for (const [at, text] of (await this.#draft.tables.revisions.texts(revision, fields)).entries())
+      for (const [at, text] of (await this.#texts(revision, stored, keys)).entries())
         replaced.put(keys[at]!, text);
     }
     return replaced;
+  }
+
+  async #texts(
+    revision: Revision,
+    stored: StoredTable | undefined,
+    keys: readonly string[],
+  ): Promise<Text[]> {
+    const { run, stepping, tables } = this.#draft;
+    if (stored === undefined) return [];
+    if (!run.isReadOnly && stepping === null) return tables.revisions.rowsForCall(revision, stored, keys);
+    const fields = keys.map((key) => tableField(stored.id, key));
+    return tables.revisions.texts(revision, fields);
   }
 
   /** `finish` runs at once when `read` has ended. */
@@ -438,9 +449,8 @@ export class OpenTable implements Table<unknown> {
     for (let from = 0; from < keys.length; from += ROWS_PER_FETCH) {
       const some = keys.slice(from, from + ROWS_PER_FETCH);
       const unread = stored === undefined ? [] : some.filter((key) => !written.rows.has(key));
-      const fields = unread.map((key) => tableField(stored!.id, key));
-      if (known === undefined) for (const field of fields) reads?.fields.add(field);
-      const fetched = known === undefined ? await draft.tables.revisions.texts(revision, fields) : [];
+      if (known === undefined) for (const key of unread) reads?.fields.add(tableField(stored!.id, key));
+      const fetched = known === undefined ? await this.#texts(revision, stored, unread) : [];
       const texts = new Map(
         known === undefined
           ? unread.map((key, at) => [key, fetched[at]!])

@@ -7,7 +7,7 @@ import type { TableRange } from "../../classes/table.ts";
 import { refusal } from "../../state/errors.ts";
 import { utf8Length } from "../../state/values/storable.ts";
 
-const MAX_KEY_BYTES = 512;
+export const MAX_KEY_BYTES = 512;
 
 export const badRequest = (problem: string): KvorumError => refusal(new KvorumError("bad-request", problem));
 

@@ -15,10 +15,17 @@ import type { Fields } from "../base/fields.ts";
 import { allEntriesOf, bytesOfRow, copyOf, idsInUse, type Text, tooLarge } from "./catalog.ts";
 import { Counts } from "./counts.ts";
 import { compare, contains, successor } from "./order.ts";
+import { RowCache } from "./row-cache.ts";
 import { readConfirmed, SupersededError, type LoadedTables, type TableOwner } from "./stored-fields.ts";
 
 /** The fields of one request. With rows of the largest size, its answer still fits into a reply. */
-const MAX_FIELDS_PER_READ = 100;
+export const MAX_FIELDS_PER_READ = 100;
+export const MAX_PREFETCHED_PER_CALL = 8;
+/** What one read fetches for waiting calls, judged by the table's average row. */
+const MAX_PREFETCHED_BYTES = 1024 * 1024;
+/** Beyond so many unread old rows, or bytes of new ones, in uncommitted revisions, calls wait for the reads (T11). */
+const MAX_UNREAD_ROWS = 256;
+const MAX_UNCOMMITTED_BYTES = 2 * 1024 * 1024;
 /** Only the rows that a call replaces are asked for in such numbers. They are in memory until it has committed. */
 const MAX_REPLACED_BYTES = 32 * 1024 * 1024;
 export const MAX_FIELDS_PER_PAGE = 1_000;
@@ -50,7 +57,20 @@ interface Step {
   /** Filled when its revision is ready. */
   readonly changes: Map<string, readonly [before: Text, after: Text]>;
   readonly revision: Revision;
+  /** The number of old rows that had to be read for it. */
+  unread: number;
+  /** The size of its new rows and entries, if it had to wait for a read. */
+  bytes: number;
 }
+
+/** The tasks in the object's queue. */
+export interface WaitingCalls {
+  isEmpty(): boolean;
+  /** The keys that they will probably read, given that the running call reads these. */
+  predictKeys(keys: readonly string[]): Iterable<string>;
+}
+
+type Values = readonly (Uint8Array | null)[];
 
 /** Only earlier revisions refer to later ones, so old rows are kept just as long as a reader needs them. */
 export interface Revision {
@@ -85,6 +105,10 @@ export class Revisions {
   readonly #owner: TableOwner;
   readonly #loaded: LoadedTables;
   readonly #counts = new Counts();
+  readonly #waiting: WaitingCalls;
+  readonly #cache = new RowCache();
+  /** The request for replaced rows that leaves at the end of this turn. */
+  #batch: { readonly fields: string[]; readonly values: Promise<Values> } | null = null;
   #uncommitted: Step[] = [];
   /** The writes of rows with a trigger, since the last commit. Reading them again would keep the next one open. */
   readonly #lastWrites = new Map<string, RowWrite>();
@@ -92,7 +116,8 @@ export class Revisions {
   #firstReadable = 0;
   #lastDrop = 0;
 
-  constructor(owner: TableOwner, loaded: LoadedTables) {
+  constructor(owner: TableOwner, loaded: LoadedTables, waiting: WaitingCalls) {
+    this.#waiting = waiting;
     this.#owner = owner;
     this.#loaded = loaded;
     const stored = copyOf(loaded.tables);
@@ -118,7 +143,7 @@ export class Revisions {
       ),
     );
     const revision: Revision = { stored, ready: null, next: null, reading: new Map() };
-    const step: Step = { writes, touched, changes: new Map(), revision };
+    const step: Step = { writes, touched, changes: new Map(), revision, unread: 0, bytes: 0 };
     for (const [field, text] of garbage ?? []) step.changes.set(field, [text, null]);
     for (const [field, text] of added ?? []) step.changes.set(field, [null, text]);
     for (const { unmarks, key } of writes)
@@ -129,6 +154,7 @@ export class Revisions {
         Object.assign(table, { rows, bytes });
       }
       writes.forEach((write, at) => noteChanges(write, entries[at]!, unbuilt, step.changes));
+      writes.forEach(resize);
       let bytes = BYTES_PER_STEP;
       for (const [field, [before, after]] of step.changes) {
         fields.set(field, after === null ? null : bytesOfText(after));
@@ -139,8 +165,10 @@ export class Revisions {
       revision.ready = null;
     };
     for (const write of writes) {
-      if (write.table.trigger === undefined) continue;
       const field = tableField(write.table.id, write.key);
+      if (write.before === undefined) write.before = this.#cache.get(field);
+      this.#cache.onWrite(field, write.after);
+      if (write.table.trigger === undefined) continue;
       if (write.before === undefined) write.before = this.#lastWrites.get(field)?.after;
       this.#lastWrites.set(field, write);
     }
@@ -148,6 +176,13 @@ export class Revisions {
     const marked = writes.filter(({ marks }) => marks !== undefined);
     if (unread.length === 0 && marked.length === 0 && previous.ready === null) complete();
     else {
+      step.unread = unread.length + marked.length;
+      for (const { length } of touched) step.bytes += length;
+      for (const write of writes) {
+        step.bytes += write.after?.length ?? 0;
+        // The next call may clear a table with a trigger, which goes by the table's size.
+        if (write.before !== undefined) resize(write);
+      }
       // Not confirmed, which would wait for this very commit. If another owner has written, the commit fails.
       const fieldsToRead = unread.map(({ table, key }) => tableField(table.id, key));
       const marks = marked.map((write) => tableField(write.marks!, write.key));
@@ -174,6 +209,16 @@ export class Revisions {
     return true;
   }
 
+  /** Whether a further call may run although the latest revision is not ready. */
+  get hasRoom(): boolean {
+    let [rows, bytes] = [0, 0];
+    for (const step of this.#uncommitted) {
+      rows += step.unread;
+      bytes += step.bytes;
+    }
+    return rows < MAX_UNREAD_ROWS && bytes < MAX_UNCOMMITTED_BYTES;
+  }
+
   get isLoaded(): boolean {
     return this.#owner.loaded === this.#loaded;
   }
@@ -186,11 +231,35 @@ export class Revisions {
 
   onCommitted(): void {
     this.#lastWrites.clear();
+    if (this.#waiting.isEmpty()) this.#cache.clear();
     this.#uncommitted = this.#uncommitted.filter(({ revision }) => !this.#isCommitted(revision));
   }
 
   #isCommitted({ stored }: Revision): boolean {
     return stored.revision <= this.#owner.store.tablesRevision;
+  }
+
+  /** As `texts`, for the call that the queue waits for. It may resolve before `at` is ready. */
+  async rowsForCall(at: Revision, table: StoredTable, keys: readonly string[]): Promise<Text[]> {
+    const fields = keys.map((key) => tableField(table.id, key));
+    const cached = fields.map((field) => this.#cache.get(field));
+    if (at === this.latest && this.isLoaded && cached.every((text) => text !== undefined)) return cached;
+    if (this.#waiting.isEmpty() || keys.length > MAX_PREFETCHED_PER_CALL) return this.texts(at, fields);
+    const limit = Math.min(
+      MAX_FIELDS_PER_READ,
+      (MAX_PREFETCHED_BYTES * (table.rows + 1)) / (table.bytes + 1),
+    );
+    for (const key of this.#waiting.predictKeys(keys)) {
+      if (fields.length >= limit) break;
+      const field = tableField(table.id, key);
+      if (this.#cache.get(field) === undefined && !fields.includes(field)) fields.push(field);
+    }
+    const texts = await this.texts(at, fields);
+    fields.forEach((field, position) => this.#cache.set(field, texts[position]!));
+    // Upkeep and background work go on while a call reads.
+    for (const { writes } of stepsSince(at))
+      for (const write of writes) this.#cache.onWrite(tableField(write.table.id, write.key), write.after);
+    return texts.slice(0, keys.length);
   }
 
   async texts(at: Revision, fields: readonly string[], confirms = true): Promise<Text[]> {
@@ -199,7 +268,9 @@ export class Revisions {
     let bytes = 0;
     for (let from = 0; from < fields.length; from += MAX_FIELDS_PER_READ) {
       const some = fields.slice(from, from + MAX_FIELDS_PER_READ);
-      const [values, pending, later] = await this.#read(at, hashCalls.getMany(some), confirms);
+      const [values, pending, later] = await this.#read(at, confirms, () =>
+        confirms ? this.#ask(hashCalls.getMany(some), true) : this.#askInBatch(some),
+      );
       await at.ready;
       for (const [position, field] of some.entries()) {
         const [undone, written] = [
@@ -254,10 +325,8 @@ export class Revisions {
   async #page(at: Revision, span: Span, limit: number, isReverse: boolean, confirms = true): Promise<Page> {
     await at.ready;
     if (compare(span.from, span.to) >= 0) return { texts: new Map(), covered: span, rest: null };
-    const [{ fields, hasMore }, pending, later] = await this.#read(
-      at,
-      fieldRange(span, limit, isReverse),
-      confirms,
+    const [{ fields, hasMore }, pending, later] = await this.#read(at, confirms, () =>
+      this.#ask(fieldRange(span, limit, isReverse), confirms),
     );
     const edge = !hasMore ? null : isReverse ? fields.at(-1)![0] : successor(fields.at(-1)![0]);
     const halves =
@@ -278,24 +347,49 @@ export class Revisions {
     return { texts, covered: covered!, rest: rest! };
   }
 
+  #ask<R>(call: Call<R>, confirms: boolean): Promise<R> {
+    return confirms
+      ? readConfirmed(this.#owner, this.#loaded, call)
+      : this.#owner.store.read(call).then(([, result]) => result);
+  }
+
+  /** The calls that end in one turn of the event loop share their requests for the rows that they replace. */
+  async #askInBatch(some: readonly string[]): Promise<Values> {
+    if (this.#batch === null || this.#batch.fields.length + some.length > MAX_FIELDS_PER_READ) {
+      const fields: string[] = [];
+      const values = new Promise<void>((resolve) => this.#owner.backend.caller.driver.defer(resolve)).then(
+        () => {
+          if (this.#batch?.fields === fields) this.#batch = null;
+          return this.#ask(hashCalls.getMany(fields), false);
+        },
+      );
+      this.#batch = { fields, values };
+    }
+    const end = this.#batch.fields.push(...some);
+    return (await this.#batch.values).slice(end - some.length, end);
+  }
+
   /** Also returns the changes up to `at` that the cluster may have lacked, and the later ones that it may have had. */
   async #read<R>(
     at: Revision,
-    call: Call<R>,
     confirms: boolean,
+    ask: () => Promise<R>,
   ): Promise<[R, pending: Step["changes"][], later: Step["changes"][]]> {
     const pending = this.#uncommitted.filter(
       ({ revision }) => revision.stored.revision <= at.stored.revision,
     );
-    const result = confirms
-      ? await readConfirmed(this.#owner, this.#loaded, call)
-      : (await this.#owner.store.read(call))[1];
+    const result = await ask();
     // An unconfirmed read holds back all later commits.
     if (confirms && at.stored.revision < this.#firstReadable)
       throw new SupersededError("a table was cleared");
     const later = [...stepsSince(at)].filter(({ revision }) => this.#isCommitted(revision));
     return [result, pending.map(({ changes }) => changes), later.map(({ changes }) => changes)];
   }
+}
+
+function resize({ table, key, before = null, after }: RowWrite): void {
+  table.rows += Number(after !== null) - Number(before !== null);
+  table.bytes += bytesOfRow(key, after) - bytesOfRow(key, before);
 }
 
 /** `entries` are those of the new row. An index that is `unbuilt` may lack those of the old one. */
@@ -306,8 +400,6 @@ function noteChanges(
   changes: Step["changes"],
 ): void {
   if (before !== after) changes.set(tableField(table.id, key), [before, after]);
-  table.rows += Number(after !== null) - Number(before !== null);
-  table.bytes += bytesOfRow(key, after) - bytesOfRow(key, before);
   for (const [at, list] of allEntriesOf(table.indexes, key, before).entries()) {
     const [old, kept] = [new Set(list), new Set(entries[at])];
     for (const entry of old) if (!kept.has(entry)) changes.set(entry, ["", null]);

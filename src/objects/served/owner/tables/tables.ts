@@ -14,6 +14,13 @@ import { withOwedMigrations } from "../../tables/passes.ts";
 import { Revisions } from "../../tables/revisions.ts";
 import type { RowObjects } from "../../tables/row-objects.ts";
 import { TableMaintenance, type UpkeptObject } from "./upkeep.ts";
+import type { Task } from "../tasks.ts";
+import { predictKeys } from "./prefetch.ts";
+
+interface QueuedObject extends UpkeptObject {
+  readonly queue: { readonly waiting: readonly Task[] };
+  readonly runner: { readonly running: { readonly task: Task } | null };
+}
 
 export class ObjectTables {
   readonly backend: Backend;
@@ -30,7 +37,7 @@ export class ObjectTables {
   readonly #loaded: LoadedState;
 
   /** Null for an object that neither declares nor stores any. */
-  static of(object: UpkeptObject, loaded: LoadedState, triggers: () => Triggers): ObjectTables | null {
+  static of(object: QueuedObject, loaded: LoadedState, triggers: () => Triggers): ObjectTables | null {
     const declared = tablesIn(loaded.state.graph);
     return declared.size === 0 && loaded.tables === undefined
       ? null
@@ -38,7 +45,7 @@ export class ObjectTables {
   }
 
   private constructor(
-    object: UpkeptObject,
+    object: QueuedObject,
     loaded: LoadedState,
     declared: ReadonlyMap<string, TableDeclaration>,
     triggers: Triggers,
@@ -49,7 +56,10 @@ export class ObjectTables {
     this.declared = withOwedMigrations(declared, loaded.tables);
     this.waits = new IndexWaits(object.host.caller.driver.clock.now());
     this.released = loaded.state.graph.audit && new ReleasedRows();
-    this.revisions = new Revisions(object, loaded);
+    this.revisions = new Revisions(object, loaded, {
+      isEmpty: () => object.queue.waiting.length === 0,
+      predictKeys: (keys) => predictKeys(object.runner.running?.task, object.queue.waiting, keys),
+    });
     this.upkeep = new TableMaintenance(object, loaded, this.revisions, declared, triggers);
     this.#loaded = loaded;
   }

@@ -265,10 +265,7 @@ export class TriggerDraft {
       }
       const keys = [...due.keys()].filter(this.#isLive(name, changes));
       const unknown = keys.filter((key) => !known.has(key) && !changes.isCleared);
-      const texts = await revisions.texts(
-        at,
-        unknown.map((key) => tableField(table.id, key)),
-      );
+      const texts = await revisions.rowsForCall(at, table, unknown);
       const marks = await readMarks(revisions, at, table, unknown, true);
       for (const [position, key] of unknown.entries()) {
         known.set(key, marks.has(key) ? marks.get(key)! : texts[position]!);
