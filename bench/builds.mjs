@@ -4,7 +4,7 @@
  * that differences of a few percent show.
  *
  *   npm run build && node bench/builds.mjs DIST DIST … [--rounds 15] [--seconds 1.5] [--port 8300] [--only pipeline,reads]
- *                                          [--replication quorum] [--shards 100,1000] [--warm 9] [--spread] [--stall 50]
+ *                                          [--replication quorum] [--shards 100,1000] [--warm 0] [--spread] [--stall 50]
  *
  * DIST is the `dist` folder of a checkout. Figures are medians; ratios, to the first build in the same round, as well.
  *
@@ -12,7 +12,7 @@
  *   --keys          that are filled, and then overwritten at random (1000)
  *   --replication   of a keyspace made for it, instead of `default`
  *   --shards        of that keyspace (1); each has 20 keys at least. With several numbers, as in 100,1000, there is a cluster for each
- *   --warm          seconds of writes before the first round (9); leaderships of hundreds of shards need minutes to follow them
+ *   --warm          seconds of writes before the usual warm-up (0); leaderships of hundreds of shards need minutes to follow them
  *   --spread        connections go to all three nodes instead of one
  *   --follower      leaders stay where they are, and connections go to a node that does not lead the first shard
  *   --rate          requests a second, instead of a closed loop
@@ -24,7 +24,7 @@
 import { resolve } from "node:path";
 import { Cluster, sleep, stallNodes } from "./lib/cluster.mjs";
 import { chosenNames, readFlags, replicationOf } from "./lib/flags.mjs";
-import { generate, measureLoad, startLoad } from "./lib/generator.mjs";
+import { generate, measureLoad, startLoad, warmUpLoad } from "./lib/generator.mjs";
 import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { comparisonTable } from "./lib/table.mjs";
@@ -47,7 +47,7 @@ const flags = readFlags({
   only: "",
   replication: undefined,
   shards: undefined,
-  warm: 9,
+  warm: 0,
   spread: false,
   follower: false,
   stall: 0,
@@ -103,6 +103,7 @@ for (const [i, { dist, shards }] of setups.entries()) {
     shape.ports = [await portOfFollower(cluster, shape.prefix === undefined ? "default" : KEYSPACE)];
   for (let warm = 0; warm < flags.warm; warm += 3)
     await generate({ ...shape, kind: "write", clients: 64, seconds: 3 });
+  for (const load of LOADS) await warmUpLoad(`${dist}, ${load}`, { ...shape, ...ALL_LOADS[load] });
   builds.push({
     name: SHARDS.length > 1 ? `${dist}, ${shards} shards` : dist,
     cluster,

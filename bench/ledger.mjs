@@ -2,7 +2,7 @@
  * Appends beside plain SETs of the same size, in turns on one shard; then the typed client and the command line on
  * the ledger that has grown.
  *
- *   npm run build && node bench/ledger.mjs [--nodes 3] [--bytes 100] [--rounds 3] [--seconds 1] [--port 24700]
+ *   npm run build && node bench/ledger.mjs [--nodes 3] [--bytes 100] [--rounds 3] [--seconds 10] [--port 24700]
  *
  * Figures are medians; ratios are to SET in the same round. CPU is that of all nodes together.
  */
@@ -13,6 +13,7 @@ import { Cluster, MAIN } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
 import { measureLoad } from "./lib/generator.mjs";
 import { ratioOf, spreadOf, table, whole } from "./lib/table.mjs";
+import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 
 /**
  * @import { Load } from "./lib/generator.mjs"
@@ -23,7 +24,7 @@ const { nodes, bytes, rounds, seconds, port } = readFlags({
   nodes: 3,
   bytes: 100,
   rounds: 3,
-  seconds: 1,
+  seconds: ROUND_SECONDS,
   port: 24700,
 });
 
@@ -56,6 +57,8 @@ function measure(how) {
 
 /** @param {number} pipeline */
 async function compare(pipeline) {
+  for (const [name, how] of Object.entries(WRITES))
+    await warmUp(name, async (slice) => (await measure({ ...how, pipeline, seconds: slice })).perSecond);
   /** @type {Rounds[]} */
   const results = Object.keys(WRITES).map(() => []);
   for (let round = 0; round < rounds; round++)

@@ -2,7 +2,7 @@
  * Replicated and served objects on three nodes, beside plain writes of the same processes in the same run.
  * Every copy, server and caller is a process of its own. A run fails if a call is lost or done twice.
  *
- *   node bench/objects.mjs [--only rate,seen,open,passive,failover] [--peers] [--rounds 1] [--seconds 1]
+ *   node bench/objects.mjs [--only rate,seen,open,passive,failover] [--peers] [--rounds 1] [--seconds 10]
  *     [--callers 64] [--history 20000] [--objects 10000] [--servers 2] [--suspect MS] [--shards 1]
  *     [--port 24300] [--profile FOLDER]
  *
@@ -14,6 +14,8 @@
  *   loads      only by itself: 1,000 replicated objects, 1,000 served ones, reads of those, and the same in 8
  *              shards. Here one process is caller and server, as in a small application
  *   memory     only by itself: the memory of one server that holds --objects live objects
+ *   heap       only by itself: fails unless --objects objects, each called once and then unloaded, leave the server's
+ *              heap as it was
  *
  * `--callers 64,1024` measures the rates with each of these numbers of closed loops. `--profile` writes
  * processor profiles of the nodes, copies, servers and callers. `--smoke` only shows that the program works:
@@ -28,7 +30,8 @@ import { now, Remote } from "./lib/objects/remote.mjs";
 import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
-import { ratioOf, spread, spreadOf, table, whole } from "./lib/table.mjs";
+import { mib, ratioOf, spread, spreadOf, table, whole } from "./lib/table.mjs";
+import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 
 /** @import { Rounds } from "./lib/table.mjs" */
 
@@ -49,14 +52,14 @@ import { ratioOf, spread, spreadOf, table, whole } from "./lib/table.mjs";
  * @import { Run } from "./lib/objects/load.mjs"
  * @typedef {Remote<Orders>} Client
  * @typedef {{ servers: Client[], caller: Client }} Service
- * @typedef {{ name: string, run(seconds: number, callers: number): ReturnType<typeof turn> }} Contender
+ * @typedef {{ name: string, run(seconds: number, callers: number, isWarmUp?: boolean): ReturnType<typeof turn> }} Contender
  */
 
 const flags = readFlags({
   only: "rate,seen,open,passive,failover",
   peers: false,
   rounds: 1,
-  seconds: 1,
+  seconds: ROUND_SECONDS,
   callers: "64",
   history: 20_000,
   objects: 10_000,
@@ -74,14 +77,17 @@ const UPKEEP_MS = unlessSmoke(5000, 0);
 /** By then a server has compacted the objects that have no work. */
 const COMPACTION_MS = unlessSmoke(3000, 0);
 const PEER_PORT = flags.port + 40;
-const WARM_UP_SECONDS = unlessSmoke(1.5 * flags.seconds, 0.05);
 const SAMPLES = unlessSmoke(Math.ceil(200 * flags.seconds), 10);
+/** So many objects come and go before the heap is first measured, since compiled code is part of it. */
+const FIRST_OBJECTS = unlessSmoke(10_000, 20);
+/** Code and buffers vary by a few MiB. With a million objects, this is less than one pointer for each. */
+const HEAP_ALLOWANCE_BYTES = 4 * 2 ** 20;
 /** The objects that are called during a failover. */
 const PROBES = Math.min(100, flags.objects);
 const FAILOVER_TIMEOUT_US = 60e6;
 
 /** @type {Record<string, () => Promise<void>>} */
-const ROWS = { rate, seen, open, passive, failover, loads, memory };
+const ROWS = { rate, seen, open, passive, failover, loads, memory, heap };
 const chosen = chosenNames(Object.keys(ROWS), flags.only);
 const cluster = new Cluster({ nodes: 3, port: flags.port, nodeFlags: profileFlags(flags.profile) });
 
@@ -166,7 +172,8 @@ async function turn({ clients, order, keys, store, servers = [], settleMs = 0 },
  */
 async function compare(title, contenders) {
   for (const callers of flags.callers.split(",").map(Number)) {
-    for (const contender of contenders) await contender.run(WARM_UP_SECONDS, callers);
+    for (const { name, run } of contenders)
+      await warmUp(name, async (seconds) => (await run(seconds, callers, true)).rate);
     /** @type {Rounds[]} */
     const rounds = contenders.map(() => []);
     for (let round = 0; round < flags.rounds; round++)
@@ -206,7 +213,10 @@ function plainWrites(clients, keys) {
 
 /** @type {<Order extends string>(name: string, parts: Parts<Order>) => Contender} */
 function contenderOf(name, parts) {
-  return { name, run: (seconds, callers) => turn(parts, seconds, callers) };
+  return {
+    name,
+    run: (seconds, callers, isWarmUp) => turn(isWarmUp ? { ...parts, settleMs: 0 } : parts, seconds, callers),
+  };
 }
 
 /** PySyncObj polls while it is idle, which would slow the others down, so it runs only during its turns. */
@@ -238,8 +248,11 @@ async function rate() {
 async function seen() {
   const copies = await startCopies("seen");
   const [caller, listener] = copies;
-  await caller.ask("write", WARM_UP_SECONDS / 2, 4, 1);
-  await caller.ask("callCopy", WARM_UP_SECONDS, 4);
+  for (const { name, run } of [
+    plainWrites([caller], 1),
+    contenderOf("calls", { clients: [caller], order: "callCopy" }),
+  ])
+    await warmUp(name, async (seconds) => (await run(seconds, 4)).rate);
   await listener.ask("totals");
   await listener.ask("listen");
   /** @type {Rounds[]} */
@@ -394,6 +407,23 @@ async function memory() {
       `${whole(peakKiB / 1024)} MiB resident at most\n` +
       `created ${whole(objects / seconds)} per second, with pauses of up to ${whole(pauseMs)} ms; closed in ${ms(closeUs)} ms`,
   );
+  await stopAll([caller, server]);
+}
+
+async function heap() {
+  const [server, caller] = await startClients(2);
+  await server.ask("serve", { idle: unlessSmoke(1000, 100) });
+  const atStart = await server.ask("bytesWhenUnloaded", 0);
+  await caller.ask("createEach", FIRST_OBJECTS);
+  const before = await server.ask("bytesWhenUnloaded", COMPACTION_MS);
+  const { seconds } = await caller.ask("createEach", flags.objects, FIRST_OBJECTS);
+  const after = await server.ask("bytesWhenUnloaded", COMPACTION_MS);
+  console.log(
+    `\nthe server's heap and buffers: ${mib(atStart)} MiB at its start, ${mib(before)} MiB after ${whole(FIRST_OBJECTS)} objects, ` +
+      `${mib(after)} MiB after ${whole(flags.objects)} more\n` +
+      `${((after - before) / flags.objects).toFixed(1)} bytes stay for each; ${whole(flags.objects / seconds)} were called per second`,
+  );
+  if (after - before > HEAP_ALLOWANCE_BYTES) throw new Error("Unloaded objects have left memory behind.");
   await stopAll([caller, server]);
 }
 

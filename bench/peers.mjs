@@ -2,9 +2,10 @@
  * Kvorum and other stores side by side: three processes of each on this machine, under the same closed loop of one load generator.
  *
  *   npm run build && node bench/peers.mjs [--quick] [--only kvorum,kvorum-all,kvorum-fresh,quorum,gossip,etcd,redis,nats,zookeeper]
- *                                         [--rounds 7] [--seconds 1.5] [--keys 1000] [--after MINUTES] [--generators 1] [--port 8050] [--json]
+ *                                         [--loads single,many,more,pipelined,reads,documents]
+ *                                         [--rounds 3] [--seconds 10] [--keys 1000] [--after MINUTES] [--generators 1] [--port 8050] [--json]
  *
- * Values of 100 bytes. All stores run all the time and are loaded in turns of a second or two, in another order in each round, so
+ * Values of 100 bytes. All stores run all the time and are loaded in turns, in another order in each round, so
  * that what else the machine does strikes all of them; figures are medians of the rounds, ratios (behind a figure) are to Kvorum's in
  * the same round: above 1.00x is more than Kvorum's, be it operations a second or microseconds. `kvorum` is asked through one node, as
  * a plain Redis client does; `kvorum-all` (only when asked for) through all three; `quorum` and `gossip` are keyspaces of Kvorum
@@ -29,15 +30,15 @@ import { availableParallelism, cpus } from "node:os";
 import process from "node:process";
 import { messageOf } from "../dist/cli/shared/failure.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
-import { readFlags, say } from "./lib/flags.mjs";
-import { generate, measureLoad } from "./lib/generator.mjs";
+import { chosenNames, readFlags, say } from "./lib/flags.mjs";
+import { generate, measureLoad, warmUpLoad } from "./lib/generator.mjs";
 import { untilQuiet } from "./lib/machine.mjs";
 import { locate, PEERS } from "./lib/peers.mjs";
 import { present } from "./lib/present.mjs";
 import { Processes } from "./lib/processes.mjs";
-import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
 import { mib, spread, table, times, whole } from "./lib/table.mjs";
+import { ROUND_SECONDS } from "./lib/warm-up.mjs";
 
 /**
  * @import { Replication } from "../dist/core/replication/replications.js"
@@ -60,25 +61,18 @@ import { mib, spread, table, times, whole } from "./lib/table.mjs";
 const flags = readFlags({
   quick: false,
   only: "kvorum,quorum,gossip,etcd,redis,nats,zookeeper",
+  loads: "",
   rounds: undefined,
-  seconds: 1.5,
+  seconds: undefined,
   keys: 1000,
   after: 0,
   generators: 1,
   port: 8050,
   json: false,
 });
-const ROUNDS = Number(flags.rounds ?? (flags.quick ? 1 : 7));
-const SECONDS = flags.seconds;
+const ROUNDS = Number(flags.rounds ?? (flags.quick ? 1 : 3));
+const SECONDS = Number(flags.seconds ?? (flags.quick ? 1.5 : ROUND_SECONDS));
 const WARM_SECONDS = 0.5;
-/**
- * Of the servers, once after their start: V8 and the JVM compile what they run often, and Kvorum's leaderships move to
- * the node that is asked. Until there were so many writes and everything moved, or too often.
- */
-const WARM_UP = unlessSmoke(
-  flags.quick ? { seconds: 2, writes: 10_000, times: 3 } : { seconds: 5, writes: 50_000, times: 8 },
-  { seconds: 0.05, writes: 0, times: 1 },
-);
 const GENERATORS = flags.generators;
 const PORT = flags.port;
 const PORTS_PER_STORE = 30;
@@ -117,7 +111,10 @@ const GROWING_LOADS = {
     json: true,
   },
 };
-const LOADS = { ...SMALL_LOADS, ...GROWING_LOADS };
+const ALL_LOADS = { ...SMALL_LOADS, ...GROWING_LOADS };
+const LOADS = Object.fromEntries(
+  chosenNames(Object.keys(ALL_LOADS), flags.loads).map((key) => [key, ALL_LOADS[key]]),
+);
 const MEASURES = ["perSecond", "p50", "p99", "cpu", "busy", "ownCpu"];
 
 /**
@@ -236,17 +233,10 @@ async function fill(shape, store) {
   }
 }
 
-/** @type {(shape: Running["shape"], store: Store) => Promise<void>} */
-async function warmUp(shape, store) {
-  /** @type {Load} */
-  const load = { ...shape, kind: "write", clients: 64, pipeline: 1, seconds: WARM_UP.seconds };
-  let writes = 0;
-  let elsewhere = 0;
-  for (let i = 0; i < WARM_UP.times; i++) {
-    writes += (await generate(load)).ops;
-    elsewhere = await store.ledElsewhere();
-    if (writes >= WARM_UP.writes && elsewhere === 0) return;
-  }
+/** @type {(name: string, running: Running, load: Loads[string]) => Promise<void>} */
+async function warm(name, { shape, store }, { title, ...load }) {
+  await warmUpLoad(`${CANDIDATES[name].title}, ${title}`, { ...shape, ...load, generators: GENERATORS });
+  const elsewhere = await store.ledElsewhere();
   if (elsewhere > 0) say(`  ${elsewhere} shards are still led by nodes that are not asked`);
 }
 
@@ -274,7 +264,7 @@ async function prepare(name) {
   try {
     await store.start();
     await fill(shape, store);
-    await warmUp(shape, store);
+    await warm(name, { shape, store }, SMALL_LOADS.many);
     return { store, shape };
   } catch (error) {
     await store.stop();
@@ -347,13 +337,19 @@ for (const name of names.toSorted((a, b) => Number(b === "kvorum") - Number(a ==
 const rounds = Array.from({ length: ROUNDS }, () => ({}));
 for (const loads of [SMALL_LOADS, GROWING_LOADS])
   for (const [round, results] of rounds.entries()) {
-    say(`round ${round + 1}: ${Object.keys(loads).join(", ")}`);
+    say(
+      `round ${round + 1}: ${Object.keys(loads)
+        .filter((key) => key in LOADS)
+        .join(", ")}`,
+    );
     for (const [key, { title: _title, ...load }] of Object.entries(loads)) {
+      if (!(key in LOADS)) continue;
       const running = [...stores];
       const at = round % running.length;
       for (const [name, each] of [...running.slice(at), ...running.slice(0, at)]) {
         if (loads === GROWING_LOADS) await untilQuiet();
         await unlessItFails(name, async () => {
+          if (round === 0 && key !== "many" && !flags.quick) await warm(name, each, loads[key]);
           results[name] = { ...results[name], [key]: await measured(each, load) };
         });
       }
@@ -428,32 +424,33 @@ for (const [load, { title }] of Object.entries(LOADS)) {
   });
   say(`\n${table(header, rows)}`);
 }
-say(
-  `\n${table(
-    [
-      "all in one",
-      "1: p50 µs",
-      "",
-      "64: ops/s",
-      "",
-      "256: ops/s",
-      "",
-      "64 x 16: ops/s",
-      "",
-      "reads: ops/s",
-      "",
-      "64, 1 KiB: ops/s",
-      "",
-    ],
-    results.map((result) => [
-      titleOf(result),
-      ...compared(result.loads.single.p50),
-      ...["many", "more", "pipelined", "reads", "documents"].flatMap((load) =>
-        compared(result.loads[load].perSecond),
-      ),
-    ]),
-  )}`,
-);
+if (flags.loads === "")
+  say(
+    `\n${table(
+      [
+        "all in one",
+        "1: p50 µs",
+        "",
+        "64: ops/s",
+        "",
+        "256: ops/s",
+        "",
+        "64 x 16: ops/s",
+        "",
+        "reads: ops/s",
+        "",
+        "64, 1 KiB: ops/s",
+        "",
+      ],
+      results.map((result) => [
+        titleOf(result),
+        ...compared(result.loads.single.p50),
+        ...["many", "more", "pipelined", "reads", "documents"].flatMap((load) =>
+          compared(result.loads[load].perSecond),
+        ),
+      ]),
+    )}`,
+  );
 say("\nwhat they promise");
 for (const { title, promise, reads } of results) say(`  ${title}: ${promise}. Reads: ${reads}.`);
 if (flags.json) {

@@ -1,7 +1,7 @@
 /**
  * The replication protocols beside each other: a keyspace of each in one cluster, which are loaded in turns.
  *
- *   npm run build && node bench/protocols.mjs [--nodes 3] [--rounds 7] [--seconds 1.5] [--port 8700] [--only raft,chain] [--json]
+ *   npm run build && node bench/protocols.mjs [--nodes 3] [--rounds 3] [--seconds 10] [--port 8700] [--only raft,chain] [--json]
  *
  * `--nodes 1,3,5`: clusters of these sizes, with a replica on each node. Connections go to all nodes in turn. Figures
  * are medians; ratios are to the first protocol in the same round. CPU is that of all nodes together.
@@ -10,10 +10,11 @@
  */
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
-import { generate, measureLoad } from "./lib/generator.mjs";
+import { generate, measureLoad, warmUpLoad } from "./lib/generator.mjs";
 import { present } from "./lib/present.mjs";
 import { IS_SMOKE } from "./lib/smoke.mjs";
 import { comparisonTable } from "./lib/table.mjs";
+import { ROUND_SECONDS } from "./lib/warm-up.mjs";
 
 /**
  * @import { KeyspaceDeclaration } from "../dist/api/keyspaces.js"
@@ -43,7 +44,7 @@ const ALL_LOADS = {
 const LOADS = IS_SMOKE ? Object.fromEntries(Object.entries(ALL_LOADS).slice(-1)) : ALL_LOADS;
 const MEASURES = { "a second": "perSecond", "p50 µs": "p50", "p99 µs": "p99", "CPU µs": "cpu" };
 
-const flags = readFlags({ nodes: "3", rounds: 7, seconds: 1.5, port: 8700, only: "", json: false });
+const flags = readFlags({ nodes: "3", rounds: 3, seconds: ROUND_SECONDS, port: 8700, only: "", json: false });
 const names = chosenNames(Object.keys(KEYSPACES), flags.only);
 
 const all = [];
@@ -72,7 +73,6 @@ async function measureCluster(nodes) {
   await sleep(1000);
   for (const shape of shapes.values()) {
     await generate({ ...shape, kind: "fill", clients: 8, pipeline: 16, setUp: true });
-    if (!IS_SMOKE) await generate({ ...shape, kind: "write", clients: 64, seconds: 2 });
   }
   /** @type {Record<string, Record<string, Rounds>>} */
   const results = Object.fromEntries(
@@ -89,6 +89,7 @@ async function measureCluster(nodes) {
           warmSeconds: 0.3,
           ...how,
         };
+        if (round === 0) await warmUpLoad(`${name}, ${load}`, slice);
         results[load][name].push(await measureLoad(() => cluster.cpuOfAll().all, slice));
       }
     }

@@ -2,7 +2,7 @@
  * Range placement on three nodes, with the typed client in this process and values of 100 bytes: single keys beside a
  * keyspace that is placed by hash, scans, and a move of all keys while 16 callers write to random ones.
  *
- *   npm run build && node bench/ranges.mjs [--keys 100000] [--seconds 2] [--port 24700]
+ *   npm run build && node bench/ranges.mjs [--keys 100000] [--seconds 10] [--port 24700]
  */
 import { Redis } from "ioredis";
 import { connect, register } from "../dist/entries/client.js";
@@ -10,8 +10,10 @@ import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
 import { present } from "./lib/present.mjs";
 import { table } from "./lib/table.mjs";
+import { repeatFor } from "./lib/objects/load.mjs";
+import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 
-const flags = readFlags({ keys: 100_000, seconds: 2, port: 24700 });
+const flags = readFlags({ keys: 100_000, seconds: ROUND_SECONDS, port: 24700 });
 const KEYS = flags.keys;
 const VALUE = "x".repeat(98);
 /** @param {number} i */
@@ -74,8 +76,10 @@ for (const name of ["hashed", "ranged"])
 redis.disconnect();
 
 const write = () => db.ranged.set(anyKey(), VALUE);
-await measure("warming up", 64, () => write().then(() => db.hashed.get(anyKey())));
-rows.pop();
+await warmUp("set and get", async (slice) => {
+  const { calls, seconds } = await repeatFor(slice, 64, () => write().then(() => db.hashed.get(anyKey())));
+  return calls / seconds;
+});
 for (const name of /** @type {const} */ (["hashed", "ranged"])) {
   await measure(`get, ${name}`, 64, () => db[name].get(anyKey()));
   await measure(`set, ${name}`, 64, () => db[name].set(anyKey(), VALUE));

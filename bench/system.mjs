@@ -3,7 +3,7 @@
  * Every point is measured right after the default point (3 nodes, 64 connections, 100 bytes, 8 shards, writes only),
  * and what is printed beside it is the ratio of the two: figures drift with the machine, ratios much less.
  *
- *   npm run build && node bench/system.mjs [--quick] [--only nodes,connections,value,shards,reads] [--seconds 4]
+ *   npm run build && node bench/system.mjs [--quick] [--only nodes,connections,value,shards,reads] [--seconds 10]
  *                                          [--rounds 2] [--port 7900] [--json]
  *
  * A small closed-loop client in a process of its own asks one node, as a plain Redis client does. CPU is what the
@@ -22,6 +22,7 @@ import { present } from "./lib/present.mjs";
 import { countSimulated, measureNodes } from "./lib/sizing.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { ratioOf, spreadOf, table, whole } from "./lib/table.mjs";
+import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 
 /** @import { Rounds } from "./lib/table.mjs" */
 
@@ -37,10 +38,8 @@ const flags = readFlags({
   port: 7900,
   json: false,
 });
-const SECONDS = Number(flags.seconds ?? (flags.quick ? 1.5 : 4));
+const SECONDS = Number(flags.seconds ?? (flags.quick ? 1.5 : ROUND_SECONDS));
 const ROUNDS = Number(flags.rounds ?? (flags.quick ? 1 : 2));
-/** Of a cluster that has just started. */
-const WARM_UP_SECONDS = unlessSmoke(15, SECONDS / 2);
 const KEYS = unlessSmoke(1000, 20);
 
 const DEFAULT = { nodes: 3, connections: 64, value: 100, shards: 8, reads: 0 };
@@ -140,7 +139,7 @@ const MEASURES = ["perSecond", "p50", "p99", "cpu"];
 async function compared(point) {
   // Both have to be compiled and connected before they count.
   for (const each of [DEFAULT, point])
-    await once(each, clusters.has(each.nodes) ? SECONDS / 2 : WARM_UP_SECONDS);
+    await warmUp(JSON.stringify(each), async (seconds) => (await once(each, seconds)).perSecond);
   /** @type {Rounds[]} */
   const [bases, rounds] = [[], []];
   for (let i = 0; i < ROUNDS; i++) {

@@ -2,9 +2,10 @@
  * A served object with a large table against one with 100 rows, on three nodes. This process is caller, server and
  * gateway.
  *
- *   node bench/tables.mjs [--only add,wake,cpu,index,migrate,reshard,erase] [--peers] [--rows 1000000] [--calls 300] [--rounds 5]
+ *   node bench/tables.mjs [--only waiting,add,wake,cpu,index,migrate,reshard,erase] [--peers] [--rows 1000000] [--calls 300] [--rounds 5]
  *     [--port 24400]
  *
+ *   waiting   the time of --calls calls at once that set, delete or change a row, against as many that add one
  *   add       the time of a call that adds a row of 150 bytes, and of reading the last 50; with --peers, also in workerd
  *   wake      the time until the first view of the last 50 rows of a sleeping object, and the heap that it takes
  *   cpu       the nodes' processor time for a call that adds a row with one index, and for one that changes a field
@@ -24,9 +25,10 @@ import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { startWorkerd } from "./lib/objects/peers.mjs";
 import { median } from "./lib/statistics.mjs";
 import { mib, table, times, whole } from "./lib/table.mjs";
+import { measureWaitingCalls } from "./lib/waiting-calls.mjs";
 
 const flags = readFlags({
-  only: "add,wake,cpu,index,migrate,reshard,erase",
+  only: "waiting,add,wake,cpu,index,migrate,reshard,erase",
   peers: false,
   rows: 1_000_000,
   calls: 300,
@@ -294,14 +296,26 @@ async function erase() {
 }
 
 /** @type {Record<string, () => Promise<void>>} */
-const MEASUREMENTS = { add, wake, cpu, index, migrate, reshard, erase };
+const MEASUREMENTS = {
+  waiting: () => measureWaitingCalls(cluster.url, flags),
+  add,
+  wake,
+  cpu,
+  index,
+  migrate,
+  reshard,
+  erase,
+};
 const chosen = chosenNames(Object.keys(MEASUREMENTS), flags.only);
-await fill(channel("small").post, SMALL_ROWS);
-const filling = await timeOf(() => fill(channel(LARGE).post, flags.rows));
-console.log(
-  `${whole(flags.rows)} rows were added in ${(filling / 1000).toFixed(1)} s, ${whole(ROWS_PER_FILL)} a call.`,
-);
-await waitsDuring("Idling", () => sleep(flags.calls * 10));
+// The waiting calls have tables of their own.
+if (chosen.some((name) => name !== "waiting")) {
+  await fill(channel("small").post, SMALL_ROWS);
+  const filling = await timeOf(() => fill(channel(LARGE).post, flags.rows));
+  console.log(
+    `${whole(flags.rows)} rows were added in ${(filling / 1000).toFixed(1)} s, ${whole(ROWS_PER_FILL)} a call.`,
+  );
+  await waitsDuring("Idling", () => sleep(flags.calls * 10));
+}
 for (const name of chosen) await MEASUREMENTS[name]();
 await server.close();
 db.close();

@@ -3,7 +3,7 @@
  * transfer changes two of 16,000 counters. Messages (between nodes), log entries and CPU (all nodes + client) are per
  * operation; figures are medians of the rounds.
  *
- *   npm run build && node bench/transactions.mjs [--callers 1,64] [--only 100%,hot] [--rounds 3] [--seconds 2] [--port 24300] [--profile FOLDER]
+ *   npm run build && node bench/transactions.mjs [--callers 1,64] [--only 100%,hot] [--rounds 3] [--seconds 10] [--port 24300] [--profile FOLDER]
  */
 import { once } from "node:events";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
@@ -13,6 +13,7 @@ import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { Histogram, summaryOf } from "./lib/histogram.mjs";
 import { present } from "./lib/present.mjs";
 import { spreadOf, table } from "./lib/table.mjs";
+import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 
 /** @import { Rounds } from "./lib/table.mjs" */
 
@@ -20,7 +21,7 @@ const flags = readFlags({
   callers: "1,64",
   only: "",
   rounds: 3,
-  seconds: 2,
+  seconds: ROUND_SECONDS,
   port: 24300,
   profile: undefined,
 });
@@ -98,13 +99,13 @@ async function costsSoFar() {
  * @param {() => Promise<unknown>} call
  * @param {number} callers
  */
-async function measure(call, callers) {
+async function measure(call, callers, seconds = flags.seconds) {
   const before = await costsSoFar();
   const latencies = new Histogram();
   const began = performance.now();
   let done = 0;
   const loop = async () => {
-    for (let at = began; at < began + 1000 * flags.seconds; at = performance.now()) {
+    for (let at = began; at < began + 1000 * seconds; at = performance.now()) {
       await call();
       latencies.record(1000 * (performance.now() - at));
       done++;
@@ -132,7 +133,11 @@ const nodeFlags = [
 const cluster = new Cluster({ nodes: 3, port: flags.port, nodeFlags, ipc: true });
 await cluster.start();
 const db = await connect(cluster.url, { keyspaces: { accounts: counter({ shards: SHARDS }) }, ensure: true });
-for (const name of names) await measure(LOADS[name], Math.max(...CALLERS));
+for (const name of names)
+  await warmUp(
+    name,
+    async (seconds) => (await measure(LOADS[name], Math.max(...CALLERS), seconds))["a second"],
+  );
 for (const callers of CALLERS) {
   /** @type {Rounds[]} */
   const results = names.map(() => []);

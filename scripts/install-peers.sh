@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Installs what bench/{peers,objects,gateway}.mjs run beside Kvorum. Nothing is started, and the benchmarks
+# Installs what bench/{peers,objects,cold-objects,gateway}.mjs run beside Kvorum. Nothing is started, and the benchmarks
 # skip what is missing. Packages of npm go to ~/.cache/kvorum/peers, or to KVORUM_PEERS.
 set -eu
 "$(dirname "$0")/debian-packages.sh" etcd-server redis-server nats-server zookeeper default-jre-headless \
-  python3-pysyncobj
+  python3-pysyncobj postgresql
 folder=${KVORUM_PEERS:-$HOME/.cache/kvorum/peers}
 mkdir -p "$folder"
 npm install --prefix "$folder" --ignore-scripts --no-audit --no-fund --save-exact workerd@1.20261117.1 \

@@ -5,6 +5,7 @@ import { atExit } from "./cleanup.mjs";
 import { summaryOf } from "./histogram.mjs";
 import { present } from "./present.mjs";
 import { unlessSmoke } from "./smoke.mjs";
+import { warmUp } from "./warm-up.mjs";
 
 /** @import { Report } from "./generator-worker.mjs" */
 
@@ -92,6 +93,10 @@ export async function measureLoad(serverCpu, { beside = 0, ...load }) {
   ]);
   return { ...result, cpu: (serverCpu() - before) / result.ops, ownCpu: result.cpu / result.ops };
 }
+
+/** @type {(name: string, load: Load) => Promise<void>} */
+export const warmUpLoad = (name, load) =>
+  warmUp(name, async (seconds) => (await generate({ ...load, seconds })).perSecond);
 
 /**
  * Starts a load that lasts while something else happens. Gives a function that ends it and gives its result.

@@ -1,6 +1,6 @@
 /** Processes of one store, in a folder that is gone with them when they stop. */
 import { spawn } from "node:child_process";
-import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
+import { chownSync, closeSync, openSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { atExit, temporaryFolder } from "./cleanup.mjs";
@@ -13,7 +13,16 @@ const STOP_TIMEOUT_MS = 5000;
 export class Processes {
   /** @type {ChildProcess[]} */
   #children = [];
-  #directory = temporaryFolder("kvorum-peers-");
+  #directory;
+  #user;
+
+  /** @param {{ uid: number, gid: number }} [user] Runs them, in the place of this process's user. */
+  constructor(user) {
+    this.#user = user;
+    // This user's own temporary folder may be closed to others.
+    this.#directory = temporaryFolder("kvorum-peers-", user && "/tmp");
+    if (user !== undefined) chownSync(this.#directory, user.uid, user.gid);
+  }
 
   /**
    * `commands(directory)`: of each process the program and its arguments.
@@ -23,7 +32,9 @@ export class Processes {
     atExit(() => this.#kill());
     for (const [i, [program, ...args]] of commands(this.#directory).entries()) {
       const output = openSync(this.#logOf(i), "w");
-      this.#children.push(spawn(program, args, { stdio: ["ignore", output, output], cwd: this.#directory }));
+      this.#children.push(
+        spawn(program, args, { ...this.#user, stdio: ["ignore", output, output], cwd: this.#directory }),
+      );
       closeSync(output);
     }
   }

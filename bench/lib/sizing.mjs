@@ -12,6 +12,7 @@ import { SimulatedCluster } from "../../dist/sim/simulated-cluster.js";
 import { Cluster } from "./cluster.mjs";
 import { present } from "./present.mjs";
 import { unlessSmoke } from "./smoke.mjs";
+import { warmUp } from "./warm-up.mjs";
 
 const NAME = "sized";
 /** 100 bytes as JSON. */
@@ -21,7 +22,6 @@ const SHARDS = unlessSmoke(18, 2);
 const CALLERS = 256;
 const KEYS = 10_000;
 /** Every node has to compile its own code. */
-const WARM_UP_SECONDS_PER_NODE = unlessSmoke(3, 0.01);
 const SIMULATED = { shardsPerNode: 2, writesPerNode: 200, milliseconds: 1000, settling: 5000, limit: 60_000 };
 
 /** @param {number[]} numbers */
@@ -53,7 +53,7 @@ export async function measureNodes({ nodes, port, seconds, rounds }) {
       all: sum(cpu),
     };
   };
-  await writeFor(nodes * WARM_UP_SECONDS_PER_NODE);
+  await warmUp(`${nodes} nodes`, async (time) => (await writeFor(time)).perSecond);
   const results = [];
   while (results.length < rounds) results.push(await writeFor(seconds));
   await db.close();

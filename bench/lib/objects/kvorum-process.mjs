@@ -3,7 +3,15 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, register, replicated, served } from "../../../dist/entries/client.js";
 import { present } from "../present.mjs";
-import { Acknowledged, callerOfMany, forEachBelow, randomBelow, repeatFor, TEXT } from "./load.mjs";
+import {
+  Acknowledged,
+  callerOfMany,
+  forEachBelow,
+  randomBelow,
+  repeatFor,
+  TEXT,
+  untilUnloaded,
+} from "./load.mjs";
 import { now, takeOrders } from "./remote.mjs";
 
 /**
@@ -159,8 +167,17 @@ const orders = {
     await server.close();
     return { ...held, closeUs: now() - began, peakKiB: process.resourceUsage().maxRSS };
   },
-  /** @param {number} count */
-  createEach: (count) => forEachBelow(count, 512, (i) => many.call(i)),
+  /** @param {number} settleMs */
+  async bytesWhenUnloaded(settleMs) {
+    await untilUnloaded(server);
+    await sleep(settleMs);
+    // Buffers are freed only after the collection that has found them unused.
+    retainedBytes();
+    await sleep(100);
+    return retainedBytes();
+  },
+  /** @type {(count: number, first?: number) => Run} */
+  createEach: (count, first = 0) => forEachBelow(count, 512, (i) => many.call(first + i)),
   ...many,
   /**
    * The probes are spread over the objects, since a directory reassigns the oldest keys first.

@@ -1,4 +1,5 @@
 /** Closed loops of calls, and the accounts by which a lost or repeated call shows. */
+import { setTimeout as sleep } from "node:timers/promises";
 
 /**
  * @typedef {{ calls: number, sum: number }} Totals
@@ -6,6 +7,13 @@
  */
 
 export const TEXT = "x".repeat(100);
+const UNLOAD_TIMEOUT_MS = 120_000;
+
+/** @param {{ objects(): readonly unknown[] }} server */
+export async function untilUnloaded(server) {
+  for (const end = performance.now() + UNLOAD_TIMEOUT_MS; server.objects().length > 0; await sleep(200))
+    if (performance.now() > end) throw new Error("The server does not unload its idle objects.");
+}
 
 /** @param {number} limit */
 export const randomBelow = (limit) => Math.floor(Math.random() * limit);

@@ -51,10 +51,17 @@ export const RUNS = {
       command: "objects.mjs --smoke --seconds 0.05 --history 2000 --objects 20 --port PORT",
       prints: /replicated calls +\d[^]*answered again: median \d+ ms.*\neach of [\d,]+ served calls/,
     },
+    { command: "objects.mjs --smoke --only heap --objects 50 --port PORT", prints: /\d bytes stay for each/ },
+    // It skips PostgreSQL where that is not installed.
+    {
+      command: "cold-objects.mjs --smoke --rounds 1 --seconds 0.05 --callers 4 --port PORT",
+      prints: /read and write a key +\d[^]*an unloaded object +\d/,
+    },
     { command: "table-transfer.mjs --smoke --rows 3000 --port PORT", prints: /export +\d[^]*import +\d/ },
     {
       command: "tables.mjs --smoke --rows 300 --calls 5 --rounds 1 --port PORT",
-      prints: /add a row +\d[^]*wake, [^]*CPU of the nodes[^]*Resharding takes[^]*Erasing takes/,
+      prints:
+        /get and change +\d[^]*add a row +\d[^]*wake, [^]*CPU of the nodes[^]*Resharding takes[^]*Erasing takes/,
     },
     {
       command:
@@ -70,9 +77,12 @@ export const RUNS = {
       command: "growth.mjs --keys 1000 --steps nodes=2,shards=2,nodes=1 --seconds 0.05 --port PORT",
       prints: /2 to 1 nodes +\d[^]*\n0 of 1,000 keys lost/,
     },
-    { command: "ranges.mjs --keys 1000 --seconds 0.05 --port PORT", prints: /set during the move +16 +\d/ },
     {
-      command: "transactions.mjs --callers 2 --rounds 1 --seconds 0.05 --port PORT",
+      command: "ranges.mjs --smoke --keys 1000 --seconds 0.05 --port PORT",
+      prints: /set during the move +16 +\d/,
+    },
+    {
+      command: "transactions.mjs --smoke --callers 2 --rounds 1 --seconds 0.05 --port PORT",
       prints: /hot key in a participant( +[\d,.]+){7}/,
     },
     { command: "turns.mjs --smoke --elements 100 --port PORT", prints: /'FLUSHALL' +│ \d+ +│ \d+ +│ 'OK' / },
