@@ -311,10 +311,7 @@ export class ObjectStore {
       bytesOfTables(progress.tables) > LARGE_TABLES_BYTES ||
       Boolean(progress.tables?.garbage.length || progress.tables?.backlog) ||
       extras.drops !== undefined;
-    let due = dueChange(this.#name, stored, progress);
-    // With a claim go all index entries, which a hash that was restored by itself lacks.
-    const added = this.#claim === null ? [] : dueEntriesOf(this.#name, progress);
-    if (added.length > 0) due = { added, removed: due?.removed ?? [] };
+    const due = dueChange(this.#name, stored, progress, this.#claim !== null);
     const change = { fields: withProgress(all, progress), expiry, freed, isLarge, due, extras };
     this.#claim = null;
     const write = (): void =>

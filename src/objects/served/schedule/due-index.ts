@@ -58,9 +58,14 @@ function entriesOnlyIn(
   });
 }
 
-/** Null if both need the same entries. */
-export function dueChange(object: string, former: Progress | null, next: Progress): DueChange | null {
-  const added = entriesOnlyIn(object, next, former);
+/** Null if both need the same entries. A claim adds all, since a hash that was restored by itself lacks them. */
+export function dueChange(
+  object: string,
+  former: Progress | null,
+  next: Progress,
+  claims = false,
+): DueChange | null {
+  const added = entriesOnlyIn(object, next, claims ? null : former);
   const removed = entriesOnlyIn(object, former, next);
   return added.length + removed.length === 0 ? null : { added, removed: removed.map(({ member }) => member) };
 }

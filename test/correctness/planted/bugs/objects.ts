@@ -126,7 +126,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     name: "alarm-has-no-hint",
     breaks: "Only the owner that set an alarm knows of it.",
     file: "owner/store.ts",
-    find: `const due = dueChange(this.#name, stored, progress);`,
+    find: `const due = dueChange(this.#name, stored, progress, this.#claim !== null);`,
     replace: `const due = dueChange(this.#name, progress, progress);`,
     scenarios: ["served-objects"],
   },
