@@ -29,7 +29,9 @@ let node;
 let server;
 let steps = Promise.resolve();
 /** One at a time. After a failure, such as a syntax error, the last server that worked goes on. */
-const enqueue = (step) => (steps = steps.then(step).catch(report));
+function enqueue(step) {
+  steps = steps.then(step).catch(report);
+}
 
 async function stop() {
   await server?.stop(0).catch(report);
@@ -90,4 +92,7 @@ await once(front.listen(Number(PORT), HOST), "listening").catch((error) => {
 watch(".kvorum", () => enqueue(() => existsSync(RESET) && load()));
 enqueue(load);
 for (const signal of ["SIGINT", "SIGTERM"])
-  process.on(signal, () => enqueue(stop).then(() => process.exit()));
+  process.on(signal, () => {
+    enqueue(stop);
+    enqueue(() => process.exit());
+  });

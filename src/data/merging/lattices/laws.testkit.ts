@@ -129,7 +129,7 @@ export function runs<State, Op>(subject: Subject<State, Op>): fc.Arbitrary<Run<S
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
-export function check(property: fc.IRawProperty<unknown>, numRuns = 100): void {
+export function check<Values>(property: fc.IProperty<Values>, numRuns = 100): void {
   fc.assert(property, tries(numRuns));
 }
 

@@ -30,4 +30,10 @@ simulate({ keyspaces: { seats: served(Seats) }, seeds: 1 }, async ({ spawn, visi
     call.take(),
     (error) => error instanceof PageError && error.message === "taken by ada",
   );
-}).then(() => console.log("mixed"));
+}).then(
+  () => console.log("mixed"),
+  (error) => {
+    console.error(error);
+    process.exit(1);
+  },
+);
