@@ -42,6 +42,15 @@ export function buildRelease(folder: string, commit: string, root = ROOT): strin
   return join(folder, "dist/cli/main.js");
 }
 
+/** Like `buildRelease`, but the release runs as modules. It is built much sooner, and each of its starts is slower. */
+export function buildReleaseModules(folder: string, commit: string): string {
+  checkOut(folder, commit);
+  stripTypes(folder);
+  mkdirSync(join(folder, "dist/import"));
+  writeFileSync(join(folder, "dist/import/cli.js"), 'export * from "../cli/start.js";\n');
+  return join(folder, "dist/cli/main.js");
+}
+
 function bundle(folder: string): void {
   // From 7.1 on, TypeScript writes no declarations unless this type is exported, which releases up to 0.6.0 omit.
   const file = join(folder, "src/data/engine/collection-commands.ts");

@@ -8,7 +8,14 @@ import { MAIN } from "../runner/bundle.ts";
 import { ROOT } from "../runner/imports.ts";
 import { soakTest } from "../soak.testkit.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
-import { hasRelease, LAST_RELEASE, RELEASE_IN_HISTORY, RELEASES, releasesFrom } from "./released.testkit.ts";
+import {
+  buildReleaseModules,
+  hasRelease,
+  LAST_RELEASE,
+  RELEASE_IN_HISTORY,
+  RELEASES,
+  releasesFrom,
+} from "./released.testkit.ts";
 import {
   answers,
   expectWhole,
@@ -16,6 +23,7 @@ import {
   logOf,
   mainOf,
   PROTOCOLS,
+  scratchFolder,
   succeeds,
   switching,
   urlOf,
@@ -36,7 +44,7 @@ test("a node opens the last release's data directory, with every type in every p
   const cluster = await TestCluster.create(1, { shards: 2 });
   onTestFinished(() => cluster.end());
   const node = cluster.nodes[0]!;
-  node.main = mainOf(LAST_RELEASE);
+  node.main = buildReleaseModules(scratchFolder(), LAST_RELEASE);
   cluster.start();
   await cluster.untilReady();
   for (const name of REPLICATIONS) {
