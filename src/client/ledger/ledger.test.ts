@@ -14,6 +14,7 @@ import {
 } from "../../entries/client.ts";
 import type { Caller } from "../calls/caller.ts";
 import { accepted } from "../calls/replies.ts";
+import { ofThisBuild } from "../compat/other-build.ts";
 import { Names } from "../keyspaces/names.ts";
 
 const TAMPERED = { code: "tampered", definite: true };
@@ -31,7 +32,7 @@ function open(heads?: HeadStore): LedgerKeyspace<string> {
   const ask = async (_target: unknown, { name, args }: ClientCommand): Promise<Reply> =>
     edit(accepted(shard.write(call(name, ...args))[0]!) as Reply[], name);
   return ledger({ codec: text(), ...(heads && { heads }) }).open(
-    { read: ask, write: ask, driver: { transport: {} } } as unknown as Caller,
+    ofThisBuild({ read: ask, write: ask, driver: { transport: {} } }) as unknown as Caller,
     new Names("default"),
   );
 }

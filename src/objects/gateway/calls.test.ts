@@ -1,11 +1,12 @@
 /** Calls, streams and views through lost connections, failures and deploys. */
 import { expect, test } from "vitest";
 import { z } from "zod";
+import { expectOutput } from "../../../test/output.ts";
 import { extent } from "../../../test/extent.ts";
 import { replicated } from "../../entries/client.ts";
 import { gateway } from "../../entries/gateway.ts";
 import { STREAM_WINDOW } from "./protocol/messages.ts";
-import { Board, KINDS, progress, scene } from "./scene.testkit.ts";
+import { Board, KINDS, progress, scene, schemas } from "./scene.testkit.ts";
 
 test.each(KINDS)(
   "%s: calls sent through two gateways run once and in order, however long allow takes",
@@ -208,7 +209,7 @@ test("draining refuses new pages, disconnects idle ones, and waits for streams u
 
 test("a gateway whose class is outdated disconnects the page, which repeats its calls at one with the new class", () =>
   scene({}, async ({ sim, process }) => {
-    const keyspaces = { replicated: replicated(Board, { version: 2, previous: replicated(Board) }) };
+    const keyspaces = { replicated: replicated(Board, { version: 2, schemas, previous: replicated(Board) }) };
     const objects = { replicated: { expose: ["say"], allow: () => true, view: "view" } } as const;
     const next = sim.spawn(
       "new",
@@ -220,6 +221,7 @@ test("a gateway whose class is outdated disconnects the page, which repeats its 
     const board = sim.visit("ada", [process, next as never], { token: "ada" }).page.replicated.get("b");
     board.subscribe(() => undefined);
     await board.call.say("old");
+    expectOutput(/"b" has version 2 of its class, and this program has 1/);
     next.restore();
     await sim.visit("bob", next, { token: "bob" }).page.replicated.get("b").call.say("new");
     expect(await board.call.say("moved")).toBe(3);

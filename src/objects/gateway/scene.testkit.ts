@@ -60,11 +60,16 @@ class Teller {
   }
 }
 
-const declared = { shards: 1, schemas: { say: z.tuple([z.string()]) } };
+export const schemas = {
+  say: z.tuple([z.string()]),
+  keep: z.tuple([z.unknown()]),
+  fail: z.tuple([z.enum(["public", "thrown", "stored"])]),
+};
+const declared = { shards: 1, schemas };
 const keyspaces = {
   served: served(Board, declared),
   replicated: replicated(Board, declared),
-  tellers: served(Teller, { shards: 1 }),
+  tellers: served(Teller, { shards: 1, schemas: { count: z.tuple([z.number(), z.number().optional()]) } }),
 };
 export const KINDS = ["served", "replicated"] as const;
 

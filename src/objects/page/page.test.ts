@@ -2,6 +2,7 @@
 import { createElement } from "react";
 import { renderToString } from "react-dom/server";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { expectOutput } from "../../../test/output.ts";
 import { useConnection, useView } from "../../entries/react.ts";
 import type { AppType } from "../gateway/protocol/app.ts";
 import type { GatewayMessage, PageMessage } from "../gateway/protocol/messages.ts";
@@ -348,6 +349,7 @@ test("a logout drops views, predictions and unread items at once, and the announ
   await say(view(1, ["secret"]), { type: "item", sequence: 1, value: 1 });
   await say({ type: "present", id: 1, delta: ["=", [{ key: "k" }]] });
   void outcome(list.optimistic((items) => [...items, "predicted"]).add(1));
+  expectOutput(/The login may have changed/);
   page.reconnect();
   expect([list.view, list.present]).toEqual([undefined, []]);
   await expect(stream.next()).rejects.toMatchObject({ code: "unknown" });

@@ -1,5 +1,6 @@
 /** Copies whose classes differ, though their version is the same. */
 import { expect, test } from "vitest";
+import { expectOutput } from "../../../test/output.ts";
 import { replicated } from "../../entries/client.ts";
 import { idOfName } from "../classes/releases/release.ts";
 import { Tape, told } from "./scene.testkit.ts";
@@ -37,6 +38,7 @@ test("concurrent calls of two classes each have the effect and the result of the
       await scene.process(NEW),
     ];
     await old.copy.call.add("first");
+    expectOutput(/This copy of "a" diverged/);
     const all = [old, fresh, other];
     for (let round = 0; round < 3; round++) {
       const places = await Promise.all(all.map(({ copy }) => copy.call.add(`a${round}`)));

@@ -2,6 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
+import { expectOutput } from "../../../test/output.ts";
 import { channel, context, counter, lock, queue, register, replicated } from "../../entries/client.ts";
 import { gateway } from "../../entries/gateway.ts";
 import { type Run, simulate, type Simulation, SimulationError } from "../../entries/testing.ts";
@@ -219,6 +220,7 @@ test("a replicated class with state in its module fails, also without the guard"
       this.ids.push(nextId++);
     }
   }
+  expectOutput(/This copy of "list" diverged at call 1/);
   const todos = replicated(Todos, { guard: false, shards: 1 });
   const { message } = await failureOf(
     simulate({ ...CALM, keyspaces: { todos } }, async ({ db }) => {

@@ -1,6 +1,7 @@
 /** Releases side by side that differ only where no source shows it, and one source from two compilers. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
+import { expectOutput } from "../../../../test/output.ts";
 import { GRACE_MS, SERVES } from "../../../api/objects/published.ts";
 import { context, replicated, served, servedContext } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
@@ -168,6 +169,7 @@ test.each([
   ["2", "1", [], [{ code: "incompatible" }]],
 ])("a kept call of release %s that release %s restores leaves %j", (from, to, lines, failures) =>
   play(async ({ sim, spawn }) => {
+    expectOutput(/pages can send any arguments to post /);
     const objects = { rooms: { expose: ["post"], allow: () => true } } as const;
     const start = async (release: string) => {
       await sim.sleep(1000);

@@ -1,6 +1,7 @@
 /** Pages that keep their calls, at a real gateway in virtual time. */
 import { expect, test } from "vitest";
 import { z } from "zod";
+import { expectOutput } from "../../../../test/output.ts";
 import { extent } from "../../../../test/extent.ts";
 import { context, PublicError, served } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
@@ -204,6 +205,7 @@ test(
     tab.say("1");
     await tab.page.clearKeptCalls();
     expect(storage.calls.size).toBe(0);
+    expectOutput(/so old that the object no longer knows/);
     tab.restore();
     await sim.until("it has an outcome", () => tab.outcomes.length > 0);
     expect([await lines(), tab.outcomes]).toEqual([[], ["unknown false"]]);

@@ -1,5 +1,6 @@
 /** What calls read and write. The simulator's workload `object-tables` compares that with a model under faults. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { expectOutput } from "../../../../test/output.ts";
 import {
   replicated,
   served,
@@ -127,6 +128,7 @@ describe("a call", () => {
   test(
     "changes a row that it has added, but not through what belongs to another row, nor by refilling its object",
     play(async ({ write, read }) => {
+      expectOutput(/stores an object in posts, changes it, and stores it again/);
       await write(async (posts) => {
         const post: Post = { tags: ["old"] };
         post.text = `key ${Number(posts.add(post))}`;
