@@ -5,7 +5,8 @@ import { extent } from "./test/extent.ts";
 import { ROOT, testFiles } from "./test/runner/imports.ts";
 import { type Kind, KINDS, kindOf } from "./test/runner/kinds.ts";
 import { plainExports } from "./test/runner/plain-exports.ts";
-import { IS_CI, IS_GATE, isInGate, runsAfterGate } from "./test/runner/sample.ts";
+import { relativeImports } from "./test/runner/relative-imports.ts";
+import { hasTurn, IS_CI, IS_GATE, isInGate, ROTATING_TESTS, runsAfterGate } from "./test/runner/sample.ts";
 import { LongestFirst } from "./test/runner/sequencer.ts";
 import { changedSince, shareOf, slowTestsOf } from "./test/runner/shares.ts";
 import { WAIT_LIMIT_MS } from "./test/timeout.ts";
@@ -19,10 +20,11 @@ const files =
         ...(TEST_SHARE === undefined ? [] : shareOf(testFiles(), Number(TEST_SHARE))),
         ...(TEST_SINCE === undefined ? [] : slowTestsOf(changedSince(TEST_SINCE))),
       ]);
+const resting = ROTATING_TESTS.filter((_, at) => !hasTurn(at));
 const filesByKind = new Map<Kind, string[]>(KINDS.map((kind) => [kind, []]));
 for (const file of files) {
   const runs = IS_GATE ? isInGate(file) : !IS_CI || runsAfterGate(file);
-  if (runs) filesByKind.get(kindOf(file))!.push(file);
+  if (runs && !resting.includes(file)) filesByKind.get(kindOf(file))!.push(file);
 }
 
 /** Each worker loads the sources anew, so more of them than this gain nothing. */
@@ -59,26 +61,30 @@ const WITHOUT_AWS: Readonly<Record<string, string>> = {
     Object.keys(process.env).flatMap((name) => (name.startsWith("AWS_") ? [[name, ""]] : [])),
   ),
   AWS_EC2_METADATA_DISABLED: "true",
+  // The SDK announces that its later versions will need Node.js 22. The lock file has one that runs on 20.
+  AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED: "true",
   AWS_CONFIG_FILE: devNull,
   AWS_SHARED_CREDENTIALS_FILE: devNull,
 };
 
-function project(kind: Kind, groupOrder: number): TestProjectInlineConfiguration {
+function project(kind: Kind): TestProjectInlineConfiguration {
+  // The gate has too few files of the last two kinds to keep the cores busy, so they run together.
+  const group = IS_GATE && kind === "release" ? "processes" : kind;
   const startsNodes = kind !== "unit" && kind !== "simulation";
   return {
     extends: true,
     test: {
       name: kind,
       include: filesByKind.get(kind)!,
-      sequence: { groupOrder },
-      maxWorkers: WORKERS[kind],
+      sequence: { groupOrder: KINDS.indexOf(group) },
+      maxWorkers: WORKERS[group],
       globalSetup: startsNodes ? ["test/runner/bundle.ts"] : [],
     },
   };
 }
 
 export default defineConfig({
-  plugins: [plainExports],
+  plugins: [relativeImports, plainExports],
   // The packages' own names, as the examples import them: their sources, as everywhere else in the tests.
   resolve: {
     alias: {
@@ -101,6 +107,7 @@ export default defineConfig({
     expect: { poll: { timeout: WAIT_LIMIT_MS } },
     // The summary of a run shows only an assertion's message: it should hold the values.
     chaiConfig: { truncateThreshold: 300 },
+    setupFiles: ["test/runner/setup.ts"],
     pool: "forks",
     // GOGC is for the tests that run tsc, as in scripts/test.mjs.
     env: { GOGC: "400", ...WITHOUT_AWS },

@@ -12,7 +12,7 @@
  * @property {string} [repeat] The command that runs the step again.
  */
 
-const SLOWEST = 10;
+const SLOWEST = 5;
 const MAX_FAILURE_CHARACTERS = 400;
 
 /**
@@ -84,7 +84,7 @@ function slowestLines(steps, files) {
   return [
     "Steps:",
     ...steps.map(({ seconds, name }) => row(seconds, name)),
-    "The slowest files:",
+    ...(slowest.length > 0 ? ["The slowest files:"] : []),
     ...slowest.map(({ seconds, file, kind }) => row(seconds, `${file} (${kind})`)),
   ];
 }

@@ -1,15 +1,17 @@
 /**
  * Runs checks and tests (docs/internals/testing.md). Every step runs, also after one that failed.
  *
- *   npm test                      the gate: the checks, all unit tests, and a sample of each other kind
- *   npm test -- src/io/storage    with any argument for vitest: the checks, and all files that match
- *   npm test -- --ci              the gate on Node.js 24, nearly every other file, and the commit's share of the soak; skips fail
+ *   npm test                      the gate: types, lint, format, most unit tests, and a sample of each other kind
+ *   npm test -- src/io/storage    with any argument for vitest: those checks, and all files that match
+ *   npm test -- --checks          all checks, and no tests
+ *   npm test -- --ci              all checks, the gate on Node.js 24, most other files, and the commit's share of the soak; skips fail
  *   npm run soak                  every file, each with all its cases; arguments go to vitest
  *   npm run soak -- --share 7     one share of it
  *   npm run soak -- --since main  the slow tests of what has changed since a commit; --ci takes it too, by default HEAD~1
  *   npm run soak -- --record      also writes down how long its files took, by which the shares are dealt
  *
  * @typedef {import("./test-summary.mjs").Step} Step
+ * @typedef {[name: string, tool: string, ...args: string[]]} Check
  */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
@@ -24,15 +26,22 @@ import { summarize } from "./test-summary.mjs";
  * The longest first. Each checker of tsc repeats much of the others' work, so the checks get one each and run side by
  * side.
  *
- * @type {[name: string, tool: string, ...args: string[]][]}
+ * @type {Check[]}
  */
-const CHECKS = [
+const GATE_CHECKS = [
   ["types", "tsc", "-p", "tsconfig.json", "--checkers", "1"],
+  ["lint", "oxlint"],
+  ["format", "oxfmt", "--check"],
+];
+/**
+ * Each of these reads most of the sources once more, so the gate leaves them to CI.
+ *
+ * @type {Check[]}
+ */
+const FURTHER_CHECKS = [
   ["dead code", "knip", "--no-progress"],
   ["types of the console", "tsc", "-p", "console", "--checkers", "1"],
   ["types of the scripts and benchmarks", "tsc", "-p", "tsconfig.scripts.json", "--checkers", "1"],
-  ["lint", "oxlint"],
-  ["format", "oxfmt", "--check"],
   ["types of what must run anywhere", "tsc", "-p", "tsconfig.pure.json", "--checkers", "1"],
 ];
 /** knip and vitest make much short-lived garbage while they parse the sources. */
@@ -49,6 +58,7 @@ const NODE_24 = join(
 const args = process.argv.slice(2);
 const isSoak = takeFlag("--soak");
 const isCi = takeFlag("--ci");
+const onlyChecks = takeFlag("--checks");
 const records = takeFlag("--record");
 const share = takeOption("--share");
 const since = takeOption("--since");
@@ -62,6 +72,8 @@ if (!isSoak && (records || share !== undefined))
   fail("--record and --share are options of the soak", "Run npm run soak -- --share 7.");
 if (isCi && args.length > 0)
   fail("--ci takes no further arguments", "Leave it out to run some of the tests.");
+if (onlyChecks && process.argv.length > 3)
+  fail("--checks takes no further arguments", "Run npm test -- --checks.");
 if (isCi && !existsSync(NODE_24)) fail("--ci needs Node.js 24", "Run ./scripts/install-runtimes.sh.");
 
 /** @type {Step[]} */
@@ -77,7 +89,7 @@ if (isSoak) {
     await tests("the gate on Node.js 24", { TEST_GATE: "1" }, { node: NODE_24 });
     await tests("the other tests", { TEST_CI: shareOfCommit() });
     await soak(shareOfCommit(), commitOf(since ?? "HEAD~1"));
-  } else await tests("tests", args.length > 0 ? {} : { TEST_GATE: "1" });
+  } else if (!onlyChecks) await tests("tests", args.length > 0 ? {} : { TEST_GATE: "1" });
   await checked;
 }
 
@@ -126,7 +138,7 @@ async function step(name, work) {
 }
 
 /**
- * A tool in the background has the lowest priority, and prints when it has ended.
+ * A tool in the background has the lowest priority, and prints only if it has failed.
  *
  * @type {(tool: string, args: string[], env: object, place: "foreground" | "background", node?: string) => Promise<boolean>}
  */
@@ -145,14 +157,14 @@ async function run(tool, toolArgs, env, place, node = process.execPath) {
   const said = [];
   for (const stream of [child.stdout, child.stderr]) stream?.on("data", (chunk) => said.push(chunk));
   const [code, signal] = await once(child, "close");
-  process.stdout.write(Buffer.concat(said));
+  if (code !== 0) process.stdout.write(Buffer.concat(said));
   if (signal !== null) console.log(`${tool} was ended by ${signal}`);
   return code === 0;
 }
 
 /** The checks run beside the tests, on the processor time that those leave while they wait. */
 async function checks() {
-  const waiting = [...CHECKS];
+  const waiting = [...GATE_CHECKS, ...(isCi || onlyChecks ? FURTHER_CHECKS : [])];
   async function work() {
     for (let check = waiting.shift(); check !== undefined; check = waiting.shift()) {
       const [name, tool, ...toolArgs] = check;
@@ -171,7 +183,8 @@ async function checks() {
 function tests(name, env, { repeat, node } = {}) {
   return step(name, async () => {
     const results = join(RESULTS, `${process.pid}.json`);
-    const shown = args.some((arg) => arg.startsWith("--reporter")) ? [] : ["--reporter=default"];
+    const reporter = "TEST_GATE" in env ? "minimal" : "default";
+    const shown = args.some((arg) => arg.startsWith("--reporter")) ? [] : [`--reporter=${reporter}`];
     const all = ["run", ...args, ...shown, "--reporter=./test/runner/reporter.ts"];
     const ok = await run("vitest", all, { ...env, TEST_RESULTS: results }, "foreground", node);
     const outcome = existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : { files: [] };

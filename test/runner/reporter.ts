@@ -1,4 +1,4 @@
-/** Writes what became of each test file, for the summary that scripts/test.mjs prints (scripts/test-summary.mjs). */
+/** Shows the progress of a run, and writes what became of each test file for scripts/test-summary.mjs. */
 import { writeFileSync } from "node:fs";
 import { relative } from "node:path";
 import type { Reporter, SerializedError, TestCase, TestModule, TestState } from "vitest/node";
@@ -23,7 +23,24 @@ export interface Results {
   readonly errors: readonly string[];
 }
 
+const PROGRESS_EVERY_MS = 30_000;
+
 export default class ResultsReporter implements Reporter {
+  #files = 0;
+  #done = 0;
+  #shownAt = 0;
+
+  onTestRunStart(files: readonly unknown[]): void {
+    this.#files = files.length;
+  }
+
+  onTestModuleEnd({ project }: TestModule): void {
+    this.#done++;
+    if (performance.now() - this.#shownAt < PROGRESS_EVERY_MS) return;
+    this.#shownAt = performance.now();
+    console.log(`   ${this.#done} of ${this.#files} files (${project.name})`);
+  }
+
   /** Vitest shows why a test failed only at the end, which a long run that is interrupted never reaches. */
   onTestCaseResult(test: TestCase): void {
     const { state, errors = [] } = test.result();

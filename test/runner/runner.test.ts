@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
+import { dirname } from "node:path";
 import { describe, expect, test } from "vitest";
 import { ROOT, testFiles } from "./imports.ts";
 import { kindOf } from "./kinds.ts";
-import { isInGate, runsAfterGate, SAMPLE, SLOW_TESTS } from "./sample.ts";
+import { isInGate, LONG_UNIT_TESTS, ROTATING_TESTS, runsAfterGate, SAMPLE, SLOW_TESTS } from "./sample.ts";
 import { deal, isInShares, RECORDED_SECONDS, shareOf, slowTestsOf } from "./shares.ts";
 
 const FILES = testFiles();
@@ -18,12 +19,12 @@ test.each([
   ["test/release/console/frame.test.ts", "release"],
 ])("%s is of kind %s", (file, kind) => expect(kindOf(file)).toBe(kind));
 
-test("the sample and the recorded times name files that exist", () => {
-  const named = [...SAMPLE, ...Object.keys(RECORDED_SECONDS)];
+test("the lists and the recorded times name files that exist", () => {
+  const named = [...SAMPLE, ...LONG_UNIT_TESTS, ...ROTATING_TESTS, ...Object.keys(RECORDED_SECONDS)];
   expect(named.filter((file) => !FILES.includes(file))).toEqual([]);
 });
 
-test("the sample has every kind but the unit tests, which all run", () => {
+test("the sample has every kind but the unit tests", () => {
   expect(new Set(SAMPLE.map(kindOf))).toEqual(new Set(["simulation", "alone", "processes", "release"]));
 });
 
@@ -35,6 +36,12 @@ test("each layer, protocol and part of nodes and objects that has simulations ha
         .flatMap((file) => /^src\/(?:(?:protocols|node|objects)\/)?[^/]+\//.exec(file) ?? []),
     );
   expect(subjectsOf(SAMPLE)).toEqual(subjectsOf(FILES));
+});
+
+test("each part of a layer with a long unit test keeps another test in the gate", () => {
+  const partOf = (file: string): string => dirname(file).split("/", 3).join("/");
+  const covered = new Set(FILES.filter(isInGate).map(partOf));
+  expect(LONG_UNIT_TESTS.filter((file) => !covered.has(partOf(file)))).toEqual([]);
 });
 
 describe("the slow tests of a change", () => {

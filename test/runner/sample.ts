@@ -5,7 +5,7 @@ import { kindOf } from "./kinds.ts";
 /** Set by scripts/test.mjs for `npm test` without arguments, and for CI's run of the gate. */
 export const IS_GATE = process.env["TEST_GATE"] !== undefined;
 
-/** What the gate runs besides all unit tests: the cheapest files of each layer, protocol and part of objects. */
+/** What the gate runs besides unit tests: the cheapest files of each layer, protocol and part of objects. */
 export const SAMPLE: readonly string[] = [
   // Simulations: every protocol under faults, and the stories that cost next to nothing.
   "src/cli/admin/doctor/cluster-checks.test.ts",
@@ -18,7 +18,7 @@ export const SAMPLE: readonly string[] = [
   "src/node/catalog/upgrade.test.ts",
   "src/node/moving/migration/requests.test.ts",
   "src/node/network/channels/rumors.test.ts",
-  "src/node/wide-area.test.ts",
+  "src/node/node.test.ts",
   "src/node/report/journal.test.ts",
   "src/node/requests/calls/meter.test.ts",
   "src/node/report/metrics.test.ts",
@@ -28,7 +28,6 @@ export const SAMPLE: readonly string[] = [
   "src/node/requests/watch-anew.test.ts",
   "src/node/requests/watches.test.ts",
   "src/node/cluster/views/chain.test.ts",
-  "src/node/cluster/views/views.test.ts",
   "src/sim/playground/judge.test.ts",
   "src/protocols/active/fuzz.test.ts",
   "src/protocols/chain/fuzz.test.ts",
@@ -51,7 +50,6 @@ export const SAMPLE: readonly string[] = [
   "src/sim/stories/mesh-transport.test.ts",
   "src/sim/testing/simulate.test.ts",
   "src/sim/campaign/shrink.test.ts",
-  "src/sim/seeded/resharding.test.ts",
   "src/sim/seeded/starved.test.ts",
   "src/sim/seeded/workloads.test.ts",
   "test/correctness/costs/costs.test.ts",
@@ -61,34 +59,88 @@ export const SAMPLE: readonly string[] = [
   "src/objects/compat/replicated/old-copies.test.ts",
   "src/objects/gateway/calls.test.ts",
   "src/objects/gateway/login.test.ts",
-  "src/objects/gateway/mistakes.test.ts",
-  "src/objects/gateway/named-views.test.ts",
   "src/objects/page/kept/outbox.test.ts",
   "src/objects/replicated/calls.test.ts",
   "src/objects/replicated/deploys.test.ts",
   "src/objects/served/host/live-object.test.ts",
-  "src/objects/served/schedule/schedule.test.ts",
   "src/objects/served/streams/streams.test.ts",
   "src/objects/served/tables/tables.test.ts",
   "src/objects/state/originals/audit.test.ts",
-  "src/cli/tools/transfer/objects/fitting.test.ts",
   // Alone.
   "test/cluster/defaults.test.ts",
   // Real processes.
-  "src/cli/tools/sim/command.test.ts",
   "src/server/resp/clients.test.ts",
   "test/redis/differential/differential.test.ts",
   // Release.
   "test/cluster/upgrade.test.ts",
 ];
 
-export const isInGate = (file: string): boolean => kindOf(file) === "unit" || SAMPLE.includes(file);
+/** Unit tests that take seconds. The gate leaves them to CI, which runs them with every commit. */
+export const LONG_UNIT_TESTS: readonly string[] = [
+  "exercises/tests/exercises.test.ts",
+  "src/cli/admin/cluster/cluster-commands.test.ts",
+  "src/cli/admin/cluster/scaling.test.ts",
+  "src/cli/run/init/command.test.ts",
+  "src/data/commands/cost.test.ts",
+  "src/data/engine/tree/tree.test.ts",
+  "src/data/merging/convergence.test.ts",
+  "src/data/scripts/long-scripts.test.ts",
+  "src/data/types/directory/directory.test.ts",
+  "src/data/types/queue/model.test.ts",
+  "src/io/storage/leveldb/maintenance.test.ts",
+  "src/io/storage/state/store.test.ts",
+  "src/io/storage/state/values/filed-store.test.ts",
+  "src/io/storage/state/values/shared-files.test.ts",
+  "src/io/transport/tcp-network.test.ts",
+  "src/protocols/swim/codec.test.ts",
+  "src/server/backup/storage/s3-client.test.ts",
+  "src/server/http/data/locks.test.ts",
+  "src/server/http/data/watch.test.ts",
+  "src/server/http/upstash/routes.test.ts",
+  "src/server/resp/cluster/cluster.test.ts",
+  "src/server/resp/connection.test.ts",
+  "src/sim/checkers/consistency/sequential.test.ts",
+];
+
+export const isInGate = (file: string): boolean =>
+  kindOf(file) === "unit" ? !LONG_UNIT_TESTS.includes(file) : SAMPLE.includes(file);
 
 /** Set by scripts/test.mjs for CI's run of the other files, between the gate and its share of the soak. */
 export const IS_CI = process.env["TEST_CI"] !== undefined;
 
-/** In that run: a number from the commit's hash, for what rotates between commits. */
-export const CI_SHARE = Number(process.env["TEST_CI"]);
+/** That run takes every third item of a list that rotates, by a number from the commit's hash. Other runs take all. */
+export const hasTurn = (index: number): boolean => !IS_CI || index % 3 === Number(process.env["TEST_CI"]) % 3;
+
+/** Long files that rotate in this way. Neighbours are of one kind and of similar length, so the thirds are even. */
+export const ROTATING_TESTS: readonly string[] = [
+  "src/sim/seeded/active.test.ts",
+  "src/cli/tools/sim/following.test.ts",
+  "src/client/transactions/turns.test.ts",
+  "src/sim/seeded/faults.test.ts",
+  "src/sim/seeded/primary.test.ts",
+  "src/objects/gateway/transports.test.ts",
+  "src/sim/stories/merging.test.ts",
+  "src/node/replicas/storage/copies.test.ts",
+  "src/sim/seeded/chain.test.ts",
+  "src/server/kubernetes/pods.test.ts",
+  "test/correctness/high-counters.test.ts",
+  "src/sim/seeded/scaling.test.ts",
+  "test/cluster/flips.test.ts",
+  "test/features/objects/operating.test.ts",
+  "src/cli/tools/transfer/objects/objects.test.ts",
+  "test/features/postgres/effects.test.ts",
+  "test/cluster/backup/s3.test.ts",
+  "test/cluster/platform/windows.test.ts",
+  "test/cluster/full-disk.test.ts",
+  "test/cluster/scaling.test.ts",
+  "test/release/monitoring/rules.test.ts",
+  "test/cluster/backup/stopping.test.ts",
+  "test/redis/differential/bits-and-sketches.test.ts",
+  "test/cluster/chaos/power.test.ts",
+  "test/cluster/upgrade-held.test.ts",
+  "test/release/toolchains/toolchains.test.ts",
+  "test/release/console/data.test.ts",
+];
 
 /**
  * Files that are slow even with their fewest cases, and the folders that they test. They drive the built program, so
@@ -139,6 +191,8 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/release/package/next.test.ts": ["starter", "src/objects/react"],
 };
 
-/** CI runs a file of the gate again only if it imports this module, by which it takes fewer cases in the gate. */
-export const runsAfterGate = (file: string): boolean =>
-  isInGate(file) ? importsOf(file).has("test/runner/sample.ts") : !(file in SLOW_TESTS);
+/** A test file imports this module in order to take fewer cases in the gate. */
+export const runsWholeInGate = (file: string): boolean =>
+  isInGate(file) && !importsOf(file).has("test/runner/sample.ts");
+
+export const runsAfterGate = (file: string): boolean => !runsWholeInGate(file) && !(file in SLOW_TESTS);

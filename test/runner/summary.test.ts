@@ -33,7 +33,7 @@ const tests = (ok: boolean, ...files: FileResult[]): Step => ({ name: "tests", s
 const summary = (steps: readonly Step[], skipsFail = false): ReturnType<Summarize> =>
   summarize(steps, { root: "/r", skipsFail });
 
-test("checks and tests add up, after the times of all steps and of the ten slowest files", () => {
+test("checks and tests add up, after the times of all steps and of the five slowest files", () => {
   const files = Array.from({ length: 12 }, (_, i) => file(`${i}.ts`, { seconds: i }));
   const { lines, failed } = summary([check("types", true), tests(true, ...files)]);
   expect(lines.slice(0, 5)).toEqual([
@@ -43,7 +43,7 @@ test("checks and tests add up, after the times of all steps and of the ten slowe
     "The slowest files:",
     "    11.0 s  11.ts (unit)",
   ]);
-  expect(lines.slice(-2)).toEqual(["     2.0 s  2.ts (unit)", "25 passed, 0 failed"]);
+  expect(lines.slice(-2)).toEqual(["     7.0 s  7.ts (unit)", "25 passed, 0 failed"]);
   expect(failed).toBe(0);
 });
 

@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { CI_SHARE, IS_CI, IS_GATE } from "../../runner/sample.ts";
+import { hasTurn, IS_GATE } from "../../runner/sample.ts";
 import { fullOf } from "./brief.ts";
 import { PLANTED_BUGS } from "./bugs.ts";
 import { buildWorker } from "./build.ts";
@@ -42,7 +42,7 @@ for (const { name } of BUGS) {
   groups.get(title)!.bugs.push(name);
 }
 
-const chosen = [...groups].filter((_, at) => !IS_CI || at % 3 === CI_SHARE % 3);
+const chosen = [...groups].filter((_, at) => hasTurn(at));
 
 describe.each(chosen)("planted bugs in %s", (_, { history, bugs }) => {
   // A hook, so that the control also runs when a filter chooses one bug.
@@ -68,10 +68,10 @@ async function searchOn(bug: string, recorded: History): Promise<boolean> {
     further.map((seed) => ({ scenario, seed })),
   );
   if (found === null) return false;
-  // Not through the console, whose output some reporters show only for tests that fail.
-  process.stderr.write(
+  // A warning of the process is always shown, and fails no test.
+  process.emitWarning(
     `planted bug ${bug}: recorded seed ${recorded.seed} missed, caught by seed ${found.seed} ` +
-      `after ${further.indexOf(found.seed) + 1} more; run \`npm run planted\`\n`,
+      `after ${further.indexOf(found.seed) + 1} more; run \`npm run planted\``,
   );
   return true;
 }
