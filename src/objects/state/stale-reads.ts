@@ -9,9 +9,9 @@ import { isObject } from "./originals/relinking.ts";
 /** The inherited methods that a cache needs. Any other shows the contents. */
 const OF_CACHES: ReadonlySet<unknown> = new Set(["get", "has", "hasOwnProperty", "set", "delete", "clear"]);
 
-/** Runs the view again, with a proxy in the place of the field. */
-export function readsChange({ transient, links }: Graph, name: string, runAgain: () => void): boolean {
-  let hasRead = false;
+/** Runs the view again, with a proxy in the place of the field. `runAgain` says whether its result differs. */
+export function readsChange({ transient, links }: Graph, name: string, runAgain: () => boolean): boolean {
+  let [hasRead, hasCounted] = [false, false];
   const watched = (changed: unknown, path: string): unknown => {
     // The proxy of a frozen object may return nothing but its members.
     if (!isObject(changed) || Object.isFrozen(changed)) {
@@ -27,6 +27,11 @@ export function readsChange({ transient, links }: Graph, name: string, runAgain:
         const member: unknown = Reflect.get(target, key);
         const inner = `${path}.${String(key)}`;
         if (links!.usageAtOwner[inner] === true) return watched(member, inner);
+        // A cache reads its size too, to bound itself, but another size then gives the same result.
+        if (key === "size" && (target instanceof Map || target instanceof Set)) {
+          hasCounted = true;
+          return target.size + 1;
+        }
         if (Array.isArray(target) && member !== undefined) hasRead = true;
         if (typeof member !== "function" || key === "constructor" || Object.hasOwn(target, key))
           return member;
@@ -38,8 +43,8 @@ export function readsChange({ transient, links }: Graph, name: string, runAgain:
   const value = transient!.get(name);
   transient!.set(name, watched(value, name));
   try {
-    if (!hasRead) runAgain();
-    return hasRead;
+    const differs = !hasRead && runAgain();
+    return hasRead || (hasCounted && differs);
   } catch {
     // The view has just run without the proxy, so it has passed it to native code, such as `structuredClone`.
     return true;

@@ -33,7 +33,12 @@ export interface View {
 }
 
 /** Returns what `copy` makes of the view's result, in the view's context. */
-export function runView<R>(state: object, view: View, copy: (result: unknown) => R): R {
+export function runView<R>(
+  state: object,
+  view: View,
+  copy: (result: unknown) => R,
+  areEqual: (one: R, other: R) => boolean = Object.is,
+): R {
   const graph = partOf(state)!.tracker as Graph;
   const scope: Scope = { context: view.context, ended: false, state: graph, isReadOnly: true };
   const unstored = unstoredFields(graph.layout as Viewed);
@@ -57,7 +62,12 @@ export function runView<R>(state: object, view: View, copy: (result: unknown) =>
   return within(scope, () => {
     try {
       const copied = run();
-      for (const name of used) if (isStale(graph, name)) view.onStale?.(name, readsChange(graph, name, run));
+      for (const name of used)
+        if (isStale(graph, name))
+          view.onStale?.(
+            name,
+            readsChange(graph, name, () => !areEqual(copied, run())),
+          );
       return copied;
     } finally {
       graph.view = null;

@@ -89,6 +89,7 @@ export class Views {
             compute: () => synchronous(this.#view(state, visitor), awaits),
           },
           (view) => this.copier.copy(view),
+          (one, other) => diff(one, other) === undefined,
         ),
       (field) => this.#host?.onMissingField(field),
     );

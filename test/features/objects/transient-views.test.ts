@@ -53,6 +53,13 @@ test.each<[string, "edit" | "ban", (doc: Doc) => unknown, string]>([
   ["a view that lists a changed map fails", "edit", (doc) => [...doc.memo.keys()], "cannot use this.memo"],
   ["a view that returns it fails", "edit", ({ memo }) => ({ memo }), "cannot use this.memo"],
   ["a view that clones it fails", "edit", (doc) => structuredClone(doc.memo), "cannot use this.memo"],
+  ["a view of its size fails", "edit", (doc) => [doc.memo.size], "cannot use this.memo"],
+  [
+    "a cache that bounds its size works",
+    "edit",
+    (doc) => [doc.text, doc.memo.size > 99 && doc.memo.clear()],
+    "shows a!",
+  ],
   ["a lookup in it is reported", "edit", (doc) => doc.memo.has(doc.text), "changes to this.memo"],
   ["a cache that the view leaves unfilled works", "edit", (doc) => doc.memo.get("") ?? doc.text, "shows a!"],
   ["a constant beside a counter works", "edit", (doc) => doc.text + doc.stats.unit, "shows a!kg"],
