@@ -101,7 +101,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["patches"],
     ["originals"],
     ["graph.ts"],
-    ["construct.ts", "loading.ts"],
+    ["construct.ts", "loading.ts", "stale-reads.ts"],
     ["migration.ts", "view-run.ts"],
   ],
 };
