@@ -263,7 +263,7 @@ export class Serving {
   }
 
   /** Ends at once if the handler does, so that a request that waits for its order finds the key held. */
-  #acquire(holding: Holding, done: (succeeded: boolean) => void): void {
+  #acquire(holding: Holding, onAcquired: (succeeded: boolean) => void): void {
     const { key, state } = holding;
     const ownership = new HeldKey(this.#remote.name, holding);
     holding.attachment = ownership;
@@ -273,13 +273,13 @@ export class Serving {
     } catch (error) {
       result = Promise.reject(error);
     }
-    if (!isThenable(result)) return done(true);
+    if (!isThenable(result)) return onAcquired(true);
     Promise.resolve(result).then(
-      () => done(true),
+      () => onAcquired(true),
       (error: unknown) => {
         this.#report(error);
         this.#wake(key, { error });
-        done(false);
+        onAcquired(false);
       },
     );
   }
