@@ -44,7 +44,6 @@ import { Commits } from "../storage/commits.ts";
 import { BatchedReads } from "../storage/batched-reads.ts";
 import { readFirst } from "../storage/first-read.ts";
 import { OpenStreams } from "../streams/streams.ts";
-import { lacksTables } from "../tables/catalog.ts";
 import { uniqueId } from "../unique-id.ts";
 import { Deploys } from "../owner/deploys.ts";
 import { LiveObject } from "./live-object.ts";
@@ -170,7 +169,7 @@ export class ServerHost implements HostServices {
       onServers: (others) => {
         this.#network.expect(others);
         // Nodes do not announce that they have been upgraded.
-        if (lacksTables(this)) caller.driver.transport.refresh();
+        if (!hasWaking(driver)) driver.transport.refresh();
       },
       onBeat: () => {
         const stalled = [...this.#stalled];

@@ -65,7 +65,7 @@ export const nextAfter = (next: number, key: string): number =>
   ADDED_KEY.test(key) ? Math.max(next, Number(key) + 1) : next;
 
 /** An object with rows could not be loaded from a cluster that lacks the command to read them. */
-export const lacksTables = ({ caller }: Backend): boolean =>
+const lacksTables = ({ caller }: Backend): boolean =>
   (caller.driver.topology?.clusterVersion ?? 0) < SINCE.tables;
 
 export function checkCluster(backend: Backend): void {
