@@ -108,6 +108,8 @@ export class CommitQueue {
   /** A call waits for the writes of those before, which it may read, and which the cluster may refuse. */
   get admitsCall(): boolean {
     if (this.#holds > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
+    // A further refusal is likely, and each one makes all the calls behind it run again.
+    if (this.#alone > 0 && !this.isEmpty) return false;
     const awaited = (this.#awaited ??= this.#entries.at(-1));
     if (awaited && !awaited.isComplete && awaited.ended.admitsNext !== true) return false;
     if (awaited && awaited.writers > this.#writing.ended) return false;
@@ -192,7 +194,7 @@ export class CommitQueue {
     );
   }
 
-  /** Commits each of the next `count` calls by itself. */
+  /** Commits each of the next `count` calls by itself, before the call after it runs. */
   separate(count: number): void {
     this.#alone = count;
   }

@@ -7,7 +7,7 @@ import type { TableRange } from "../../classes/table.ts";
 import { refusal } from "../../state/errors.ts";
 import { utf8Length } from "../../state/values/storable.ts";
 
-export const MAX_KEY_BYTES = 512;
+const MAX_KEY_BYTES = 512;
 
 export const badRequest = (problem: string): KvorumError => refusal(new KvorumError("bad-request", problem));
 
@@ -24,13 +24,16 @@ export const contains = ({ from, to }: Span, field: string): boolean =>
 /** The first text that follows this one. */
 export const successor = (text: string): string => `${text}\0`;
 
+export const isValidKey = (key: string): boolean =>
+  utf8Length(key) <= MAX_KEY_BYTES && !LONE_SURROGATE.test(key);
+
 export function checkedKey(key: unknown): string {
   if (typeof key !== "string")
     throw badRequest(
       `The key of a row is a string, not ${key === null ? "null" : `of the type ${typeof key}`}.` +
         (typeof key === "number" ? ` To keep numbers in order, pad them: String(n).padStart(12, "0").` : ""),
     );
-  if (utf8Length(key) <= MAX_KEY_BYTES && !LONE_SURROGATE.test(key)) return key;
+  if (isValidKey(key)) return key;
   throw badRequest(`The key of a row is well-formed text of at most ${MAX_KEY_BYTES} bytes.`);
 }
 

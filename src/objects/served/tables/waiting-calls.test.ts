@@ -149,6 +149,29 @@ test("a prefetched row follows the calls that come between, but not those that f
     expect((await call.audit())[3]).toBe(6);
   }));
 
+test("a waiting call with an invalid key fails no other call", () =>
+  play(async (call) => {
+    const halfAnEmoji = "😀".slice(0, 1);
+    const outcomes = await Promise.allSettled(
+      upTo(10).map((id) => call.change(id, id === 7 ? halfAnEmoji : "item")),
+    );
+    expect(outcomes.map(({ status }) => status === "rejected")).toEqual(upTo(10).map((id) => id === 7));
+  }));
+
+test("in a full keyspace, waiting calls do not run again for each refusal before them", () => {
+  const limited = { stocks: served(Stock, { shards: 1, limits: { maxBytes: 20_000 } }) };
+  return simulate({ keyspaces: limited, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
+    await db.stocks.serve();
+    const { call } = db.stocks.get("stock");
+    await call.set(900, 30_000);
+    const appended = vi.spyOn(Revisions.prototype, "append");
+    onTestFinished(() => appended.mockRestore());
+    const outcomes = await Promise.allSettled(upTo(40).map((id) => call.set(id)));
+    expect(outcomes).toMatchObject(upTo(40).map(() => ({ reason: { code: "too-large" } })));
+    expect(appended.mock.calls.length).toBeLessThan(8 * 40);
+  });
+});
+
 test("no row stays cached once the queue is empty", () =>
   play(async (call, trips) => {
     await Promise.all(upTo(5).map((id) => call.change(id)));

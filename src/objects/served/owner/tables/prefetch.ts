@@ -4,7 +4,7 @@
  */
 import { textOf } from "../../../../api/objects/messages.ts";
 import { bodyOf } from "../../messaging/wire.ts";
-import { MAX_KEY_BYTES } from "../../tables/order.ts";
+import { isValidKey } from "../../tables/order.ts";
 import { MAX_FIELDS_PER_READ, MAX_PREFETCHED_PER_CALL } from "../../tables/revisions.ts";
 import type { CallTask, Task } from "../tasks.ts";
 
@@ -74,7 +74,8 @@ export function* predictKeys(
       const own = argumentsOf(task);
       if (own.predictions++ >= MAX_PREFETCHED_PER_CALL) break;
       const key = parts.map((part) => (typeof part === "string" ? part : own.values.get(part.path))).join("");
-      if (key.length <= MAX_KEY_BYTES) yield key;
+      // An invalid key would fail the read, and with it the running call.
+      if (isValidKey(key)) yield key;
     }
   }
 }
