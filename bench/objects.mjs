@@ -419,9 +419,11 @@ async function heap() {
   const { seconds } = await caller.ask("createEach", flags.objects, FIRST_OBJECTS);
   const after = await server.ask("bytesWhenUnloaded", COMPACTION_MS);
   console.log(
-    `\nthe server's heap and buffers: ${mib(atStart)} MiB at its start, ${mib(before)} MiB after ${whole(FIRST_OBJECTS)} objects, ` +
+    `\nthe server's heap and buffers: ${mib(atStart)} MiB at its start, ` +
+      `${mib(before)} MiB after ${whole(FIRST_OBJECTS)} objects, ` +
       `${mib(after)} MiB after ${whole(flags.objects)} more\n` +
-      `${((after - before) / flags.objects).toFixed(1)} bytes stay for each; ${whole(flags.objects / seconds)} were called per second`,
+      `${((after - before) / flags.objects).toFixed(1)} bytes stay for each; ` +
+      `${whole(flags.objects / seconds)} were called per second`,
   );
   if (after - before > HEAP_ALLOWANCE_BYTES) throw new Error("Unloaded objects have left memory behind.");
   await stopAll([caller, server]);

@@ -3,7 +3,8 @@
  *
  *   npm run build && node bench/peers.mjs [--quick] [--only kvorum,kvorum-all,kvorum-fresh,quorum,gossip,etcd,redis,nats,zookeeper]
  *                                         [--loads single,many,more,pipelined,reads,documents]
- *                                         [--rounds 3] [--seconds 10] [--keys 1000] [--after MINUTES] [--generators 1] [--port 8050] [--json]
+ *                                         [--rounds 3] [--seconds 10] [--keys 1000] [--after MINUTES]
+ *                                         [--generators 1] [--port 8050] [--json]
  *
  * Values of 100 bytes. All stores run all the time and are loaded in turns, in another order in each round, so
  * that what else the machine does strikes all of them; figures are medians of the rounds, ratios (behind a figure) are to Kvorum's in

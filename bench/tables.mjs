@@ -2,8 +2,8 @@
  * A served object with a large table against one with 100 rows, on three nodes. This process is caller, server and
  * gateway.
  *
- *   node bench/tables.mjs [--only waiting,add,wake,cpu,index,migrate,reshard,erase] [--peers] [--rows 1000000] [--calls 300] [--rounds 5]
- *     [--port 24400]
+ *   node bench/tables.mjs [--only waiting,add,wake,cpu,index,migrate,reshard,erase] [--peers] [--rows 1000000]
+ *     [--calls 300] [--rounds 5] [--port 24400]
  *
  *   waiting   the time of --calls calls at once that set, delete or change a row, against as many that add one
  *   add       the time of a call that adds a row of 150 bytes, and of reading the last 50; with --peers, also in workerd

@@ -3,7 +3,8 @@
  * transfer changes two of 16,000 counters. Messages (between nodes), log entries and CPU (all nodes + client) are per
  * operation; figures are medians of the rounds.
  *
- *   npm run build && node bench/transactions.mjs [--callers 1,64] [--only 100%,hot] [--rounds 3] [--seconds 10] [--port 24300] [--profile FOLDER]
+ *   npm run build && node bench/transactions.mjs [--callers 1,64] [--only 100%,hot] [--rounds 3] [--seconds 10]
+ *     [--port 24300] [--profile FOLDER]
  */
 import { once } from "node:events";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";

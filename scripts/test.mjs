@@ -4,7 +4,8 @@
  *   npm test                      the gate: types, lint, format, most unit tests, and a sample of each other kind
  *   npm test -- src/io/storage    with any argument for vitest: those checks, and all files that match
  *   npm test -- --checks          all checks, and no tests
- *   npm test -- --ci              all checks, the gate on Node.js 24, most other files, and the commit's share of the soak; skips fail
+ *   npm test -- --ci              all checks, the gate on Node.js 24, most other files,
+ *                                 and the commit's share of the soak; skips fail
  *   npm run soak                  every file, each with all its cases; arguments go to vitest
  *   npm run soak -- --share 7     one share of it
  *   npm run soak -- --since main  the slow tests of what has changed since a commit; --ci takes it too, by default HEAD~1

@@ -11,7 +11,9 @@ type Row = Output<typeof WAITING>["objects"][number]["work"][number] & { readonl
 
 const DISCARD = {
   title: "Discard this work?",
-  body: "A timer is cancelled, also one that repeats. A message is not delivered, and a trigger skips its row. This cannot be undone.",
+  body:
+    "A timer is cancelled, also one that repeats. " +
+    "A message is not delivered, and a trigger skips its row. This cannot be undone.",
   action: "Discard",
 };
 const DISCARD_ALL = {

@@ -146,7 +146,8 @@ function waitingProblem({ keyspace, objects, oldest }: WaitingSummary): Problem 
   const { object, what, ageMilliseconds, reason, remedy } = oldest;
   return warning(
     "work-waits",
-    `Work waits in ${plural(objects, "object")} of ${keyspace}, in ${JSON.stringify(object)} for ${ageText(ageMilliseconds)}. ${what}: ${reason}`,
+    `Work waits in ${plural(objects, "object")} of ${keyspace}, ` +
+      `in ${JSON.stringify(object)} for ${ageText(ageMilliseconds)}. ${what}: ${reason}`,
     `${remedy} See \`kvorum object waiting ${keyspace}\`.`,
   );
 }

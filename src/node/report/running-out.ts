@@ -91,7 +91,8 @@ function scarceNumbers(statuses: readonly NodeStatus[]): Finding[] {
   const forTokens =
     (status.upgrade?.clusterVersion ?? Infinity) < SINCE.denseSerials
       ? "Finish the upgrade to release 0.7, which has room for centuries: see `kvorum upgrade`."
-      : "Move the data to a new cluster with `kvorum export` and `kvorum import`, and reset the tokens that your resources remember.";
+      : "Move the data to a new cluster with `kvorum export` and `kvorum import`, " +
+        "and reset the tokens that your resources remember.";
   return [
     {
       code: "numbers-running-out",

@@ -10,7 +10,8 @@ export function context(): CallContext {
   if (scope !== undefined && !scope.ended) return scope.context;
   const problem =
     scope === undefined
-      ? "context() works only in a method that was called through a replicated or served object. In a test, call it within simulate() of kvorum/testing."
+      ? "context() works only in a method that was called through a replicated or served object. " +
+        "In a test, call it within simulate() of kvorum/testing."
       : "context() was used after its call had ended. Await what the method starts.";
   throw survivable(new KvorumError("bad-request", `${problem} For a callback, get the context beforehand.`));
 }

@@ -75,6 +75,9 @@ export class VersionCheck {
     const { servers } = await directoryOf(caller, names).ask(directoryCalls.info());
     const versions = servers.flatMap(({ name, status }) => (status === "up" ? versionOf(name) : []));
     if (version <= Math.max(this.#served.version, ...versions)) return undefined;
-    return `Objects of "${names.keyspace}" have version ${version}, which no running server can load. This program has version ${this.#served.version}. ${remedyFor(version)}`;
+    return (
+      `Objects of "${names.keyspace}" have version ${version}, which no running server can load. ` +
+      `This program has version ${this.#served.version}. ${remedyFor(version)}`
+    );
   }
 }

@@ -173,7 +173,11 @@ const upkeepLines = ({ keyspace, name, upkeep = [] }: ListedObject, style: Style
 const waitingLines = ({ keyspace, name, waitingSince }: ListedObject, style: Style): string[] =>
   typeof waitingSince === "number"
     ? [
-        `${style.yellow(oneLine(`${wholeKey(keyspace, name)}: work has waited since ${moment(waitingSince)}. See: kvorum object waiting`))}\n`,
+        style.yellow(
+          oneLine(
+            `${wholeKey(keyspace, name)}: work has waited since ${moment(waitingSince)}. See: kvorum object waiting`,
+          ),
+        ) + "\n",
       ]
     : [];
 

@@ -15,7 +15,9 @@ import { SIBLINGS } from "./siblings.ts";
 
 /** The largest value fits, with every byte escaped. */
 const MAX_LINE_LENGTH = 300_000_000;
-const LINE_ADVICE = `Each line is one JSON object, as {"key": "a", "value": "b"}. jq -c '.[]' makes lines of an array, and jq -c . joins an object that spans several lines.`;
+const LINE_ADVICE =
+  `Each line is one JSON object, as {"key": "a", "value": "b"}. ` +
+  `jq -c '.[]' makes lines of an array, and jq -c . joins an object that spans several lines.`;
 const FIELDS = [
   "key",
   "type",

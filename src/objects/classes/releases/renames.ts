@@ -15,6 +15,8 @@ export function warnOfRename(
   if (lost.length === 0 || added.length === 0 || !isDevelopment() || warned.has(Class)) return;
   warned.add(Class);
   console.warn(
-    `kvorum: the stored object ${JSON.stringify(object)} has ${lost.join(", ")}, which ${name} lacks, and gets the initial value of ${added.join(", ")}. If you have renamed a field, set version: ${version + 1}, and carry its value over in migrate.`,
+    `kvorum: the stored object ${JSON.stringify(object)} has ${lost.join(", ")}, which ${name} lacks, ` +
+      `and gets the initial value of ${added.join(", ")}. ` +
+      `If you have renamed a field, set version: ${version + 1}, and carry its value over in migrate.`,
   );
 }

@@ -24,7 +24,8 @@ export function waitingMetrics(registry: Registry): (all: Surveyed, access: Acce
   const { gauge, reset } = metricFamily(registry, "kvorum_waiting_", ["keyspace"]);
   const count = gauge(
     "objects",
-    "Served objects with timers, messages, background work or triggers that fail or are overdue. The leader of the keyspace's first shard reports it.",
+    "Served objects with timers, messages, background work or triggers that fail or are overdue. " +
+      "The leader of the keyspace's first shard reports it.",
   );
   const age = gauge("oldest_age_seconds", "For how long the oldest such work of served objects has waited.");
   return (all, access) => {

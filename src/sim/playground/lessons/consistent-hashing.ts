@@ -70,7 +70,11 @@ function* script(scene: Scene): Script {
     );
   };
   yield {
-    text: `The keys are divided into ${SHARDS.length} shards, and a hash gives each shard a place on a circle. Each node is hashed to many points on the same circle, and owns what lies just before them. Chance puts ${tally(before, "on")}: the nodes own similar parts of the circle, but so few shards fall unevenly. Add a node, and watch which shards move.`,
+    text:
+      `The keys are divided into ${SHARDS.length} shards, and a hash gives each shard a place on a circle. ` +
+      `Each node is hashed to many points on the same circle, and owns what lies just before them. ` +
+      `Chance puts ${tally(before, "on")}: the nodes own similar parts of the circle, ` +
+      `but so few shards fall unevenly. Add a node, and watch which shards move.`,
     task: task("Add a node", { type: "add" }),
     // The first step's moves stay marked until the second has some.
     figure: () => ring(scene, moved().length > 0 ? before : atFirst),

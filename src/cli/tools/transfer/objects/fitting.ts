@@ -190,7 +190,8 @@ export class Fitting {
     else if (migrates && !survey.isExport && survey.version < present)
       remarks.say(
         "note",
-        `the fields are migrated from version ${line.version}; if they are written for the present class, write "version":${present}`,
+        `the fields are migrated from version ${line.version}; ` +
+          `if they are written for the present class, write "version":${present}`,
       );
     if (!survey.hasEditedFields) return line;
     const place = this.#fieldsAt(survey.version, remarks);

@@ -181,7 +181,8 @@ export class ObjectImport {
         )
           notes.add(
             nameOf(object),
-            `${onChange}() will not get the edits of ${name}, since the old rows are not here; if it must, import the lines ${AS_NEW_ROWS}`,
+            `${onChange}() will not get the edits of ${name}, since the old rows are not here; ` +
+              `if it must, import the lines ${AS_NEW_ROWS}`,
           );
   }
 

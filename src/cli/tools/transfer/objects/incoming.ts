@@ -199,7 +199,8 @@ export class IncomingObject {
       const rows = tally?.keys.size ?? 0;
       check(
         rows === (given?.rows ?? rows),
-        `"rows" says ${given?.rows}, but the file has ${plural(rows, "row")} of ${name}; if that is intended, write "rows":${rows}`,
+        `"rows" says ${given?.rows}, but the file has ${plural(rows, "row")} of ${name}; ` +
+          `if that is intended, write "rows":${rows}`,
       );
       check(
         (tally?.newest ?? 0) <= version,

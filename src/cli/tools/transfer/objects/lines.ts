@@ -177,7 +177,8 @@ export function parseLine(line: string): Line | UnsettledLine | null {
   const rounded = roundedNumberIn(line);
   if (rounded !== undefined)
     throw new CodecError(
-      `${memberAt(line, line.indexOf(rounded))}: the number ${rounded} would be rounded; write it as text, or as {"$bigint": "…"}`,
+      `${memberAt(line, line.indexOf(rounded))}: the number ${rounded} would be rounded; ` +
+        `write it as text, or as {"$bigint": "…"}`,
     );
   for (const { 1: text, index } of line.matchAll(DATE_TAG))
     if (!isExactDate(text!))
