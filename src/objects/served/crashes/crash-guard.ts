@@ -240,7 +240,8 @@ export class CrashGuard {
       const crashes = suspect.crashes + 1;
       // The jitter parts innocent work from the culprit with which it has died.
       const pause = delayAfter(2 * crashes - 1, PAUSES) * (1 + host.caller.driver.random.next() / 2);
-      suspect = { ...suspect, crashes, isRunning: false, at: Math.ceil(host.time() + pause), code };
+      // A caller's calls get here one after the other, so pauses that began only now would add up.
+      suspect = { ...suspect, crashes, isRunning: false, at: Math.ceil(this.#arrivedAt + pause), code };
       void record.set(idOf(work), suspect);
     }
     // A deploy may have brought the fix.

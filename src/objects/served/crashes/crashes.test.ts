@@ -50,6 +50,9 @@ class Importer {
   startTicking(): void {
     servedContext().timers.set("tick", { every: 1000 });
   }
+  add(amount: number): number {
+    return (this.ticks += amount);
+  }
   tick(): number {
     return ++this.ticks;
   }
@@ -157,6 +160,18 @@ test.each(["convert", "peek"] as const)(
       await expect(db.importers.get("bad", { timeout: 5000 }).call[method]()).rejects.toMatchObject(paused);
       expect(world.deaths).toHaveLength(4);
     })(),
+);
+
+test(
+  "the pauses of one caller's waiting calls do not add up",
+  play(2, async ({ db, until }) => {
+    const { call } = db.importers.get("bad", { timeout: 10_000 });
+    const amounts = Array.from({ length: 30 }, (_, at) => at + 1);
+    const calls = Promise.all([call.convert(), ...amounts.map((amount) => call.add(amount))]);
+    await until("two servers have ended", () => world.deaths.length === 2);
+    world.isBroken = false;
+    expect(await calls).toEqual([undefined, ...amounts.map((amount) => (amount * (amount + 1)) / 2)]);
+  }),
 );
 
 test(
