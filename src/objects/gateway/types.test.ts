@@ -382,27 +382,25 @@ class Counter {
   }
 }
 
-test("a gateway warns once if a toJSON reads a transient field, and reports if that has changed", () =>
+test("a gateway warns once if a toJSON reads a transient field, and fails if that has changed", () =>
   simulate(
     { ...options, keyspaces: { counters: served(Counter, { shards: 1, transient: ["hits"] }) } },
     async (sim) => {
       const warn = vi.spyOn(console, "warn").mockReturnValue();
       onTestFinished(() => warn.mockRestore());
-      const errors: string[] = [];
       const process = sim.spawn("gateway", async (db) => {
         await db.counters.serve();
         await db.counters.get("c").call.hit();
         return gateway(db, {
           authenticate: () => ({ id: "ada" }),
           objects: { counters: { allow, view: (counter) => counter } },
-          onError: ({ message }) => void errors.push(message),
+          onError: () => undefined,
         });
       });
       await process.ready();
       const { page } = sim.visit("ada", [process], { token: "ada" });
       await page.counters.get("d").read();
-      await page.counters.get("c").read();
-      expect(errors).toEqual([expect.stringContaining("changes to this.hits")]);
+      await expect(page.counters.get("c").read()).rejects.toMatchObject({ code: "internal" });
       expect(warn.mock.calls).toEqual([[expect.stringContaining("this.hits in objects.counters.view")]]);
     },
   ));
