@@ -136,6 +136,7 @@ export class RequestSender {
       onMessage: (_from, reader) => this.#onAnswer(reader.varint(), readAnswer(reader)),
       onReturned: (reader) => this.#onAnswer(readRequest(reader).number, AGAIN),
       onMoved: (server) => {
+        this.#targets.forgetServers();
         for (const call of this.#pending.values()) if (call.server === server) this.#sendAgain(call);
       },
       onError: (error) => this.#failAll(error),

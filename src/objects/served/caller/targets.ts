@@ -60,6 +60,11 @@ export class Targets {
     return rendezvousWinner(this.#servers, bytesOfText(object))?.[onlyReads ? "reader" : "guess"];
   }
 
+  /** A server has left or failed, so no further call should be sent to it on a guess. */
+  forgetServers(): void {
+    this.#askedAt = -Infinity;
+  }
+
   get #isRecent(): boolean {
     return this.#directory.driver.clock.now() - this.#askedAt < SERVERS_KNOWN_MS;
   }

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClientDriver } from "../../../client/driver.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { events, play } from "../room.testkit.ts";
+import { codeOf, events, play } from "../room.testkit.ts";
 
 const NAMES = Array.from({ length: 20 }, (_, at) => `room ${at}`);
 
@@ -105,5 +105,15 @@ test(
     driver.onTopology(() => outdated.mockRestore());
     await sleep(3000);
     expect(driver.topology!.clusterVersion).toBeGreaterThanOrEqual(SINCE.waking);
+  }),
+);
+
+test(
+  "a call of a new object fails with no-server just after the last server has left",
+  play(async ({ db, serve }) => {
+    const server = await serve();
+    await db.rooms.get("first").call.say("a");
+    await server.value!.drain();
+    expect(await codeOf(db.rooms.get("second", { timeout: 500 }).call.say("b"))).toBe("no-server");
   }),
 );
