@@ -40,6 +40,7 @@ const GATE_CHECKS = [
  * @type {Check[]}
  */
 const FURTHER_CHECKS = [
+  ["floating promises", "oxlint", "--type-aware", "-A", "all", "-D", "typescript/no-floating-promises"],
   ["dead code", "knip", "--no-progress"],
   ["types of the console", "tsc", "-p", "console", "--checkers", "1"],
   ["types of the scripts and benchmarks", "tsc", "-p", "tsconfig.scripts.json", "--checkers", "1"],
