@@ -1,4 +1,4 @@
-/** The stored suspects of one object. It is advice and not state, so its writes are neither fenced nor repeated. */
+/** The stored suspects of one object. It is advice and not state, so its writes are not fenced. */
 import { crashesKey, type Suspect, type Suspects, suspects } from "../../../api/objects/crashes.ts";
 import { bytesOfText } from "../../../api/objects/messages.ts";
 import type { Call } from "../../../api/types/call.ts";
@@ -54,7 +54,8 @@ export class CrashRecord {
     const text = JSON.stringify(Object.fromEntries(kept));
     const call = kept.length === 0 ? keyCalls.remove() : stringCalls.set(bytesOfText(text), { px });
     try {
-      await host.caller.write(...addressed(host, this.#name, call), "harmless");
+      // Otherwise a delayed copy of this write could undo the next, and bring a mark back.
+      await host.caller.write(...addressed(host, this.#name, call), "plain", { delivery: "exactly-once" });
     } catch (error) {
       // The work runs all the same: an outage or a full keyspace must not stop it for this.
       const isFull = error instanceof KvorumError && error.code === "too-large";
