@@ -263,9 +263,7 @@ export function looksCurrent(members: object, place: Place): boolean {
 }
 
 /** Whether one name looks like a typing error for the other, or like a part of it. */
-export function likeness(one: string, other: string): "typo" | "part" | undefined {
+export function areAlike(one: string, other: string): boolean {
   const [short = "", long = ""] = [folded(one), folded(other)].sort((a, b) => a.length - b.length);
-  if (short.length <= 3) return undefined;
-  if (editDistance(short, long) <= long.length / 4) return "typo";
-  return long.includes(short) ? "part" : undefined;
+  return short.length > 3 && (long.includes(short) || editDistance(short, long) <= long.length / 4);
 }

@@ -127,11 +127,12 @@ test(
 );
 
 test(
-  "kinds that JSON lacks and misspelled fields need no --strict",
+  "kinds that JSON lacks and other spellings of a field need no --strict",
   play(async (customers, { imported }) => {
-    for (const fields of [{ since: null }, { since: "today" }, { roles: "{a}" }, { creditCent: 1 }])
+    for (const fields of [{ since: null }, { since: "today" }, { roles: "{a}" }])
       expect(await imported(line({ fields }))).toMatch(/^refused line 1/);
-    expect(await imported(line({ fields: { credit: 1 } }))).toMatch(/^ok.*warning: .* no field credit/s);
+    for (const name of ["credit", "creditCent"])
+      expect(await imported(line({ fields: { [name]: 1 } }))).toMatch(/^ok.*warning: .* no field credit/s);
     await imported(line({ fields: { since: TIME, roles: ["a"], credit_cents: 5 } }));
     const read = ["since", "roles", "creditCents"].map((name) => customers.get("c").call.read(name));
     expect(await Promise.all(read)).toEqual([at, new Set(["a"]), 5]);

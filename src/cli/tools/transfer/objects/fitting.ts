@@ -9,12 +9,12 @@ import type { TransferReport } from "../report.ts";
 import type { Server } from "../server.ts";
 import { type Address, addressOf } from "./address.ts";
 import {
+  areAlike,
   doubt,
   fitted,
   fittedMembers,
   isUnchecked,
   knownName,
-  likeness,
   looksCurrent,
   MisfitError,
   namesIn,
@@ -204,12 +204,10 @@ export class Fitting {
       if (functions.includes(name) && !namesIn(place.declared).includes(name))
         throw new MisfitError(`fields.${name} would hide the class's getter or method; remove or rename it`);
     for (const name of unknown)
-      for (const meant of missing) {
-        const problem = `the class has no field ${name}; rename it to ${meant}, or remove it`;
-        const found = likeness(name, meant);
-        if (found === "typo") throw new MisfitError(problem);
-        if (found === "part") doubt(remarks, problem);
-      }
+      for (const meant of missing)
+        // Only a doubt: `address2` is as close to `address1` as a typing error is.
+        if (areAlike(name, meant))
+          doubt(remarks, `the class has no field ${name}; rename it to ${meant}, or remove it`);
     // A method may create a field that the constructor does not.
     noteUnknown(unknown, place);
     for (const name of edited)
