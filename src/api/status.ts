@@ -197,14 +197,14 @@ export interface NodeStatus {
     /** The certificate's whole period of validity. */
     readonly lifetime: number;
   };
-  /** Absent before 0.7.0, and until the data directory has been measured. */
+  /** Absent before 1.0.0, and until the data directory has been measured. */
   readonly disk?: {
     readonly freeBytes: number;
     readonly usedBytes: number;
     /** By how much the free space has been falling; 0 until the node has run for three days. */
     readonly growthBytesPerDay: number;
   };
-  /** The numbers that are closest to their end. Absent before 0.7.0. */
+  /** The numbers that are closest to their end. Absent before 1.0.0. */
   readonly numbersUsed?: NumbersUsed;
   /** The measured round trips to the nodes that have answered. Absent in older versions. */
   readonly roundTrips?: readonly { readonly node: NodeId; readonly milliseconds: number }[];

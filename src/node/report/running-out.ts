@@ -90,7 +90,7 @@ function scarceNumbers(statuses: readonly NodeStatus[]): Finding[] {
   const { of, ratio } = status.numbersUsed;
   const forTokens =
     (status.upgrade?.clusterVersion ?? Infinity) < SINCE.denseSerials
-      ? "Finish the upgrade to release 0.7, which has room for centuries: see `kvorum upgrade`."
+      ? "Finish the upgrade to release 1.0, which has room for centuries: see `kvorum upgrade`."
       : "Move the data to a new cluster with `kvorum export` and `kvorum import`, " +
         "and reset the tokens that your resources remember.";
   return [

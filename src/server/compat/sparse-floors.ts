@@ -18,6 +18,6 @@ export function sparseFloorOf(
   if (floor <= most) return floor;
   throw new BackupError(
     "this cluster has no room above the fencing tokens that may have been issued; nothing was restored",
-    "Finish its upgrade to release 0.7, which has room for centuries (`kvorum upgrade`).",
+    "Finish its upgrade to release 1.0, which has room for centuries (`kvorum upgrade`).",
   );
 }

@@ -20,7 +20,7 @@ const COUNTS_AT_ONCE = 32;
 
 export interface Cluster extends BackupEndpoint, ReportEndpoint, RestoreEndpoint {
   id(): Promise<string>;
-  /** Null: the node is older than 0.7.0. */
+  /** Null: the node is older than 1.0.0. */
   history(keyspace: string): Promise<TargetHistory | null>;
 }
 

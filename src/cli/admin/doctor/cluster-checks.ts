@@ -57,7 +57,7 @@ export async function checkCluster(view: ClusterView): Promise<Problem[]> {
   );
   const members = nodes.map(({ info }) => info);
   const diagnosed = new Set([...redundancyFindings(view)].map(({ keyspace }) => keyspace));
-  // Nodes before 0.7.0 report neither their certificates nor their disks, so the probes still look at both.
+  // Nodes before 1.0.0 report neither their certificates nor their disks, so the probes still look at both.
   const reported = new Set<string>(
     runningOut(nodes.flatMap(({ status }) => status ?? [])).map(({ code }) => code),
   );

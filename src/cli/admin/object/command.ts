@@ -82,7 +82,7 @@ export function defineObject(parent: Command, context: CliContext): void {
       const reached = await reachCurrent(flags.url, { env, stderr });
       const object = await showObject(reached, name);
       stdout.write(flags.json ? jsonText(object) : objectText(object, style));
-      // Nodes before 0.7.0 do not tell.
+      // Nodes before 1.0.0 do not tell.
       if (flags.json || object.way !== "served" || object.waitingSince === undefined) return;
       for (const each of await listWaiting(reached, `${object.keyspace}:${object.name}`, 1))
         stdout.write(`\n${style.bold("WAITING IN")} ${waitingText(each, style)}`);
