@@ -62,9 +62,9 @@ const mib = (bytes: number): string => `${bytes / 2 ** 20} MiB`;
 
 const INTRODUCTION = `# Commands
 
-This page lists the commands that read and write keys, with their syntax and cost.
-[Redis clients](../guides/redis.md#commands) lists those for connections, scans and the server. A node also
-describes each command itself:
+This page lists the commands that read and write keys, with their syntax and cost. The commands for connections, scans
+and the server are in [the guide to Redis clients](../guides/redis.md#commands). You can also ask a node to describe a
+command:
 
 \`\`\`sh
 redis-cli -p 7410 COMMAND DOCS SET
@@ -74,24 +74,25 @@ redis-cli -p 7410 COMMAND DOCS SET
 
 | flag | meaning |
 |---|---|
-| read, write | it needs this role in the keyspaces of its keys |
+| read, write | the user needs this role in the keyspaces of the command's keys |
 | per shard | it is atomic across shards only inside \`MULTI\` |
 | frees | it is accepted even when the disk is nearly full |
-| lasting | a failover never loses it, whatever \`ack\` or \`answer\` says |
+| lasting | once acknowledged, it survives a failover, even in a keyspace that acknowledges other writes from one disk |
 | guard | if it fails inside \`MULTI\`, the whole transaction has no effect |
 
 ## Costs
 
-The tables of commands show how the work, the writes and the reply of each command grow. A long command runs
-in pieces: its own shard waits, and the node serves all other shards in between.
+For each command, the column "work / writes / reply" says how much work it does, how much data it writes, and how large
+its reply can be. The next three tables explain the terms in that column. A long command delays other commands on its
+own shard, but runs in pieces, so that the node can serve other shards in between.
 
 | work | grows with |
 |---|---|
 | constant | nothing; it touches a few records |
 | arguments | the number of arguments, by a few records each |
-| page | the records that its type allows in one call |
+| page | the number of records in one page, which the data type limits |
 | linear | a value or a collection, of any size |
-| operands | all its keys together, or their product |
+| operands | the sum or the product of the sizes of all values that it combines |
 | script | the script and its commands, within [its own limits](../guides/scripts.md#limits) |
 
 | writes | size |
@@ -106,9 +107,9 @@ in pieces: its own shard waits, and the node serves all other shards in between.
 | value | one stored value |
 | values | many stored values |
 
-Work is counted in *steps*: one for each record and for each 4 KiB of it, or for about a microsecond of
-computing. A command that would exceed one of these limits is refused with \`too-large\` before it writes
-anything.
+Kvorum measures a command's work in *steps*. Each stored record that it touches, such as a key or an element, costs one
+step, plus one for each 4 KiB. About a microsecond of computing also costs one step. A command that would exceed a limit
+in the following table is refused with \`too-large\` before it writes anything.
 
 | what | limit |
 |---|---|
@@ -124,12 +125,13 @@ anything.
 | a pattern of \`KEYS\`, \`MATCH\`, \`PSUBSCRIBE\`, … | ${MAX_PATTERN_BYTES / 1024} KiB, and ${MAX_SEARCHED_TOKENS} characters between two stars |
 | a long channel name's length, times the number of subscribed patterns | ${mib(MAX_MATCHED_BYTES)} |
 
-Requests that arrive at a shard together also share a limit of ${mib(MAX_ENTRY_BYTES)} for such writes and replies.
-Further requests get \`overloaded\`, and can be repeated.
+Requests that reach a shard at the same moment are applied as one batch, which has to fit in memory. Their replies, and
+the whole values and collections that they write, may total ${mib(MAX_ENTRY_BYTES)}. The remaining requests of the batch fail with
+\`overloaded\`, and you can safely repeat them.
 
-Once a transaction has passed a limit, its further commands of that kind are refused. Inside \`MULTI\`, the
-other commands still take effect, as after any error, although an \`EXEC\` over several shards may fail as a
-whole instead. A transaction of the typed client has no effect at all.`;
+If a transaction of the typed client exceeds a cost limit, it has no effect at all. Inside \`MULTI\`, only the remaining
+commands that count towards that limit are refused, and the other commands still take effect, as after any error.
+However, an \`EXEC\` over several shards may fail as a whole.`;
 
 function rowsOf(spec: CommandSpec): readonly string[] {
   const { name, syntax, doc, access, acrossShards, subcommands } = spec;

@@ -33,16 +33,19 @@ limits:
   requestTimeout: 5s
 \`\`\`
 
-\`kvorum serve --explain-config\` prints every option with its value, where the value came from and what is
-accepted, and starts nothing. Options are read at the start. While a node runs, it reloads its certificate
-files, and [settings of the cluster](../operating/clusters.md#changing-settings) can override some options.
-Below, each option is followed by its default.
+To check a configuration without starting a node, run \`kvorum serve --explain-config\`. It prints each option's value,
+where that value came from, and which values are accepted.
+
+A node reads its options only when it starts. Without a restart, you can replace its certificate files, and override
+some options with [settings of the cluster](../operating/clusters.md#changing-settings).
+
+The lists below give each option's default in parentheses.
 `;
 
 const AFTER = `## How values are written
 
-The same rules hold for flags, variables, the file, and the options of all other commands. Case matters only
-in names and paths. An ambiguous value is refused, with a message that shows the possible spellings.
+Values are written the same way in flags, environment variables and the YAML file, and for every \`kvorum\` command. Case
+matters only in names and paths. An ambiguous value is refused, with a message that shows the possible spellings.
 
 | value | accepted | refused |
 |---|---|---|
@@ -56,10 +59,11 @@ in names and paths. An ambiguous value is refused, with a message that shows the
 - Sizes are always binary, so 1 KB is 1024 bytes.
 - A list is separated by commas, semicolons or white space. In YAML it can also be a list, and \`initial\` can
   be a map from names to addresses.
-- A path is relative to the working directory, and a leading \`~\` or \`$HOME\` is the home directory. Other
-  variables and URLs are refused, and so are Windows paths on other systems.
-- An empty variable counts as not set, but an empty backup key is refused. White space and quotes around a
-  value are stripped, except in \`KVORUM_PASSWORD\`.
+- A relative path starts at the working directory, and a leading \`~\` or \`$HOME\` stands for the home directory. A path is
+  refused if it contains any other variable, is a URL, or is a Windows path on a system other than Windows.
+- An empty environment variable counts as not set. The exception is the key that encrypts backups, where an empty value
+  is an error.
+- White space and quotes around a value are stripped, except in \`KVORUM_PASSWORD\`.
 - A variable that looks like a misspelt option (\`KVORUM_RESPPORT\`) is refused. Other unknown \`KVORUM_\`
   variables are ignored with a warning, and so are those that Kubernetes sets for a Service named \`kvorum\`.
 - Configurations, histories, password files and certificates can be in UTF-8 or UTF-16, with any line endings.
@@ -67,8 +71,9 @@ in names and paths. An ambiguous value is refused, with a message that shows the
 
 ## Which cluster a command talks to
 
-\`KVORUM_URL\` names the cluster for every command, the shell, \`kvorum bench\` and the examples. It takes the
-RESP or HTTP address of any node, or several separated by commas. These are all valid:
+The environment variable \`KVORUM_URL\` names the cluster for every command, the shell, \`kvorum bench\` and the examples.
+Set it to the address of any node's Redis or HTTP port, or to several addresses separated by commas. These are all
+valid:
 
     127.0.0.1:7410
     kvorum://ada:secret@10.0.0.5:7410,10.0.0.6:7410
@@ -78,10 +83,12 @@ RESP or HTTP address of any node, or several separated by commas. These are all 
 \`kvorums://\`, \`rediss://\` and \`https://\` mean TLS. An address without a scheme uses TLS if \`--ca\` or
 \`KVORUM_CA\` is given.
 
-Every command that talks to a cluster takes \`--url\` and \`--address\` (\`-a\`), which mean the same; \`kvorum exec\`
-takes them before the command. They override the variable, and so does \`KVORUM_ADDRESS\` for commands that use
-the Redis protocol. Without any of them, commands use the cluster of \`kvorum dev\`. They never fall back to it
-when a cluster that you named does not answer.
+To override \`KVORUM_URL\` for one command, pass \`--url\` or its synonym \`--address\` (\`-a\`). With \`kvorum exec\`, put the
+flag before the Redis command that you send. For commands that use the Redis protocol, the variable \`KVORUM_ADDRESS\`
+also overrides \`KVORUM_URL\`.
+
+If you name no cluster, commands use the local cluster of \`kvorum dev\`. If you name a cluster and it does not answer,
+they fail instead of falling back to the local one.
 `;
 
 export function configurationPage(): string {

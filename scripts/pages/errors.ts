@@ -22,24 +22,26 @@ Every error says whether it is **definite**:
 Each interface reports errors in its own form:
 
 - **The typed client** throws a \`KvorumError\` with \`code\`, \`message\`, \`definite\` and \`hint\`.
-- **HTTP** sends the status in the table below, and the same four fields. A 429 or 503 has \`Retry-After\`.
+- **HTTP** responds with the status in the table below, and a body with \`code\`, \`message\`, \`definite\` and \`hint\`. A
+  response with status 429 or 503 has the header \`Retry-After\`.
 - **The Redis protocol** begins an error with its code, in upper case and without hyphens, such as \`TIMEOUT\`
   or \`NOQUORUM\`. Where Redis has a prefix of its own, that is used instead: \`WRONGTYPE\`, \`CROSSSLOT\`,
   \`CLUSTERDOWN\` (\`no-leader\`), \`TRYAGAIN\` (\`contended\` on one shard), \`NOAUTH\`, \`NOPERM\`, \`OOM\` or \`ERR\`.
   The text says whether the command was done.
 
-Programs should rely on the code, not on the text. An error with another cause than the usual one has its own
-message, and a \`hint\` that fits it. The hint is empty if it would add nothing.
+In programs, test an error's code, not its text. The table shows the usual message and hint of each code, but an error
+with a less common cause has its own. The \`hint\` is empty if it would add nothing to the message.
 
-A command can also refuse its input, such as a key of the wrong type or a malformed number. That is always
-definite. Redis clients get the wording of Redis, and other clients get \`wrong-type\`, \`too-large\` or
-\`bad-request\`. A keyspace at its [size limit](../guides/caching.md) also answers \`too-large\`.
+A command can also refuse its input, such as a key of the wrong type or a malformed number. Such an error is always
+definite: nothing has changed. Redis clients get the same text as from Redis, and other clients get the code
+\`wrong-type\`, \`too-large\` or \`bad-request\`. A keyspace at its [size limit](../guides/caching.md) also answers
+\`too-large\`.
 `;
 
 const HTTP_INTRODUCTION = `
 ## Only over HTTP
 
-The request itself was refused, so all of these are definite.
+The following errors exist only in the HTTP API. They are all definite: the request has changed nothing.
 `;
 
 const anchored = (code: string): string => `<a id="${code}"></a>\`${code}\``;
