@@ -216,7 +216,7 @@ export const SINCE = {
   /** Served objects of format 3, whose tables have triggers. */
   triggers: 8,
 
-  // Release 0.7.
+  // Release 1.0.
   /** Served objects store notes on their waiting work. */
   waitingWork: 9,
   /** Of the former replicas of a group, the catalog lists only its founders. */
