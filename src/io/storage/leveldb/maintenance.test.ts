@@ -189,7 +189,13 @@ test.each([
   await fill(0, 30_010, 8);
   await write(keys(10, 30_000).map((key) => ({ type: "delete", key })));
   if (restarts) await restart();
-  while (storedBytes() > 10_000) await scan(from, to, { reverse });
+  const compactions = vi.spyOn(ClassicLevel.prototype, "compactRange");
+  while (compactions.mock.calls.length === 0) await scan(from, to, { reverse });
+  // A slow scan keeps replaced files on the disk until the next flush, so only the tables in use count.
+  const level = compactions.mock.contexts[0] as ClassicLevel<Buffer>;
+  const bytesInUse = async (): Promise<number> =>
+    bytesOf(/\.log$/) + (await level.approximateSize(keyOf(0), keyOf(40_000)));
+  while ((await bytesInUse()) > 10_000) await scan(from, to, { reverse });
   expect((await scan(0, 40_000)).entries).toHaveLength(20);
 });
 
