@@ -137,7 +137,9 @@ async function measureAll(meter: Meter): Promise<Table> {
   const { db: serving } = await meter.open({ keyspaces }, NETWORK);
   await serving.owned.serve();
   await row("a call of a served object", () => db.owned.get("a").call.add());
-  await row("a read of a served object", () => db.owned.get("a").call.read());
+  // The server's periodic work falls into most rounds of a read, so it takes more of them to find a quiet one.
+  const read = (): Promise<number> => db.owned.get("a").call.read();
+  table.set("a read of a served object", await meter.measure(read, undefined, 4 * ALL_ROUNDS));
 
   for (const shards of [8, 64]) {
     await create(meter, { [`wide${shards}`]: counter({ shards }) });

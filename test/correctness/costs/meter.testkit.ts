@@ -87,9 +87,9 @@ export class Meter extends ClientStory {
   }
 
   /** The least of several rounds, since periodic work falls into some of them, and only adds. */
-  async measure(operation: Operation, prepare?: Operation): Promise<Costs> {
+  async measure(operation: Operation, prepare?: Operation, rounds = ALL_ROUNDS): Promise<Costs> {
     let least = costsBy(() => Infinity);
-    for (let round = 0; round < ALL_ROUNDS; round++) {
+    for (let round = 0; round < rounds; round++) {
       await prepare?.(round);
       const [before, startedAt] = [this.#read(), this.cluster.scheduler.now()];
       await operation(round);
