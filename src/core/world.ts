@@ -122,8 +122,8 @@ export interface Disk {
   free(done: Done<number>): void;
   /** Bytes of the whole volume, free or not. */
   capacity(done: Done<number>): void;
-  /** The ordered store in this folder, opened and recovered. */
-  openStore(folder: string, done: Done<Store>): void;
+  /** The ordered store in this folder, opened and recovered. `onProgress` hears what a long opening waits for. */
+  openStore(folder: string, done: Done<Store>, onProgress?: (waitingFor: string) => void): void;
 }
 
 export interface FilePart {

@@ -106,8 +106,14 @@ export async function startServer(
     const sockets = routed(tls === null ? plainTcp : tlsSockets(tls, log, clock), route);
     const random = createNodeRandom();
     const disk = new NodeDisk(directory, {
-      openStore: (path, done) =>
+      openStore: (path, done, { onProgress }) =>
         openLevelStore(path, done, {
+          onProgress,
+          onRewritten: (records) =>
+            log.warn(
+              { records },
+              "repaired records that were about to return to an older value; run `kvorum verify` to look for others",
+            ),
           cacheBytes: Math.min(LEVEL_DEFAULTS.cacheBytes, memoryShare(options, 32)),
           writeBufferBytes: Math.min(LEVEL_DEFAULTS.writeBufferBytes, memoryShare(options, 48)),
           onMaintenanceFailed: ({ message }) =>

@@ -123,7 +123,7 @@ export class Lifecycle {
 
   #saveIdentity(identity: Identity, done: () => void): void {
     saveIdentity(this.#world.disk, identity, (error) => {
-      if (error?.kind === "full") this.#faults.awaitRoom(() => this.#saveIdentity(identity, done));
+      if (error?.kind === "full") this.#faults.awaitRoom(error, () => this.#saveIdentity(identity, done));
       else if (error?.kind === "descriptors") this.#retryLater(() => this.#saveIdentity(identity, done));
       else if (error !== null) {
         this.#faults.failed(error);
@@ -174,7 +174,7 @@ export class Lifecycle {
           if (this.#state.closing && this.#state.running === null) return;
           if (error.kind === "full" && this.#state.running === null) {
             const { disk, log } = this.#world;
-            removeBallast(disk, log, () => this.#faults.awaitRoom(() => this.#openStorage(identity)));
+            removeBallast(disk, log, () => this.#faults.awaitRoom(error, () => this.#openStorage(identity)));
           } else this.#faults.storageFailed(error, instance);
         },
       },

@@ -54,9 +54,9 @@ export class StorageFaults {
     return this.#isReopening;
   }
 
-  awaitRoom(again: () => void): void {
+  awaitRoom(cause: DiskError, again: () => void): void {
     this.#state.needsRoom = true;
-    this.#node.waitingFor("room on the disk");
+    this.#node.waitingFor(`room on the disk (${cause.message})`);
     this.#node.clock.setTimer(ROOM_RETRY_MS, () => {
       this.#state.needsRoom = false;
       if (!this.#state.closing) again();

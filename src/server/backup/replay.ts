@@ -6,12 +6,14 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import type { Amount } from "../../core/amount.ts";
-import type { LoadedRange, LoadedRecord } from "../../core/records.ts";
+import { binaryStringOfPart } from "../../core/bytes.ts";
+import type { LoadedRange } from "../../core/records.ts";
 import { elementSpace } from "../../data/engine/keys/header.ts";
 import { EMPTY } from "../../data/engine/keys/keys.ts";
 import { spanOfKey } from "../../data/merging/address.ts";
 import { ITEMS } from "../../data/merging/items.ts";
 import { EMPTY_CONTEXT } from "../../data/merging/lattices/index.ts";
+import { type Level, readPage } from "../../io/storage/leveldb/reads.ts";
 import type { Supervision } from "./attempts.ts";
 import { type Change, decodeChanges, groupOfChanges, META, NOTES, OUTLINE, WITHDRAWN } from "./changes.ts";
 import { decodeChunk } from "./chunks.ts";
@@ -27,8 +29,6 @@ import type { KeptKeyspace, Outlines } from "./repository/outlines.ts";
 import type { Repository } from "./repository/repository.ts";
 import { keyPrefixOf } from "./selection.ts";
 import { countInto } from "./take.ts";
-
-type Level = ClassicLevel<Buffer, Uint8Array>;
 
 /** A moment in the log of a backup. */
 export interface Moment {
@@ -60,14 +60,15 @@ class RebuiltShard {
 
   readonly ranges: Ranges = async ({ space, from, limit, bytes }): Promise<LoadedRange> => {
     const end = this.#key(space, "", "\x01");
-    const entries: LoadedRecord[] = [];
-    let size = 0;
-    for await (const [key, value] of this.#level.iterator({ gte: this.#key(space, from), lt: end })) {
-      if (entries.length === limit || size >= bytes) return { entries, more: true };
-      entries.push({ id: key.toString("latin1", end.length), value });
-      size += key.length + value.length;
-    }
-    return { entries, more: false };
+    const range = { from: this.#key(space, from), to: end, limit, limitBytes: bytes };
+    const { entries, more } = await readPage(this.#level, range);
+    return {
+      entries: entries.map(({ key, value }) => ({
+        id: binaryStringOfPart(key, end.length, key.length),
+        value,
+      })),
+      more,
+    };
   };
 
   #key(space: string, id: string, separator = "\0"): Buffer {
@@ -246,7 +247,10 @@ export async function replay(
   supervision: Supervision,
 ): Promise<Manifest> {
   const directory = join(into.storage.place, "shards");
-  const level: Level = new ClassicLevel(directory, { keyEncoding: "buffer", valueEncoding: "view" });
+  const level: Level = new ClassicLevel<Uint8Array, Uint8Array>(directory, {
+    keyEncoding: "view",
+    valueEncoding: "view",
+  });
   try {
     await level.open();
     return await new Replay(source, into, supervision).run(level, moment);

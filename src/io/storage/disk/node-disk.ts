@@ -22,7 +22,11 @@ import { checkPath } from "./paths.ts";
 
 export interface NodeDiskOptions {
   /** Opens the ordered store in a folder that exists; `path` is absolute. */
-  readonly openStore: (path: string, done: Done<Store>) => void;
+  readonly openStore: (
+    path: string,
+    done: Done<Store>,
+    reports: { readonly onProgress: (waitingFor: string) => void },
+  ) => void;
 }
 
 /** The suffix of the file that `replace` writes first. One left by a crash is overwritten next time. */
@@ -203,11 +207,15 @@ export class NodeDisk implements Disk {
     this.#measure("totalBytes", done);
   }
 
-  openStore(folder: string, done: Done<Store>): void {
+  openStore(
+    folder: string,
+    done: Done<Store>,
+    onProgress: (waitingFor: string) => void = () => undefined,
+  ): void {
     const full = this.#resolve(folder);
     this.#ensureFolder(full, (error) => {
       if (error !== null) done(error);
-      else this.#openStore(full, done);
+      else this.#openStore(full, done, { onProgress });
     });
   }
 

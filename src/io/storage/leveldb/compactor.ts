@@ -5,6 +5,7 @@
  */
 import type { StoreRange } from "../../../core/world.ts";
 import type { Database } from "./database.ts";
+import { ALL_KEYS, readPage } from "./reads.ts";
 
 export type Scan = Pick<StoreRange, "from" | "to" | "reverse">;
 
@@ -12,8 +13,6 @@ export interface Span {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
 }
-
-type Purpose = "scan" | "replaced";
 
 /** A compaction for space frees at least this much, and rewrites at most `MAX_SPAN_RATIO` times as much. */
 const MIN_FREED_BYTES = 2 * 1024 * 1024;
@@ -37,9 +36,6 @@ const MAX_DEAD_RECORDS = 4096;
 const MAX_DEAD_BYTES = 256 * 1024;
 const MAX_INSPECTED = { records: 1024, bytes: 1024 * 1024 };
 
-/** Sort before and after every key. */
-export const ALL_KEYS: Span = { from: Uint8Array.of(0), to: new Uint8Array(8).fill(0xff) };
-
 export class Compactor {
   readonly #database: Database;
   readonly #bufferBytes: number;
@@ -51,8 +47,6 @@ export class Compactor {
   readonly #samples: { readonly key: Buffer; readonly at: number }[] = [];
   #writtenBytes = 0;
   #untilSample = 0;
-  /** The purposes that have had their compaction beside a snapshot which is still open. */
-  readonly #heldUp = new Set<Purpose>();
 
   constructor(database: Database, writeBufferBytes: number) {
     this.#database = database;
@@ -76,34 +70,14 @@ export class Compactor {
     if (this.#unsampledBytes < CLEARED_SAMPLE_BYTES) return;
     const range = { from: new Uint8Array(from), to: new Uint8Array(to), bytes: this.#unsampledBytes };
     this.#unsampledBytes = 0;
-    // A snapshot from before the deletion would keep the records through a compaction.
-    void this.#database.readersEnded().then(() => this.#addCleared(range));
-  }
-
-  #addCleared(range: Span & { readonly bytes: number }): void {
     this.#cleared.push(range);
     if (this.#cleared.length > MAX_CLEARED) this.#cleared.shift();
     this.#newlyClearedBytes += range.bytes;
   }
 
-  /**
-   * A snapshot keeps what was deleted after it, so repeated compactions beside it gain nothing. One is allowed,
-   * because a large node compares its shards without a break, and so always has some snapshot.
-   */
-  async mayCompact(purpose: Purpose): Promise<boolean> {
-    const database = this.#database;
-    if (await database.drain()) return true;
-    if (!database.isWorking || this.#heldUp.has(purpose)) return false;
-    this.#heldUp.add(purpose);
-    void database.readersEnded().then(() => this.#heldUp.delete(purpose));
-    return true;
-  }
-
   /** Compacts where enough cleared ranges lie close together. */
   async freeCleared(): Promise<void> {
     const database = this.#database;
-    // The latest ranges count once the brief readers have ended.
-    await database.drain();
     if (this.#newlyClearedBytes < MIN_FREED_BYTES) return;
     const sorted = this.#cleared.toSorted((a, b) => Buffer.compare(a.from, b.from));
     this.#newlyClearedBytes = 0;
@@ -148,10 +122,9 @@ export class Compactor {
         bytes = await sizeOf(span);
       }
       if (bytes < MIN_FREED_BYTES) continue;
-      if (!(await database.hasWorkingSpace()) || !(await this.mayCompact("replaced"))) break;
+      if (!(await database.hasWorkingSpace())) break;
       await this.compact(span);
       const freed = bytes - (await sizeOf(span));
-      if (freed >= MIN_FREED_BYTES / 2) this.#heldUp.delete("replaced");
       // Where writes replace values as fast as this frees them, they make LevelDB compact anyway.
       return freed > 4 * (this.#writtenBytes - written);
     }
@@ -161,15 +134,20 @@ export class Compactor {
   /** Repeats a scan that found `count` records. Returns the keys that it passes, if most of them are dead. */
   async deadSpanOf({ from, to, reverse = false }: Scan, count: number): Promise<Span | null> {
     const { level } = this.#database;
-    // LevelDB knows no bounds: it stops at the first live record beyond the range. A scan looks one ahead.
-    const limit = Math.min(count + 1, MAX_INSPECTED.records);
-    const start = reverse ? { lt: to } : { gte: from };
-    const iterator = level.iterator({ ...start, reverse, highWaterMarkBytes: MAX_INSPECTED.bytes });
-    const live = await iterator.nextv(limit).finally(() => iterator.close());
-    const liveBytes = live.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
-    const last = live.length === limit || liveBytes > MAX_INSPECTED.bytes ? live.at(-1)![0] : undefined;
+    // LevelDB knows no bounds: it stops at the first live record beyond the range. A scan looks two ahead.
+    const limit = Math.min(count + 2, MAX_INSPECTED.records);
+    const open = reverse ? { ...ALL_KEYS, to } : { ...ALL_KEYS, from };
+    const { entries: live, more } = await readPage(level, {
+      ...open,
+      reverse,
+      limit,
+      limitBytes: MAX_INSPECTED.bytes,
+    });
+    const liveBytes = live.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+    const last = more ? live.at(-1)!.key : undefined;
     // A scan downwards first seeks upwards.
-    const upper = reverse ? (await level.keys({ gte: to, limit: 1 }).all())[0] : last;
+    const above = { ...ALL_KEYS, from: to, limit: 1, limitBytes: 0, valueless: true };
+    const upper = reverse ? (await readPage(level, above)).entries[0]?.key : last;
     const span = { from: reverse ? (last ?? ALL_KEYS.from) : from, to: upper ?? ALL_KEYS.to };
     const sampled = this.#samples.filter(
       ({ key }) => key.compare(span.from) >= 0 && key.compare(span.to) < 0,
@@ -188,8 +166,7 @@ export class Compactor {
   async compact({ from, to }: Span): Promise<void> {
     const database = this.#database;
     this.#samples.length = 0;
-    const flush = (): Promise<void> => database.level.compactRange(ALL_KEYS.to, ALL_KEYS.to);
-    await flush();
+    await database.flush();
     await database.write((level) => {
       const batch = level.batch();
       for (let key of [from, to]) {
@@ -198,9 +175,9 @@ export class Compactor {
       }
       return batch.write({ sync: true });
     });
-    await database.level.compactRange(from, to);
+    await database.compactRange(from, to);
     // Replaced tables that a scan was still reading are removed only with the next flush.
     await database.drain();
-    if (database.isWorking) await flush();
+    if (database.isWorking) await database.flush();
   }
 }

@@ -16,17 +16,21 @@ import { demandDescriptors } from "../descriptors.ts";
 import { PRIVATE_FOLDER, restrictFolder } from "../private.ts";
 import { diskError, errorOf, type FileDamage } from "./errors.ts";
 import { fileNumber, Manifest } from "./manifest.ts";
+import { ALL_KEYS, type Level, Views } from "./reads.ts";
+import { appendWrite, findMisplaced, isChecked, markChecked } from "./split-keys.ts";
 import type { TableWatch } from "./table-watch.ts";
-import { damageOfManifest, findDamage, nullIfMissing, verifyLogs } from "./verify.ts";
+import { damageOfManifest, filesOfUnfinishedStore, findDamage, nullIfMissing, verifyLogs } from "./verify.ts";
 
-export type Level = ClassicLevel<Uint8Array, Uint8Array>;
+export type Settings = DatabaseOptions<Uint8Array, Uint8Array> & {
+  readonly writeBufferSize: number;
+  readonly maxFileSize: number;
+};
 
-export type Settings = DatabaseOptions<Uint8Array, Uint8Array> & { readonly writeBufferSize: number };
-
-/** Keeps `level` open until it is released. */
-export interface Reader {
-  readonly level: Level;
-  readonly release: () => void;
+export interface OpeningReports {
+  /** Called with what a long opening waits for, which may be the same as before. */
+  readonly onProgress: (waitingFor: string) => void;
+  /** Called when so many records were saved from returning to an older value (`split-keys.ts`). */
+  readonly onRewritten: (records: number) => void;
 }
 
 const CHECKPOINT = "checkpoint";
@@ -38,6 +42,9 @@ const MAX_DRAIN_MS = 250;
 const CHECKPOINT_OPEN_FILES = 74;
 /** In write buffers: 12 that reopening or a compaction may write before it frees any, and 12 for the node's reserve. */
 const WORKING_SPACE = 24;
+/** LevelDB's usual limit for one compaction below level 0. */
+const COMPACTION_TABLES = 25;
+const LOG_POLL_MS = 2;
 
 export class Database {
   /** Where look-ups go: the checkpoint while the store is reopened, and for good if that fails. */
@@ -47,6 +54,7 @@ export class Database {
    * unreadable. Only opening the store anew helps, also when the disk was full and is not any more.
    */
   failure: DiskError | null = null;
+  readonly views = new Views();
   readonly #path: string;
   readonly #settings: Settings;
   readonly #tables: TableWatch;
@@ -65,17 +73,21 @@ export class Database {
   }
 
   /** Opens or creates the store, after verifying all of it. */
-  static async open(path: string, settings: Settings, tables: TableWatch): Promise<Database> {
-    const manifest = new Manifest(path);
-    const damage = await findDamage(path, manifest);
-    if (damage !== null) {
-      // Apparent corruption may be another process writing.
-      const refusal = await probeLock(path);
-      throw refusal?.kind === "locked" ? refusal : errorOf(path, damage);
-    }
+  static async open(
+    path: string,
+    settings: Settings,
+    tables: TableWatch,
+    reports: OpeningReports,
+  ): Promise<Database> {
+    const manifest = await verifiedManifest(path);
     tables.forgetAllBut(manifest.tables);
-    const database = new Database(await openLevel(path, settings, manifest), path, settings, tables);
+    const level = (await isChecked(path, manifest))
+      ? await openLevel(path, settings, manifest)
+      : await openUnchecked(path, settings, manifest, reports);
+    const database = new Database(level, path, settings, tables);
     try {
+      await database.#joinSplitKeys(manifest.splitKeys(), reports);
+      await markChecked(path);
       await restrictFolder(path);
       await database.#removeCheckpoint();
       database.#openedBytes = await database.#historyBytes();
@@ -86,32 +98,58 @@ export class Database {
     return database;
   }
 
-  /** For whatever outlasts its turn of the event loop: an iterator or a snapshot. */
-  reader(): Reader {
+  /** Keeps the present `level` open for a read or a view, until the returned function is called. */
+  keepOpen(): () => void {
     let end: () => void;
     const ended = new Promise<void>((resolve) => (end = resolve));
     this.#readers.add(ended);
-    const release = (): void => {
+    return () => {
       this.#readers.delete(ended);
       end();
     };
-    return { level: this.level, release };
-  }
-
-  /** Resolves when the present readers have ended. */
-  readersEnded(): Promise<unknown> {
-    return Promise.all(this.#readers);
   }
 
   /** Waits briefly for the present readers. Returns whether they have ended, and work may go on. */
   drain(): Promise<boolean> {
-    const ended = this.readersEnded().then(() => this.isWorking);
+    const ended = Promise.all(this.#readers).then(() => this.isWorking);
     return Promise.race([ended, sleep(MAX_DRAIN_MS, false)]);
   }
 
   /** Runs writes one at a time, as LevelDB's threads keep no order. If one fails, so do all later ones. */
   write(work: (level: Level) => Promise<void>): Promise<void> {
-    return this.#exclusively(() => this.#orFail(work(this.level)));
+    return this.#exclusively(() => this.#orFail(this.views.change(() => work(this.level))));
+  }
+
+  /**
+   * Moves the write buffer into a table, and then compacts the range. Writes wait until LevelDB has begun a new
+   * buffer, as `Views.change` demands. A new log is the sign of that.
+   */
+  async compactRange(from: Uint8Array, to: Uint8Array): Promise<void> {
+    const newestLog = async (): Promise<number> =>
+      (await readdir(this.#path)).reduce((newest, name) => Math.max(newest, fileNumber(name, "log") ?? 0), 0);
+    let compacted: Promise<void> | undefined;
+    const begin = async (): Promise<void> => {
+      const before = await newestLog();
+      compacted = this.level.compactRange(from, to);
+      const ended = compacted.then(() => true);
+      // If the folder cannot be listed, the end of the compaction will do.
+      while (!(await Promise.race([ended, sleep(LOG_POLL_MS, false)])))
+        if ((await newestLog().catch(() => before)) > before) return;
+    };
+    await this.#exclusively(() => this.views.change(begin));
+    await compacted;
+  }
+
+  /** Moves the write buffer into a table. LevelDB then also removes the tables that nothing reads any more. */
+  flush(): Promise<void> {
+    return this.compactRange(ALL_KEYS.to, ALL_KEYS.to);
+  }
+
+  /** Removes the replaced tables that views have pinned, which would otherwise stay until the next compaction. */
+  async removeUnpinned(): Promise<void> {
+    const stored = (await readdir(this.#path)).filter((name) => fileNumber(name, "table") !== null);
+    if (stored.length <= (await this.manifest()).tables.size) return;
+    if ((await volumeOf(this.#path)).freeBytes >= 2 * this.#settings.writeBufferSize) await this.flush();
   }
 
   /** Whether work in the background may go on. Closing sets `failure` as well. */
@@ -151,6 +189,26 @@ export class Database {
 
   async close(): Promise<void> {
     await this.#removeCheckpoint().finally(() => this.level.close());
+  }
+
+  /** Each key has a newer version above its two tables by now, which merges them as it descends. */
+  async #joinSplitKeys(keys: ReadonlySet<string>, { onProgress }: OpeningReports): Promise<void> {
+    if (keys.size === 0) return;
+    const manifest = await this.manifest();
+    let left = keys;
+    for (const key of keys) {
+      if (!left.has(key)) continue;
+      onProgress(`the state store to be repaired (${percent(1 - left.size / keys.size)})`);
+      await this.compactRange(Buffer.from(key, "latin1"), Buffer.from(key, "latin1"));
+      left = (await this.manifest()).splitKeys();
+    }
+    if (left.size > 0) {
+      // LevelDB tells the error of a compaction only to the next write.
+      await this.write((level) => level.batch().del(ALL_KEYS.to).write({ sync: true }));
+      throw new DiskError("io", this.#path, "keys are still split over two tables after their compaction");
+    }
+    // A new manifest, so that any split key in it is a new one.
+    await this.#reopen(this.level, manifest, manifest.lastSequence);
   }
 
   #exclusively(work: () => Promise<void>): Promise<void> {
@@ -203,8 +261,12 @@ export class Database {
     this.#checkpoint = await openComplete(folder, settings, new Manifest(folder), lastSequence);
     await demandDescriptors(this.#path, OPENING_DESCRIPTORS);
     this.level = this.#checkpoint;
-    if (await this.drain()) await this.#orFail(this.#reopen(original, manifest, lastSequence));
-    else this.level = original;
+    if (!(await this.drain())) {
+      this.level = original;
+      return;
+    }
+    await this.#orFail(this.#reopen(original, manifest, lastSequence));
+    if (!manifest.hasEverSplit) await markChecked(this.#path);
   }
 
   async #reopen(original: Level, manifest: Manifest, lastSequence: number): Promise<void> {
@@ -233,6 +295,58 @@ export class Database {
   }
 }
 
+/** In steps of five, so that the log stays short. */
+const percent = (share: number): string => `${5 * Math.floor(20 * share)}%`;
+
+async function verifiedManifest(path: string): Promise<Manifest> {
+  const manifest = new Manifest(path);
+  const damage = await findDamage(path, manifest);
+  if (damage === null) return manifest;
+  // Apparent corruption may be another process writing.
+  const refusal = await probeLock(path);
+  if (refusal?.kind === "locked") throw refusal;
+  const unfinished = await filesOfUnfinishedStore(path, manifest);
+  if (unfinished === null) throw errorOf(path, damage);
+  for (const name of unfinished) await rm(join(path, name));
+  return new Manifest(path);
+}
+
+/** Opens a store that may have split keys, after writing their newest versions again. */
+async function openUnchecked(
+  path: string,
+  settings: Settings,
+  manifest: Manifest,
+  { onProgress, onRewritten }: OpeningReports,
+): Promise<Level> {
+  const refusal = await probeLock(path);
+  if (refusal !== null) throw refusal;
+  if (manifest.splitKeys().size > 0) await demandRoomToCompact(path, settings, manifest);
+  const rewrites = await findMisplaced(path, manifest, (share) =>
+    onProgress(`the state store to be checked (${percent(share)})`),
+  );
+  const { lastSequence } = await verifyLogs(path, await readdir(path), manifest);
+  if (rewrites.size > 0) {
+    await appendWrite(path, manifest, lastSequence, rewrites);
+    onRewritten(rewrites.size);
+  }
+  return openComplete(path, settings, manifest, lastSequence + rewrites.size);
+}
+
+async function demandRoomToCompact(path: string, settings: Settings, manifest: Manifest): Promise<void> {
+  const [levelZero, ...lower] = manifest.levels();
+  const bytesOf = (tables = lower.flat()): number => tables.reduce((sum, { size }) => sum + size, 0);
+  const merged = Math.min(bytesOf(), COMPACTION_TABLES * settings.maxFileSize);
+  const needed = settings.writeBufferSize + bytesOf(levelZero) + merged;
+  const { freeBytes } = await volumeOf(path);
+  if (freeBytes >= needed) return;
+  const advice = "enlarge the volume, or remove other files from it";
+  throw new DiskError(
+    "full",
+    path,
+    `repairing the state store needs ${Math.ceil(needed / 2 ** 20)} MiB of free space: ${advice}`,
+  );
+}
+
 /** Why LevelDB cannot take the store's lock, or null. It does that before it rejects an existing store. */
 async function probeLock(path: string): Promise<DiskError | null> {
   const probe = new ClassicLevel(path, { createIfMissing: false, errorIfExists: true });
@@ -248,7 +362,11 @@ async function openLevel(path: string, settings: Settings, manifest: Manifest): 
   }
   // LevelDB skips a log that it cannot open, and then deletes it.
   await demandDescriptors(join(path, ".."), OPENING_DESCRIPTORS);
-  const level: Level = new ClassicLevel(path, { ...settings, keyEncoding: "view", valueEncoding: "view" });
+  const level = new ClassicLevel<Uint8Array, Uint8Array>(path, {
+    ...settings,
+    keyEncoding: "view",
+    valueEncoding: "view",
+  });
   try {
     await level.open();
   } catch (error) {

@@ -32,7 +32,8 @@ export function diskError(error: unknown, path: string): DiskError {
 function kindOf(code: string, text: string): DiskError["kind"] {
   if (code === "LEVEL_LOCKED") return "locked";
   if (code === "LEVEL_CORRUPTION") return "corrupt";
-  if (/No space left on device|ENOSPC|Disk quota exceeded|EDQUOT/.test(text)) return "full";
+  if (/No space left on device|ENOSPC|Disk quota exceeded|EDQUOT|not enough space on the disk/.test(text))
+    return "full";
   if (/too many open files|file table overflow|No file descriptors available/i.test(text))
     return "descriptors";
   return "io";

@@ -20,6 +20,8 @@ const INSPECT_AFTER_MS = 50;
 /** Inspecting and compacting for scans pause this many times as long as they took. */
 const PAUSE_RATIO = 10;
 const MAX_PAUSE_MS = 60_000;
+/** A view that was pinned more briefly has kept few tables, which can wait for the periodic check. */
+const LONG_PIN_MS = 1000;
 
 export class Maintenance {
   readonly #database: Database;
@@ -32,12 +34,21 @@ export class Maintenance {
   #slowMs = 0;
   #pausedUntil = 0;
 
-  constructor(database: Database, compactor: Compactor, options: MaintenanceOptions) {
+  /** `onSplitKey` is called if the first rule of `reads.ts` has not held. */
+  constructor(database: Database, compactor: Compactor, options: MaintenanceOptions, onSplitKey: () => void) {
     this.#database = database;
     this.#compactor = compactor;
     this.#options = options;
+    const removeUnpinned = (): void => void this.run("unpinned", () => database.removeUnpinned());
+    database.views.onUnpinned = (pinnedMs) => {
+      if (pinnedMs >= LONG_PIN_MS) removeUnpinned();
+    };
     const check = (): void => {
+      void this.run("split", async () => {
+        if ((await database.manifest()).hasEverSplit) onSplitKey();
+      });
       void this.run("history", () => this.#trimHistory());
+      removeUnpinned();
       this.freeCleared();
       this.#freeReplaced();
     };
@@ -46,7 +57,7 @@ export class Maintenance {
 
   /** Queues a task, unless one of its kind is waiting. Never rejects. */
   run(
-    kind: "history" | "scan" | "cleared" | "replaced" | "reclaim",
+    kind: "history" | "scan" | "cleared" | "replaced" | "reclaim" | "unpinned" | "split",
     task: () => Promise<void>,
   ): Promise<void> {
     if (this.#waiting.has(kind)) return Promise.resolve();
@@ -94,7 +105,7 @@ export class Maintenance {
     try {
       const span = await this.#compactor.deadSpanOf(range, count);
       if (span === null || !(await this.#database.hasWorkingSpace())) return;
-      if (await this.#compactor.mayCompact("scan")) await this.#compactor.compact(span);
+      await this.#compactor.compact(span);
     } finally {
       const now = performance.now();
       this.#pausedUntil = now + Math.min(PAUSE_RATIO * (now - began), MAX_PAUSE_MS);

@@ -8,6 +8,7 @@ import { PRIVATE_FILE } from "../private.ts";
 import type { FileDamage } from "./errors.ts";
 import { LevelReader } from "./reader.ts";
 import { BLOCK_BYTES, fileOfRecord, readRecords } from "./records.ts";
+import { KEY_SUFFIX_BYTES } from "./table.ts";
 
 /** Parsed in one turn of the event loop, unless a single record is longer. */
 const PIECE_BYTES = 8 * BLOCK_BYTES;
@@ -16,11 +17,29 @@ const MAX_RECORD_BYTES = 256 * 1024 * 1024;
 /** While it opens, LevelDB keeps every table that its manifest ever named in memory. */
 const MAX_OPENED_BYTES = 8 * 1024 * 1024;
 
+const LEVELS = 7;
+/** LevelDB removes a file of this name, should a crash leave it. */
+export const TEMPORARY_FILE = "000000.dbtmp";
+
 interface Table {
+  readonly number: number;
+  readonly level: number;
+  /** Its first and last key, as binary strings. */
+  readonly first: string;
+  readonly last: string;
   readonly size: number;
   /** The field that added it. */
   field: Uint8Array;
 }
+
+/** The tables of level 0 may overlap. */
+const shareKey = (one: Table | undefined, next: Table): boolean =>
+  next.level > 0 && one?.level === next.level && one.last === next.first;
+
+const compare = (a: string, b: string): number => Number(a > b) - Number(a < b);
+
+const readKey = (reader: LevelReader): string =>
+  reader.take(reader.varint()).subarray(0, -KEY_SUFFIX_BYTES).toString("latin1");
 
 const TAG = {
   comparator: 1,
@@ -45,6 +64,8 @@ export class Manifest {
   lastSequence = 0;
   /** Where the file breaks off, as a crash may leave it. */
   torn: FileDamage | null = null;
+  /** Some key has lain in two tables of a level since the store was opened (see `reads.ts`). */
+  hasEverSplit = false;
   readonly #folder: string;
   /** The latest field of each tag that describes the whole store. */
   readonly #fields = new Map<number, Uint8Array>();
@@ -100,14 +121,32 @@ export class Manifest {
     return names.filter((name) => this.tables.has(fileNumber(name, "table") ?? -1));
   }
 
+  /** The logs that hold what is in no table yet, from the oldest to the newest. */
+  logsAmong(names: readonly string[]): string[] {
+    return names
+      .filter((name) => (fileNumber(name, "log") ?? -1) >= this.firstLog)
+      .sort((a, b) => fileNumber(a, "log")! - fileNumber(b, "log")!);
+  }
+
+  /** The tables of each level, in the order of their keys. */
+  levels(): Table[][] {
+    const sorted = [...this.tables.values()].sort(
+      (a, b) => compare(a.first, b.first) || compare(a.last, b.last),
+    );
+    return Array.from({ length: LEVELS }, (_, level) => sorted.filter((table) => table.level === level));
+  }
+
+  /** The keys that now lie in two tables of a level. */
+  splitKeys(): Set<string> {
+    const tables = this.levels().flat();
+    return new Set(tables.filter((table, at) => shareKey(tables[at - 1], table)).map(({ first }) => first));
+  }
+
   /** The first key of a random table of at least `minBytes`, if there is one. */
   drawKey(minBytes: number): Uint8Array | null {
     const tables = [...this.tables.values()].filter(({ size }) => size >= minBytes);
     if (tables.length === 0) return null;
-    const reader = new LevelReader(tables[Math.floor(Math.random() * tables.length)]!.field);
-    // The tag, the level, the number and the size precede the key, and its sequence number follows it.
-    for (let i = 0; i < 4; i++) reader.varint();
-    return reader.take(reader.varint() - 8);
+    return Buffer.from(tables[Math.floor(Math.random() * tables.length)]!.first, "latin1");
   }
 
   /** A file that the store needs and that is not among `names`, or null. */
@@ -132,8 +171,7 @@ export class Manifest {
   async condense(): Promise<void> {
     const path = join(this.#folder, this.name);
     if ((await stat(path)).size !== this.#size) throw new Error(`${this.name} changed while it was read`);
-    // LevelDB removes a file of this name, should a crash leave it.
-    const temporary = join(this.#folder, "000000.dbtmp");
+    const temporary = join(this.#folder, TEMPORARY_FILE);
     await writeFile(temporary, this.condensed(), { mode: PRIVATE_FILE, flush: true });
     await rename(temporary, path);
   }
@@ -147,6 +185,7 @@ export class Manifest {
   /** A change lists its deletions first, so a table that only moves to another level stays. */
   #apply(change: Uint8Array): void {
     const reader = new LevelReader(change);
+    let previous: Table | undefined;
     while (reader.remaining > 0) {
       const start = reader.position;
       const tag = reader.varint();
@@ -174,12 +213,13 @@ export class Manifest {
           this.tables.delete(reader.varint());
           continue;
         case TAG.newFile: {
-          reader.varint();
-          const number = reader.varint();
-          const size = reader.varint();
-          reader.skipSlice();
-          reader.skipSlice();
-          this.tables.set(number, { size, field: change.subarray(start, reader.position) });
+          const [level, number, size] = [reader.varint(), reader.varint(), reader.varint()];
+          const [first, last] = [readKey(reader), readKey(reader)];
+          const table = { number, level, first, last, size, field: change.subarray(start, reader.position) };
+          this.tables.set(number, table);
+          // LevelDB lists the new tables of a level in the order of their keys.
+          this.hasEverSplit ||= shareKey(previous, table);
+          previous = table;
           continue;
         }
         default:

@@ -1,5 +1,5 @@
 /**
- * Verifies a table of LevelDB (`000005.ldb`): every block has a checksum, which LevelDB itself does not
+ * Reads and verifies a table of LevelDB (`000005.ldb`): every block has a checksum, which LevelDB itself does not
  * compare when it reads.
  *
  *     block ...   the records
@@ -19,6 +19,8 @@ const FOOTER_BYTES = 48;
 const MAGIC = Buffer.from("57fb808b247547db", "hex");
 export const MAGIC_BYTES = MAGIC.length;
 const TRAILER_BYTES = 5;
+/** LevelDB ends each key with a byte that is 0 for a deletion, and with its sequence number. */
+export const KEY_SUFFIX_BYTES = 8;
 const SNAPPY = 1;
 /** Small, because the checksum is many times slower until V8 has optimised it, which a busy process does late. */
 const SLICE_BYTES = 32 * 1024;
@@ -110,22 +112,57 @@ class TableVisitor {
   /** The values of an index: each the place of a block. */
   handlesIn(index: BlockHandle): BlockHandle[] {
     this.check(index);
-    const end = index.offset + index.size;
-    const stored = this.#table.subarray(index.offset, end);
-    const block = this.#table[end] === SNAPPY ? decompressSnappy(stored) : stored;
-    // The entries are followed by the restart points and their count.
-    const restarts = new LevelReader(block, block.length - 4).u32();
-    const reader = new LevelReader(block.subarray(0, block.length - 4 * (restarts + 1)));
-    const handles: BlockHandle[] = [];
-    while (reader.remaining > 0) {
-      reader.varint();
-      const ownKeyBytes = reader.varint();
-      const valueBytes = reader.varint();
-      reader.take(ownKeyBytes);
-      handles.push(readHandle(new LevelReader(reader.take(valueBytes))));
-    }
-    return handles;
+    return handlesIn(this.#table, index);
   }
+}
+
+/** One version of a record. */
+export interface Version {
+  /** A binary string. */
+  readonly key: string;
+  readonly sequence: number;
+  /** Null for a deletion. */
+  readonly value: Uint8Array | null;
+}
+
+/** The contents of an intact table, by key and then from the newest version to the oldest. */
+export function* versionsIn(table: Uint8Array): Generator<Version, undefined> {
+  const footer = new LevelReader(table, table.length - FOOTER_BYTES);
+  readHandle(footer);
+  for (const handle of handlesIn(table, readHandle(footer))) {
+    yield* mapBlock(table, handle, (key, length, value) => {
+      const end = length - KEY_SUFFIX_BYTES;
+      const sequence = key.readUIntLE(end + 1, 6) + key[end + 7]! * 2 ** 48;
+      return { key: key.toString("latin1", 0, end), sequence, value: key[end] === 0 ? null : value };
+    });
+  }
+}
+
+const handlesIn = (table: Uint8Array, index: BlockHandle): BlockHandle[] =>
+  mapBlock(table, index, (_key, _length, value) => readHandle(new LevelReader(value)));
+
+/** An entry's key is the first `length` bytes of a buffer that the next entry reuses. */
+function mapBlock<T>(
+  table: Uint8Array,
+  { offset, size }: BlockHandle,
+  map: (key: Buffer, length: number, value: Uint8Array) => T,
+): T[] {
+  const stored = table.subarray(offset, offset + size);
+  const block = table[offset + size] === SNAPPY ? decompressSnappy(stored) : stored;
+  // The entries are followed by the restart points and their count.
+  const restarts = new LevelReader(block, block.length - 4).u32();
+  const reader = new LevelReader(block.subarray(0, block.length - 4 * (restarts + 1)));
+  const results: T[] = [];
+  let key = Buffer.allocUnsafe(128);
+  while (reader.remaining > 0) {
+    const shared = reader.varint();
+    const length = shared + reader.varint();
+    const valueBytes = reader.varint();
+    if (length > key.length) key = Buffer.concat([key], length);
+    for (let at = shared; at < length; at++) key[at] = reader.u8();
+    results.push(map(key, length, reader.take(valueBytes)));
+  }
+  return results;
 }
 
 const readHandle = (reader: LevelReader): BlockHandle => ({ offset: reader.varint(), size: reader.varint() });

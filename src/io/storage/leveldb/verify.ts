@@ -8,7 +8,7 @@
  * that it does not (`node/replicas/storage/open-storage.ts`).
  */
 import { writeFileSync } from "node:fs";
-import { readFile, readdir } from "node:fs/promises";
+import { readFile, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { PRIVATE_FILE } from "../private.ts";
 import type { FileDamage } from "./errors.ts";
@@ -49,6 +49,19 @@ export async function findDamage(
     (await verifyLogs(folder, names, manifest)).damage ??
     (await damageOfTables(folder, names, manifest))
   );
+}
+
+/**
+ * LevelDB names its very first manifest in `CURRENT` without syncing it, and replaces it before it takes a write.
+ * If a power failure came in between, this returns the files to remove, in a safe order, so that it begins again.
+ */
+export async function filesOfUnfinishedStore(folder: string, { name }: Manifest): Promise<string[] | null> {
+  if (fileNumber(name, "manifest") !== 1) return null;
+  const files = (await namesIn(folder)).filter(
+    (each) => fileNumber(each, "log") ?? fileNumber(each, "table"),
+  );
+  for (const file of files) if ((await stat(join(folder, file))).size > 0) return null;
+  return [...files, "CURRENT"];
 }
 
 /** The tables in use, by their names. For a store that is open: null when the list is just being replaced. */
@@ -127,11 +140,9 @@ interface VerifiedLogs {
 export async function verifyLogs(
   folder: string,
   names: readonly string[],
-  { firstLog, lastSequence }: Manifest,
+  manifest: Manifest,
 ): Promise<VerifiedLogs> {
-  const logs = names
-    .filter((name) => (fileNumber(name, "log") ?? -1) >= firstLog)
-    .sort((a, b) => fileNumber(a, "log")! - fileNumber(b, "log")!);
+  const { lastSequence } = manifest;
   let expected: number | null = null;
   let end: FileDamage | null = null;
   const found = (damage: FileDamage | null): VerifiedLogs => ({
@@ -139,7 +150,7 @@ export async function verifyLogs(
     torn: end,
     lastSequence: Math.max(lastSequence, (expected ?? 0) - 1),
   });
-  for (const file of logs) {
+  for (const file of manifest.logsAmong(names)) {
     const { records, torn, isDamaged } = readRecords(await readFile(join(folder, file)));
     // A log is only begun when what is in the one before is durable.
     if (end !== null && records.length > 0) return found(end);

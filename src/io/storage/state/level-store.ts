@@ -13,22 +13,15 @@
  */
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { Snapshot } from "classic-level";
 import { DiskError, type StorePage } from "../../../core/world.ts";
-import type {
-  Done,
-  Store,
-  StoreEntry,
-  StoreOperation,
-  StoreRange,
-  StoreSnapshot,
-} from "../../../core/world.ts";
+import type { Done, Store, StoreOperation, StoreRange, StoreSnapshot } from "../../../core/world.ts";
 import { descriptorLimit } from "../descriptors.ts";
-import { ALL_KEYS, Compactor, type Span } from "../leveldb/compactor.ts";
-import { Database, type Level, type Reader } from "../leveldb/database.ts";
+import { Compactor, type Span } from "../leveldb/compactor.ts";
+import { Database, type OpeningReports } from "../leveldb/database.ts";
 import { diskError, errorOf, type FileDamage } from "../leveldb/errors.ts";
 import { Maintenance, type MaintenanceOptions } from "../leveldb/maintenance.ts";
 import { openTablesUnder } from "../leveldb/open-tables.ts";
+import { ALL_KEYS, type Level, readPage, type View } from "../leveldb/reads.ts";
 import { Scrubber } from "../leveldb/scrubber.ts";
 import { TableWatch } from "../leveldb/table-watch.ts";
 import { noteDamage } from "../leveldb/verify.ts";
@@ -36,10 +29,9 @@ import { Pacer, weightOf } from "../pacer.ts";
 import { NodeClock } from "../../world/node-clock.ts";
 import { LEVELDB_FLUSHES_DRIVE } from "../../world/platform/files.ts";
 import { volumeOf } from "../../world/platform/volume.ts";
-import { EMPTY } from "./group-state.ts";
 import { successor } from "./keys.ts";
 
-export interface LevelOptions extends MaintenanceOptions {
+export interface LevelOptions extends MaintenanceOptions, OpeningReports {
   /** Uncompressed blocks kept in memory. */
   readonly cacheBytes: number;
   /** LevelDB's write buffer; up to two of them are in memory. Larger ones make fewer, larger tables. */
@@ -71,14 +63,14 @@ export const LEVEL_DEFAULTS: LevelOptions = {
   flushesDrive: LEVELDB_FLUSHES_DRIVE,
   maxHistoryBytes: 4 * 1024 * 1024,
   historyCheckMs: 30_000,
+  onProgress: () => undefined,
+  onRewritten: () => undefined,
   onUnwatched: () => undefined,
   onMaintenanceFailed: () => undefined,
 };
 
-/** Entries taken from an iterator at once. */
-const PAGE = 1024;
 /** Each step of clearing costs a sync and a pause. Its deletions are fed in pieces, as those of any write. */
-const CLEAR_PAGE = 8192;
+const CLEAR_PAGE = { limit: 8192, limitBytes: 1024 * 1024, valueless: true };
 /** How many records, and bytes with their values, one step of reclaiming spans. */
 const RECLAIM = { records: 10_000, bytes: 2 * 1024 * 1024 };
 /**
@@ -86,6 +78,10 @@ const RECLAIM = { records: 10_000, bytes: 2 * 1024 * 1024 };
  * once.
  */
 const BUFFER_SHARE = 128;
+
+const SPLIT_KEY =
+  "LevelDB has split a key over two tables, which could bring deleted data back. " +
+  "The next start repairs that. Run `kvorum verify` afterwards, and report this as a bug.";
 
 interface QueuedWrite {
   readonly operations: readonly StoreOperation[];
@@ -113,7 +109,7 @@ async function openWatched(path: string, options: LevelOptions): Promise<Store> 
       maxFileSize: options.maxFileBytes,
       maxOpenFiles: openTablesUnder(descriptorLimit()),
     };
-    db = await Database.open(path, settings, tables);
+    db = await Database.open(path, settings, tables, options);
     if (!options.flushesDrive) folder = await open(path, "r");
     // What was recovered counts as durable from now on, also a write whose process died before it flushed the
     // drive.
@@ -128,18 +124,36 @@ async function openWatched(path: string, options: LevelOptions): Promise<Store> 
 }
 
 class LevelSnapshot implements StoreSnapshot {
-  readonly reader: Reader;
-  readonly level: Snapshot;
+  readonly #view: View;
+  readonly #ended: () => void;
+  /** Its owner, and the reads that are under way. */
+  #users = 1;
+  #isReleased = false;
   readonly #path: string;
 
-  constructor(reader: Reader, path: string) {
-    this.reader = reader;
-    this.level = reader.level.snapshot();
+  constructor(db: Database, path: string) {
+    this.#view = db.views.acquire(db.level);
+    this.#ended = db.keepOpen();
     this.#path = path;
   }
 
+  async read(range: StoreRange): Promise<StorePage> {
+    if (this.#isReleased) throw new DiskError("io", this.#path, "the snapshot has been released");
+    this.#users++;
+    try {
+      return await this.#view.read(range);
+    } finally {
+      this.#leave();
+    }
+  }
+
   release(): void {
-    void settle(this.level.close().finally(this.reader.release), this.#path, rethrow);
+    if (!this.#isReleased) this.#leave();
+    this.#isReleased = true;
+  }
+
+  #leave(): void {
+    if (--this.#users === 0) void settle(this.#view.release().finally(this.#ended), this.#path, rethrow);
   }
 }
 
@@ -182,7 +196,9 @@ class LevelStore implements Store {
     options: LevelOptions,
   ) {
     this.#compactor = new Compactor(db, options.writeBufferBytes);
-    this.#maintenance = new Maintenance(db, this.#compactor, options);
+    this.#maintenance = new Maintenance(db, this.#compactor, options, () =>
+      this.#unreadable(new DiskError("io", path, SPLIT_KEY)),
+    );
     this.#folder = folder;
     this.#db = db;
     this.#path = path;
@@ -257,7 +273,7 @@ class LevelStore implements Store {
   }
 
   snapshot(): StoreSnapshot {
-    return new LevelSnapshot(this.#db.reader(), this.#path);
+    return new LevelSnapshot(this.#db, this.#path);
   }
 
   close(done: Done): void {
@@ -375,56 +391,20 @@ class LevelStore implements Store {
 
   async #read(range: StoreRange): Promise<StorePage> {
     if (this.#damage !== null) throw this.#damage;
-    this.#refuseIfClosing();
-    const snapshot = range.snapshot instanceof LevelSnapshot ? range.snapshot : null;
-    const iterator = (snapshot?.reader ?? this.#db).level.iterator({
-      gte: range.from,
-      lt: range.to,
-      reverse: range.reverse === true,
-      values: range.valueless !== true,
-      highWaterMarkBytes: Math.min(range.limitBytes, 0x7fffffff),
-      ...(snapshot === null ? {} : { snapshot: snapshot.level }),
-    });
-    const ended = this.#beginRead();
-    const entries: StoreEntry[] = [];
-    let bytes = 0;
-    try {
-      for (;;) {
-        this.#refuseIfClosing();
-        // One more than the limit tells whether the range goes on, without another round trip.
-        const full = entries.length >= range.limit || bytes > range.limitBytes;
-        const size = full ? 1 : Math.min(range.limit - entries.length + 1, PAGE);
-        const page = await iterator.nextv(size);
-        if (page.length === 0) return { entries, more: false };
-        if (full) return { entries, more: true };
-        for (const [key, value = EMPTY] of page) {
-          if (entries.length >= range.limit || bytes > range.limitBytes) return { entries, more: true };
-          entries.push({ key, value });
-          bytes += key.length + value.length;
-        }
-        // Fewer than asked for, although the limit of bytes was not met: LevelDB has come to the end.
-        if (page.length < size && bytes <= range.limitBytes) return { entries, more: false };
-      }
-    } finally {
-      await iterator.close();
-      ended();
-    }
-  }
-
-  #refuseIfClosing(): void {
     if (this.#closing !== null || this.#isClosed)
       throw new DiskError("io", this.#path, "the store is being closed");
-  }
-
-  /** Returns the function that ends the read. */
-  #beginRead(): () => void {
-    const { release } = this.#db.reader();
+    const { snapshot } = range;
+    const ended = this.#db.keepOpen();
     this.#reading++;
-    return () => {
-      release();
+    try {
+      return await (snapshot instanceof LevelSnapshot
+        ? snapshot.read(range)
+        : readPage(this.#db.level, range));
+    } finally {
+      ended();
       this.#reading--;
       this.#closeIfIdle();
-    };
+    }
   }
 
   /**
@@ -432,14 +412,8 @@ class LevelStore implements Store {
    * an ordinary synced write, so that anything missing between two writes is corruption.
    */
   async #clear(from: Uint8Array, to: Uint8Array): Promise<Uint8Array | null> {
-    this.#refuseIfClosing();
     const began = performance.now();
-    const iterator = this.#db.level.keys({ gte: from, lt: to, highWaterMarkBytes: 1024 * 1024 });
-    const ended = this.#beginRead();
-    const keys = await iterator
-      .nextv(CLEAR_PAGE)
-      .finally(() => iterator.close())
-      .finally(ended);
+    const keys = (await this.#read({ from, to, ...CLEAR_PAGE })).entries.map(({ key }) => key);
     const last = keys.at(-1);
     if (this.#clearing === null || !Buffer.from(to).equals(this.#clearing.to)) this.#clearing = { from, to };
     if (last === undefined) {

@@ -2,7 +2,15 @@
 import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { LogIndex } from "../../../core/replication/machine.ts";
 import { DiskError } from "../../../core/world.ts";
-import type { Clock, Done, Store, StoreEntry, StoreSnapshot } from "../../../core/world.ts";
+import type {
+  Clock,
+  Done,
+  Store,
+  StoreEntry,
+  StorePage,
+  StoreRange,
+  StoreSnapshot,
+} from "../../../core/world.ts";
 import type { Pacer } from "../pacer.ts";
 import type { GroupState } from "./group-state.ts";
 import {
@@ -79,8 +87,14 @@ export class StoreSnapshotHandle implements SnapshotHandle {
   readonly #dropped: ReadonlySet<string>;
   #reading = 0;
   #released = false;
+  /** Why the snapshot was taken away from its readers. */
+  #revoked: DiskError | null = null;
+  readonly #onEnded: () => void;
+  /** Whether it serves a comparison, rather than a copy of the data. */
+  isScanned = false;
 
-  constructor(store: Store, clock: Clock, state: GroupState, id: string, pages: Pacer) {
+  constructor(store: Store, clock: Clock, state: GroupState, id: string, pages: Pacer, onEnded: () => void) {
+    this.#onEnded = onEnded;
     this.id = id;
     this.index = state.durableIndex;
     this.meta = state.durableMeta;
@@ -115,6 +129,7 @@ export class StoreSnapshotHandle implements SnapshotHandle {
   }
 
   scan(share: number, visit: VisitRecord, done: Done): void {
+    this.isScanned = true;
     this.#reading++;
     const page = (from: Uint8Array): void => {
       const before = this.#clock.now();
@@ -149,7 +164,7 @@ export class StoreSnapshotHandle implements SnapshotHandle {
     }
     const keys = { from: recordKey(this.#prefix, space, from), to: spaceRange(this.#prefix, space).to };
     this.#reading++;
-    this.#store.range({ ...keys, limit, limitBytes: bytes, snapshot: this.#snapshot }, (error, page) => {
+    this.#range({ ...keys, limit, limitBytes: bytes, snapshot: this.#snapshot }, (error, page) => {
       this.#reading--;
       this.#releaseIfUnused();
       if (error !== null || page === undefined) done(error);
@@ -167,8 +182,25 @@ export class StoreSnapshotHandle implements SnapshotHandle {
     this.#releaseIfUnused();
   }
 
+  /** Gives up the snapshot at once. All further reads fail with `error`. */
+  revoke(error: DiskError): void {
+    this.#revoked = error;
+    this.#giveUp();
+  }
+
   #releaseIfUnused(): void {
-    if (this.#released && this.#reading === 0) this.#snapshot.release();
+    if (this.#released && this.#reading === 0) this.#giveUp();
+  }
+
+  #giveUp(): void {
+    this.#snapshot.release();
+    this.#onEnded();
+  }
+
+  #range(range: StoreRange, done: Done<StorePage>): void {
+    const revoked = this.#revoked;
+    if (revoked === null) this.#store.range(range, done);
+    else this.#clock.defer(() => done(revoked));
   }
 
   #keyAt(cursor: Uint8Array): Uint8Array {
@@ -183,7 +215,7 @@ export class StoreSnapshotHandle implements SnapshotHandle {
     const limit = writer instanceof ChunkWriter ? CHUNK_PAGE : SCAN_PAGE;
     const range = { from, to: this.#end, limit, limitBytes: room, snapshot: this.#snapshot };
     this.#pages.run((finish) => {
-      this.#store.range(range, (error, page) => {
+      this.#range(range, (error, page) => {
         finish();
         if (error !== null || page === undefined) {
           done(error);

@@ -121,6 +121,12 @@ interface Group {
 
 const SCAN_PAGE = 1024;
 
+/** The share of a nearly full volume's free space that may go while a snapshot is open. */
+const SNAPSHOT_SHARE = 1 / 4;
+const SNAPSHOT_GIVEN_UP =
+  "a node has given up its snapshot, because the old data that it keeps was filling the disk. " +
+  "Enlarge the volume, or try again when less is written";
+
 /** The time limit of the final flush on shutdown. The log has everything that is left. */
 const LAST_FLUSH_MS: Millis = 1000;
 
@@ -151,6 +157,9 @@ export class StateStore {
   /** Makes the ids of this process' snapshots unlike all others. */
   readonly #snapshotPrefix: string;
   #snapshots = 0;
+  /** The open snapshots, each with the free bytes of the volume when it was taken. */
+  readonly #exports = new Map<StoreSnapshotHandle, number>();
+  #freeBytes = Infinity;
   #failed: DiskError | null = null;
 
   /**
@@ -350,7 +359,15 @@ export class StateStore {
         return;
       }
       const id = `${this.#snapshotPrefix}-${++this.#snapshots}`;
-      const handle = new StoreSnapshotHandle(this.#store, this.#clock, state, id, this.#pages);
+      const handle = new StoreSnapshotHandle(
+        this.#store,
+        this.#clock,
+        state,
+        id,
+        this.#pages,
+        () => void this.#exports.delete(handle),
+      );
+      this.#exports.set(handle, this.#freeBytes);
       this.#clock.defer(() => done(null, handle));
     });
   }
@@ -393,9 +410,23 @@ export class StateStore {
     return this.overlayBytes() > this.#limits.overlayBytes;
   }
 
+  /**
+   * Call with each measurement of the volume. A snapshot keeps the files that are replaced after it, so it is given
+   * up if space is short and has shrunk since. One that takes no space stays: a full disk can still be backed up.
+   */
+  noteFreeSpace(bytes: number, isShort: boolean): void {
+    this.#freeBytes = bytes;
+    if (!isShort) return;
+    for (const [handle, before] of this.#exports)
+      if (bytes < before * (1 - SNAPSHOT_SHARE))
+        handle.revoke(new DiskError("full", "state", SNAPSHOT_GIVEN_UP));
+  }
+
   /** Reclaims some of the space of deleted records. Call when space is short. */
   reclaim(): void {
     if (this.#closing || this.#failed !== null || this.#store.reclaim === undefined) return;
+    // Beside a snapshot, rewriting tables takes space. That may end a comparison, but not a backup or a transfer.
+    if ([...this.#exports.keys()].some(({ isScanned }) => !isScanned)) return;
     this.#loading(1);
     this.#store.reclaim((error) => {
       this.#loading(-1);

@@ -19,6 +19,7 @@ test("below its reserve a disk is low, until there is room again", () => {
     relieve: () => void reliefs++,
     written: () => written,
     isBlocked: () => isBlocked,
+    onMeasured: () => undefined,
     onNear: () => undefined,
     ballast: { bytes: 50, keep: () => void (hasBallast = true), release: () => void (hasBallast = false) },
   };

@@ -24,6 +24,8 @@ export interface SpaceHost {
   readonly reliefMargin: number;
   /** Reclaims wasted space. Called repeatedly while the disk is low, or nearly so. */
   relieve(): void;
+  /** Called after each poll. `untilRelief` is negative once relief is due. */
+  onMeasured(free: number, untilRelief: number): void;
   /** Bytes that log and store have taken since they were opened. */
   written(): number;
   /** Log or store have been refused a write for lack of room. */
@@ -88,7 +90,9 @@ export class DiskSpace {
       const isLow = error === null && free < reserve;
       if (isLow !== this.#isLow) this.#logChange(isLow, free, reserve);
       this.#isLow = isLow;
-      if (error === null && free < reserve + this.#host.reliefMargin) this.#relieve();
+      const untilRelief = free - reserve - this.#host.reliefMargin;
+      if (error === null) this.#host.onMeasured(free, untilRelief);
+      if (error === null && untilRelief < 0) this.#relieve();
       const isFar = error !== null || free > 10 * reserve;
       if (!isFar || (this.#wasNear && error === null)) this.#host.onNear();
       this.#wasNear = !isFar;

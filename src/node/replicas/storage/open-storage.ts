@@ -90,9 +90,7 @@ export function openStorage(host: StorageHost, done: (storage: OpenStorage) => v
       else closing(state, log, misfit);
     });
   };
-  host.waitFor("the state store to be recovered");
-  // The store first: it has a lock of its own, which also holds where the directory's does not reach.
-  disk.openStore("state", (storeError, store) => {
+  const withStore: Done<Store> = (storeError, store) => {
     if (storeError !== null || store === undefined) {
       fatal(storeError);
       return;
@@ -115,7 +113,10 @@ export function openStorage(host: StorageHost, done: (storage: OpenStorage) => v
         },
       );
     });
-  });
+  };
+  host.waitFor("the state store to be recovered");
+  // The store first: it has a lock of its own, which also holds where the directory's does not reach.
+  disk.openStore("state", withStore, (reason) => host.waitFor(reason));
 }
 
 function storedCatalog(state: StateStore): Catalog | DiskError {

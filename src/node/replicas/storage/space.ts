@@ -51,6 +51,8 @@ export class Space {
       reserve: () => reserveOf(sizes, state.overlayBytes()) + persister.pendingBytes + state.collectorBytes,
       written: () => state.flushedBytes + persister.appendedBytes,
       isBlocked: () => persister.full || state.problem !== null,
+      onMeasured: (free, untilRelief) =>
+        state.noteFreeSpace(free, this.isLow || untilRelief + this.#trimmable() < 0),
       relieve: () => {
         log.relieve();
         state.reclaim();

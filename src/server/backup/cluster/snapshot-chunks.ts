@@ -42,7 +42,7 @@ export type Content =
 const PAGE_RECORDS = 1000;
 const PAGE_BYTES = 256 * 1024;
 /** Each collection takes a trip to the store's threads. */
-export const COLLECTIONS_AT_ONCE = 16;
+export const COLLECTIONS_AT_ONCE = 32;
 
 export const page = (
   ranges: Ranges,
