@@ -165,9 +165,10 @@ export class ShardSize {
     this.bytes += bytes;
   }
 
+  /** Removing a record that was never counted, which is damage, can take a size below zero. */
   encode(writer: ByteWriter): void {
     for (const number of [this.#since, this.epoch, this.bytes, this.peak, this.#head, this.#tail])
-      writer.varint(number);
+      writer.varint(Math.max(0, number));
     writer.u8(this.#unread === null ? 0 : 1);
     if (this.#unread !== null) writer.binary(this.#unread);
   }
@@ -187,7 +188,7 @@ const restOf = ({ entries, more }: LoadedRange): string | null => (more ? `${ent
 
 function encodeTally({ bytes, unread }: Tally): Uint8Array {
   const writer = new ByteWriter(8);
-  writer.varint(bytes);
+  writer.varint(Math.max(0, bytes));
   if (unread !== null) writer.binary(unread);
   return writer.finish();
 }

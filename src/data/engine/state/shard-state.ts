@@ -263,12 +263,14 @@ export function encodeShardState(state: ShardState): Uint8Array {
   writer.varint(state.logTime);
   writer.varint(state.version);
   writer.u32(state.epoch);
-  writer.varint(state.keys);
-  writer.varint(state.collections);
+  // Removing a record that was never counted, which is damage, can take a total below zero.
+  const writeTotal = (total: number): void => writer.varint(Math.max(0, total));
+  writeTotal(state.keys);
+  writeTotal(state.collections);
   writer.varint(state.garbage.length);
   for (const { epoch, collections, from } of state.garbage) {
     writer.u32(epoch);
-    writer.varint(collections);
+    writeTotal(collections);
     writer.binary(from);
   }
   // Most shards have removed few keys: pairs of those classes that have.
@@ -278,8 +280,8 @@ export function encodeShardState(state: ShardState): Uint8Array {
     writer.u8(index);
     writer.varint(state.removals[index]!);
   }
-  writer.varint(state.sessions);
-  writer.varint(state.idempotencyKeys);
+  writeTotal(state.sessions);
+  writeTotal(state.idempotencyKeys);
   if (format >= 4) transactions.encodeMeta(writer);
   if (format >= 6) {
     writer.varint(state.floor);
