@@ -104,7 +104,28 @@ export type AdminRequest =
   /** Ends what a shard has prepared of a transaction, as its decider says. */
   | { readonly type: "transaction-settle"; readonly group: GroupId; readonly id: string }
   /** Compares the replicas of one shard; a replica found to be wrong is repaired. */
-  | { readonly type: "verify"; readonly group: GroupId };
+  | { readonly type: "verify"; readonly group: GroupId; readonly repair?: RepairOrder | undefined };
+
+/** Has `verify` repair the records that differ, each by its majority, and the counts that are wrong. */
+export interface RepairOrder {
+  /** Names of nodes. Where there is no majority, the first of them that has a replica decides. */
+  readonly prefer?: readonly string[] | undefined;
+}
+
+export interface KeyFinding {
+  /** Quotes, backslashes and bytes that are not printable ASCII are written as `\xNN`. */
+  readonly key: string;
+  /** The first three still need a repair. See "Repairing keys" in docs/operating/clusters.md. */
+  readonly state: "differs" | "damaged" | "undecided" | "repaired" | "preferred" | "recounted" | "removed";
+}
+
+export interface Damage {
+  /** Something is still wrong, or the work was not finished. */
+  readonly remains: boolean;
+  readonly keys: readonly KeyFinding[];
+  /** Findings that concern no single key, for people to read. */
+  readonly notes: readonly string[];
+}
 
 /** How the replicas of one shard compare. */
 export interface Verification {
@@ -121,6 +142,8 @@ export interface Verification {
     readonly records: number | null;
     readonly detail: string | null;
   }[];
+  /** For a shard with a log, if something was found or a repair was asked for. Equal replicas can be damaged too. */
+  readonly damage?: Damage;
 }
 
 export type AdminResult =

@@ -189,7 +189,7 @@ const COMMANDS: Readonly<Record<string, readonly Row[]>> = {
     ],
     [
       "verify [keyspace]",
-      "Compare the replicas of every shard, record by record. Exit code 0: all are equal.",
+      "Compare the replicas of every shard, record by record. Exit code 0: all are equal and intact.",
       async () => (await import("./admin/cluster/verify-command.ts")).defineVerify,
     ],
     [

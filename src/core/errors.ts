@@ -222,6 +222,12 @@ export const ERRORS = {
     sentence: "The node's disk failed; the request may or may not have survived.",
     hint: "Read the key through another node. Replace the disk and restart the failed node.",
   },
+  damaged: {
+    definite: true,
+    status: 500,
+    sentence: "The stored records of a collection contradict each other.",
+    hint: "`kvorum verify --repair` finds and repairs such keys.",
+  },
   "config-change-pending": {
     definite: true,
     status: 409,

@@ -295,7 +295,7 @@ export class Node implements KvorumNode {
       done({ ok: false, code: "no-leader", message: `Not ready: ${reason}.` });
       return;
     }
-    if (request.type === "verify") running.verify(request.group, done);
+    if (request.type === "verify") running.verify(request.group, request.repair ?? null, done);
     else if (request.type === "transaction-settle") settle(this.#requests, request.group, request.id, done);
     else if (running.isCatalogStuck && request.type.startsWith("keyspace-"))
       done({ ok: false, code: "no-leader", message: DISK_HANGS });

@@ -89,6 +89,10 @@ export const storedFailure = (code: ErrorCode, detail: string): Failure =>
 
 /** A key (a binary string) inside a sentence, as redis-cli prints it; a long one is cut. */
 export function textOfKey(key: string): string {
+  return `"${escapedKey(key.slice(0, 200))}${key.length > 200 ? "..." : ""}"`;
+}
+
+export function escapedKey(key: string): string {
   const escaped = (char: string): string => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`;
-  return `"${key.slice(0, 200).replace(/[^ -~]|["\\]/g, escaped)}${key.length > 200 ? "..." : ""}"`;
+  return key.replace(/[^ -~]|["\\]/g, escaped);
 }

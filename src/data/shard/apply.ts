@@ -157,6 +157,12 @@ export class ShardMachine {
     return this.#state.keys;
   }
 
+  /** The numbers of records that the meta keeps, and the epoch of those keys. */
+  get totals(): Pick<ShardState, "epoch" | "keys" | "collections" | "sessions" | "idempotencyKeys"> {
+    const { epoch, keys, collections, sessions, idempotencyKeys } = this.#state;
+    return { epoch, keys, collections, sessions, idempotencyKeys };
+  }
+
   /** Recent changes. The history also grows during a batch, after each completed operation. */
   get history(): History {
     return this.#state.history;

@@ -12,6 +12,9 @@
  * A replica that differs from a majority is wrong, and its node heals. Without a majority nothing is
  * discarded, and all replicas report the mismatch. Read replicas are compared too, but have no say.
  *
+ * For `kvorum verify`, replicas keep their snapshots after the digest, so that the leader can name the affected
+ * keys, and repair them on request (repair/SPEC.md).
+ *
  * A leader also notices when a replica lacks entries that it had acknowledged: its directory is an older
  * copy, or its disk lost synced data. That replica is told and heals too, since it may also have lost votes.
  *
@@ -23,7 +26,7 @@
  *
  * Older nodes drop these frames, and count as silent.
  */
-import type { Verification } from "../../api/admin.ts";
+import type { RepairOrder, Verification } from "../../api/admin.ts";
 import { LEADER_CHANGED } from "../../core/compat/reasons.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
@@ -34,19 +37,35 @@ import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
 import type { StateStore } from "../../io/storage/state/state-store.ts";
 import { canonicalCatalog } from "../catalog/applier.ts";
 import type { NodeContext } from "../context.ts";
+import { runBackgroundTask } from "../moving/ranges/background-task.ts";
 import { encodeJsonFrame } from "../network/peers/frames.ts";
 import { askEach, PeerQuestions } from "../network/peers/questions.ts";
 import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
 import { SlotCheck } from "../replicas/per-key/slot-store.ts";
 import type { Replica } from "../replicas/replica.ts";
+import { shardStateOf } from "../replicas/shard-applier.ts";
 import { RecordDigest } from "./record-digest.ts";
+import { Examination, type Round } from "./repair/examination.ts";
+import { Inspection } from "./repair/inspection.ts";
+import type { SelfCheck, Step, StepAnswer } from "./repair/messages.ts";
+import { Participants } from "./repair/participants.ts";
 
 type Leaderless = Exclude<Replica, OrderedReplica>;
 
 type Verdict = "equal" | "wrong" | "differs" | "unknown";
 
+/** A periodic comparison may take a `share` of each node's event-loop time. Others are an operator's. */
+type Purpose = { readonly share: number } | { readonly repair: RepairOrder | null };
+
 type Question =
-  | { readonly type: "take"; readonly group: GroupId; readonly index: LogIndex | null }
+  | {
+      readonly type: "take";
+      readonly group: GroupId;
+      readonly index: LogIndex | null;
+      readonly inspects?: boolean;
+    }
+  /** Only for nodes that have answered `digest` with a `selfCheck`. */
+  | { readonly type: "step"; readonly snapshot: string; readonly step: Step }
   | { readonly type: "digest"; readonly snapshot: string; readonly share: number }
   | { readonly type: "root"; readonly group: GroupId }
   /** `group`: for a replica that has no snapshot. */
@@ -56,7 +75,7 @@ type Question =
       readonly verdict: Verdict;
       readonly group?: GroupId | undefined;
     }
-  | { readonly type: "verify"; readonly group: GroupId }
+  | { readonly type: "verify"; readonly group: GroupId; readonly repair?: RepairOrder | null }
   | { readonly type: "forgotten"; readonly group: GroupId; readonly index: LogIndex }
   /** Follows `forgotten` if that node had to go on from an old copy, which takes version 6. */
   | { readonly type: "loss-accepted" }
@@ -64,7 +83,7 @@ type Question =
   | { readonly type: "repaired"; readonly groups: readonly GroupId[] };
 
 /** Only the fields relevant to the question are set. */
-interface Answer {
+interface Answer extends StepAnswer {
   readonly version?: string;
   /** Why there is nothing to compare. */
   readonly problem?: string;
@@ -74,6 +93,7 @@ interface Answer {
   readonly applied?: LogIndex;
   readonly digest?: string;
   readonly records?: number;
+  readonly selfCheck?: SelfCheck | undefined;
   readonly verification?: Verification;
 }
 
@@ -94,9 +114,11 @@ type Snapshots = ReadonlyMap<NodeId, string>;
 /** A snapshot of a replica here, which its leader has asked for. */
 interface Held {
   readonly group: GroupId;
+  readonly asker: NodeId;
+  readonly inspection: Inspection | null;
   handle: SnapshotHandle | null;
   /** Releases the snapshot unless its digest is requested in time. */
-  readonly timeout: TimerHandle;
+  timeout: TimerHandle;
 }
 
 const TAKE_MS = 5000;
@@ -105,6 +127,8 @@ const ROOT_MS = 2000;
 const TELL_MS = 0;
 /** A replica releases its snapshot if the digest is not requested within this time. */
 const HOLD_MS = 30_000;
+/** An inspection waits so long for its next step, since another replica may still be scanning. */
+const INSPECTION_MS = 3_600_000;
 /** Attempts to snapshot all replicas at the same entry, before one that is always busy is left out. */
 const MAX_ATTEMPTS = 10;
 const ATTEMPT_MS = 150;
@@ -147,7 +171,7 @@ export interface Findings {
 
 export class Comparisons {
   readonly #node: NodeContext;
-  readonly #state: Pick<StateStore, "exportSnapshot">;
+  readonly #state: Pick<StateStore, "exportSnapshot" | "flush">;
   readonly #findings: Findings;
   readonly #isOldCopy: boolean;
   readonly #questions: PeerQuestions<Asked>;
@@ -158,6 +182,8 @@ export class Comparisons {
   readonly #aborts = new Set<() => void>();
   /** Groups to compare without delay. Every replica notes them, as the leader may change first. */
   readonly #urgent = new Set<GroupId>();
+  /** Repairs that this node leads. A comparison beside one would take a half-repaired replica for a wrong one. */
+  #repairs = 0;
   #isComparing = false;
   /** Nothing was due when all were looked at, or a long comparison has just ended. */
   #restUntil: Millis = 0;
@@ -165,7 +191,7 @@ export class Comparisons {
 
   constructor(
     node: NodeContext,
-    state: Pick<StateStore, "exportSnapshot">,
+    state: Pick<StateStore, "exportSnapshot" | "flush">,
     findings: Findings,
     isOldCopy: boolean,
   ) {
@@ -182,17 +208,15 @@ export class Comparisons {
 
   onPeerDown(peer: NodeId): void {
     this.#questions.onPeerDown(peer);
+    for (const [id, { asker, inspection }] of this.#held)
+      if (asker === peer && inspection !== null) this.#release(id);
   }
 
   close(): void {
     this.#closed = true;
     for (const abort of this.#aborts) abort();
     this.#questions.close();
-    for (const { handle, timeout } of this.#held.values()) {
-      timeout.cancel();
-      handle?.release();
-    }
-    this.#held.clear();
+    for (const id of this.#held.keys()) this.#release(id);
   }
 
   /** Called periodically. Compares, one at a time, the shards that this node leads or is the first holder of. */
@@ -200,6 +224,7 @@ export class Comparisons {
     const { clock, self } = this.#node;
     const now = clock.now();
     if (every === 0 || this.#isComparing || (now < this.#restUntil && this.#urgent.size === 0)) return;
+    if (this.#repairs > 0) return;
     for (const replica of replicas) {
       const decides = replica.kind === "ordered" ? replica.isReady : replica.members.holders[0] === self;
       if (!decides || replica.failure !== null || !this.canCompare(replica.group)) {
@@ -212,7 +237,7 @@ export class Comparisons {
       const isDue = periods >= UNCHANGED_PERIODS || (periods >= 1 && last.state !== stateOf(replica));
       if (!this.#urgent.delete(replica.group) && !isDue) continue;
       this.#isComparing = true;
-      this.verify(replica.group, self, share, ({ equal }) => {
+      this.verify(replica.group, self, { share }, ({ equal }) => {
         this.#isComparing = false;
         const took = clock.now() - now;
         if (took > REST_AFTER_MS) this.#restUntil = clock.now() + took;
@@ -225,11 +250,8 @@ export class Comparisons {
     this.#restUntil = now + every / 100;
   }
 
-  /**
-   * Compares the replicas of a shard. `through`: a node that leads or holds it. `share`: the fraction of each
-   * node's event-loop time that digests may take.
-   */
-  verify(group: GroupId, through: NodeId, share: number, done: (result: Verification) => void): void {
+  /** Compares the replicas of a shard. `through`: a node that leads or holds it. */
+  verify(group: GroupId, through: NodeId, purpose: Purpose, done: (result: Verification) => void): void {
     const end = (result: Verification): void => {
       if (this.#aborts.delete(abort)) done(result);
     };
@@ -237,25 +259,36 @@ export class Comparisons {
       end(this.#unknown(group, [this.#node.self], "it has stopped: ask another node"));
     this.#aborts.add(abort);
     if (this.#closed) abort();
-    else this.#compare(group, through, share, end);
+    else this.#compare(group, through, purpose, end);
   }
 
-  #compare(group: GroupId, through: NodeId, share: number, done: (result: Verification) => void): void {
+  #compare(group: GroupId, through: NodeId, purpose: Purpose, done: (result: Verification) => void): void {
     const replica = this.#node.replicas.get(group);
+    const { share, repair } = { share: 1, repair: null, ...purpose };
     const isHolder = replica?.failure === null && replica.kind !== "ordered";
     // Any holder can lead it. If another did, this node might stop to heal before it has the result.
     if (isHolder) this.#compareLeaderless(replica, share, done);
     else if (through !== this.#node.self) {
-      this.#ask(through, { type: "verify", group }, Infinity, (answer) => {
+      this.#ask(through, { type: "verify", group, repair }, Infinity, (answer) => {
         const { verification, problem = "its node did not answer" } = answer ?? {};
         done(verification ?? this.#unknown(group, [through], problem));
       });
     } else if (replica === undefined) done(this.#unknown(group, [through], "it has no replica"));
     // A node without a replica asks any holder. `Router.redirect` says why this goes in no circle.
     else if (replica.leader !== null && replica.leader !== through)
-      this.#compare(group, replica.leader, share, done);
-    else if (replica.kind === "ordered") this.#compareOrdered(replica, share, 1, done);
-    else this.#compareLeaderless(replica, share, done);
+      this.#compare(group, replica.leader, purpose, done);
+    else if (replica.kind !== "ordered") this.#compareLeaderless(replica, share, done);
+    else if ("share" in purpose || group === SYSTEM_GROUP)
+      this.#compareOrdered(replica, share, null, 1, done);
+    else {
+      const examination = new Examination(this.#node, group, repair);
+      if (repair !== null) this.#repairs++;
+      this.#compareOrdered(replica, share, examination, 1, (result) => {
+        if (repair !== null) this.#repairs--;
+        const { damage } = examination;
+        done(damage === undefined ? result : { ...result, damage });
+      });
+    }
   }
 
   /** The replica at `node` lacks the entry at `index`, which it had acknowledged. */
@@ -287,6 +320,7 @@ export class Comparisons {
   #compareOrdered(
     replica: OrderedReplica,
     share: number,
+    examination: Examination | null,
     attempt: number,
     done: (result: Verification) => void,
   ): void {
@@ -294,7 +328,7 @@ export class Comparisons {
     const { voters } = replica.configuration;
     if (replica.isLeader && !replica.isReady && attempt < MAX_ATTEMPTS) {
       // It has only just been elected.
-      this.#later(attempt, () => this.#compareOrdered(replica, share, attempt + 1, done));
+      this.#later(attempt, () => this.#compareOrdered(replica, share, examination, attempt + 1, done));
       return;
     }
     if (!replica.isReady) {
@@ -310,13 +344,13 @@ export class Comparisons {
     replica.mark((index) => {
       const snapshots = this.#gather(
         nodes,
-        () => ({ type: "take", group, index }),
+        () => ({ type: "take", group, index, inspects: examination !== null }),
         TAKE_MS,
         (taken) => {
           const busy = [...taken.values()].some(({ again }) => again === true);
           if (busy && attempt < MAX_ATTEMPTS) {
             for (const node of taken.keys()) this.#end(node, snapshots, "unknown");
-            this.#later(attempt, () => this.#compareOrdered(replica, share, attempt + 1, done));
+            this.#later(attempt, () => this.#compareOrdered(replica, share, examination, attempt + 1, done));
             return;
           }
           const ready = nodes.filter((node) => this.#problemOf(taken.get(node)) === null);
@@ -327,14 +361,62 @@ export class Comparisons {
             const answers = new Map(nodes.map((node) => [node, digested.get(node) ?? taken.get(node)]));
             for (const node of diverged) answers.set(node, { digest: `${node} is beyond the leader's log` });
             const result = this.#compareDigests(group, voters, answers);
-            // Before the verdicts: the node that has asked may be the one that stops to heal.
-            done(result);
-            for (const [at, { state }] of result.replicas.entries())
-              this.#end(nodes[at]!, snapshots, state, group);
+            const conclude = (): void => {
+              if (this.#closed) return;
+              if (examination?.needsRound === true) {
+                for (const node of nodes) this.#end(node, snapshots, "unknown");
+                return this.#compareOrdered(replica, share, examination, 1, done);
+              }
+              // Before the verdicts: the node that has asked may be the one that stops to heal.
+              done(result);
+              // Healing discards all replicas of a node, whose votes the repair of other shards needs.
+              for (const [at, { state }] of result.replicas.entries())
+                this.#end(
+                  nodes[at]!,
+                  snapshots,
+                  state === "wrong" && examination?.order ? "unknown" : state,
+                  group,
+                );
+            };
+            if (examination === null) return conclude();
+            const round = examination.round(this.#roundOf(replica, snapshots, digested));
+            runBackgroundTask(this.#node, round, () => !this.#closed, conclude);
           });
         },
       );
     });
+  }
+
+  #roundOf(replica: OrderedReplica, snapshots: Snapshots, digested: Answers): Round {
+    const { voters } = replica.configuration;
+    const nodes = [...snapshots.keys()].filter((node) => digested.get(node)?.selfCheck !== undefined);
+    const members = nodes.map((node) => ({
+      name: this.#nameOf(node),
+      votes: voters.includes(node),
+      leads: node === this.#node.self,
+    }));
+    const participants = new Participants(members, {
+      mark: (announce) => (replica.isReady ? replica.mark(announce) : announce(null)),
+      ask: (steps, timeout, done) =>
+        this.#gather(
+          nodes,
+          (node) => ({ type: "step", snapshot: snapshots.get(node)!, step: steps[nodes.indexOf(node)]! }),
+          timeout,
+          (answers) => done(nodes.map((node) => answers.get(node))),
+        ),
+    });
+    // A view leaves out the replicas that are down, but their votes count here.
+    const needed = new Set([
+      this.#node.self,
+      ...voters,
+      ...(this.#node.table().group(replica.group)?.replicas ?? []),
+    ]);
+    return {
+      participants,
+      checks: nodes.map((node) => digested.get(node)!.selfCheck!),
+      digestsDiffer: new Set(nodes.map((node) => digested.get(node)!.digest)).size > 1,
+      absent: [...needed].filter((node) => !nodes.includes(node)).map((node) => this.#nameOf(node)),
+    };
   }
 
   #compareDigests(
@@ -502,8 +584,15 @@ export class Comparisons {
   #onQuestion(asker: NodeId, id: string, question: Question, reply: (answer: Answer) => void): void {
     switch (question.type) {
       case "take":
-        this.#take(id, question.group, question.index, reply);
+        this.#take(asker, id, question, reply);
         return;
+      case "step": {
+        const held = this.#held.get(question.snapshot);
+        if (!held?.inspection) return reply({ problem: "it has given up its snapshot" });
+        this.#awaitStep(question.snapshot, held);
+        held.inspection.onStep(question.step, reply);
+        return;
+      }
       case "digest":
         this.#digest(asker, question.snapshot, question.share, reply);
         return;
@@ -514,7 +603,9 @@ export class Comparisons {
         return;
       }
       case "verify":
-        this.verify(question.group, this.#node.self, 1, (verification) => reply({ verification }));
+        this.verify(question.group, this.#node.self, { repair: question.repair ?? null }, (verification) =>
+          reply({ verification }),
+        );
         return;
       case "forgotten":
         // It could not heal, since the others need it.
@@ -538,7 +629,12 @@ export class Comparisons {
     }
   }
 
-  #take(id: string, group: GroupId, index: LogIndex | null, reply: (answer: Answer) => void): void {
+  #take(
+    asker: NodeId,
+    id: string,
+    { group, index, inspects }: Extract<Question, { type: "take" }>,
+    reply: (answer: Answer) => void,
+  ): void {
     const { clock } = this.#node;
     const { version } = this.#node.options;
     const replica = this.#node.replicas.get(group);
@@ -546,25 +642,23 @@ export class Comparisons {
       reply({ problem: replica?.failure?.message ?? "it has no replica" });
       return;
     }
-    const take = (): void =>
+    const take = (inspection: Inspection | null): void =>
       this.#state.exportSnapshot(group, (error, handle) => {
         if (error !== null || handle === undefined) reply({ problem: error?.message ?? "no snapshot" });
         else if (this.#closed || (index !== null && handle.index !== index)) {
           handle.release();
           reply({ problem: "it was busy", again: true });
         } else {
-          const giveUp = (): void => {
-            this.#held.delete(id);
-            handle.release();
-          };
-          this.#held.set(id, { group, handle, timeout: clock.setTimer(HOLD_MS, giveUp) });
+          const timeout = clock.setTimer(HOLD_MS, () => this.#release(id));
+          this.#held.set(id, { group, asker, inspection, handle, timeout });
           reply({ version });
         }
       });
-    if (index === null || replica.kind !== "ordered") take();
+    if (index === null || replica.kind !== "ordered") take(null);
     else
       replica.whenApplied(index, (exactly) => {
-        if (exactly) take();
+        const applier = inspects === true ? shardStateOf(replica) : null;
+        if (exactly) take(applier && new Inspection(replica, applier, this.#state));
         else reply({ problem: "it was ahead", again: true, applied: replica.appliedIndex });
       });
   }
@@ -576,7 +670,7 @@ export class Comparisons {
       reply({ problem: "it has given up its snapshot" });
       return;
     }
-    const { handle } = held;
+    const { handle, inspection } = held;
     // The scan holds it from here on.
     held.handle = null;
     held.timeout.cancel();
@@ -584,11 +678,15 @@ export class Comparisons {
     const check = checkOf(replica);
     handle.scan(
       share,
-      (space, id, value) =>
-        (check ?? digest).add(space, id, held.group === SYSTEM_GROUP ? canonicalCatalog(value) : value),
+      (space, id, value) => {
+        inspection?.add(space, value);
+        (check ?? digest).add(space, id, held.group === SYSTEM_GROUP ? canonicalCatalog(value) : value);
+      },
       (error) => {
+        if (inspection !== null && this.#held.has(snapshot)) this.#awaitStep(snapshot, held);
         if (error !== null) reply({ problem: error.message });
-        else if (check === null) reply({ digest: digest.toString(), records: digest.records });
+        else if (check === null)
+          reply({ digest: digest.toString(), records: digest.records, selfCheck: inspection?.selfCheck });
         else if (check.fits) reply({ records: check.items });
         else {
           const problem = `${this.#node.table().titleOf(held.group)}: the replica here has records that contradict each other or their checksums`;
@@ -598,7 +696,21 @@ export class Comparisons {
         }
       },
     );
-    handle.release();
+    if (inspection === null) handle.release();
+    else inspection.keep(handle);
+  }
+
+  #awaitStep(snapshot: string, held: Held): void {
+    held.timeout.cancel();
+    held.timeout = this.#node.clock.setTimer(INSPECTION_MS, () => this.#release(snapshot));
+  }
+
+  #release(snapshot: string): void {
+    const held = this.#held.get(snapshot);
+    this.#held.delete(snapshot);
+    held?.handle?.release();
+    held?.inspection?.close();
+    held?.timeout.cancel();
   }
 
   #forgot(group: GroupId, index: LogIndex): void {
@@ -610,11 +722,8 @@ export class Comparisons {
 
   /** Releases the snapshot, and acts on the leader's verdict. */
   #conclude(snapshot: string, verdict: Verdict, named: GroupId | undefined): void {
-    const held = this.#held.get(snapshot);
-    this.#held.delete(snapshot);
-    held?.handle?.release();
-    held?.timeout.cancel();
-    const group = held?.group ?? named;
+    const group = this.#held.get(snapshot)?.group ?? named;
+    this.#release(snapshot);
     if (group === undefined) return;
     const replica = this.#node.replicas.get(group);
     const title = this.#node.table().titleOf(group);
@@ -625,7 +734,7 @@ export class Comparisons {
     } else if (verdict === "differs") {
       this.#findings.onDoubt(
         group,
-        `${title}: its replicas differ, and there is no majority to say which is right. Restore the keyspace from a backup, or read both and decide.`,
+        `${title}: its replicas differ, and there is no majority to say which is right. Run \`kvorum verify --repair\`, which decides record by record.`,
       );
     } else if (verdict === "equal") this.#findings.onDoubt(group, null);
   }

@@ -1,6 +1,6 @@
 /** `kvorum verify` for one group: finds a node that can compare its replicas, and asks it. */
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
-import type { AdminResult } from "../../api/admin.ts";
+import type { AdminResult, RepairOrder } from "../../api/admin.ts";
 import type { NodeContext } from "../context.ts";
 import type { Router } from "../requests/router.ts";
 import type { Comparisons } from "./comparison.ts";
@@ -11,6 +11,7 @@ export function verifyGroup(
   comparisons: Comparisons,
   router: Router,
   group: GroupId,
+  repair: RepairOrder | null,
   done: (result: AdminResult) => void,
 ): void {
   const { replicas, isUp } = context;
@@ -32,7 +33,7 @@ export function verifyGroup(
     });
     return;
   }
-  comparisons.verify(group, through, 1, (verification) => {
+  comparisons.verify(group, through, { repair }, (verification) => {
     const detail = verification.equal ? "all replicas are equal" : "not all replicas are known to be equal";
     done({ ok: true, detail, verification });
   });

@@ -4,11 +4,13 @@
  */
 import type { WatchedKey } from "../../api/operation.ts";
 import { InvariantError } from "../../core/assert.ts";
+import { binaryString } from "../../core/bytes.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
+import { damaged, MissingRecord } from "../../data/engine/keys/damage.ts";
 import type { Bound } from "../../data/engine/limits/bound.ts";
 import type { Operation } from "../../data/engine/state/batch.ts";
 import type { History, HistoryLimits } from "../../data/engine/state/history.ts";
@@ -83,10 +85,21 @@ class ShardRead implements ReadRun {
   }
 
   next(loaded?: readonly LoadedRange[]): RunStep | EarlyStep {
-    const step = this.#paused === null ? this.#host.read(this.#call, loaded, this.#now) : this.#paused();
+    const step = this.#step(loaded);
     this.#paused = step.type === "pause" ? step.next : null;
     if (step.type === "early") this.#host.expire(step.time);
     return step.type === "done" ? { type: "done", replies: [step.reply] } : step;
+  }
+
+  #step(loaded: readonly LoadedRange[] | undefined): ReadStep {
+    try {
+      return this.#paused === null ? this.#host.read(this.#call, loaded, this.#now) : this.#paused();
+    } catch (error) {
+      const { spec, args } = this.#call;
+      const keys = error instanceof MissingRecord ? spec.keys(args) : [];
+      if (keys.length === 0) throw error;
+      return { type: "done", reply: damaged(keys.map((at) => binaryString(args[at]!))) };
+    }
   }
 }
 
@@ -95,6 +108,8 @@ export class ShardApplier implements Applier {
   readonly #host: ShardApplierHost;
   #machine: ShardMachine;
   readonly evictor: Evictor;
+  /** How often a snapshot or a repair has changed the state. */
+  restores = 0;
   readonly #reading: ReadHost = {
     read: (call, loaded, now) => this.#machine.read(call, loaded, Math.floor(now)),
     expire: (time) => this.#expire(time),
@@ -116,11 +131,15 @@ export class ShardApplier implements Applier {
     this.#records = records;
     this.#host = host;
     this.evictor = new Evictor(host, () => this.#machine);
-    this.#machine = this.#open();
+    this.#machine = this.#open(records.meta);
   }
 
   get keys(): number {
     return this.#machine.keys;
+  }
+
+  get totals(): ShardMachine["totals"] {
+    return this.#machine.totals;
   }
 
   get logTime(): Millis {
@@ -205,8 +224,9 @@ export class ShardApplier implements Applier {
     return this.#machine.encodeMeta();
   }
 
-  restore(): void {
-    this.#machine = this.#open();
+  restore(meta = this.#records.meta): void {
+    this.restores++;
+    this.#machine = this.#open(meta);
     this.#host.onChanges();
   }
 
@@ -294,8 +314,7 @@ export class ShardApplier implements Applier {
     if (this.transactions.size > 0 && this.#host.isLeader()) this.#host.onOpenTransactions();
   }
 
-  #open(): ShardMachine {
-    const { meta } = this.#records;
+  #open(meta: Uint8Array): ShardMachine {
     const noteExpiry = (at: number): void => this.#noteExpiry(at);
     const onServed = (key: string): void => this.evictor.onServed(key);
     const options = { noteExpiry, onServed, history: this.#host.history, counts: this.#host.counts };

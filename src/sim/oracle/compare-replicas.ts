@@ -17,10 +17,10 @@ export function compareReplicas({ hosts, scheduler }: SimulatedCluster): readonl
       scheduler.runUntil(() => results[i] !== undefined, scheduler.now() + LIMIT_MS);
       const result = results[i];
       const verification = result?.ok === true ? result.verification : undefined;
-      if (verification?.equal === true) return [];
+      if (verification?.equal === true && verification.damage === undefined) return [];
       if (verification?.replicas.some(({ state }) => state === "wrong" || state === "differs")) break;
       scheduler.run(scheduler.now() + 1000);
     }
-    return [`the replicas of group ${group} are not equal: ${JSON.stringify(results.at(-1))}`];
+    return [`the replicas of group ${group} are not equal and intact: ${JSON.stringify(results.at(-1))}`];
   });
 }

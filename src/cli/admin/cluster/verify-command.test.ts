@@ -1,5 +1,6 @@
 /** `kvorum verify` against a real HTTP endpoint. */
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { Socket } from "node:net";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import type { Verification } from "../../../api/admin.ts";
 import { groupId } from "../../../core/ids.ts";
 import { type FakeNode, fakeNode } from "../../../server/http/fake-node.testkit.ts";
@@ -59,6 +60,20 @@ test("a replica that is wrong, or was not compared, is named, and the exit code 
   expect(wrong.code).toBe(1);
 });
 
+test("a long comparison is not cut off as an idle connection", async () => {
+  const limits = vi.spyOn(Socket.prototype, "setTimeout");
+  onTestFinished(() => limits.mockRestore());
+  const admin = node.admin.bind(node);
+  const timeouts: (number | undefined)[] = [];
+  vi.spyOn(node, "admin").mockImplementation((request, done) => {
+    const sockets = limits.mock.contexts as Socket[];
+    timeouts.push(sockets.findLast(({ localPort }) => localPort === server.address.port)?.timeout);
+    admin(request, done);
+  });
+  await verify([{ node: "n1", ...EQUAL }]);
+  expect(new Set(timeouts)).toEqual(new Set([0]));
+});
+
 test("an election is waited for", async () => {
   const running = verify([{ node: "n1", ...EQUAL }]);
   const equal = node.adminResult;
@@ -72,4 +87,25 @@ test("a keyspace that does not exist is refused", async () => {
   const { code, err } = await verify([], "nowhere");
   expect([code, node.adminRequests]).toEqual([2, []]);
   expect(err).toContain('no keyspace "nowhere"');
+});
+
+test.each([
+  ["damaged", [], undefined, 1],
+  ["recounted", ["--repair", "--prefer", "n1"], { prefer: ["n1"] }, 0],
+] as const)("a %s key of equal replicas is named on standard error", async (state, flags, repair, code) => {
+  const damage = { remains: code === 1, keys: [{ key: "cart:7", state }], notes: [] };
+  const verification = { group: groupId(1), equal: true, replicas: [{ node: "n1", ...EQUAL }], damage };
+  const running = verify([], ...flags);
+  node.adminResult = { ok: true, detail: "compared", verification };
+  const result = await running;
+  expect(result.code).toBe(code);
+  expect(result.err).toContain(`"cart:7"  ${state}`);
+  expect(result.out).not.toContain("cart:7");
+  expect(node.adminRequests[0]).toEqual({ type: "verify", group: expect.any(Number), repair });
+});
+
+test("--prefer is refused without --repair, and for an unknown node", async () => {
+  expect((await verify([], "--prefer", "n1")).err).toContain("--prefer needs --repair");
+  expect((await verify([], "--repair", "--prefer", "n9")).err).toContain('there is no node "n9"');
+  expect(node.adminRequests).toEqual([]);
 });

@@ -1,7 +1,7 @@
-/** `kvorum verify`: whether the replicas of each shard hold the same. */
+/** `kvorum verify`: whether the replicas of each shard hold the same, and the repair of keys that do not. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
-import type { Verification } from "../../../api/admin.ts";
+import type { KeyFinding, RepairOrder, Verification } from "../../../api/admin.ts";
 import { reasonOfAdminDetail } from "../../../core/compat/reasons.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { isExternal } from "../../../core/replication/replications.ts";
@@ -18,12 +18,46 @@ const POLL_MS = 100;
 /** Elections back off after terms without a leader, so on slow disks one can take several seconds. */
 const ELECTION_TIMEOUT_MS = 20_000;
 
+interface VerifyFlags extends ReportFlags {
+  readonly repair?: boolean;
+  readonly prefer?: string;
+}
+
+const MEANINGS: Record<KeyFinding["state"], string> = {
+  differs: "the replicas hold different records",
+  damaged: "its count and its elements disagree",
+  undecided: "there is no majority; choose a node with --prefer",
+  repaired: "it is as on a majority of the replicas",
+  preferred: "there was no majority, so check its value",
+  recounted: "check its elements, since deleted ones may be back",
+  removed: "it had no elements of its own",
+};
+
+function repairOf({ repair, prefer }: VerifyFlags, nodes: readonly string[]): RepairOrder | undefined {
+  if (prefer === undefined) return repair === true ? {} : undefined;
+  if (repair !== true) throw usage("--prefer needs --repair", "Add --repair, or leave out --prefer.");
+  const names = prefer.split(",");
+  const unknown = names.find((name) => !nodes.includes(name));
+  if (unknown !== undefined)
+    throw usage(`there is no node "${unknown}"`, `The nodes are ${nodes.join(", ")}.`);
+  return { prefer: names };
+}
+
 export function defineVerify(verify: Command, context: CliContext): void {
   verify
     .option(...URL_OPTION)
     .option("--json", "print one JSON object for each shard")
-    .action(async (keyspace: string | undefined, flags: ReportFlags) => {
+    .option("--repair", "repair the keys that differ or are damaged, by the majority for each record")
+    .option(
+      "--prefer <nodes>",
+      "where there is no majority, the first of these nodes that has a replica decides",
+    )
+    .action(async (keyspace: string | undefined, flags: VerifyFlags) => {
       const { url, status } = await reachCurrent(flags.url, context, keyspace);
+      const repair = repairOf(
+        flags,
+        status.nodes.map(({ name }) => name),
+      );
       const keyspaces = status.keyspaces.filter(({ name }) => keyspace === undefined || name === keyspace);
       if (keyspaces.length === 0) {
         throw usage(
@@ -38,11 +72,13 @@ export function defineVerify(verify: Command, context: CliContext): void {
         isExternal(replication) ? [] : shardList,
       );
       const unequal: string[] = [];
+      const damaged: string[] = [];
+      let needsRepair = repair !== undefined;
       await withProgress(context, async (progress) => {
         for (const [at, shard] of shards.entries()) {
           const title = `${shard.keyspace}/${shard.shard}`;
           progress.update(`comparing ${title}`, { done: at, total: shards.length, unit: "shard" });
-          const result = await compare(url, shard.group);
+          const result = await compare(url, shard.group, repair);
           progress.erase();
           const line =
             flags.json === true
@@ -50,6 +86,12 @@ export function defineVerify(verify: Command, context: CliContext): void {
               : shardText(title, result, context.style);
           context.stdout.write(`${line}\n`);
           if (!result.equal) unequal.push(title);
+          if (result.damage?.remains === true) damaged.push(title);
+          needsRepair ||= result.replicas.some(({ state }) => state === "differs");
+          if (flags.json === true) continue;
+          for (const { key, state } of result.damage?.keys ?? [])
+            context.stderr.write(`  "${key}"  ${state}: ${MEANINGS[state]}\n`);
+          for (const note of result.damage?.notes ?? []) context.stderr.write(`  ${note}\n`);
         }
       });
       const catalog = keyspace === undefined ? await compareCatalog(url) : null;
@@ -58,17 +100,28 @@ export function defineVerify(verify: Command, context: CliContext): void {
         context.stderr.write(`${shardText("the catalog", catalog, context.style)}\n`);
       const isCatalogWrong =
         catalog?.replicas.some(({ state }) => state === "wrong" || state === "differs") === true;
-      if (unequal.length === 0 && !isCatalogWrong) return;
+      const advice = `${repair === undefined ? "Run `kvorum verify --repair`: see" : "See"} "Repairing keys" in docs/operating/clusters.md.`;
+      if (unequal.length === 0 && !isCatalogWrong) {
+        if (damaged.length === 0) return;
+        throw new CliError(
+          `${plural(damaged.length, "shard")} of ${shards.length} cannot be said to be intact: ${damaged.join(", ")}`,
+          advice,
+        );
+      }
       throw new CliError(
         unequal.length === 0
           ? "the replicas of the catalog differ"
           : `${plural(unequal.length, "shard")} of ${shards.length} cannot be said to be equal on all replicas: ${unequal.join(", ")}`,
-        "A replica that is wrong stops serving and repairs itself: see `kvorum status` and docs/operating/clusters.md.",
+        needsRepair
+          ? advice
+          : "A replica that is wrong stops serving and repairs itself: see `kvorum status` and docs/operating/clusters.md.",
       );
     });
   addHelp(verify, [
     ["kvorum verify", "every shard of every keyspace, and the catalog"],
     ["kvorum verify users", "those of one keyspace"],
+    ["kvorum verify --repair", "also repair what is found"],
+    ["kvorum verify --repair --prefer n1,n2", "the same, with two replicas"],
     ["kvorum verify --json | jq 'select(.equal | not)'", "for scripts"],
   ]);
 }
@@ -84,11 +137,13 @@ async function compareCatalog(url: string): Promise<Verification | null> {
 }
 
 /** An election says nothing about the data, and must not end a run over many shards. */
-async function compare(url: string, group: GroupId): Promise<Verification> {
+async function compare(url: string, group: GroupId, repair?: RepairOrder): Promise<Verification> {
   const deadline = performance.now() + ELECTION_TIMEOUT_MS;
   while (performance.now() < deadline) {
     try {
-      const result = await verifyShard(url, group);
+      const result = await verifyShard(url, group, repair);
+      // Another attempt would not name the keys that this one has repaired.
+      if ((result.damage?.keys.length ?? 0) > 0) return result;
       if (!result.replicas.some(({ detail }) => reasonOfAdminDetail(detail) === "leader-changed"))
         return result;
     } catch (error) {
@@ -96,7 +151,7 @@ async function compare(url: string, group: GroupId): Promise<Verification> {
     }
     await sleep(POLL_MS);
   }
-  return verifyShard(url, group);
+  return verifyShard(url, group, repair);
 }
 
 function shardText(title: string, { equal, replicas }: Verification, style: Style): string {

@@ -1,7 +1,7 @@
 /** The HTTP client of the commands that inspect or administer a cluster. */
 import type { IncomingMessage } from "node:http";
 import { text } from "node:stream/consumers";
-import type { AlterRequest, Verification } from "../../../api/admin.ts";
+import type { AlterRequest, RepairOrder, Verification } from "../../../api/admin.ts";
 import type { Plan } from "../../../api/plan.ts";
 import type { NodeStatus } from "../../../api/status.ts";
 import type { GroupId } from "../../../core/ids.ts";
@@ -236,8 +236,8 @@ export async function fetchPlan(url: string, request: PlannedRequest): Promise<P
 }
 
 /** Compares the replicas of a shard. */
-export async function verifyShard(url: string, group: GroupId): Promise<Verification> {
-  const { verification } = await carryOut(url, { type: "verify", group }, VERIFY_TIMEOUT_MS);
+export async function verifyShard(url: string, group: GroupId, repair?: RepairOrder): Promise<Verification> {
+  const { verification } = await carryOut(url, { type: "verify", group, repair }, VERIFY_TIMEOUT_MS);
   if (verification !== undefined) return verification;
   throw new CliError(`${url} compared nothing`, "It may run an earlier version of Kvorum: ask another node.");
 }

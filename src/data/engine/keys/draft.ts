@@ -2,9 +2,9 @@
  * Buffers one command's changes to a key's element space. They are applied atomically, or discarded after a
  * failure or a read.
  */
-import { invariant } from "../../../core/assert.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { endsPiece, PIECE, type Work } from "../work.ts";
+import { MissingRecord } from "./damage.ts";
 
 /** A record that may change several times in a command and is encoded once. */
 interface Encodable {
@@ -43,7 +43,7 @@ export class Draft {
 
   get(id: string): Uint8Array {
     const value = this.find(id);
-    invariant(value !== undefined, "a collection has every record that it refers to");
+    if (value === undefined) throw new MissingRecord("a collection lacks a record that it refers to");
     return value;
   }
 

@@ -16,6 +16,7 @@ import type { Args } from "../contract.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../failures.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import type { Work } from "../work.ts";
+import { damageOf } from "./damage.ts";
 import { Draft } from "./draft.ts";
 import {
   elementCount,
@@ -105,7 +106,9 @@ export function loadWhole(
     return NOTHING_TO_LOAD;
   const whole = wholeCollection(header);
   // A small hash is loaded with the deadlines of its fields, because only whole spaces are cached.
-  return [hasDeadlines(header) && whole.limit > SMALL ? { ...whole, limit: fieldCount(header) } : whole];
+  if (!hasDeadlines(header) || whole.limit <= SMALL) return [whole];
+  // The record after the last field shows `damageOf` whether there are more.
+  return [{ ...whole, limit: fieldCount(header) + Number(context.meter.isOutsideLog) }];
 }
 
 type Entries = LoadedRange["entries"];
@@ -133,6 +136,8 @@ export function wholeEntries(
   const header = findCollection(records, context, key, type);
   if (header instanceof Failure) return header;
   if (header === undefined) return NO_ENTRIES;
+  const damage = damageOf(context, key, header, context.loaded[0]);
+  if (damage !== null) return damage;
   if (fieldCount(header) > MAX_ELEMENTS) return COLLECTION_TOO_LARGE;
   const entries = context.loaded[0]?.entries ?? NO_ENTRIES;
   if (!hasDeadlines(header)) return isCutShort(context) ? COLLECTION_TOO_LARGE : entries;

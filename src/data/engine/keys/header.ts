@@ -158,6 +158,13 @@ export function withCount(header: Header, version: number, count: number): Heade
   return changed;
 }
 
+/** The same hash with deadlines, with another number of fields. */
+export function withFieldCount(hash: Header, fields: number): Header {
+  const changed = copyOf(hash);
+  writeU64(changed, bodyOffset(hash) + FIELDS_AT, fields);
+  return changed;
+}
+
 /** The same key with another expiry; 0 for none. */
 export function withExpiry(header: Header, version: number, expiry: number): Header {
   const from = bodyOffset(header);

@@ -19,8 +19,8 @@ import {
 } from "./transaction-steps.ts";
 
 /** Spaces of RECORDS.md. */
-const PREPARED = "p";
-const COMMITTED = "c";
+export const PREPARED = "p";
+export const COMMITTED = "c";
 
 export interface Prepared {
   readonly decider: GroupId;

@@ -1,7 +1,7 @@
 /** How a directory is stored: SPEC.md, "Records". Texts are binary strings, times are log time. */
 import type { HotKey, Registration } from "../../../api/types/directory/calls.ts";
 import type { DirectorySettings, ServerStatus, Total } from "../../../api/types/directory/limits.ts";
-import { invariant } from "../../../core/assert.ts";
+import { MissingRecord } from "../../engine/keys/damage.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
@@ -111,7 +111,7 @@ export class RecordTable<Id extends string | number, Row> {
 
   get(id: Id): Row {
     const row = this.find(id);
-    invariant(row !== undefined, "a directory has every record that it refers to");
+    if (row === undefined) throw new MissingRecord("a directory lacks a record that it refers to");
     return row;
   }
 

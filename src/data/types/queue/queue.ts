@@ -12,7 +12,7 @@
  */
 import { type JobState, type Total, TOTALS } from "../../../api/types/queue/limits.ts";
 import { TYPES } from "../../../api/types/table.ts";
-import { invariant } from "../../../core/assert.ts";
+import { MissingRecord } from "../../engine/keys/damage.ts";
 import { ByteReader, CodecError } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
@@ -153,7 +153,7 @@ export class Queue {
 
   job(number: number): Job {
     const job = this.find(number);
-    invariant(job !== undefined, "a queue has every job that it refers to");
+    if (job === undefined) throw new MissingRecord("a queue lacks a job that it refers to");
     return job;
   }
 

@@ -10,6 +10,7 @@ import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec, Acts, Plan, Words } from "../../engine/contract.ts";
 import { allKeys, type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
 import { COLLECTION_TOO_LARGE, SYNTAX_ERROR } from "../../engine/failures.ts";
+import { damageOf } from "../../engine/keys/damage.ts";
 import {
   findCollection,
   isCutShort,
@@ -159,7 +160,13 @@ function* evaluate(
 ): Work<readonly string[] | Failure> {
   const sets = findOperands(records, context, keys);
   if (sets instanceof Failure) return sets;
-  if (totalSize(operation.needs(sets)) > MAX_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;
+  const needed = operation.needs(sets);
+  const names = new Map(sets.map((set, at) => [set, keys[at]!]));
+  for (const [at, set] of needed.entries()) {
+    const damage = damageOf(context, binaryString(names.get(set)!), set, context.loaded[at]);
+    if (damage !== null) return damage;
+  }
+  if (totalSize(needed) > MAX_ELEMENTS || isCutShort(context)) return COLLECTION_TOO_LARGE;
   const loaded = context.loaded.map(({ entries }) => entries.map(({ id }) => id));
   return yield* operation.combine(records, sets, loaded);
 }

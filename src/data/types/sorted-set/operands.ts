@@ -7,6 +7,7 @@ import type { RangeRequest, RecordReader } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { Args } from "../../engine/contract.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
+import { damageOf } from "../../engine/keys/damage.ts";
 import { MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/keys/elements.ts";
 import { elementCount, type Header, headerType } from "../../engine/keys/header.ts";
 import { findKey } from "../../engine/keys/keys.ts";
@@ -29,8 +30,10 @@ class PlainSet implements Operand {
   place = -1;
   readonly #records: RecordReader;
   readonly #context: ShardContext;
+  readonly #key: string;
 
-  constructor(records: RecordReader, context: ShardContext, header: Header) {
+  constructor(records: RecordReader, context: ShardContext, key: string, header: Header) {
+    this.#key = key;
     this.#records = records;
     this.#context = context;
     this.header = header;
@@ -43,6 +46,8 @@ class PlainSet implements Operand {
 
   *entries(): Work<readonly Scored[] | Failure> {
     const loaded = this.#context.loaded[this.place];
+    const damage = damageOf(this.#context, this.#key, this.header, loaded);
+    if (damage !== null) return damage;
     if (loaded === undefined || loaded.more) return COLLECTION_TOO_LARGE;
     return yield* mapped(loaded.entries, ({ id }) => ({ member: binaryBytes(id), score: 1 }));
   }
@@ -93,5 +98,5 @@ function openOperand(records: RecordReader, context: ShardContext, key: string):
   const header = findKey(records, context, key);
   if (header === undefined || headerType(header) === SORTED_SET)
     return new SortedSet(records, context, header);
-  return headerType(header) === SET ? new PlainSet(records, context, header) : WRONG_TYPE;
+  return headerType(header) === SET ? new PlainSet(records, context, key, header) : WRONG_TYPE;
 }

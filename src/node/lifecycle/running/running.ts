@@ -5,7 +5,7 @@
  * The parts are built from the bottom up, and each gets only finished ones. Where a part has to reach one
  * that is built later, it gets a callback, which nothing calls before the constructor has returned.
  */
-import type { AdminResult } from "../../../api/admin.ts";
+import type { AdminResult, RepairOrder } from "../../../api/admin.ts";
 import type { HandoverStatus } from "../../../api/status.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
@@ -531,8 +531,8 @@ export class Running {
     return refuseUnsupported(catalog, requirement, this.context.versionOf);
   }
 
-  verify(group: GroupId, done: (result: AdminResult) => void): void {
-    verifyGroup(this.context, this.#comparisons, this.router, group, done);
+  verify(group: GroupId, repair: RepairOrder | null, done: (result: AdminResult) => void): void {
+    verifyGroup(this.context, this.#comparisons, this.router, group, repair, done);
   }
 
   // Once a second -------------------------------------------------------------------------------------------

@@ -24,6 +24,14 @@ export interface Backlog {
   readonly slowEntry: { readonly index: LogIndex; readonly at: Millis } | null;
 }
 
+/** An entry that has run, and is kept open: what is written to the records meanwhile is stored as part of it. */
+export interface Pause {
+  /** Keeps the entry from being taken for a stalled one. */
+  noteProgress(): void;
+  /** Closes the entry. Nothing else is applied or read until `ended` calls `resume`. */
+  end(ended: (resume: () => void) => void): void;
+}
+
 export class ApplyQueue {
   slowEntry: Backlog["slowEntry"] = null;
   readonly #replica: OrderedBase;
@@ -44,6 +52,7 @@ export class ApplyQueue {
   #isLarge = false;
   /** The callback waiting for the applied index to be exactly `index`. */
   #awaited: { readonly index: LogIndex; readonly reached: (exactly: boolean) => void } | null = null;
+  #wantedPause: { readonly index: LogIndex; readonly paused: (pause: Pause | null) => void } | null = null;
 
   constructor(replica: OrderedBase, proposals: Proposals, onApplied: OnApplied) {
     this.#replica = replica;
@@ -124,7 +133,9 @@ export class ApplyQueue {
     const step = forOneTurn(replica, run, loaded);
     if (step.type === "done") {
       if (this.#isLarge) replica.host.largeWork.finished(replica);
-      this.#suspended = this.#isLarge = false;
+      this.#isLarge = false;
+      if (this.#wantedPause?.index === entry.index) return this.#tellPaused(this.#pause(entry, step.replies));
+      this.#suspended = false;
       this.#finish(entry.index);
       this.#onApplied(entry, step.replies);
       return;
@@ -136,6 +147,39 @@ export class ApplyQueue {
     };
     const isLarge = step.type === "pause" && step.isLarge === true;
     prepareNext(replica, step, isLarge ? () => this.#whenAdmitted(entry, goOn) : goOn);
+  }
+
+  /** Calls back with null as soon as no pause at the end of that entry is possible. */
+  pauseAt(index: LogIndex, paused: (pause: Pause | null) => void): void {
+    this.#tellPaused(null);
+    if (this.#appliedIndex >= index) paused(null);
+    else this.#wantedPause = { index, paused };
+  }
+
+  #tellPaused(pause: Pause | null): void {
+    const wanted = this.#wantedPause;
+    this.#wantedPause = null;
+    wanted?.paused(pause);
+  }
+
+  #pause(entry: CommandEntry, replies: readonly Reply[]): Pause {
+    const replica = this.#replica;
+    const resume = (): void => {
+      if (replica.isStopped) return;
+      this.#suspended = false;
+      replica.guard(() => this.#onApplied(entry, replies));
+      replica.onProgress();
+    };
+    return {
+      noteProgress: () => {
+        this.slowEntry = { index: entry.index, at: replica.host.clock.now() };
+      },
+      end: (ended) => {
+        if (replica.isStopped) return;
+        this.#finish(entry.index);
+        ended(resume);
+      },
+    };
   }
 
   /** The wait counts as progress, so that the entry is not taken for a stalled one. */
@@ -151,6 +195,7 @@ export class ApplyQueue {
   #finish(index: LogIndex): void {
     this.#appliedIndex = index;
     this.#records.applied(index, this.#meta);
+    if (this.#wantedPause !== null && this.#wantedPause.index <= index) this.#tellPaused(null);
     if (this.#awaited !== null && this.#awaited.index <= index)
       this.#tellAwaited(this.#awaited.index === index);
   }
@@ -181,6 +226,7 @@ export class ApplyQueue {
 
   stop(): void {
     this.#tellAwaited(false);
+    this.#tellPaused(null);
     this.#entries = [];
     this.#head = 0;
   }

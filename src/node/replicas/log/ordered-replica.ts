@@ -25,7 +25,7 @@ import type { Applier } from "../hosting/applier.ts";
 import { MachineIo } from "../hosting/machine-io.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { Request } from "../request.ts";
-import { ApplyQueue, type Backlog } from "./apply-queue.ts";
+import { ApplyQueue, type Backlog, type Pause } from "./apply-queue.ts";
 import { describeReplica } from "./description.ts";
 import { Drain } from "./drain.ts";
 import { LeaseGate } from "./lease-gate.ts";
@@ -269,6 +269,11 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   whenApplied(index: LogIndex, reached: (exactly: boolean) => void): void {
     if (this.isStopped) reached(false);
     else this.#queue.whenApplied(index, reached);
+  }
+
+  /** Stops applying and reading at the end of that entry, for a repair. Calls back with null if it cannot. */
+  pauseAt(index: LogIndex, paused: (pause: Pause | null) => void): void {
+    this.#queue.pauseAt(index, paused);
   }
 
   administer(request: GroupRequest, done: (outcome: AdminOutcome) => void): void {

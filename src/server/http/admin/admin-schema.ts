@@ -159,7 +159,11 @@ export const adminSchema = z.discriminatedUnion("type", [
     group: z.int().min(0).max(0xffff_ffff).transform(groupId),
     to: name,
   }),
-  z.strictObject({ type: z.literal("verify"), group: z.int().min(0).max(0xffff_ffff).transform(groupId) }),
+  z.strictObject({
+    type: z.literal("verify"),
+    group: z.int().min(0).max(0xffff_ffff).transform(groupId),
+    repair: z.strictObject({ prefer: z.array(name).optional() }).optional(),
+  }),
   z.strictObject({ type: z.literal("transaction-settle"), group, id: transactionId }),
   z.strictObject({
     type: z.literal("user-put"),

@@ -1,0 +1,40 @@
+/** Collections whose header and records disagree (R2 of data/RECORDS.md), as reads report them. */
+import { InvariantError } from "../../../core/assert.ts";
+import type { LoadedRange } from "../../../core/records.ts";
+import type { Failure } from "../../../core/reply.ts";
+import { failureReply, textOfKey } from "../failures.ts";
+import type { ShardContext } from "../state/shard-state.ts";
+import { fieldCount, hasDeadlines, type Header, RESERVED_IDS } from "./header.ts";
+
+/** Fails a read, but stops a replica that applies its log, since the others may have the record. */
+export class MissingRecord extends InvariantError {}
+
+/** One of these keys is damaged. */
+export const damaged = (keys: readonly string[]): Failure =>
+  failureReply(
+    "damaged",
+    `The collection ${keys.map(textOfKey).join(" or ")} is damaged: its count and its elements disagree.`,
+  );
+
+/**
+ * Checks a collection that was loaded whole. Commands in the log are not checked: shards store their replies,
+ * which must be the same in all releases.
+ */
+export function damageOf(
+  { meter }: ShardContext,
+  key: string,
+  header: Header,
+  loaded: LoadedRange | undefined,
+): Failure | null {
+  return meter.isOutsideLog && isMiscounted(header, loaded) ? damaged([key]) : null;
+}
+
+function isMiscounted(header: Header, loaded: LoadedRange | undefined): boolean {
+  const count = fieldCount(header);
+  // Removing uncounted elements can take the count below zero, where it wraps around.
+  if (loaded === undefined) return !Number.isSafeInteger(count);
+  const { entries, more } = loaded;
+  if (entries.length < count) return !more;
+  if (!hasDeadlines(header)) return more;
+  return entries.findLastIndex(({ id }) => id < RESERVED_IDS) + 1 !== count;
+}

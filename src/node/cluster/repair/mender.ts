@@ -1,0 +1,162 @@
+/** Decides, while the replicas are paused, what each suspect's records become (SPEC.md, "Rules"). */
+import type { KeyFinding } from "../../../api/admin.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import {
+  elementCount,
+  elementSpace,
+  hasDeadlines,
+  type Header,
+  headerVersion,
+  isCollection,
+  isElementSpace,
+  keySpaceOf,
+  RESERVED_IDS,
+  withCount,
+  withFieldCount,
+} from "../../../data/engine/keys/header.ts";
+import { NODE_REPLIES } from "../../../data/engine/sessions/node-sessions.ts";
+import { COMMITTED, PREPARED } from "../../../data/engine/transactions/open-transactions.ts";
+import type { BackgroundTask } from "../../moving/ranges/background-task.ts";
+import { type Paused, PIECE_BYTES, type Steps } from "./messages.ts";
+import { areEqual, type Hashes, Interrupted, type Participants } from "./participants.ts";
+import { indexEntriesOf, isFlat, type Path, pathOf, splitPath } from "./records.ts";
+import type { Suspect } from "./suspects.ts";
+
+/** The meta lists the records of these spaces, so they come from the same replica. */
+const LISTED_IN_META = [NODE_REPLIES, PREPARED, COMMITTED];
+const MAX_DIFFERENCES = 1_000_000;
+
+type Outcome = KeyFinding["state"];
+type Range = Steps["range"][0];
+
+const wholeSpace = (space: string): Range => ({ space, from: "" });
+
+function oneRecord(path: Path): Range {
+  const [space, id] = splitPath(path);
+  return { space, from: id, to: `${id}\0` };
+}
+
+export class Mender {
+  readonly #participants: Participants;
+  readonly #epoch: number;
+  readonly #preferred: number | null;
+
+  constructor(participants: Participants, epoch: number, preferred: number | null) {
+    this.#participants = participants;
+    this.#epoch = epoch;
+    this.#preferred = preferred;
+  }
+
+  /** Returns what `commit` takes. */
+  *mendMeta(paused: readonly Paused[]): BackgroundTask<Steps["commit"][0]> {
+    const source =
+      this.#participants.majority(paused.map(({ meta }) => meta)) ??
+      this.#preferred ??
+      this.#participants.members.findIndex(({ leads }) => leads);
+    for (const [path, hashes] of yield* this.#differences(LISTED_IN_META.map(wholeSpace)))
+      yield* this.#copy(path, hashes, source);
+    // A lower number would give a new collection the id of an existing one.
+    const commandNumber = Math.max(...paused.map((each) => each.commandNumber));
+    return { meta: paused[source]!.meta, commandNumber };
+  }
+
+  /** Returns null if nothing is wrong with the suspect any more. */
+  *mend(suspect: Suspect): BackgroundTask<Outcome | null> {
+    const { key } = suspect;
+    const texts = key === null ? [] : yield* this.#participants.ask("header", () => key);
+    const headers = texts.flatMap((text) => (text === null ? [] : [binaryBytes(text)]));
+    const collections = headers.filter(isCollection);
+    const paths = new Set([...suspect.paths, ...headers.flatMap((header) => this.#pathsOf(key!, header))]);
+    const spaces = new Set([...suspect.spaces, ...collections.map(elementSpace)]);
+    const ranges = [...[...paths].map(oneRecord), ...[...spaces].map(wholeSpace)];
+    const found = { records: 0, fields: 0 };
+    const differences = yield* this.#differences(
+      ranges.filter(({ space }) => !LISTED_IN_META.includes(space)),
+      (space, id) => {
+        if (!spaces.has(space)) return;
+        found.records++;
+        if (id < RESERVED_IDS) found.fields++;
+      },
+    );
+    // The next round checks the count of what the vote leaves.
+    if (differences.size > 0) {
+      const isOneCollection = spaces.size === 1 && collections.length === texts.length;
+      return yield* this.#vote(
+        differences,
+        isOneCollection && collections.every((each) => isFlat(each) && !hasDeadlines(each)),
+      );
+    }
+    return collections[0] === undefined ? null : yield* this.#recount(suspect, collections[0], found);
+  }
+
+  /** `mayMix`: the elements make sense in any combination. */
+  *#vote(differences: ReadonlyMap<Path, Hashes>, mayMix: boolean): BackgroundTask<Outcome> {
+    const isTied = [...differences.values()].some((hashes) => this.#participants.majority(hashes) === null);
+    if (isTied && this.#preferred === null) return "undecided";
+    for (const [path, hashes] of differences) {
+      const isVoted = !isTied || (mayMix && isElementSpace(splitPath(path)[0]));
+      yield* this.#copy(
+        path,
+        hashes,
+        (isVoted ? this.#participants.majority(hashes) : null) ?? this.#preferred!,
+      );
+    }
+    return isTied ? "preferred" : "repaired";
+  }
+
+  *#recount(
+    { key, renamedAfter }: Suspect,
+    header: Header,
+    { records, fields }: { readonly records: number; readonly fields: number },
+  ): BackgroundTask<Outcome | null> {
+    const paths = this.#pathsOf(key!, header);
+    if (records === 0 || headerVersion(header) === renamedAfter) {
+      for (const path of paths)
+        yield* this.#participants.ask("stage", () => ({ path, offset: 0, piece: null }));
+      return "removed";
+    }
+    if (records === elementCount(header)) return null;
+    if (!isFlat(header)) return "damaged";
+    const counted = withCount(header, headerVersion(header), records);
+    const piece = binaryString(hasDeadlines(header) ? withFieldCount(counted, fields) : counted);
+    yield* this.#participants.ask("stage", () => ({ path: paths[0]!, offset: 0, piece }));
+    return "recounted";
+  }
+
+  /** The header, and then its index entries. */
+  #pathsOf(key: string, header: Header): Path[] {
+    return [pathOf(keySpaceOf(this.#epoch), key), ...indexEntriesOf(key, header, this.#epoch)];
+  }
+
+  *#differences(
+    ranges: readonly Range[],
+    onEqual?: (space: string, id: string) => void,
+  ): BackgroundTask<ReadonlyMap<Path, Hashes>> {
+    const differences = new Map<Path, Hashes>();
+    for (const range of ranges) {
+      const fits = yield* this.#participants.walk(range, (path, hashes) => {
+        if (areEqual(hashes)) onEqual?.(...splitPath(path));
+        else differences.set(path, hashes);
+        return differences.size <= MAX_DIFFERENCES;
+      });
+      if (!fits) throw new Interrupted(`one collection differs in more than ${MAX_DIFFERENCES} records`);
+    }
+    return differences;
+  }
+
+  /** Gives the source's record, or its absence, to the replicas that have something else. */
+  *#copy(path: Path, hashes: Hashes, source: number): BackgroundTask {
+    for (let offset = 0; ; offset += PIECE_BYTES) {
+      const piece =
+        hashes[source] === null
+          ? null
+          : (yield* this.#participants.ask("fetch", (at) => (at === source ? { path, offset } : undefined)))[
+              source
+            ]!;
+      yield* this.#participants.ask("stage", (at) =>
+        hashes[at] === hashes[source] ? undefined : { path, offset, piece },
+      );
+      if (piece?.length !== PIECE_BYTES) return;
+    }
+  }
+}

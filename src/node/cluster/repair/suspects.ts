@@ -1,0 +1,64 @@
+/** Finds, in the replicas' snapshots, the keys and other records that differ or are damaged. */
+import { isElementSpace } from "../../../data/engine/keys/header.ts";
+import type { BackgroundTask } from "../../moving/ranges/background-task.ts";
+import { MAX_SUSPECTS, type SelfCheck } from "./messages.ts";
+import { areEqual, type Participants } from "./participants.ts";
+import { keyOf, type Path, splitPath } from "./records.ts";
+
+/** Records that are repaired together. */
+export class Suspect {
+  /** Null for records that belong to no key, such as sessions. */
+  readonly key: string | null;
+  readonly paths: Path[] = [];
+  /** Elements that have no header. */
+  readonly spaces: string[] = [];
+  differs = false;
+  /** Some replica has its elements under another key. */
+  isShared = false;
+  /** As in `Collection`. */
+  renamedAfter: number | null = null;
+
+  constructor(key: string | null) {
+    this.key = key;
+  }
+}
+
+export function* findSuspects(
+  participants: Participants,
+  checks: readonly SelfCheck[],
+  digestsDiffer: boolean,
+): BackgroundTask<{ readonly suspects: readonly Suspect[]; readonly isComplete: boolean }> {
+  const suspects = new Map<string | number, Suspect>();
+  const suspectOf = (key: string | null, differs: boolean): Suspect => {
+    const id = key ?? suspects.size;
+    const suspect = suspects.get(id) ?? new Suspect(key);
+    suspect.differs ||= differs;
+    suspects.set(id, suspect);
+    return suspect;
+  };
+  /** The keys of the element spaces that differ. */
+  const owners = new Map<string, Set<Suspect>>();
+  let isComplete = true;
+  if (digestsDiffer)
+    isComplete = yield* participants.walk("snapshot", (path, hashes) => {
+      if (areEqual(hashes)) return true;
+      const [space, id] = splitPath(path);
+      if (isElementSpace(space)) owners.set(space, new Set());
+      else suspectOf(keyOf(space, id, checks[0]!.epoch), true).paths.push(path);
+      return suspects.size + owners.size < MAX_SUSPECTS;
+    });
+  if (owners.size > 0 || checks.some(({ isBalanced }) => !isBalanced))
+    for (const answer of yield* participants.ask("collections", () => [...owners.keys()])) {
+      isComplete &&= answer.isComplete;
+      for (const { key, space, renamedAfter } of answer.found) {
+        const suspect = suspectOf(key, owners.has(space));
+        suspect.renamedAfter ??= renamedAfter;
+        owners.get(space)?.add(suspect);
+      }
+    }
+  for (const [space, keys] of owners) {
+    if (keys.size === 0) suspectOf(null, true).spaces.push(space);
+    for (const suspect of keys) suspect.isShared ||= keys.size > 1;
+  }
+  return { suspects: [...suspects.values()], isComplete };
+}
