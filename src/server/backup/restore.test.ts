@@ -5,6 +5,7 @@ import { ClientStory } from "../../client/simulated.testkit.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { directories } from "../../entries/client.ts";
 import { openHandovers } from "../../node/catalog/handovers.ts";
+import { element, Harm, header } from "../../node/cluster/repair/harm.testkit.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";
 import { healthReports } from "../../sim/oracle/service.ts";
 import { plain, type Story } from "../../sim/stories.testkit.ts";
@@ -531,4 +532,17 @@ describe("a restore that replaces", () => {
     await story.restore({ replaces });
     expectSaved(story);
   });
+});
+
+test("damaged collections come back as they were, and one without elements is left out", async () => {
+  const source = new Harm(1);
+  source.run("sadd u:surplus a b", "sadd u:deleted c", "set u:intact 1");
+  source.remember();
+  source.run("srem u:surplus a", "del u:deleted");
+  source.revert("n1", element("a"), header("u:deleted"));
+  const scene = new Scene();
+  await scene.backUp("u", source);
+  expect(JSON.stringify(await scene.restore({}))).toMatch(/u:deleted.. was left out/);
+  expect(scene.do("n1", "exists u:intact u:deleted")).toBe(1);
+  expect(scene.do("n1", "smembers u:surplus")).toMatch(/^DAMAGED/);
 });

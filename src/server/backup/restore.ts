@@ -10,6 +10,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { isMerging, promisesOf } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
 import type { Piece } from "../../data/engine/keys/backup-pieces.ts";
+import { textOfKey } from "../../data/engine/failures.ts";
 import { typeName } from "../../data/engine/keys/header.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { localityOf } from "../../node/catalog/locality.ts";
@@ -85,6 +86,13 @@ const isOfObject = ({ saved }: Transfer, key: string): boolean =>
 const isLock = ({ header }: Piece): boolean =>
   header !== null && header.length > 0 && typeName(header) === "lock";
 
+/** Damage in the backup's source. A shard would refuse the whole chunk for it. */
+const isEmptyCollection = ({ header, follows, elements }: Piece): boolean =>
+  follows === "" &&
+  elements.length === 0 &&
+  header !== null &&
+  !["string", "unknown"].includes(typeName(header));
+
 function keysOf(transfer: Transfer): ClosedKeys {
   const [keyspace, prefix] = [transfer.into.name, renamed(transfer, transfer.prefix)];
   return { keyspace, prefix: prefix === keyPrefixOf(keyspace) ? "" : prefix };
@@ -144,6 +152,7 @@ export class Restore {
   readonly #sizes = new Map<Transfer, readonly number[]>();
   #bytesDone = 0;
   #hasOpened = false;
+  readonly #emptyCollections = new Set<string>();
   readonly #limitNotes: string[] = [];
   /** The transfers in which keys of objects were sent. */
   readonly #withObjects = new Set<Transfer>();
@@ -428,6 +437,8 @@ export class Restore {
             " until `kvorum keyspace take-over`",
         );
     }
+    for (const key of this.#emptyCollections)
+      notes.push(`${textOfKey(key)} was left out: it is a damaged collection without elements`);
     for (const hash of code ? manifest.code : [])
       notes.push(
         ...(await this.#withRetries(async () => this.#endpoint.code(await this.#repository.get(hash)))),
@@ -469,9 +480,11 @@ export class Restore {
   ): Promise<void> {
     const send = async (stored: Uint8Array, isWanted: (key: string) => boolean) => {
       this.#supervision.signal.throwIfAborted();
-      const pieces = decodeChunk(stored).filter(
+      const wanted = decodeChunk(stored).filter(
         (piece) => isWanted(piece.key) && !(this.#replaces && isLock(piece)),
       );
+      for (const { key } of wanted.filter(isEmptyCollection)) this.#emptyCollections.add(key);
+      const pieces = wanted.filter((piece) => !isEmptyCollection(piece));
       if (pieces.length === 0) return { pieces, isBroken: false };
       if (pieces.some(({ key }) => isOfObject(transfer, key))) this.#withObjects.add(transfer);
       this.#noteAlarms(transfer, pieces);
