@@ -88,6 +88,7 @@ export const LONG_UNIT_TESTS: readonly string[] = [
   "src/data/types/directory/directory.test.ts",
   "src/data/types/queue/model.test.ts",
   "src/io/storage/leveldb/maintenance.test.ts",
+  "src/io/storage/leveldb/split-keys.test.ts",
   "src/io/storage/state/store.test.ts",
   "src/io/storage/state/values/filed-store.test.ts",
   "src/io/storage/state/values/shared-files.test.ts",

@@ -115,6 +115,10 @@ export const RUNS = {
       prints: /reads beside writes.*\ndist +\d/,
     },
     {
+      command: "cold-data.mjs dist --smoke --keys 500 --rounds 1 --seconds 0.05 --only list --port PORT",
+      prints: /backup of a list.*\ndist +\d/,
+    },
+    {
       command: "release.mjs HEAD --smoke --rounds 1 --seconds 0.05 --warm 0 --only beside --port PORT",
       prints: /kvorum-release-.*dist +\d/,
     },

@@ -16,7 +16,7 @@ import { demandDescriptors } from "../descriptors.ts";
 import { PRIVATE_FOLDER, restrictFolder } from "../private.ts";
 import { diskError, errorOf, type FileDamage } from "./errors.ts";
 import { fileNumber, Manifest } from "./manifest.ts";
-import { ALL_KEYS, type Level, Views } from "./reads.ts";
+import { ALL_KEYS, type Level, LevelViews } from "./reads.ts";
 import { appendWrite, findMisplaced, isChecked, markChecked } from "./split-keys.ts";
 import type { TableWatch } from "./table-watch.ts";
 import { damageOfManifest, filesOfUnfinishedStore, findDamage, nullIfMissing, verifyLogs } from "./verify.ts";
@@ -54,7 +54,7 @@ export class Database {
    * unreadable. Only opening the store anew helps, also when the disk was full and is not any more.
    */
   failure: DiskError | null = null;
-  readonly views = new Views();
+  readonly views = new LevelViews();
   readonly #path: string;
   readonly #settings: Settings;
   readonly #tables: TableWatch;
@@ -122,7 +122,7 @@ export class Database {
 
   /**
    * Moves the write buffer into a table, and then compacts the range. Writes wait until LevelDB has begun a new
-   * buffer, as `Views.change` demands. A new log is the sign of that.
+   * buffer, as `LevelViews.change` demands. A new log is the sign of that.
    */
   async compactRange(from: Uint8Array, to: Uint8Array): Promise<void> {
     const newestLog = async (): Promise<number> =>

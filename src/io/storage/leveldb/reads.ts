@@ -145,7 +145,7 @@ class PinnedIterators {
 }
 
 /** One state of the store, for all readers that began between two writes. Most end before it has to be pinned. */
-export class View {
+export class LevelView {
   readonly level: Level;
   readonly #snapshot: Snapshot;
   readonly #onClosed: (pinnedMs: number) => void;
@@ -190,17 +190,17 @@ export class View {
 }
 
 /** Keeps the first rule for the views of one store. */
-export class Views {
+export class LevelViews {
   /** Called when a view that was pinned for this long has ended. */
   onUnpinned: (pinnedMs: number) => void = () => undefined;
-  readonly #unpinned = new Set<View>();
+  readonly #unpinned = new Set<LevelView>();
   /** The view that no finished write has outdated. */
-  #current: View | null = null;
+  #current: LevelView | null = null;
 
   /** The caller releases it. */
-  acquire(level: Level): View {
+  acquire(level: Level): LevelView {
     if (this.#current?.level === level) return this.#current.acquire();
-    const view = new View(level, (pinnedMs) => {
+    const view = new LevelView(level, (pinnedMs) => {
       if (this.#current === view) this.#current = null;
       if (!this.#unpinned.delete(view)) this.onUnpinned(pinnedMs);
     });

@@ -21,7 +21,7 @@ import { Database, type OpeningReports } from "../leveldb/database.ts";
 import { diskError, errorOf, type FileDamage } from "../leveldb/errors.ts";
 import { Maintenance, type MaintenanceOptions } from "../leveldb/maintenance.ts";
 import { openTablesUnder } from "../leveldb/open-tables.ts";
-import { ALL_KEYS, type Level, readPage, type View } from "../leveldb/reads.ts";
+import { ALL_KEYS, type Level, readPage, type LevelView } from "../leveldb/reads.ts";
 import { Scrubber } from "../leveldb/scrubber.ts";
 import { TableWatch } from "../leveldb/table-watch.ts";
 import { noteDamage } from "../leveldb/verify.ts";
@@ -124,7 +124,7 @@ async function openWatched(path: string, options: LevelOptions): Promise<Store> 
 }
 
 class LevelSnapshot implements StoreSnapshot {
-  readonly #view: View;
+  readonly #view: LevelView;
   readonly #ended: () => void;
   /** Its owner, and the reads that are under way. */
   #users = 1;

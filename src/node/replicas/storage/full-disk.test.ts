@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { SimulatedRandom } from "../../../sim/simulated-random.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
+import type { ShardSnapshot } from "../../cluster/backup/access.ts";
 
 const MIB = 1024 * 1024;
 const NAMES = ["n1", "n2", "n3"];
@@ -23,6 +24,40 @@ test("with all disks nearly full, any node accepts deletes, and writes then resu
   for (const { disk } of hosts) disk.setCapacity(100 * MIB);
   story.pass(3000);
   for (const name of NAMES) expect(story.do(name, "set more x")).toBe("OK");
+});
+
+test("a snapshot is given up before a filling disk refuses writes, and a full disk can still be read", () => {
+  const story = new Story({ nodes: 1, defaultShards: 1, disk: { capacity: 100 * MIB } });
+  const { disk, node } = story.host("n1");
+  const leaveFree = (mebibytes: number): void => {
+    disk.setCapacity(disk.used() + mebibytes * MIB);
+    story.pass(2500);
+  };
+  let snapshot: ShardSnapshot;
+  const take = (): void => {
+    node!.backup!.snapshot(node!.groupOfKey(Buffer.from("a"), 0)!, (_, taken) => (snapshot = taken!));
+    story.pass(100);
+  };
+  const read = (): string => {
+    let outcome = "no answer";
+    snapshot.range(
+      { space: "k", from: "", limit: 1, bytes: 1 },
+      (error) => (outcome = error?.message ?? "read"),
+    );
+    story.pass(100);
+    return outcome;
+  };
+  leaveFree(200);
+  take();
+  leaveFree(80);
+  expect(read()).toBe("read");
+  leaveFree(40);
+  expect(read()).toMatch(/given up its snapshot.*filling the disk/);
+  expect(story.do("n1", "set a x")).toBe("OK");
+  leaveFree(20);
+  take();
+  story.pass(60_000);
+  expect([story.do("n1", "set a y"), read()]).toEqual([expect.stringMatching(/^DISKFULL/), "read"]);
 });
 
 test("a leader takes writes as soon as its followers have plenty of room again", () => {
