@@ -16,6 +16,7 @@ import { Cluster } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { startLoad } from "./lib/generator.mjs";
 import { comparisonTable } from "./lib/table.mjs";
+import { warmUp } from "./lib/warm-up.mjs";
 
 /** @typedef {{ dist: string, cluster: Cluster, redis: Redis }} Build */
 
@@ -91,21 +92,26 @@ for (const [i, dist] of flags.positionals.entries()) {
   builds.push({ dist, cluster, redis });
 }
 
+/** @type {(build: Build, load: string) => Promise<{ perSecond: number, cpu: number }>} */
+async function measure(build, load) {
+  const { cluster } = build;
+  const writes = { ports: cluster.ports, clients: 4, rate: flags.writes, valueBytes: 1024, keys: 20_000 };
+  const endWrites = flags.writes > 0 ? await startLoad(writes) : undefined;
+  const [began, before] = [performance.now(), cluster.cpuOfAll().all];
+  const count = await LOADS[load](build);
+  const [took, cpu] = [performance.now() - began, cluster.cpuOfAll().all - before];
+  await endWrites?.();
+  return { perSecond: (1000 * count) / took, cpu: cpu / count };
+}
+
 for (const load of chosenNames(Object.keys(LOADS), flags.only)) {
   /** @type {[string, { perSecond: number, cpu: number }[]][]} */
   const results = builds.map(({ dist }) => [dist, []]);
+  for (const build of builds)
+    await warmUp(`${build.dist}, ${load}`, async () => (await measure(build, load)).perSecond);
   for (let turn = 0; turn < flags.rounds * builds.length; turn++) {
     const at = (turn + Math.floor(turn / builds.length)) % builds.length;
-    const { cluster } = builds[at];
-    const writes = { ports: cluster.ports, clients: 4, rate: flags.writes, valueBytes: 1024, keys: 20_000 };
-    const endWrites = flags.writes > 0 ? await startLoad(writes) : undefined;
-    const [began, cpu] = [performance.now(), cluster.cpuOfAll().all];
-    const count = await LOADS[load](builds[at]);
-    results[at][1].push({
-      perSecond: (1000 * count) / (performance.now() - began),
-      cpu: (cluster.cpuOfAll().all - cpu) / count,
-    });
-    await endWrites?.();
+    results[at][1].push(await measure(builds[at], load));
   }
   console.log(comparisonTable(load, { "per second": "perSecond", "CPU µs each": "cpu" }, results));
 }

@@ -10,7 +10,8 @@
  *        '-- again ----'   a replica was busy writing at that moment
  *
  * A replica that differs from a majority is wrong, and its node heals. Without a majority nothing is
- * discarded, and all replicas report the mismatch. Read replicas are compared too, but have no say.
+ * discarded, and all replicas report the mismatch. Read replicas are compared too, but have no say. Healing
+ * discards all replicas of a node, so the node first checks that the others agree on each of its shards.
  *
  * For `kvorum verify`, replicas keep their snapshots after the digest, so that the leader can name the affected
  * keys, and repair them on request (repair/SPEC.md).
@@ -54,8 +55,14 @@ type Leaderless = Exclude<Replica, OrderedReplica>;
 
 type Verdict = "equal" | "wrong" | "differs" | "unknown";
 
-/** A periodic comparison may take a `share` of each node's event-loop time. Others are an operator's. */
-type Purpose = { readonly share: number } | { readonly repair: RepairOrder | null };
+/**
+ * A periodic comparison may take a `share` of each node's event-loop time. One that `onlyAsks` tells the replicas no
+ * verdict. Others are an operator's.
+ */
+type Purpose =
+  | { readonly share: number }
+  | { readonly onlyAsks: true }
+  | { readonly repair: RepairOrder | null };
 
 type Question =
   | {
@@ -75,7 +82,12 @@ type Question =
       readonly verdict: Verdict;
       readonly group?: GroupId | undefined;
     }
-  | { readonly type: "verify"; readonly group: GroupId; readonly repair?: RepairOrder | null }
+  | {
+      readonly type: "verify";
+      readonly group: GroupId;
+      readonly repair?: RepairOrder | null;
+      readonly onlyAsks?: boolean;
+    }
   | { readonly type: "forgotten"; readonly group: GroupId; readonly index: LogIndex }
   /** Follows `forgotten` if that node had to go on from an old copy, which takes version 6. */
   | { readonly type: "loss-accepted" }
@@ -185,6 +197,7 @@ export class Comparisons {
   /** Repairs that this node leads. A comparison beside one would take a half-repaired replica for a wrong one. */
   #repairs = 0;
   #isComparing = false;
+  #isAboutToHeal = false;
   /** Nothing was due when all were looked at, or a long comparison has just ended. */
   #restUntil: Millis = 0;
   #closed = false;
@@ -269,21 +282,26 @@ export class Comparisons {
     // Any holder can lead it. If another did, this node might stop to heal before it has the result.
     if (isHolder) this.#compareLeaderless(replica, share, done);
     else if (through !== this.#node.self) {
-      this.#ask(through, { type: "verify", group, repair }, Infinity, (answer) => {
-        const { verification, problem = "its node did not answer" } = answer ?? {};
-        done(verification ?? this.#unknown(group, [through], problem));
-      });
+      this.#ask(
+        through,
+        { type: "verify", group, repair, onlyAsks: "onlyAsks" in purpose },
+        Infinity,
+        (answer) => {
+          const { verification, problem = "its node did not answer" } = answer ?? {};
+          done(verification ?? this.#unknown(group, [through], problem));
+        },
+      );
     } else if (replica === undefined) done(this.#unknown(group, [through], "it has no replica"));
     // A node without a replica asks any holder. `Router.redirect` says why this goes in no circle.
     else if (replica.leader !== null && replica.leader !== through)
       this.#compare(group, replica.leader, purpose, done);
     else if (replica.kind !== "ordered") this.#compareLeaderless(replica, share, done);
-    else if ("share" in purpose || group === SYSTEM_GROUP)
-      this.#compareOrdered(replica, share, null, 1, done);
+    else if (!("repair" in purpose) || group === SYSTEM_GROUP)
+      this.#compareOrdered(replica, purpose, null, 1, done);
     else {
       const examination = new Examination(this.#node, group, repair);
       if (repair !== null) this.#repairs++;
-      this.#compareOrdered(replica, share, examination, 1, (result) => {
+      this.#compareOrdered(replica, purpose, examination, 1, (result) => {
         if (repair !== null) this.#repairs--;
         const { damage } = examination;
         done(damage === undefined ? result : { ...result, damage });
@@ -319,16 +337,17 @@ export class Comparisons {
 
   #compareOrdered(
     replica: OrderedReplica,
-    share: number,
+    purpose: Purpose,
     examination: Examination | null,
     attempt: number,
     done: (result: Verification) => void,
   ): void {
     const { group } = replica;
     const { voters } = replica.configuration;
+    const share = "share" in purpose ? purpose.share : 1;
     if (replica.isLeader && !replica.isReady && attempt < MAX_ATTEMPTS) {
       // It has only just been elected.
-      this.#later(attempt, () => this.#compareOrdered(replica, share, examination, attempt + 1, done));
+      this.#later(attempt, () => this.#compareOrdered(replica, purpose, examination, attempt + 1, done));
       return;
     }
     if (!replica.isReady) {
@@ -350,7 +369,9 @@ export class Comparisons {
           const busy = [...taken.values()].some(({ again }) => again === true);
           if (busy && attempt < MAX_ATTEMPTS) {
             for (const node of taken.keys()) this.#end(node, snapshots, "unknown");
-            this.#later(attempt, () => this.#compareOrdered(replica, share, examination, attempt + 1, done));
+            this.#later(attempt, () =>
+              this.#compareOrdered(replica, purpose, examination, attempt + 1, done),
+            );
             return;
           }
           const ready = nodes.filter((node) => this.#problemOf(taken.get(node)) === null);
@@ -365,7 +386,7 @@ export class Comparisons {
               if (this.#closed) return;
               if (examination?.needsRound === true) {
                 for (const node of nodes) this.#end(node, snapshots, "unknown");
-                return this.#compareOrdered(replica, share, examination, 1, done);
+                return this.#compareOrdered(replica, purpose, examination, 1, done);
               }
               // Before the verdicts: the node that has asked may be the one that stops to heal.
               done(result);
@@ -374,7 +395,7 @@ export class Comparisons {
                 this.#end(
                   nodes[at]!,
                   snapshots,
-                  state === "wrong" && examination?.order ? "unknown" : state,
+                  "onlyAsks" in purpose || (state === "wrong" && examination?.order) ? "unknown" : state,
                   group,
                 );
             };
@@ -603,8 +624,11 @@ export class Comparisons {
         return;
       }
       case "verify":
-        this.verify(question.group, this.#node.self, { repair: question.repair ?? null }, (verification) =>
-          reply({ verification }),
+        this.verify(
+          question.group,
+          this.#node.self,
+          question.onlyAsks === true ? { onlyAsks: true } : { repair: question.repair ?? null },
+          (verification) => reply({ verification }),
         );
         return;
       case "forgotten":
@@ -722,7 +746,8 @@ export class Comparisons {
 
   /** Releases the snapshot, and acts on the leader's verdict. */
   #conclude(snapshot: string, verdict: Verdict, named: GroupId | undefined): void {
-    const group = this.#held.get(snapshot)?.group ?? named;
+    const held = this.#held.get(snapshot);
+    const group = held?.group ?? named;
     this.#release(snapshot);
     if (group === undefined) return;
     const replica = this.#node.replicas.get(group);
@@ -730,13 +755,41 @@ export class Comparisons {
     if (verdict !== "unknown") this.#urgent.delete(group);
     if (verdict === "wrong" && replica !== undefined) {
       const detail = `${title}: the replica here holds something else than the others, which agree`;
-      this.#onWrong(replica, new DiskError("corrupt", "state", detail));
+      const problem = new DiskError("corrupt", "state", detail);
+      // No vote on records repairs the catalog, or a replica whose log has diverged and which so took no snapshot.
+      if (group === SYSTEM_GROUP || held === undefined) this.#onWrong(replica, problem);
+      else this.#healUnlessNeeded(replica, problem);
     } else if (verdict === "differs") {
       this.#findings.onDoubt(
         group,
         `${title}: its replicas differ, and there is no majority to say which is right. Run \`kvorum verify --repair\`, which decides record by record.`,
       );
     } else if (verdict === "equal") this.#findings.onDoubt(group, null);
+  }
+
+  /** Where the others disagree, healing would copy one of them, and so give its errors a majority. */
+  #healUnlessNeeded(wrong: Replica, problem: DiskError): void {
+    this.#findings.onDoubt(wrong.group, `${problem.message}. Run \`kvorum verify --repair\`.`);
+    if (this.#isAboutToHeal) return;
+    this.#isAboutToHeal = true;
+    const { replicas, self } = this.#node;
+    const others = [...replicas.all()].filter(
+      (each) => each !== wrong && each.kind === "ordered" && each.group !== SYSTEM_GROUP,
+    );
+    // The wrong one comes last, since it may be repaired meanwhile.
+    const compare = (replica = others.pop() ?? wrong): void =>
+      this.verify(replica.group, self, { onlyAsks: true }, ({ equal, replicas: found }) => {
+        if (this.#closed) return;
+        const isNeeded = found.some(
+          ({ node, state }) => node !== this.#nameOf(self) && (state === "wrong" || state === "differs"),
+        );
+        if (replica !== wrong && !isNeeded) return this.#node.clock.defer(compare);
+        this.#isAboutToHeal = false;
+        if (replica !== wrong) return;
+        this.#findings.onDoubt(wrong.group, null);
+        if (!equal) this.#onWrong(wrong, problem);
+      });
+    compare();
   }
 
   /** The replica here must not serve any longer. */

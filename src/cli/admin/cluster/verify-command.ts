@@ -73,6 +73,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
       );
       const unequal: string[] = [];
       const damaged: string[] = [];
+      const wrongNodes = new Set<string>();
       let needsRepair = repair !== undefined;
       await withProgress(context, async (progress) => {
         for (const [at, shard] of shards.entries()) {
@@ -87,7 +88,8 @@ export function defineVerify(verify: Command, context: CliContext): void {
           context.stdout.write(`${line}\n`);
           if (!result.equal) unequal.push(title);
           if (result.damage?.remains === true) damaged.push(title);
-          needsRepair ||= result.replicas.some(({ state }) => state === "differs");
+          for (const { node, state } of result.replicas) if (state === "wrong") wrongNodes.add(node);
+          needsRepair ||= wrongNodes.size > 1 || result.replicas.some(({ state }) => state === "differs");
           if (flags.json === true) continue;
           for (const { key, state } of result.damage?.keys ?? [])
             context.stderr.write(`  "${key}"  ${state}: ${MEANINGS[state]}\n`);

@@ -24,7 +24,8 @@ export const statesOf = ({ damage }: Verification): Record<string, string> =>
   Object.fromEntries(damage?.keys.map(({ key, state }) => [key, state]) ?? []);
 
 export class Harm extends Story {
-  readonly group: GroupId;
+  /** The shard that the methods act on. */
+  group: GroupId;
   readonly names = this.cluster.hosts.map(({ name }) => name);
   #earlier = new Map<string, ReadonlyMap<string, string>>();
 

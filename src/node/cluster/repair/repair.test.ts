@@ -66,6 +66,32 @@ class Writers {
   }
 }
 
+test("a node with a wrong replica does not heal while another node is wrong in another shard", () => {
+  const story = new Harm();
+  const shards = [
+    { key: "u:gone", wrong: "n2", group: story.group },
+    { key: "gone", wrong: "n3", group: story.host("n1").node!.groupOfKey(Buffer.from("gone"), 0)! },
+  ];
+  for (const { key, wrong, group } of shards) {
+    story.group = group;
+    story.run(`set ${key} 1`);
+    story.remember();
+    story.run(`del ${key}`);
+    story.revert(wrong, header(key));
+  }
+  expect(story.verify().replicas.map(({ state }) => state)).toEqual(["equal", "equal", "wrong"]);
+  story.pass(30_000);
+  expect(story.statusOf("n3")).toMatchObject({
+    id: 3,
+    storage: { problem: expect.stringContaining("--repair") },
+  });
+  for (const { key, group } of shards) {
+    story.group = group;
+    expect(statesOf(story.verify({}))).toEqual({ [key]: "repaired" });
+  }
+  story.expectClean();
+});
+
 describe("replicas that all differ", () => {
   test.each(["raft", "primary", "chain", "active"] as const)(
     "%s: keys are named, and repaired during writes",
