@@ -227,4 +227,8 @@ export const SINCE = {
   waking: 9,
   /** Receipts and cursors of queues may name jobs from number 2^48 on. */
   longJobNumbers: 9,
+
+  // Release 1.1.
+  /** Commands in the log report a miscounted collection as damaged. */
+  damagedCollections: 10,
 } as const;

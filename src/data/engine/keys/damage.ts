@@ -2,6 +2,7 @@
 import { InvariantError } from "../../../core/assert.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Failure } from "../../../core/reply.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { failureReply, textOfKey } from "../failures.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import { fieldCount, hasDeadlines, type Header, RESERVED_IDS } from "./header.ts";
@@ -17,16 +18,20 @@ export const damaged = (keys: readonly string[]): Failure =>
   );
 
 /**
- * Checks a collection that was loaded whole. Commands in the log are not checked: shards store their replies,
- * which must be the same in all releases.
+ * Checks a collection that was loaded whole. A command in the log is refused only where it would otherwise call the
+ * collection too large: a further refusal on one replica would spread the difference.
  */
 export function damageOf(
-  { meter }: ShardContext,
+  { meter, clusterVersion }: ShardContext,
   key: string,
   header: Header,
   loaded: LoadedRange | undefined,
 ): Failure | null {
-  return meter.isOutsideLog && isMiscounted(header, loaded) ? damaged([key]) : null;
+  const isCutShort = hasDeadlines(header)
+    ? (loaded?.entries.length ?? 0) < fieldCount(header)
+    : loaded?.more !== false;
+  const isChecked = meter.isOutsideLog || (isCutShort && clusterVersion >= SINCE.damagedCollections);
+  return isChecked && isMiscounted(header, loaded) ? damaged([key]) : null;
 }
 
 function isMiscounted(header: Header, loaded: LoadedRange | undefined): boolean {

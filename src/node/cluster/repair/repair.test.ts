@@ -258,9 +258,9 @@ describe("on a single node", () => {
     });
   });
 
-  test("a command in the log answers as in earlier releases", () => {
+  test("a command in the log reports it too", () => {
     const story = harmed(["sadd u:c a b"], "srem u:c a", element("a"));
-    expect(story.do("n1", "sunionstore u:d u:c")).toMatch(/too large/);
+    expect(story.do("n1", "sunionstore u:d u:c")).toMatch(DAMAGED);
   });
 
   test("a count below zero is damage too", () => {
