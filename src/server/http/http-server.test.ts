@@ -1,8 +1,8 @@
-import { connect, createServer, type AddressInfo, type Socket } from "node:net";
+import { connect, createServer, type AddressInfo, Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { once } from "node:events";
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Logger } from "../../core/world.ts";
 import { fakeNode, type FakeNode } from "./fake-node.testkit.ts";
 import { startHttpServer, type HttpServer } from "./http-server.ts";
@@ -202,6 +202,20 @@ describe("/v1", () => {
     expect((await raw(port, "GET", "/v1/status", { host: "kv.example" })).status).toBe(200);
     expect((await raw(port, "GET", "/v1/status", { host: "kv.example", via: "1.1 proxy" })).status).toBe(401);
     expect((await raw(port, "GET", "/health/ready", { host: "kvorum-1.internal" })).status).toBe(200);
+  });
+
+  it.each([
+    { type: "verify", group: 1 },
+    { type: "keyspace-take-over", name: "carts" },
+  ])("has no idle timeout while the node works on $type", async (request) => {
+    const { url, port, node } = await serve();
+    const timed = vi.spyOn(Socket.prototype, "setTimeout");
+    onTestFinished(() => timed.mockRestore());
+    vi.spyOn(node, "admin").mockImplementation((_request, done) => {
+      const socket = (timed.mock.contexts as Socket[]).find(({ localPort }) => localPort === port);
+      done({ ok: true, detail: `timeout ${socket?.timeout}` });
+    });
+    expect(await (await post(url, request)).json()).toMatchObject({ detail: "timeout 0" });
   });
 
   it("distinguishes an unknown path from a wrong method", async () => {

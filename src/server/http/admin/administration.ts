@@ -94,8 +94,8 @@ export function serveAdministration(
     const parsed = parseAdminRequest(request.body);
     if ("problem" in parsed) throw problem("bad-request", parsed.problem);
     authentication.letFinish(request);
-    // Comparing a large shard takes longer than a connection may otherwise be idle.
-    if (parsed.type === "verify") request.socket.setTimeout(0);
+    // Comparing or copying a large shard takes longer than a connection may otherwise be idle.
+    request.socket.setTimeout(0);
     const access = authentication.accessOf(request);
     const address = request.socket.remoteAddress ?? "?";
     const result = await administer(node, security, { access, address, endpoint: "http" }, parsed);
