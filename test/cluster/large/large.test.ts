@@ -64,11 +64,18 @@ function launch(node: TestNode, ...args: string[]) {
   return { stdout: child.stdout, failure: ended.then(([[code], said]) => (code === 0 ? null : said)) };
 }
 
-async function kvorum(node: TestNode, ...args: string[]): Promise<string> {
+async function kvorum(node: TestNode, ...args: string[]) {
   const { stdout, failure } = launch(node, ...args);
-  const output = await text(stdout);
-  expect(await failure, `after this output: ${output}`).toBeNull();
-  return output;
+  return { output: await text(stdout), failure: await failure };
+}
+
+async function verify(node: TestNode, ...keyspace: string[]): Promise<void> {
+  const { output, failure } = await kvorum(node, "verify", ...keyspace);
+  expect(output).not.toMatch(/wrong|differ/);
+  // A replica has five seconds to flush and take its snapshot, and a compaction can hold it up for longer.
+  if (/unknown \(it (did not answer|was busy)/.test(output)) return verify(node, ...keyspace);
+  expect(output).toMatch(/hashes\/0 +equal +n\d n\d n\d/);
+  expect(failure).toBeNull();
 }
 
 /** Resolves once the backup has its snapshots. It then trickles into the file, until the result is called. */
@@ -133,7 +140,6 @@ test(`${SIZE_MIB} MiB stay as written and deleted`, { timeout: 10 * WAIT_MS }, a
   const [n1, n2, n3] = cluster.nodes as [TestNode, TestNode, TestNode];
   const ids = () => Promise.all(cluster.nodes.map(async (node) => (await node.status())!.id));
   const firstIds = await ids();
-  const verify = async () => expect(await kvorum(n1, "verify")).toMatch(/hashes\/0 +equal +n\d n\d n\d/);
   const backup = `${n1.directory}.backup`;
   const random = new SimulatedRandom(1);
   const model = new Model(upTo(BATCHES).map(() => new Uint8Array(SLOTS.length)));
@@ -147,7 +153,7 @@ test(`${SIZE_MIB} MiB stay as written and deleted`, { timeout: 10 * WAIT_MS }, a
     const finishBackup = await beginSlowBackup(n1, backup);
     const atBackup = model.copy();
 
-    await Promise.all([verify(), write(2, () => CHURNED)]);
+    await Promise.all([verify(n1, "hashes"), write(2, () => CHURNED)]);
 
     const sent = async () =>
       (await n1.metric("snapshot_bytes_total")) + (await n2.metric("snapshot_bytes_total"));
@@ -181,7 +187,7 @@ test(`${SIZE_MIB} MiB stay as written and deleted`, { timeout: 10 * WAIT_MS }, a
   });
 
   await expectAsModel(cluster, model);
-  await verify();
+  await verify(n1);
   // A node that repairs itself gets a new id too.
   expect(await ids()).toEqual(REPLACES_AND_RESTORES ? firstIds.with(1, nodeId(4)) : firstIds);
   await Promise.all(cluster.nodes.map((node) => node.signal("SIGKILL")));
@@ -189,6 +195,6 @@ test(`${SIZE_MIB} MiB stay as written and deleted`, { timeout: 10 * WAIT_MS }, a
 
   if (!REPLACES_AND_RESTORES) return;
   const restored = await startCluster(1);
-  await kvorum(restored.nodes[0]!, "restore", backup);
+  expect(await kvorum(restored.nodes[0]!, "restore", backup)).toMatchObject({ failure: null });
   await expectAsModel(restored, backedUp);
 });
