@@ -122,6 +122,8 @@ export interface KeyFinding {
 export interface Damage {
   /** Something is still wrong, or the work was not finished. */
   readonly remains: boolean;
+  /** The shard's leader changed before the end, so another attempt can get further. */
+  readonly isInterrupted?: boolean;
   readonly keys: readonly KeyFinding[];
   /** Findings that concern no single key, for people to read. */
   readonly notes: readonly string[];

@@ -83,6 +83,22 @@ test("an election is waited for", async () => {
   expect(await running).toMatchObject({ code: 0, err: "" });
 });
 
+test("a repair goes on under a new leader, and names what it has repaired before", async () => {
+  const keys = [
+    { key: "a", state: "repaired" },
+    { key: "b", state: "differs" },
+  ] as const;
+  const attempts = [{ remains: true, isInterrupted: true, keys, notes: [] }];
+  vi.spyOn(node, "admin").mockImplementation((_, done) => {
+    const damage = attempts.pop() ?? { remains: false, keys: [], notes: [] };
+    done({ ok: true, detail: "", verification: { group: groupId(1), equal: true, replicas: [], damage } });
+  });
+  expect(await verify([], "--repair")).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/^  "a"  repaired.*\n$/),
+  });
+});
+
 test("a keyspace that does not exist is refused", async () => {
   const { code, err } = await verify([], "nowhere");
   expect([code, node.adminRequests]).toEqual([2, []]);

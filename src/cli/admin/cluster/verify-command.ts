@@ -33,6 +33,8 @@ const MEANINGS: Record<KeyFinding["state"], string> = {
   removed: "it had no elements of its own",
 };
 
+const UNMENDED: readonly KeyFinding["state"][] = ["differs", "damaged", "undecided"];
+
 function repairOf({ repair, prefer }: VerifyFlags, nodes: readonly string[]): RepairOrder | undefined {
   if (prefer === undefined) return repair === true ? {} : undefined;
   if (repair !== true) throw usage("--prefer needs --repair", "Add --repair, or leave out --prefer.");
@@ -140,20 +142,28 @@ async function compareCatalog(url: string): Promise<Verification | null> {
 
 /** An election says nothing about the data, and must not end a run over many shards. */
 async function compare(url: string, group: GroupId, repair?: RepairOrder): Promise<Verification> {
-  const deadline = performance.now() + ELECTION_TIMEOUT_MS;
-  while (performance.now() < deadline) {
+  /** A later attempt does not find the keys that an earlier one has repaired. */
+  const mended = new Map<string, KeyFinding>();
+  let deadline: number | undefined;
+  const mayRetry = (): boolean => performance.now() < (deadline ??= performance.now() + ELECTION_TIMEOUT_MS);
+  for (; ; await sleep(POLL_MS)) {
     try {
       const result = await verifyShard(url, group, repair);
-      // Another attempt would not name the keys that this one has repaired.
-      if ((result.damage?.keys.length ?? 0) > 0) return result;
-      if (!result.replicas.some(({ detail }) => reasonOfAdminDetail(detail) === "leader-changed"))
-        return result;
+      const { damage, replicas } = result;
+      const isInterrupted =
+        damage?.isInterrupted === true ||
+        replicas.some(({ detail }) => reasonOfAdminDetail(detail) === "leader-changed");
+      const isLast = !isInterrupted || !mayRetry();
+      for (const each of damage?.keys ?? [])
+        if (isLast || !UNMENDED.includes(each.state)) mended.set(each.key, each);
+      if (isLast)
+        return damage === undefined
+          ? result
+          : { ...result, damage: { ...damage, keys: [...mended.values()] } };
     } catch (error) {
-      if (codeOf(error) !== "no-leader") throw error;
+      if (codeOf(error) !== "no-leader" || !mayRetry()) throw error;
     }
-    await sleep(POLL_MS);
   }
-  return verifyShard(url, group, repair);
 }
 
 function shardText(title: string, { equal, replicas }: Verification, style: Style): string {

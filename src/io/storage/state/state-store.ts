@@ -113,6 +113,12 @@ export interface StateStats {
   readonly purged: number;
 }
 
+interface FreeSpace {
+  readonly bytes: number;
+  readonly isShort: boolean;
+  readonly refusesWrites: boolean;
+}
+
 interface Group {
   readonly state: GroupState;
   readonly records: ShardRecords;
@@ -157,9 +163,9 @@ export class StateStore {
   /** Makes the ids of this process' snapshots unlike all others. */
   readonly #snapshotPrefix: string;
   #snapshots = 0;
-  /** The open snapshots, each with the free bytes of the volume when it was taken. */
-  readonly #exports = new Map<StoreSnapshotHandle, number>();
-  #freeBytes = Infinity;
+  /** The open snapshots, each with the free space when it was taken. */
+  readonly #exports = new Map<StoreSnapshotHandle, FreeSpace>();
+  #free: FreeSpace = { bytes: Infinity, isShort: false, refusesWrites: false };
   #failed: DiskError | null = null;
 
   /**
@@ -367,7 +373,7 @@ export class StateStore {
         this.#pages,
         () => void this.#exports.delete(handle),
       );
-      this.#exports.set(handle, this.#freeBytes);
+      this.#exports.set(handle, this.#free);
       this.#clock.defer(() => done(null, handle));
     });
   }
@@ -412,13 +418,14 @@ export class StateStore {
 
   /**
    * Call with each measurement of the volume. A snapshot keeps the files that are replaced after it, so it is given
-   * up if space is short and has shrunk since. One that takes no space stays: a full disk can still be backed up.
+   * up if short space has shrunk since, and at the latest when writes begin to be refused. One that takes no space
+   * stays: a full disk can still be backed up.
    */
-  noteFreeSpace(bytes: number, isShort: boolean): void {
-    this.#freeBytes = bytes;
-    if (!isShort) return;
+  noteFreeSpace(free: FreeSpace): void {
+    this.#free = free;
+    if (!free.isShort && !free.refusesWrites) return;
     for (const [handle, before] of this.#exports)
-      if (bytes < before * (1 - SNAPSHOT_SHARE))
+      if (free.bytes < before.bytes * (free.refusesWrites && !before.refusesWrites ? 1 : 1 - SNAPSHOT_SHARE))
         handle.revoke(new DiskError("full", "state", SNAPSHOT_GIVEN_UP));
   }
 

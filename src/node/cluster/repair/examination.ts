@@ -6,7 +6,7 @@ import type { NodeContext } from "../../context.ts";
 import { type BackgroundTask, sleep } from "../../moving/ranges/background-task.ts";
 import { Mender } from "./mender.ts";
 import type { SelfCheck } from "./messages.ts";
-import { areEqual, Interrupted, type Participants } from "./participants.ts";
+import { areEqual, Interrupted, LeaderChanged, type Participants } from "./participants.ts";
 import { findSuspects, type Suspect } from "./suspects.ts";
 
 /** Rounds that may change something. A last one only compares. */
@@ -40,6 +40,7 @@ export class Examination {
   // Of the last round:
   #left = new Map<Suspect, State>();
   #problems: string[] = [];
+  #isInterrupted = false;
 
   constructor(node: NodeContext, group: GroupId, order: RepairOrder | null) {
     this.#node = node;
@@ -68,7 +69,9 @@ export class Examination {
         : []),
       ...this.#problems,
     ];
-    return remains || this.order !== null ? { remains, keys, notes } : undefined;
+    return remains || this.order !== null
+      ? { remains, keys, notes, ...(this.#isInterrupted && { isInterrupted: true }) }
+      : undefined;
   }
 
   *round(round: Round): BackgroundTask {
@@ -84,6 +87,7 @@ export class Examination {
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error;
       this.needsRound = false;
+      this.#isInterrupted = error instanceof LeaderChanged;
       this.#problems.push(`not finished: ${error.message}`);
     }
   }

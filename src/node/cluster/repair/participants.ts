@@ -22,6 +22,8 @@ export interface Member {
 
 type Answers = readonly (StepAnswer | undefined)[];
 
+export class LeaderChanged extends Interrupted {}
+
 export interface Link {
   ask(steps: readonly Step[], timeout: Millis, done: (answers: Answers) => void): void;
   /** As `OrderedReplica.mark`. Announces null if this node no longer leads. */
@@ -77,7 +79,7 @@ export class Participants {
     );
     const paused = answers && this.#results<Paused>(answers);
     if (paused === null || !areEqual(paused.map(({ term }) => term)))
-      throw new Interrupted("its leader has changed");
+      throw new LeaderChanged("its leader has changed");
     return paused;
   }
 

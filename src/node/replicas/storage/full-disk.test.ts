@@ -51,10 +51,12 @@ test("a snapshot is given up before a filling disk refuses writes, and a full di
   take();
   leaveFree(80);
   expect(read()).toBe("read");
-  leaveFree(40);
+  leaveFree(32);
   expect(read()).toMatch(/given up its snapshot.*filling the disk/);
   expect(story.do("n1", "set a x")).toBe("OK");
-  leaveFree(20);
+  take();
+  leaveFree(25);
+  expect(read()).toMatch(/given up its snapshot/);
   take();
   story.pass(60_000);
   expect([story.do("n1", "set a y"), read()]).toEqual([expect.stringMatching(/^DISKFULL/), "read"]);

@@ -52,7 +52,11 @@ export class Space {
       written: () => state.flushedBytes + persister.appendedBytes,
       isBlocked: () => persister.full || state.problem !== null,
       onMeasured: (free, untilRelief) =>
-        state.noteFreeSpace(free, this.isLow || untilRelief + this.#trimmable() < 0),
+        state.noteFreeSpace({
+          bytes: free,
+          isShort: untilRelief + this.#trimmable() < 0,
+          refusesWrites: this.isLow,
+        }),
       relieve: () => {
         log.relieve();
         state.reclaim();
