@@ -94,7 +94,8 @@ export class Examination {
 
   *#repair(round: Round, { prefer = [] }: RepairOrder): BackgroundTask {
     const { participants, checks, absent } = round;
-    if (absent.length > 0) throw new Interrupted(`a repair needs ${absent.join(" and ")} too`);
+    if (absent.length > 0)
+      throw new Interrupted(`a repair needs ${absent.join(" and ")} too, up and on the same release`);
     const epochs = checks.map(({ epoch }) => epoch);
     if (!areEqual(epochs)) throw new Interrupted("only some replicas have been flushed");
     const names = participants.members.map(({ name }) => name);
@@ -105,6 +106,7 @@ export class Examination {
     const meta = yield* mender.mendMeta(paused);
     this.needsRound = (yield* participants.ask("commit", () => meta)).includes(true);
     for (const note of wrongTotalsOf(round)) this.#mendedTotals.add(`${note} (corrected)`);
+    this.#problems = this.#problems.filter((problem) => !wrongTotalsOf(round).includes(problem));
     // Then all that was written since the snapshot differs too.
     if (!areEqual(paused.map(({ commandNumber }) => commandNumber))) return;
 

@@ -4,6 +4,7 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import {
   elementCount,
   elementSpace,
+  fieldCount,
   hasDeadlines,
   type Header,
   headerVersion,
@@ -116,7 +117,8 @@ export class Mender {
       return "removed";
     }
     if (records === elementCount(header)) return null;
-    if (!isFlat(header)) return "damaged";
+    // The records of deadlines refer to each other, and must not be counted as fields.
+    if (!isFlat(header) || records - fields !== elementCount(header) - fieldCount(header)) return "damaged";
     const counted = withCount(header, headerVersion(header), records);
     const piece = binaryString(hasDeadlines(header) ? withFieldCount(counted, fields) : counted);
     yield* this.#participants.ask("stage", () => ({ path: paths[0]!, offset: 0, piece }));

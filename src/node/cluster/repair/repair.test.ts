@@ -149,7 +149,7 @@ describe("replicas that all differ", () => {
     story.host("n3").crash();
     story.pass(5000);
     const result = story.verify({ prefer: ["n1"] });
-    expect(result.damage!.notes).toContain("not finished: a repair needs n3 too");
+    expect(result.damage!.notes).toContain("not finished: a repair needs n3 too, up and on the same release");
     expect(statesOf(result)["u:gone"]).toBe("differs");
   });
 
@@ -256,6 +256,16 @@ describe("on a single node", () => {
       expect(story.do("n1", `${count} u:c`)).toBe(found);
       story.run(...reads);
     });
+  });
+
+  test.each(["1 a", "2 a b"])("a deadline that has come back is not counted as a field (%s)", (fields) => {
+    const before = ["hset u:c a 1 b 1", `hexpire u:c 900 fields ${fields}`];
+    const story = harmed(before, "hpersist u:c fields 1 a", (_, id) => id.endsWith("\xffda"));
+    expect(statesOf(story.verify({}))).toEqual({ "u:c": "damaged" });
+    expect(story.do("n1", "hlen u:c")).toBe(2);
+    expect(story.do("n1", "hscan u:c 0")).toEqual(["0", expect.arrayContaining(["a", "b"])]);
+    story.run("del u:c", "hset u:c a 1 b 1");
+    story.expectClean();
   });
 
   test("a command in the log reports it too", () => {
