@@ -703,7 +703,7 @@ export class Comparisons {
     handle.scan(
       share,
       (space, id, value) => {
-        inspection?.add(space, value);
+        inspection?.add(space, id, value);
         (check ?? digest).add(space, id, held.group === SYSTEM_GROUP ? canonicalCatalog(value) : value);
       },
       (error) => {

@@ -30,7 +30,7 @@ const MEANINGS: Record<KeyFinding["state"], string> = {
   repaired: "it is as on a majority of the replicas",
   preferred: "there was no majority, so check its value",
   recounted: "check its elements, since deleted ones may be back",
-  removed: "it had no elements of its own",
+  removed: "it had no elements of its own; if it should exist, restore it from a backup",
 };
 
 const UNMENDED: readonly KeyFinding["state"][] = ["differs", "damaged", "undecided"];
@@ -80,7 +80,11 @@ export function defineVerify(verify: Command, context: CliContext): void {
       await withProgress(context, async (progress) => {
         for (const [at, shard] of shards.entries()) {
           const title = `${shard.keyspace}/${shard.shard}`;
-          progress.update(`comparing ${title}`, { done: at, total: shards.length, unit: "shard" });
+          progress.update(`${repair === undefined ? "comparing" : "repairing"} ${title}`, {
+            done: at,
+            total: shards.length,
+            unit: "shard",
+          });
           const result = await compare(url, shard.group, repair);
           progress.erase();
           const line =

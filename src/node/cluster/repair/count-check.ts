@@ -1,25 +1,32 @@
 /**
  * Finds the collections whose count and records disagree, in bounded memory. A first scan adds the counts to
  * buckets and subtracts the records. Only for buckets that do not end at zero does a second scan count each
- * collection.
+ * collection. The first scan also checks trees.
  */
 import { binaryBytes } from "../../../core/bytes.ts";
 import { hash64 } from "../../../core/encoding/hash64.ts";
 import {
   elementCount,
   elementSpace,
+  headerType,
   headerVersion,
   isCollection,
   isElementSpace,
 } from "../../../data/engine/keys/header.ts";
 import { type Collection, MAX_SUSPECTS } from "./messages.ts";
+import { TreeCheck } from "./tree-check.ts";
 
 const BUCKETS = 2 ** 18;
 const MAX_COUNTED = 500_000;
 const MAX_INT32 = 2 ** 31 - 1;
 
 interface Counted {
-  readonly headers: { readonly key: string; readonly count: number; readonly version: number }[];
+  readonly headers: {
+    readonly key: string;
+    readonly count: number;
+    readonly version: number;
+    readonly type: number;
+  }[];
   records: number;
 }
 
@@ -30,6 +37,9 @@ export class CountCheck {
   /** Only the buckets that are not zero. */
   readonly #sums = new Map<number, number>();
   readonly #counted = new Map<string, Counted>();
+  /** The spaces that are damaged if their collection has this type. */
+  readonly #brokenTrees = new Map<string, number>();
+  #tree = { space: "", check: new TreeCheck() };
   #last = { space: "", bucket: 0, weight: 0 };
 
   constructor(keySpace: string) {
@@ -38,13 +48,17 @@ export class CountCheck {
 
   /** After the first scan. Elements that have no header yet, or no longer, also upset the balance. */
   get isBalanced(): boolean {
-    return this.#sums.size === 0;
+    this.#beginTree("");
+    return this.#sums.size + this.#brokenTrees.size === 0;
   }
 
   /** The first scan. */
-  add(space: string, value: Uint8Array): void {
-    if (isElementSpace(space)) this.#add(space, -1);
-    else if (space === this.#keySpace && isCollection(value))
+  add(space: string, id: string, value: Uint8Array): void {
+    if (isElementSpace(space)) {
+      this.#add(space, -1);
+      if (space !== this.#tree.space) this.#beginTree(space);
+      this.#tree.check.add(id, value);
+    } else if (space === this.#keySpace && isCollection(value))
       this.#add(elementSpace(value), Math.min(elementCount(value), MAX_INT32));
   }
 
@@ -55,12 +69,21 @@ export class CountCheck {
     if (space !== this.#keySpace || !isCollection(value)) return;
     const elements = elementSpace(value);
     if (!wanted.has(elements) && !this.#counted.has(elements)) {
-      if (!this.#sums.has(this.#hash(elements).bucket)) return;
+      if (
+        !this.#sums.has(this.#hash(elements).bucket) &&
+        this.#brokenTrees.get(elements) !== headerType(value)
+      )
+        return;
       this.isComplete &&= this.#counted.size < MAX_COUNTED;
       if (!this.isComplete) return;
     }
     const { headers = [] } = this.#counted.get(elements) ?? {};
-    headers.push({ key: id, count: elementCount(value), version: headerVersion(value) });
+    headers.push({
+      key: id,
+      count: elementCount(value),
+      version: headerVersion(value),
+      type: headerType(value),
+    });
     this.#counted.set(elements, { headers, records: 0 });
   }
 
@@ -69,15 +92,22 @@ export class CountCheck {
     const found: Collection[] = [];
     for (const [space, { headers, records }] of this.#counted) {
       const newest = Math.max(...headers.map(({ version }) => version));
-      for (const { key, count, version } of headers) {
+      for (const { key, count, version, type } of headers) {
         const renamedAfter = version < newest ? version : null;
-        const isDamaged = count !== records || renamedAfter !== null;
+        const hasBrokenTree = this.#brokenTrees.get(space) === type;
+        const isDamaged = hasBrokenTree || count !== records || renamedAfter !== null;
         if (wanted.has(space) || (isDamaged && found.length < MAX_SUSPECTS))
-          found.push({ key, space, renamedAfter });
+          found.push({ key, space, renamedAfter, isDamaged, hasBrokenTree });
         else if (isDamaged) this.isComplete = false;
       }
     }
     return found;
+  }
+
+  #beginTree(next: string): void {
+    const { space, check } = this.#tree;
+    if (this.#brokenTrees.size < MAX_COUNTED && check.isBroken()) this.#brokenTrees.set(space, check.type!);
+    this.#tree = { space: next, check: new TreeCheck() };
   }
 
   #add(space: string, count: number): void {

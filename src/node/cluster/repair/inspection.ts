@@ -76,8 +76,8 @@ export class Inspection {
   }
 
   /** Takes each record of the snapshot once. */
-  add(space: string, value: Uint8Array): void {
-    this.#counts.add(space, value);
+  add(space: string, id: string, value: Uint8Array): void {
+    this.#counts.add(space, id, value);
     tally(this.#uncounted, this.#keySpace, space, value, 1);
   }
 

@@ -84,29 +84,37 @@ export class Mender {
       const isOneCollection = spaces.size === 1 && collections.length === texts.length;
       return yield* this.#vote(
         differences,
+        this.#preferredFor(suspect),
         isOneCollection && collections.every((each) => isFlat(each) && !hasDeadlines(each)),
       );
     }
     return collections[0] === undefined ? null : yield* this.#recount(suspect, collections[0], found);
   }
 
+  /** A copy that contradicts itself never replaces one that does not. */
+  #preferredFor({ damagedAt }: Suspect): number | null {
+    if (this.#preferred === null || !damagedAt.has(this.#preferred)) return this.#preferred;
+    const intact = this.#participants.members.findIndex((_, at) => !damagedAt.has(at));
+    return intact < 0 ? this.#preferred : intact;
+  }
+
   /** `mayMix`: the elements make sense in any combination. */
-  *#vote(differences: ReadonlyMap<Path, Hashes>, mayMix: boolean): BackgroundTask<Outcome> {
+  *#vote(
+    differences: ReadonlyMap<Path, Hashes>,
+    preferred: number | null,
+    mayMix: boolean,
+  ): BackgroundTask<Outcome> {
     const isTied = [...differences.values()].some((hashes) => this.#participants.majority(hashes) === null);
-    if (isTied && this.#preferred === null) return "undecided";
+    if (isTied && preferred === null) return "undecided";
     for (const [path, hashes] of differences) {
       const isVoted = !isTied || (mayMix && isElementSpace(splitPath(path)[0]));
-      yield* this.#copy(
-        path,
-        hashes,
-        (isVoted ? this.#participants.majority(hashes) : null) ?? this.#preferred!,
-      );
+      yield* this.#copy(path, hashes, (isVoted ? this.#participants.majority(hashes) : null) ?? preferred!);
     }
     return isTied ? "preferred" : "repaired";
   }
 
   *#recount(
-    { key, renamedAfter }: Suspect,
+    { key, renamedAfter, hasBrokenTree }: Suspect,
     header: Header,
     { records, fields }: { readonly records: number; readonly fields: number },
   ): BackgroundTask<Outcome | null> {
@@ -116,7 +124,7 @@ export class Mender {
         yield* this.#participants.ask("stage", () => ({ path, offset: 0, piece: null }));
       return "removed";
     }
-    if (records === elementCount(header)) return null;
+    if (records === elementCount(header)) return hasBrokenTree ? "damaged" : null;
     // The records of deadlines refer to each other, and must not be counted as fields.
     if (!isFlat(header) || records - fields !== elementCount(header) - fieldCount(header)) return "damaged";
     const counted = withCount(header, headerVersion(header), records);

@@ -14,6 +14,9 @@ export interface Collection {
   readonly space: string;
   /** The header's version, if a newer header has the same elements: this one has outlived a RENAME. */
   readonly renamedAfter: number | null;
+  /** It contradicts itself on this replica. */
+  readonly isDamaged: boolean;
+  readonly hasBrokenTree: boolean;
 }
 
 export interface Page {

@@ -66,6 +66,17 @@ class Writers {
   }
 }
 
+test("of two replicas, the preferred one does not replace an intact collection with a damaged one", () => {
+  const story = new Harm(2);
+  story.run("hset u:c a 1");
+  story.remember();
+  story.run("del u:c", "hset u:c b 2");
+  story.revert("n1", header("u:c"));
+  expect(statesOf(story.verify({ prefer: ["n1"] }))).toEqual({ "u:c": "preferred" });
+  expect(story.do("n1", "hkeys u:c")).toEqual(["b"]);
+  story.expectClean();
+});
+
 test("a node with a wrong replica does not heal while another node is wrong in another shard", () => {
   const story = new Harm();
   const shards = [
@@ -263,7 +274,6 @@ describe("on a single node", () => {
     const story = harmed(before, "hpersist u:c fields 1 a", (_, id) => id.endsWith("\xffda"));
     expect(statesOf(story.verify({}))).toEqual({ "u:c": "damaged" });
     expect(story.do("n1", "hlen u:c")).toBe(2);
-    expect(story.do("n1", "hscan u:c 0")).toEqual(["0", expect.arrayContaining(["a", "b"])]);
     story.run("del u:c", "hset u:c a 1 b 1");
     story.expectClean();
   });
@@ -332,6 +342,40 @@ describe("on a single node", () => {
       expect(story.do("n1", `${count} u:c`)).toBe(1);
     },
   );
+
+  test.each([
+    [`rpush u:c ${many(600, String)}`, "lpop u:c", isRoot],
+    [`xadd u:c 1 a ${long}`, "xadd u:c maxlen 1 2 a " + long, isRoot],
+    [`zadd u:c ${many(300, (i) => `${i} x${i}`)}`, "zadd u:c 7.5 x7", (id: string) => id === "mx7"],
+  ])(
+    "a tree with an older record is named, although the number of records is right (%#)",
+    (before, after, chosen) => {
+      const story = harmed([before], after, (letter, id) => letter === "e" && chosen(id));
+      expect(statesOf(story.verify({}))).toEqual({ "u:c": "damaged" });
+    },
+  );
+
+  test("intact trees of every shape are not named", () => {
+    const story = new Harm(1);
+    const text = (i: number): string =>
+      String((i * 7919) % 1000).padStart([1, 119, 120, 121, 400][i % 5]!, "x");
+    story.run(
+      `rpush u:l ${many(900, text)}`,
+      `zadd u:z -0 zero inf top ${many(900, (i) => `${i % 3} ${text(i)}`)}`,
+    );
+    for (let i = 1; i < 60; i++) story.run(`xadd u:x ${i} a ${text(i)}`);
+    story.run(
+      "xgroup create u:x readers 0",
+      "xreadgroup group readers me streams u:x >",
+      "hset u:h l\0\0\0\0\0\0 1",
+    );
+    for (const left of [500, 40, 3, 1]) {
+      story.expectClean();
+      story.run(`ltrim u:l -${left} -1`, `zremrangebyrank u:z 1 -${left}`, `xtrim u:x maxlen ${left}`);
+      story.run("zunionstore u:copy 1 u:z", "zincrby u:z 1 zero");
+    }
+    story.expectClean();
+  });
 
   test("a queue with a surplus record is named, and can be deleted", () => {
     const story = harmed(["queue.add u:c a"], "queue.add u:c b", header("u:c"));

@@ -15,6 +15,9 @@ export class Suspect {
   differs = false;
   /** Some replica has its elements under another key. */
   isShared = false;
+  /** The replicas on which it contradicts itself. */
+  readonly damagedAt = new Set<number>();
+  hasBrokenTree = false;
   /** As in `Collection`. */
   renamedAfter: number | null = null;
 
@@ -48,11 +51,13 @@ export function* findSuspects(
       return suspects.size + owners.size < MAX_SUSPECTS;
     });
   if (owners.size > 0 || checks.some(({ isBalanced }) => !isBalanced))
-    for (const answer of yield* participants.ask("collections", () => [...owners.keys()])) {
+    for (const [at, answer] of (yield* participants.ask("collections", () => [...owners.keys()])).entries()) {
       isComplete &&= answer.isComplete;
-      for (const { key, space, renamedAfter } of answer.found) {
+      for (const { key, space, renamedAfter, isDamaged, hasBrokenTree } of answer.found) {
         const suspect = suspectOf(key, owners.has(space));
         suspect.renamedAfter ??= renamedAfter;
+        suspect.hasBrokenTree ||= hasBrokenTree;
+        if (isDamaged) suspect.damagedAt.add(at);
         owners.get(space)?.add(suspect);
       }
     }
