@@ -1,5 +1,6 @@
 /** One command's view of a tree's records: its pages, and the keys and values too long to store inline. */
 import { invariant } from "../../../core/assert.ts";
+import { MissingRecord } from "../keys/damage.ts";
 import type { Draft } from "../keys/draft.ts";
 import { copyOf } from "../keys/header.ts";
 import { numberedId } from "../keys/record-ids.ts";
@@ -41,7 +42,11 @@ export class Pages {
     const changed = this.#changed?.get(number);
     if (changed !== undefined) return changed;
     const id = this.#id(number);
-    return new Page(number, id, this.#draft.get(id));
+    const page = new Page(number, id, this.#draft.get(id));
+    // Ranks that lead beyond a page would invent entries, or make a removal loop forever.
+    if (page.countBefore(page.size) !== branch.count(index))
+      throw new MissingRecord("a page of a collection is not the one that its parent has counted");
+    return page;
   }
 
   create(isLeaf: boolean): Page {

@@ -355,6 +355,15 @@ describe("on a single node", () => {
     },
   );
 
+  test("a page that its parent has counted differently is never read or dumped", () => {
+    const story = harmed(
+      [`rpush u:c ${many(600, String)}`],
+      "rpush u:c x y",
+      (letter, id) => letter === "e" && !isRoot(id),
+    );
+    for (const read of ["lrange u:c 0 -1", "dump u:c"]) expect(story.do("n1", read)).toMatch(DAMAGED);
+  });
+
   test("intact trees of every shape are not named", () => {
     const story = new Harm(1);
     const text = (i: number): string =>
