@@ -10,6 +10,7 @@ import { copyFile, link, mkdir, readdir, rm, stat, writeFile } from "node:fs/pro
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClassicLevel, type DatabaseOptions } from "classic-level";
+import { binaryString } from "../../../core/bytes.ts";
 import { DiskError } from "../../../core/world.ts";
 import { volumeOf } from "../../world/platform/volume.ts";
 import { demandDescriptors } from "../descriptors.ts";
@@ -44,7 +45,7 @@ const CHECKPOINT_OPEN_FILES = 74;
 const WORKING_SPACE = 24;
 /** LevelDB's usual limit for one compaction below level 0. */
 const COMPACTION_TABLES = 25;
-const LOG_POLL_MS = 2;
+const LOG_POLL_MS = 10;
 
 export class Database {
   /** Where look-ups go: the checkpoint while the store is reopened, and for good if that fails. */
@@ -123,18 +124,30 @@ export class Database {
   /**
    * Moves the write buffer into a table, and then compacts the range. Writes wait until LevelDB has begun a new
    * buffer, as `LevelViews.change` demands. A new log is the sign of that.
+   *
+   * They also wait until the range has left level 0. LevelDB repeats that step for as long as new tables arrive, and
+   * hardly compacts level 1 meanwhile, which then grows without bound and is rewritten each time.
    */
   async compactRange(from: Uint8Array, to: Uint8Array): Promise<void> {
     const newestLog = async (): Promise<number> =>
       (await readdir(this.#path)).reduce((newest, name) => Math.max(newest, fileNumber(name, "log") ?? 0), 0);
+    const hasLeftLevelZero = async (oldLog: number): Promise<boolean> => {
+      if (from === ALL_KEYS.to) return (await newestLog()) > oldLog;
+      const [low, high] = [binaryString(from), binaryString(to)];
+      const { firstLog, tables } = await this.manifest();
+      return (
+        firstLog > oldLog &&
+        ![...tables.values()].some(({ level, first, last }) => level === 0 && first <= high && last >= low)
+      );
+    };
     let compacted: Promise<void> | undefined;
     const begin = async (): Promise<void> => {
       const before = await newestLog();
       compacted = this.level.compactRange(from, to);
       const ended = compacted.then(() => true);
-      // If the folder cannot be listed, the end of the compaction will do.
+      // If the files cannot be read, the end of the compaction will do.
       while (!(await Promise.race([ended, sleep(LOG_POLL_MS, false)])))
-        if ((await newestLog().catch(() => before)) > before) return;
+        if (await hasLeftLevelZero(before).catch(() => false)) return;
     };
     await this.#exclusively(() => this.views.change(begin));
     await compacted;

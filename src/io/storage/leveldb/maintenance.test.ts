@@ -240,3 +240,20 @@ test.each(["cleared", "replaced"])(
     for (const snapshot of held) snapshot.release();
   },
 );
+
+test("a compaction leaves level 0 while a snapshot arrives", async () => {
+  await restart({ writeBufferBytes: 65_536 });
+  await fill(1, 2000, 4000);
+  const value = random.bytes(70_000);
+  // As each piece of a snapshot does, this writes its progress below all records, and a record above them.
+  const receive = (i: number): Promise<void> =>
+    write([keyOf(0), keyOf(10_000 + i)].map((key) => ({ type: "put", key, value })));
+  await receive(0);
+  const reclaimed = call((done) => store.reclaim!(done));
+  for (let i = 1; i < 100; i++) await receive(i);
+  await reclaimed;
+  const rounds = readFileSync(join(folder, "LOG"), "latin1").match(
+    /Manual compaction at level-0 .*stop at '/g,
+  );
+  expect(rounds?.length ?? 0).toBeLessThanOrEqual(2);
+});
