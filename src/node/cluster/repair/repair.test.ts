@@ -379,7 +379,7 @@ describe("on a single node", () => {
       "hset u:h l\0\0\0\0\0\0 1",
     );
     for (const left of [500, 40, 3, 1]) {
-      story.expectClean();
+      expect(statesOf(story.verify())).toEqual({});
       story.run(`ltrim u:l -${left} -1`, `zremrangebyrank u:z 1 -${left}`, `xtrim u:x maxlen ${left}`);
       story.run("zunionstore u:copy 1 u:z", "zincrby u:z 1 zero");
     }
