@@ -226,7 +226,7 @@ export const ERRORS = {
     definite: true,
     status: 500,
     sentence: "The stored records of a collection contradict each other.",
-    hint: "`kvorum verify --repair` finds and repairs such keys.",
+    hint: "Run `kvorum verify --repair` to find and repair such keys.",
   },
   "config-change-pending": {
     definite: true,
