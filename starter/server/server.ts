@@ -13,14 +13,18 @@ export async function startServer(store: string | EmbeddedNode, pages: Handler) 
   try {
     const app = createApp(db);
     const routes = express();
+    // For the load balancer. An outdated gateway still serves all objects that its code can load.
     routes.get("/health", (_request, response) => {
+      const { state } = app.status;
+      if (state === "serving" || state === "outdated") response.send("ok");
+      else response.status(503).type("text").send(state);
+    });
+    // For a deploy script, which should also stop if no running server can load some objects.
+    routes.get("/health/deploy", (_request, response) => {
       const { state, reason } = app.status;
-      if (state === "serving") response.send("ok");
-      else
-        response
-          .status(503)
-          .type("text")
-          .send(reason ?? state);
+      const problem = reason ?? state;
+      if (state === "serving" && reason === undefined) response.send("ok");
+      else response.status(503).type("text").send(problem);
     });
     routes.use(pages);
 

@@ -22,7 +22,7 @@ const CLOSING = failure("closing", "The gateway is shutting down.");
 
 export interface GatewayStatus {
   readonly state: "serving" | "unreachable" | "outdated" | "draining" | "closed";
-  /** Why it is `outdated`, and what to do. */
+  /** Which objects no running server can load, and what to do. A `serving` gateway can have a reason too. */
   readonly reason?: string;
   readonly connections: number;
   /** Those that pages have open. */
@@ -53,8 +53,9 @@ export class PageConnections implements Acceptor {
   get status(): GatewayStatus {
     const state = this.#state === "serving" && this.core.isCutOff ? "unreachable" : this.#state;
     const counts = { connections: this.#connections.size, objects: this.core.openObjects };
-    const reason = state === "serving" ? this.core.whyOutdated : undefined;
-    return reason === undefined ? { state, ...counts } : { state: "outdated", reason, ...counts };
+    const check = state === "serving" ? this.core.failedVersionCheck : undefined;
+    if (check?.problem === undefined) return { state, ...counts };
+    return { state: check.isOutdated ? "outdated" : state, reason: check.problem, ...counts };
   }
 
   refusalOf(handshake: Handshake): Failure | null {

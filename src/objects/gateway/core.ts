@@ -124,8 +124,10 @@ export class GatewayCore {
     return this.#objects.size;
   }
 
-  get whyOutdated(): string | undefined {
-    return this.#versionChecks.find(({ problem }) => problem !== undefined)?.problem;
+  /** A check that has found objects which no server can load. One that makes the gateway outdated comes first. */
+  get failedVersionCheck(): VersionCheck | undefined {
+    const failed = this.#versionChecks.filter(({ problem }) => problem !== undefined);
+    return failed.find(({ isOutdated }) => isOutdated) ?? failed[0];
   }
 
   /** Whether the last read from the cluster has failed. */

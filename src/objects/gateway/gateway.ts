@@ -37,8 +37,9 @@ export class Gateway<S = unknown, V extends Visitor = Visitor> implements AppTyp
   }
 
   /**
-   * For a health check and for metrics. A gateway is `unreachable` after 8 s without the cluster, and `outdated` while
-   * objects have a later `version` than its class and all servers.
+   * For a health check and for metrics. A gateway is `unreachable` after 8 s without the cluster. It has a `reason` while
+   * objects have a later `version` than its class and all servers, and is then `outdated` if it started after they got
+   * that version. An outdated gateway still serves all other objects.
    */
   get status(): GatewayStatus {
     return this.#connections.status;

@@ -36,12 +36,20 @@ export class VersionCheck {
   #timer: TimerHandle | undefined;
   #isStopped = false;
   #lastError = "";
+  /** Whether a check has found no object of a higher version, so that this gateway came before them. */
+  #wasCurrent = false;
 
   constructor(served: ServedVersion, isExposed: boolean, report: (error: unknown) => void) {
     this.#served = served;
     this.#isExposed = isExposed;
     this.#report = report;
-    void this.#check();
+    // The first check must not wait for the timer, since a higher version may appear meanwhile.
+    if (isExposed || served.whenServed === undefined) void this.#check();
+    else void served.whenServed.then(() => (this.#isStopped ? undefined : this.#check()));
+  }
+
+  get isOutdated(): boolean {
+    return this.problem !== undefined && !this.#wasCurrent;
   }
 
   stop(): void {
@@ -53,9 +61,10 @@ export class VersionCheck {
     let isBehind = false;
     try {
       const isNeeded = this.#isExposed || this.#served.isServedHere();
-      const stored = isNeeded ? await storedVersion(this.#served) : null;
-      isBehind = stored !== null && stored.version > this.#served.version;
-      const problem = isBehind ? await this.#problemOf(stored!.object) : undefined;
+      const higher = isNeeded ? await this.#higherVersion() : undefined;
+      isBehind = higher !== undefined;
+      this.#wasCurrent ||= isNeeded && !isBehind;
+      const problem = higher === undefined ? undefined : await this.#problemOf(higher);
       if (problem !== undefined && this.problem === undefined)
         this.#report(new KvorumError("outdated", problem));
       this.problem = problem;
@@ -68,13 +77,21 @@ export class VersionCheck {
     this.#timer = this.#served.caller.driver.clock.setTimer(delay, () => void this.#check());
   }
 
+  /** The version of the recorded object, if it is above this program's. A deletion or a restore may have ended that. */
+  async #higherVersion(): Promise<number | undefined> {
+    const { caller, names, version: own } = this.#served;
+    const recorded = await storedVersion(this.#served);
+    if (recorded === null || recorded.version <= own) return undefined;
+    const { version = 0 } = (await new Inventory(caller, names).find(recorded.object)) ?? {};
+    return version > own ? version : undefined;
+  }
+
   /** A health check may be public, so the text does not name the object. */
-  async #problemOf(object: string): Promise<string | undefined> {
+  async #problemOf(version: number): Promise<string | undefined> {
     const { caller, names } = this.#served;
-    const { version = 0 } = (await new Inventory(caller, names).find(object)) ?? {};
     const { servers } = await directoryOf(caller, names).ask(directoryCalls.info());
     const versions = servers.flatMap(({ name, status }) => (status === "up" ? versionOf(name) : []));
-    if (version <= Math.max(this.#served.version, ...versions)) return undefined;
+    if (versions.some((each) => each >= version)) return undefined;
     return (
       `Objects of "${names.keyspace}" have version ${version}, which no running server can load. ` +
       `This program has version ${this.#served.version}. ${remedyFor(version)}`

@@ -86,6 +86,8 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
   readonly #inventory: Inventory;
   #requests: RequestSender | null = null;
   #isServedHere = false;
+  #onServed!: () => void;
+  readonly #whenServed = new Promise<void>((resolve) => (this.#onServed = resolve));
   readonly #methods: ProxyHandler<Target> = {
     get: (target, method, calls) => {
       if (typeof method === "symbol" || isProbe(method)) return undefined;
@@ -166,6 +168,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
     const host: ServerHost = new ServerHost(this.#caller, this.#names, definition, terms);
     await host.start();
     this.#isServedHere = true;
+    this.#onServed();
     return new ObjectServer(host);
   }
 
@@ -185,7 +188,8 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
   [VERSION](): ServedVersion | undefined {
     if (this.#definition === null) return undefined;
     const { version } = this.#definition;
-    return { caller: this.#caller, names: this.#names, version, isServedHere: () => this.#isServedHere };
+    const isServedHere = (): boolean => this.#isServedHere;
+    return { caller: this.#caller, names: this.#names, version, isServedHere, whenServed: this.#whenServed };
   }
 
   get #sender(): RequestSender {

@@ -120,7 +120,7 @@ async function startServer(starter: Starter, cwd: string, KVORUM_URL: string): P
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (output += String(text)));
   onTestFailed(() => console.error(cwd, output));
   onTestFinished(async () => void (child.kill("SIGKILL"), await ended));
-  const health = async (): Promise<string> => (await fetch(`http://127.0.0.1:${port}/health`)).text();
+  const health = async (): Promise<string> => (await fetch(`http://127.0.0.1:${port}/health/deploy`)).text();
   await expect.poll(health).toBe("ok");
   return { port, health, stop: () => (child.kill(), ended) };
 }

@@ -254,6 +254,32 @@ test("an old server works beside a later version, and is outdated without it unt
     expect([await call.sell("adult"), first.app.status.state]).toEqual([3, "serving"]);
   }));
 
+test.each(["shows", "tours"] as const)(
+  "a withdrawn canary of %s leaves earlier gateways serving with a reason, and later ones outdated",
+  (keyspace) =>
+    play(async ({ sim, deploy }) => {
+      // Pages cannot reach tours, whose server starts after the gateway.
+      const earlier = gatewayOf(sim.db, {});
+      for (const each of [sim.db.shows, sim.db.tours]) await each.serve(quiet);
+      const canary = await deploy({ adds: true, version: 2 });
+      await canary.app.as({ id: "ada" })[keyspace].get("a").call.sell("adult");
+      await sim.sleep(500);
+      canary.process.kill();
+      const later = gatewayOf(sim.db, {});
+      await sim.sleep(15_000);
+      const reason = expect.stringContaining(`"${keyspace}" have version 2`);
+      expect([earlier.status, later.status]).toMatchObject([
+        { state: "serving", reason },
+        { state: "outdated", reason },
+      ]);
+      for (const app of [earlier, later]) await app.as({ id: "ada" }).shows.get("b").call.sell("adult");
+      await deploy({ adds: true, version: 2 });
+      await sim.sleep(1500);
+      for (const { status } of [earlier, later])
+        expect([status.state, status.reason]).toEqual(["serving", undefined]);
+    }),
+);
+
 test("a rollback across the version of a class that pages cannot reach fails the health of its servers only", () =>
   play(async ({ sim, deploy }) => {
     const second = await deploy({ adds: true, version: 2 });
