@@ -3,7 +3,7 @@ import { Definition } from "../classes/definition.ts";
 import { ObjectState } from "../classes/object-state.ts";
 import { plainCopy } from "../classes/plain-copy.ts";
 import { timelessContext } from "./calls/call-context.ts";
-import { runView } from "./view-run.ts";
+import { followUsage, runView } from "./view-run.ts";
 
 class Game {
   board: Record<string, { piece: string }> = { e2: { piece: "pawn" }, e1: { piece: "king" } };
@@ -66,6 +66,16 @@ test("a view may fill a transient memo cache", () => {
   const state = game();
   viewOf(state, ({ cache }) => cache.set("e2", 1).size);
   expect(viewOf(state, ({ cache }) => cache.get("e2"))).toBe(1);
+});
+
+test("with an owner of 1.0.0, which names no keys, only a lookup counts as unaffected", () => {
+  const state = game().view as Game;
+  followUsage(state, "game", { seen: true, moves: true });
+  const reads: boolean[] = [];
+  const onStale = (_field: string, isRead: boolean): void => void reads.push(isRead);
+  for (const compute of [() => state.seen.has("e2"), () => state.seen.size, () => state.moves])
+    runView(state, { context: timelessContext("game"), compute, onTransient() {}, onStale }, plainCopy);
+  expect(reads).toEqual([false, true, true]);
 });
 
 test("a view that reads a missing constructor dependency is reported", () => {

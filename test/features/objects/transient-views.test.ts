@@ -15,7 +15,21 @@ class Doc {
   length: number | null = null;
   memo = new Map<string, string>();
   units = { suffix: "!" };
+  ready = new Set<string>();
+  crowd = new Set<number>();
+  scores: Record<string, number> = {};
+  slots: string[] = [];
+  lock: object | null = {};
+  rooms = new Map([["hall", { name: "Hall", guests: new Set<string>() }]]);
 
+  join(): void {
+    this.ready.add("ada").add("bob");
+    for (let id = 0; id < 1000; id++) this.crowd.add(id);
+    this.scores["ada"] = 7;
+    this.slots.push("ada");
+    this.lock = null;
+    this.rooms.get("hall")!.guests.add("ada");
+  }
   edit(): string {
     const { stats, units } = this;
     stats.edits[0]!++;
@@ -39,10 +53,10 @@ class Doc {
 
 const docs = served(Doc, {
   shards: 1,
-  transient: ["isLocked", "banned", "stats", "length", "memo", "units", "metrics"],
+  transient: Object.keys(new Doc()).filter((field) => field !== "text"),
 });
 
-test.each<[string, "edit" | "ban", (doc: Doc) => unknown, string]>([
+test.each<[string, "edit" | "ban" | "join", (doc: Doc) => unknown, string]>([
   ["a view of what a method has changed fails", "edit", (doc) => doc.stats.edits, "cannot use this.stats"],
   [
     "a view of a changed flag fails",
@@ -60,7 +74,34 @@ test.each<[string, "edit" | "ban", (doc: Doc) => unknown, string]>([
     (doc) => [doc.text, doc.memo.size > 99 && doc.memo.clear()],
     "shows a!",
   ],
-  ["a lookup in it is reported", "edit", (doc) => doc.memo.has(doc.text), "changes to this.memo"],
+  ["a test for a changed key fails", "join", (doc) => doc.ready.has("ada"), "cannot use this.ready"],
+  ["a lookup of it fails", "edit", (doc) => doc.memo.get(doc.text) ?? "", "cannot use this.memo"],
+  ["a lookup in a large set fails", "join", (doc) => doc.crowd.has(999), "cannot use this.crowd"],
+  ["a lookup in a record fails", "join", (doc) => doc.scores["ada"] ?? 0, "cannot use this.scores"],
+  ["a lookup with in fails", "join", (doc) => "ada" in doc.scores, "cannot use this.scores"],
+  ["hasOwn fails", "join", (doc) => Object.hasOwn(doc.scores, "ada"), "cannot use this.scores"],
+  ["a lookup in an array fails", "join", (doc) => doc.slots[0] ?? "", "cannot use this.slots"],
+  ["a nested lookup fails", "join", (doc) => doc.rooms.get("hall")!.guests.has("ada"), "use this.rooms"],
+  ["a test for a removed object fails", "join", (doc) => doc.lock === null, "cannot use this.lock"],
+  ["a wrong comparison of a size fails", "join", (doc) => doc.crowd.size === 1000, "use this.crowd"],
+  ["a right one works", "join", (doc) => doc.ready.size > 2, "shows false"],
+  ["a lookup of an unchanged key works", "join", (doc) => doc.ready.has("eve"), "shows false"],
+  ["a nested constant works", "join", (doc) => doc.rooms.get("hall")!.name, "shows Hall"],
+  [
+    "a cache that the view fills and empties works",
+    "edit",
+    (doc) => [doc.html(), doc.memo.clear()],
+    "shows <p>a!",
+  ],
+  [
+    "a cache that evicts in a loop works",
+    "join",
+    ({ crowd, text }) => {
+      while (crowd.size > 99) crowd.delete(crowd.values().next().value!);
+      return text;
+    },
+    "shows a",
+  ],
   ["a cache that the view leaves unfilled works", "edit", (doc) => doc.memo.get("") ?? doc.text, "shows a!"],
   ["a constant beside a counter works", "edit", (doc) => doc.text + doc.stats.unit, "shows a!kg"],
   ["allow fails, although no stored field has changed", "ban", (doc) => doc.text, "cannot use this.banned"],
