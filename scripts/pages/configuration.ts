@@ -69,6 +69,12 @@ matters only in names and paths. An ambiguous value is refused, with a message t
 - Configurations, histories, password files and certificates can be in UTF-8 or UTF-16, with any line endings.
   Text in another encoding is refused with its line number.
 
+## Repeated flags
+
+If you repeat a flag that is a setting, such as \`--url\` or \`--timeout\`, the last value counts. A flag that selects what
+a command works on never loses a value. Either the command uses all of them, as with \`kvorum backup --keyspace\`, or it
+does nothing and exits with 2, as with \`kvorum export --match\`.
+
 ## Which cluster a command talks to
 
 The environment variable \`KVORUM_URL\` names the cluster for every command, the shell, \`kvorum bench\` and the examples.

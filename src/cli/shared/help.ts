@@ -1,5 +1,6 @@
 /** Helpers for defining commands and formatting their help. */
 import { type Command, Option } from "commander";
+import { usage } from "./failure.ts";
 
 export const URL_OPTION: [string, string] = [
   "--url <url>",
@@ -16,6 +17,26 @@ export function choice(flags: string, description: string, words: readonly strin
   const option = new Option(flags, description).choices(words);
   const check = option.parseArg!.bind(option);
   return option.argParser((text: string) => check(text.trim().toLowerCase(), undefined));
+}
+
+/**
+ * An option that selects what a command works on. Whoever repeats it means both selections, so it refuses a second
+ * one. Options that collect their values need no such check, and of a repeated setting the last one counts.
+ */
+export function selector(
+  flags: string,
+  description: string,
+  parse: (text: string) => unknown = (text) => text,
+): Option {
+  const option = new Option(flags, description);
+  let first: string | undefined;
+  return option.argParser((text: string) => {
+    if ((first ??= text) === text) return parse(text);
+    throw usage(
+      `${option.long} is given more than once: "${first}" and "${text}"`,
+      "Give it once, with commas if it takes a list, or run the command for each value.",
+    );
+  });
 }
 
 /** A subcommand with the options that all of them have. */

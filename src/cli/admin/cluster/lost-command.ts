@@ -11,7 +11,7 @@ import { lostFilesIn } from "../../../server/diagnostics/lost-folder.ts";
 import type { ListedLostFile } from "../../../server/http/admin/lost-writes.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, messageOf, usage } from "../../shared/failure.ts";
-import { addHelp, type ReportFlags, URL_OPTION } from "../../shared/help.ts";
+import { addHelp, type ReportFlags, selector, URL_OPTION } from "../../shared/help.ts";
 import { typedPath } from "../../shared/input/text-file.ts";
 import {
   fetchLostFiles,
@@ -41,7 +41,7 @@ interface LostFiles {
 export function defineLost(lost: Command, context: CliContext): void {
   lost
     .option(...URL_OPTION)
-    .option("--data <folder>", "look into the data directory of a node, which need not run")
+    .addOption(selector("--data <folder>", "look into the data directory of a node, which need not run"))
     .option("--json", "print one JSON object for each write")
     .option(
       "--done",

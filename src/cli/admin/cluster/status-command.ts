@@ -6,7 +6,7 @@ import { diagnose, removedNode } from "../../../node/report/diagnosis.ts";
 import { ambiguity, parseDuration } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
-import { addHelp, type ReportFlags, URL_OPTION } from "../../shared/help.ts";
+import { addHelp, type ReportFlags, selector, URL_OPTION } from "../../shared/help.ts";
 import { durationOf } from "../../shared/input/duration-flag.ts";
 import { clusterView } from "../../shared/remote/cluster-status.ts";
 import { nodeUrls, reachNode } from "../../shared/remote/http-client.ts";
@@ -28,12 +28,14 @@ interface StatusFlags extends ReportFlags {
 export function defineStatus(status: Command, context: CliContext): void {
   status
     .option(...URL_OPTION)
-    .option("--shards [keyspace]", "list every shard, healthy ones too, or those of one keyspace")
+    .addOption(
+      selector("--shards [keyspace]", "list every shard, healthy ones too, or those of one keyspace"),
+    )
     .option("--all", "leave nothing out: every problem, node, keyspace and shard")
     .option("--json", "print JSON, which is always complete")
     .option("--watch [seconds]", "show it again every second, or every so many seconds, until Ctrl-C")
     .option("--wait [duration]", "first wait until no data moves any more; fail if that takes longer")
-    .option("--node <name>", "with --wait: also until this node has joined and is up")
+    .addOption(selector("--node <name>", "with --wait: also until this node has joined and is up"))
     .action(async (flags: StatusFlags) => {
       const urls = nodeUrls(flags.url, context.env);
       if (flags.node !== undefined && flags.wait === undefined)

@@ -7,7 +7,7 @@ import { type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { isExternal } from "../../../core/replication/replications.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, codeOf, usage } from "../../shared/failure.ts";
-import { addHelp, type ReportFlags, URL_OPTION } from "../../shared/help.ts";
+import { addHelp, type ReportFlags, selector, URL_OPTION } from "../../shared/help.ts";
 import { withProgress } from "../../shared/progress/progress.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import { verifyShard } from "../../shared/remote/http-client.ts";
@@ -50,9 +50,11 @@ export function defineVerify(verify: Command, context: CliContext): void {
     .option(...URL_OPTION)
     .option("--json", "print one JSON object for each shard")
     .option("--repair", "repair the keys that differ or are damaged, by the majority for each record")
-    .option(
-      "--prefer <nodes>",
-      "where there is no majority, the first of these nodes that has a replica decides",
+    .addOption(
+      selector(
+        "--prefer <nodes>",
+        "where there is no majority, the first of these nodes that has a replica decides",
+      ),
     )
     .action(async (keyspace: string | undefined, flags: VerifyFlags) => {
       const { url, status } = await reachCurrent(flags.url, context, keyspace);

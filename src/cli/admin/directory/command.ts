@@ -5,7 +5,7 @@ import type { DirectoryInfo, Placement, ServerInfo } from "../../../api/types/di
 import { retry } from "../../../io/world/retry.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, usage } from "../../shared/failure.ts";
-import { subcommands } from "../../shared/help.ts";
+import { selector, subcommands } from "../../shared/help.ts";
 import { count } from "../../shared/input/count.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import type { Reached } from "../../shared/remote/http-client.ts";
@@ -82,7 +82,7 @@ export function defineDirectory(parent: Command, { env, stderr, stdout, style }:
     return [info, directoryText(info, style)];
   }).alias("servers");
   on("keys <directory>", "List keys with their owners.", keys)
-    .option("--server <name>", "only those of this server")
+    .addOption(selector("--server <name>", "only those of this server"))
     .option("--limit <number>", `default: ${LISTED}`);
   on(
     "lookup <directory> <key>",

@@ -26,7 +26,7 @@ import {
   ORDER_OPTION,
 } from "../../shared/input/front-end-flags.ts";
 import { administer, nodeUrls, reachNode, requestChange } from "../../shared/remote/http-client.ts";
-import { addHelp, command, type ReportFlags, URL_OPTION, type UrlFlag } from "../../shared/help.ts";
+import { addHelp, command, type ReportFlags, selector, URL_OPTION, type UrlFlag } from "../../shared/help.ts";
 import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
 import { bytes, duration, plural } from "../../shared/text/units.ts";
@@ -446,7 +446,7 @@ function addPromote(keyspace: Command, context: CliContext): void {
     .description(
       "Let shards that have lost the replicas with their latest writes go on from the best replica that is left. This may lose acknowledged writes.",
     )
-    .option("--shard <number>", "only this shard (default: all that need it)")
+    .addOption(selector("--shard <number>", "only this shard (default: all that need it)"))
     .option("--yes", "really do it")
     .option(...URL_OPTION)
     .action(async (name: string, flags: UrlFlag & { shard?: string; yes?: true }) => {

@@ -5,7 +5,7 @@ import type { PlacementStatus } from "../../../api/plan.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
 import { summaryOf } from "../../../node/catalog/keyspace.ts";
 import type { CliContext } from "../../shared/context.ts";
-import { addHelp, type ReportFlags, URL_OPTION } from "../../shared/help.ts";
+import { addHelp, type ReportFlags, selector, URL_OPTION } from "../../shared/help.ts";
 import type { ExplainedKeyspace } from "../../shared/remote/answers.ts";
 import { fetchExplanation, nodeUrls, reachNode } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
@@ -21,9 +21,11 @@ interface Flags extends ReportFlags {
 export function defineExplain(explain: Command, context: CliContext): void {
   explain
     .option(...URL_OPTION)
-    .option(
-      "--key <key>",
-      "show only the leader of this key's shard; with the keyspace's prefix, as Redis clients write it",
+    .addOption(
+      selector(
+        "--key <key>",
+        "show only the leader of this key's shard; with the keyspace's prefix, as Redis clients write it",
+      ),
     )
     .option("--json", "print JSON")
     .action(async (name: string, flags: Flags) => {

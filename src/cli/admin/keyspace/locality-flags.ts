@@ -3,6 +3,7 @@ import type { Command } from "commander";
 import type { AlterRequest } from "../../../api/admin.ts";
 import { FAILURE_DOMAINS, type Locality } from "../../../api/keyspaces.ts";
 import { oneOf, usage } from "../../shared/failure.ts";
+import { selector } from "../../shared/help.ts";
 import { defined } from "../../shared/input/defined.ts";
 
 /** `false`: the flag was given with `--no-`. */
@@ -20,8 +21,8 @@ export const addLocality = (to: Command): Command =>
       `the loss that it should outlive: ${FAILURE_DOMAINS.join(", ")} (at first: node)`,
     )
     .option("--leader-region <region>", "where its leaders should be")
-    .option("--regions <regions>", "the only regions that may hold its data, such as eu,us")
-    .option("--read-replicas <counts>", "copies without a vote by region, such as us=1,eu=2");
+    .addOption(selector("--regions <regions>", "the only regions that may hold its data, such as eu,us"))
+    .addOption(selector("--read-replicas <counts>", "copies without a vote by region, such as us=1,eu=2"));
 
 export const addLocalityRemoval = (to: Command): Command =>
   to

@@ -6,7 +6,7 @@ import type { JsonBytes } from "../../../server/http/data/inputs.ts";
 import type { ListedRanges, ScannedPage } from "../../../server/http/data/ranges.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { usage } from "../../shared/failure.ts";
-import { addHelp, command, type ReportFlags, URL_OPTION } from "../../shared/help.ts";
+import { addHelp, command, type ReportFlags, selector, URL_OPTION } from "../../shared/help.ts";
 import { count } from "../../shared/input/count.ts";
 import { withProgress } from "../../shared/progress/progress.ts";
 import { type Query, RemoteData } from "../../shared/remote/data.ts";
@@ -122,9 +122,9 @@ function listText(ranges: ListedRanges["ranges"], { style }: CliContext): string
 
 export function defineScan(scan: Command, context: CliContext): void {
   scan
-    .option("--from <key>", "the lowest key, without the name of the keyspace")
-    .option("--to <key>", "only keys below it")
-    .option("--prefix <text>", "only keys that begin with it")
+    .addOption(selector("--from <key>", "the lowest key, without the name of the keyspace"))
+    .addOption(selector("--to <key>", "only keys below it"))
+    .addOption(selector("--prefix <text>", "only keys that begin with it"))
     .option("--reverse", "from the highest key downwards")
     .option("--values", "with the values of strings, after a tab")
     .option("--limit <count>", "at most so many keys (default: all)")

@@ -11,7 +11,7 @@ import { verifyReceipt } from "../../../client/ledger/receipts.ts";
 import { ambiguity, parseNumber } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, codeOf, messageOf, usage } from "../../shared/failure.ts";
-import { type ReportFlags, subcommands } from "../../shared/help.ts";
+import { type ReportFlags, selector, subcommands } from "../../shared/help.ts";
 import { typedPath } from "../../shared/input/text-file.ts";
 import { textPieces } from "../../shared/input/text-stream.ts";
 import { Progress } from "../../shared/progress/progress.ts";
@@ -55,7 +55,7 @@ export function defineLedger(ledger: Command, context: CliContext): void {
     "append <ledger> [entries...]",
     "Append the arguments atomically, or the lines of a file or of standard input in several steps.",
   )
-    .option("--file <path>", "an entry for each line that is not blank")
+    .addOption(selector("--file <path>", "an entry for each line that is not blank"))
     .option("--if-size <number>", "only while the ledger has so many entries")
     .action((name: string, entries: string[], flags: Flags) => append(name, entries, flags, context));
   add("head <ledger>", "Print the head, which stands for all entries so far.").action(
@@ -75,7 +75,7 @@ export function defineLedger(ledger: Command, context: CliContext): void {
     exportTo(name, file ?? "-", flags, context),
   );
   add("verify [ledger]", "Recompute all hashes, and name the first entry that does not fit.")
-    .option("--file <path>", "an export or a receipt; - is standard input")
+    .addOption(selector("--file <path>", "an export or a receipt; - is standard input"))
     .option(
       "--head <head>",
       "an earlier head that you trust; may be repeated",

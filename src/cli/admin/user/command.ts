@@ -14,7 +14,7 @@ import type { UserPut } from "../../../server/security/administer.ts";
 import { newSecret, tokenOf } from "../../../server/security/token.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, usage } from "../../shared/failure.ts";
-import { addHelp, command, type ReportFlags, URL_OPTION, type UrlFlag } from "../../shared/help.ts";
+import { addHelp, command, type ReportFlags, selector, URL_OPTION, type UrlFlag } from "../../shared/help.ts";
 import type { ListedUser } from "../../shared/remote/answers.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import { administer, listUsers } from "../../shared/remote/http-client.ts";
@@ -148,7 +148,7 @@ function addRoles(user: Command, context: CliContext): void {
 
   const revoke = command(user, "revoke <name> <keyspace>")
     .description("Revoke a user's grant for a keyspace, channel or pattern, as shown by `kvorum user list`.")
-    .option("--role <role>", "only this role (default: all, in keyspaces and on channels)")
+    .addOption(selector("--role <role>", "only this role (default: all, in keyspaces and on channels)"))
     .option(...URL_OPTION)
     .action(async (name: string, keyspace: string, flags: UrlFlag & { role?: string }) => {
       const { url, grants, channels = [] } = await find(name, flags, context);

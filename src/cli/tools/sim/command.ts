@@ -33,7 +33,7 @@ import { APPLICATION_NAMES, APPLICATIONS, isApplicationName } from "../../../sim
 import { isWorkloadName, WORKLOAD_NAMES, WORKLOADS } from "../../../sim/workloads/workloads.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, oneOf, usage } from "../../shared/failure.ts";
-import { addHelp } from "../../shared/help.ts";
+import { addHelp, selector } from "../../shared/help.ts";
 import { defined } from "../../shared/input/defined.ts";
 import {
   answerOption,
@@ -88,18 +88,20 @@ const DEFAULT_MINUTES = 2;
 export function defineSim(sim: Command, context: CliContext): void {
   sim
     .option("--seed <number>", "one seed, with a detailed report")
-    .option("--seeds <from-to>", "these seeds")
+    .addOption(selector("--seeds <from-to>", "these seeds"))
     .option(
       "--minutes <minutes>",
       `run for this long, starting at a random seed (default ${DEFAULT_MINUTES})`,
     )
-    .option("--workload <name>", "what clients do (default: drawn from the seed)")
-    .option(
-      "--swarm [names]",
-      "features and operators' actions together, such as locks,drop (default: drawn from the seed)",
+    .addOption(selector("--workload <name>", "what clients do (default: drawn from the seed)"))
+    .addOption(
+      selector(
+        "--swarm [names]",
+        "features and operators' actions together, such as locks,drop (default: drawn from the seed)",
+      ),
     )
-    .option("--mix <name>", "which faults are injected (default: drawn from the seed)")
-    .option("--faults <names>", "only these faults, such as wipe,crash, otherwise as in the mix")
+    .addOption(selector("--mix <name>", "which faults are injected (default: drawn from the seed)"))
+    .addOption(selector("--faults <names>", "only these faults, such as wipe,crash, otherwise as in the mix"))
     .option("--nodes <count>", "machines at the start (default: drawn from the seed)")
     .option("--clients <count>", "clients (default: drawn from the seed)")
     .option("--seconds <seconds>", "virtual time under faults (default: drawn from the seed)")
@@ -108,7 +110,9 @@ export function defineSim(sim: Command, context: CliContext): void {
       "--every <moment>",
       `a crash at every ${CRASH_MOMENTS.join(", ")} of one machine in a short run, in turn`,
     )
-    .option("--strikes <numbers>", "only these faults of the schedule, by number, such as 3,7; or none")
+    .addOption(
+      selector("--strikes <numbers>", "only these faults of the schedule, by number, such as 3,7; or none"),
+    )
     .option(
       "--replication <protocol>",
       `of the keyspace that clients use: ${REPLICATIONS.join(", ")}`,
@@ -127,9 +131,11 @@ export function defineSim(sim: Command, context: CliContext): void {
     .option("--placement <rule>", "range: its ranges split, merge and move all the time")
     .option("--count-from <number>", "its versions and fencing tokens begin at this number")
     .option("--reshard", "its number of shards changes all the time")
-    .option(
-      "--migrate <protocols>",
-      "it migrates all the time, among its own protocol and these, such as chain,active",
+    .addOption(
+      selector(
+        "--migrate <protocols>",
+        "it migrates all the time, among its own protocol and these, such as chain,active",
+      ),
     )
     .option("--readers <mode>", "fixed or changing: two of five nodes are distant, and hold read replicas")
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")

@@ -3,7 +3,7 @@ import { type Command, Option } from "commander";
 import { DATABASES } from "../../../core/keys/databases.ts";
 import type { CliContext, Output } from "../../shared/context.ts";
 import { CliError, usage } from "../../shared/failure.ts";
-import { ADDRESS_OPTION, addHelp, choice } from "../../shared/help.ts";
+import { addHelp, ADDRESS_OPTION, choice, selector } from "../../shared/help.ts";
 import { printable } from "../../shared/text/printable.ts";
 import { TransferReport } from "./report.ts";
 import { DEFAULT_STATE, type Flags, runExport, runImport } from "./run.ts";
@@ -22,9 +22,11 @@ function ownDatabase(text: string): number {
 
 const withCommonOptions = (target: Command): Command =>
   target
-    .option(
-      "--match <pattern>",
-      "only keys and objects (KEYSPACE:NAME) that match, as in SCAN; without functions",
+    .addOption(
+      selector(
+        "--match <pattern>",
+        "only keys and objects (KEYSPACE:NAME) that match, as in SCAN; without functions",
+      ),
     )
     .option("--prefix <text>", "put this before every key, such as a keyspace's name and a colon")
     .addOption(
@@ -45,8 +47,12 @@ const withCommonOptions = (target: Command): Command =>
       ]),
     )
     .option("--verbose", "name every key that is left out or differs, not only the first")
-    .option("--db <number>", "only this database of Redis or of the file (default: all)", database)
-    .option("--kvorum-db <number>", "the database of Kvorum that goes with it (default: 0)", ownDatabase)
+    .addOption(
+      selector("--db <number>", "only this database of Redis or of the file (default: all)", database),
+    )
+    .addOption(
+      selector("--kvorum-db <number>", "the database of Kvorum that goes with it (default: 0)", ownDatabase),
+    )
     .option("--redis-password-file <file>", "file with the password for Redis (or REDISCLI_AUTH)")
     .option("--redis-ca <file>", "use TLS with Redis, and trust this certificate authority")
     .option("--redis-cert <file>", "client certificate for Redis")
@@ -94,7 +100,7 @@ export function defineImport(target: Command, context: CliContext): void {
 
 export function defineExport(target: Command, context: CliContext): void {
   withCommonOptions(target)
-    .option("--keyspace <name>", "only the keys of this keyspace; without functions")
+    .addOption(selector("--keyspace <name>", "only the keys of this keyspace; without functions"))
     .option("--strip-keyspace", "take its name and the colon off every key")
     .action((to: string, flags: Flags) =>
       reported(flags, context, to === "-" ? context.stderr : context.stdout, (report) =>
