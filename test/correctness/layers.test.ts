@@ -94,7 +94,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "src/objects/state": [
     ["errors.ts", "slices.ts"],
-    ["values"],
+    ["values", "steps.ts"],
     ["parts"],
     ["calls"],
     ["proxies", "determinism"],

@@ -59,8 +59,10 @@ export interface ClassOutline {
   readonly maxStateBytes: number;
   /** Null if the constructor needs the name of its object. */
   readonly tables: readonly string[] | null;
-  /** Whether the class has a `migrate`. Servers of 0.6.0 publish neither this nor the members. */
+  /** Whether the class has migrations. Servers of 0.6.0 publish neither this nor the members. */
   readonly migrates?: boolean;
+  /** The earliest version that its steps can migrate. Default 1. */
+  readonly earliest?: number;
   readonly members?: MembersOutline | undefined;
 }
 
@@ -76,6 +78,7 @@ export interface TableOutline {
   readonly by: readonly string[];
   readonly onChange?: string | undefined;
   readonly migrates: boolean;
+  readonly earliest?: number;
 }
 
 /** Begins a gateway's entry, which ends with the method that its `allow` names, if any. */

@@ -13,6 +13,7 @@ import { Comparison } from "../state/determinism/comparison.ts";
 import { isDevelopment } from "../state/determinism/guard.ts";
 import { refusal } from "../state/errors.ts";
 import { NATIVE_WRITE } from "../state/parts/usage.ts";
+import { checkSteps, type Migration, migrationOf } from "../state/steps.ts";
 import {
   checkCallable,
   checkClass,
@@ -28,7 +29,7 @@ import { DEFAULT_MAX_ARGUMENT_BYTES, decodeValue, encodeArguments, tooLarge } fr
 import { membersOfClass } from "./outline.ts";
 import { idOfCode, idOfName, isNamed, MAX_RELEASE_LENGTH, type Release } from "./releases/release.ts";
 import type { MethodName, ObjectClass, Schemas } from "./types.ts";
-import { tablesIn } from "./table.ts";
+import { checkTableSteps, tablesIn } from "./table.ts";
 
 export interface ClassOptions<T> {
   /** The methods that callers may call. Default: all whose names do not start with `_`. */
@@ -49,7 +50,7 @@ export interface ClassOptions<T> {
    * fails its call.
    */
   readonly transient?: readonly ((keyof T & string) | (string & {}))[];
-  /** A whole number from 1. Raise it when stored fields need `migrate`. Default 1. */
+  /** A whole number from 1. Raise it when stored fields or rows need `migrations`. Default 1. */
   readonly version?: number;
   /**
    * A name that compatible builds share. Change it when an argument or a view changes incompatibly: what one release
@@ -58,9 +59,14 @@ export interface ClassOptions<T> {
    */
   readonly release?: string | undefined;
   /**
-   * Turns the fields that version `from` stored into those of this version. It returns them, or changes `old`
-   * and returns nothing. Fields that are missing then get their initial values. Default: keeps all fields.
+   * A step for each version from 2 on, or null if that version changes no field. Step 3 gets the fields of version 2,
+   * and returns those of version 3, or changes `old` and returns nothing. An object passes once through each step that
+   * it lacks, and is refused if one is missing. Fields that it lacks after the last step get their initial values.
+   * Keep the steps for as long as backups hold their versions. Default: keeps all fields.
    */
+  // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
+  readonly migrations?: { readonly [version: number]: ((old: any, from: number) => object | void) | null };
+  /** Prefer `migrations`. This one function runs whenever `version` rises, so it must handle every version `from`. */
   // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
   readonly migrate?: (old: any, from: number) => Partial<T> | void;
   /** For some methods, a Standard Schema of the array of their arguments. A method gets its output. */
@@ -88,7 +94,8 @@ export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   transient: "ephemeral volatile",
   version: "",
   release: "build commit deployment",
-  migrate: "migration migrations upgrade",
+  migrations: "migration upgrade steps",
+  migrate: "",
   schemas: "schema validators",
   maxStateBytes: "maxStateSize",
   maxArgumentBytes: "maxArgumentSize maxArgsBytes",
@@ -123,7 +130,7 @@ export class Definition<T extends object = object> {
   readonly name: string;
   readonly version: number;
   readonly release: Release;
-  readonly migrate: ClassOptions<T>["migrate"];
+  readonly migrate: Migration | undefined;
   readonly maxStateBytes: number;
   readonly maxArgumentBytes: number;
   readonly maxResultBytes: number;
@@ -168,11 +175,10 @@ export class Definition<T extends object = object> {
     if (release !== undefined && (typeof release !== "string" || release.length > MAX_RELEASE_LENGTH))
       throw badRequest(`release is a string of at most ${MAX_RELEASE_LENGTH} characters.`);
     if (typeof guard !== "boolean") throw badRequest("guard is true or false.");
-    if (migrate !== undefined && typeof migrate !== "function")
-      throw badRequest("migrate is a function of the old state and its version.");
+    this.migrate = migrationOf(options);
     if (migrate !== undefined && options.version === undefined)
       throw badRequest("migrate runs when the version rises, so it needs the option version.");
-    this.migrate = migrate;
+    checkSteps(this.name, this.migrate, this.version);
     this.guard = replicated && guard;
     this.allowsAudits = options.guard !== false;
     this.#functions = new Map([...methodsOf(Class)].filter(([name]) => !replicated || !name.startsWith("_")));
@@ -220,7 +226,8 @@ export class Definition<T extends object = object> {
     this.report = server?.report;
     let mayHaveTriggers = [...this.#functions.keys()].some((name) => name.startsWith("_"));
     const lack = tryOut(this, (graph, initial) => {
-      if (server !== undefined) this.members = membersOfClass(Class, initial, tablesIn(graph), this.classes);
+      checkTableSteps(tablesIn(graph), this);
+      if (server !== undefined) this.members = membersOfClass(this, initial, tablesIn(graph));
       this.tables = [...tablesIn(graph).keys()];
       mayHaveTriggers = [...tablesIn(graph).values()].some(({ onChange }) => onChange !== undefined);
     });

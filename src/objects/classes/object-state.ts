@@ -19,9 +19,10 @@ import type { Pin } from "../state/parts/pin.ts";
 import { snapshotText } from "../state/patches/format.ts";
 import { PinnedProxies } from "../state/proxies/pinned-proxies.ts";
 import { atOnce, inSlices, type Work } from "../state/slices.ts";
+import { stepsFor } from "../state/steps.ts";
 import type { Definition } from "./definition.ts";
 import { encodeResult } from "./encoding.ts";
-import { warnOfRename } from "./releases/renames.ts";
+import { reportLeftFields, warnOfRename } from "./releases/renames.ts";
 import type { StateOf } from "./types.ts";
 
 export type { Applied };
@@ -85,7 +86,7 @@ export class ObjectState<T extends object = object> {
   }
 
   /**
-   * Takes a state of an earlier version as it is, which is right for a class without `migrate`. It shares this one's
+   * Takes a state of an earlier version as it is, which is right for a class without migrations. It shares this one's
    * graph.
    */
   asCurrentVersion(): ObjectState<T> {
@@ -143,7 +144,7 @@ export class ObjectState<T extends object = object> {
     }
   }
 
-  /** Returns a state that `isCurrent`, which needs a new snapshot. Throws if `migrate` does. */
+  /** Returns a state that `isCurrent`, which needs a new snapshot. Throws if a step does, or is missing. */
   migrated(): ObjectState<T> {
     return atOnce(this.#migration(new Map()));
   }
@@ -157,7 +158,10 @@ export class ObjectState<T extends object = object> {
     const definition = this.#definition;
     this.addFields();
     if (this.version === definition.version) return this;
-    const graph = yield* migrate(definition, this.#name, this.#graph, this.version, tables);
+    const subject = `The object ${JSON.stringify(this.#name)}`;
+    const steps = stepsFor(subject, definition.migrate, this.version, definition.version);
+    const { graph, initial } = yield* migrate(definition, this.#name, this.#graph, steps, tables);
+    if (steps.length === 0) reportLeftFields(definition, subject, this.version, this.#graph, initial);
     return new ObjectState(definition, this.#name, graph, definition.version);
   }
 

@@ -3,6 +3,7 @@ import type { ClassOutline, TableOutline } from "../../api/objects/published.ts"
 import { addToShape, type Shape } from "../../api/objects/shape.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Initial } from "../state/construct.ts";
+import { earliestVersion, type Migration } from "../state/steps.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import type { ValueClasses } from "../state/values/value-classes.ts";
 import { encodeResult } from "./encoding.ts";
@@ -17,12 +18,19 @@ function functionsOf(Class: { readonly prototype?: object }): string[] {
   return [...Object.getOwnPropertyNames(Class.prototype), ...functionsOf(Reflect.getPrototypeOf(Class)!)];
 }
 
+export function outlineOfMigration(
+  migration: Migration | undefined,
+  version: number,
+): Pick<TableOutline, "migrates" | "earliest"> {
+  const earliest = earliestVersion(migration, version);
+  return { migrates: migration !== undefined, ...(earliest > 1 && { earliest }) };
+}
+
 /** Has names and kinds but no values, which may be secret or random. */
 export function membersOfClass(
-  Class: object,
+  { Class, classes, version }: { Class: object; classes: ValueClasses; version: number },
   { fields, unset }: Initial,
   tables: ReadonlyMap<string, TableDeclaration>,
-  classes: ValueClasses,
 ): ClassOutline["members"] {
   const shapeOf = (value: unknown): Shape => {
     try {
@@ -40,7 +48,7 @@ export function membersOfClass(
       name,
       by,
       onChange,
-      migrates: migrate !== undefined,
+      ...outlineOfMigration(migrate, version),
     })),
     functions: [...new Set(functionsOf(Class))],
   };

@@ -4,6 +4,7 @@ import { KvorumError } from "../../core/errors.ts";
 import { currentScope } from "../state/calls/scope.ts";
 import { refusal } from "../state/errors.ts";
 import type { Graph } from "../state/graph.ts";
+import { checkSteps, type Migration, migrationOf } from "../state/steps.ts";
 import { isTable, TABLE } from "../state/values/table-field.ts";
 import type { TablePage } from "./page.ts";
 
@@ -72,13 +73,19 @@ export interface Table<Row> extends TableRows<Row> {
 export interface TableOptions<Row> {
   /** The fields to index. They hold strings, numbers, booleans, dates or null, or arrays of those. */
   readonly by?: readonly FieldOf<Row>[];
-  /** Turns a row that version `from` of the class stored into one of this version. It returns it, or changes `old`. */
+  /**
+   * A step for each version of the class from 2 on, or null if that version changes no row. Step 3 gets a row of
+   * version 2, and returns one of version 3, or changes `old`. An object whose rows lack a step is refused.
+   */
+  // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
+  readonly migrations?: { readonly [version: number]: ((old: any, from: number) => unknown) | null };
+  /** Prefer `migrations`. This one function runs whenever `version` rises, so it must handle every version `from`. */
   // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
   readonly migrate?: (old: any, from: number) => Row | void;
   /**
    * The trigger: a method `(key, row, old)` that runs for each changed row, in the same commit. It cannot await.
    * `row` is undefined for a deleted row, and `old` for a new one. The `_` in its name keeps callers from it.
-   * `old` is the last `row` that it got, even if `migrate` has changed it since. A fourth parameter gets its version.
+   * `old` is the last `row` that it got, even if a migration has changed it since. A fourth parameter gets its version.
    */
   readonly onChange?: `_${string}`;
   /**
@@ -90,7 +97,7 @@ export interface TableOptions<Row> {
 
 export interface TableDeclaration {
   readonly by: readonly string[];
-  readonly migrate: ((old: unknown, from: number) => unknown) | undefined;
+  readonly migrate: Migration | undefined;
   readonly onChange: string | undefined;
   readonly copy?: boolean | undefined;
 }
@@ -158,8 +165,8 @@ function opened(field: TableField): Table<unknown> {
   const scope = currentScope();
   if (scope?.state === undefined)
     throw badRequest(
-      "A table works in the methods and named views of its object, not in the constructor or in migrate. " +
-        "To fill one, have migrate return an array or a Map for it. To change its rows, use table({ migrate }).",
+      "A table works in the methods and named views of its object, not in the constructor or in a migration. " +
+        "To fill one, have a migration return an array or a Map for it. To change its rows, use table({ migrations }).",
     );
   if (!("openTable" in scope.context))
     throw badRequest(
@@ -174,22 +181,31 @@ function opened(field: TableField): Table<unknown> {
 export function table<Row>(options: TableOptions<Row> = {}): Table<Row> {
   checkOptions(options, {
     by: "index indexes indices",
-    migrate: "migration upgrade",
+    migrations: "migration upgrade steps",
+    migrate: "",
     onChange: "trigger triggers onWrite",
     copy: "clone copies",
   });
-  const { by = [], migrate, onChange, copy } = options;
+  const { by = [], onChange, copy } = options;
   if (copy !== undefined && typeof copy !== "boolean")
     throw badRequest("The copy of a table is true or false.");
   if (!Array.isArray(by) || !by.every((field) => typeof field === "string"))
     throw badRequest(`by lists the fields to index, as in table({ by: ["author"] }).`);
-  if (migrate !== undefined && typeof migrate !== "function")
-    throw badRequest("The migrate of a table is a function of the old row and its version.");
+  const migrate = migrationOf(options);
   if (onChange !== undefined && (typeof onChange !== "string" || !onChange.startsWith("_")))
     throw badRequest(
       `onChange names a method that begins with _, so that no caller can call it: "_onMessage".`,
     );
   return new TableField({ by: [...new Set(by)], migrate, onChange, copy }) as unknown as Table<Row>;
+}
+
+/** Throws `bad-request` unless the steps of each table fit the version and the steps of its class. */
+export function checkTableSteps(
+  tables: ReadonlyMap<string, TableDeclaration>,
+  ofClass: { readonly version: number; readonly migrate: Migration | undefined },
+): void {
+  for (const [name, { migrate }] of tables)
+    checkSteps(`The table ${name}`, migrate, ofClass.version, ofClass.migrate);
 }
 
 /** The tables of a state, by the names of their fields. */

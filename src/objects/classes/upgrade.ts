@@ -22,7 +22,7 @@ export interface FailedRow {
 export class FailedRowsError extends KvorumError {
   readonly rows: readonly FailedRow[];
 
-  constructor(problem: string, rows: readonly FailedRow[], culprit = "migrate") {
+  constructor(problem: string, rows: readonly FailedRow[], culprit = "migration") {
     super(
       "invalid-value",
       problem,

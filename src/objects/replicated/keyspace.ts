@@ -111,7 +111,7 @@ export class ReplicatedKeyspace<T extends object> {
 
   /**
    * Brings every object to this program's version, with a snapshot of all its calls. If none has `failed`,
-   * `previous` and the migrations of earlier versions can go.
+   * only backups still need `previous` and the migrations.
    */
   async upgrade(): Promise<UpgradeReport> {
     return upgradeAll(this.list(), async (name) => {

@@ -142,7 +142,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
 
   /**
    * Has the servers bring every object to this program's version, and waits for all rows and indexes. If none has
-   * `failed` and no older server is left, the migrations of earlier versions can go. Rejects with `no-server` if it
+   * `failed` and no older server is left, only backups still need the migrations. Rejects with `no-server` if it
    * needs one and none is up.
    */
   async upgrade(): Promise<UpgradeReport> {

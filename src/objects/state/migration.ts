@@ -1,7 +1,7 @@
 /** Turns the state of an earlier version into one of the class's own. */
 import { synchronous } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { timelessContext } from "./calls/call-context.ts";
+import { type CallContext, timelessContext } from "./calls/call-context.ts";
 import {
   attach,
   construct,
@@ -20,61 +20,96 @@ import { Adoption, cycle, located } from "./patches/adoption.ts";
 import { digestOf } from "./patches/format.ts";
 import { dataOf, findCycle, pathTo } from "./patches/walks.ts";
 import type { Work } from "./slices.ts";
+import type { Step } from "./steps.ts";
 import { stateTooLarge } from "./values/storable.ts";
 import { isTable } from "./values/table-field.ts";
 
-type Migrating = Recipe & { readonly migrate: ((old: unknown, from: number) => unknown) | undefined };
-
 /**
- * Leaves `old` as it is. Throws the error of `migrate`, or a refusal of its result. `tables` stand for the stored
+ * Leaves `old` as it is. Throws the error of a step, or a refusal of its result. `tables` stand for the stored
  * tables, and are replaced with what the result has for tables.
  */
 export function* migrate(
-  recipe: Migrating,
+  recipe: Recipe,
   name: string,
   old: Graph,
-  from: number,
+  steps: readonly Step[],
   tables: Fields,
-): Work<Graph> {
+): Work<{ readonly graph: Graph; readonly initial: Initial }> {
   const context = timelessContext(name);
   const data = yield* dataOf(old.root);
   for (const [field, table] of tables) if (!old.root.has(field)) Reflect.set(data as object, field, table);
-  const returned = runOutsideCalls(recipe, context, () =>
-    synchronous(recipe.migrate?.(data, from), () =>
-      refusal(new KvorumError("bad-request", "migrate returned a promise, but it cannot await.")),
-    ),
-  );
-  const result = returned === undefined ? data : returned;
-  if (Object.prototype.toString.call(result) !== "[object Object]")
-    throw refusal(
-      new KvorumError(
-        "bad-request",
-        "migrate must return an object with the fields of the new version, or nothing.",
-      ),
-    );
-  const [initial, fields] = [construct(recipe, context), fieldsOf(result as object)];
+  const [first, ...later] = steps;
+  let fields = first === undefined ? fieldsOf(data) : runStep(recipe, context, first, data);
+  const initial = construct(recipe, context);
+  const isDeclared = (field: string): boolean => isTable(initial.transient.get(field));
+  const isForTable = ([field, value]: [string, unknown]): boolean => isTable(value) || isDeclared(field);
+  // A table that a step leaves out lives on if that version's class still had it, which is no longer known. So later
+  // steps inherit it: they find it by its name, but do not pass it on with `...others`.
+  let leftOut = without([...tables], fields);
+  for (const step of later) {
+    const given = yield* copyOf(recipe, fields);
+    const held = [...leftOut, ...Object.entries(given).filter(isForTable)];
+    if (leftOut.length > 0) Reflect.setPrototypeOf(given, Object.fromEntries(leftOut));
+    fields = runStep(recipe, context, step, given);
+    leftOut = without(held, fields);
+  }
+  for (const [field, value] of leftOut) if (isDeclared(field)) fields.set(field, value);
   tables.clear();
   for (const [field, value] of fields)
-    if (isTable(value) || isTable(initial.transient.get(field))) {
+    if (isForTable([field, value])) {
       tables.set(field, value);
       fields.delete(field);
     }
   // Copies compare the digest of the patch that sets all fields, which is made at once.
-  if (recipe.isReplicated) return graphOf(recipe, initial, fields);
-  return yield* graphInSteps(recipe, initial, fields, digestOf(old.digest));
+  const graph = recipe.isReplicated
+    ? graphOf(recipe, initial, fields)
+    : yield* graphInSteps(recipe, initial, fields, digestOf(old.digest));
+  return { graph, initial };
+}
+
+function runStep(recipe: Recipe, context: CallContext, { name, run }: Step, old: object): Fields {
+  const refuse = (problem: string): KvorumError =>
+    refusal(new KvorumError("bad-request", `${name} ${problem}`));
+  const returned = runOutsideCalls(recipe, context, () =>
+    synchronous(run(old), () => refuse("returned a promise, but it cannot await.")),
+  );
+  const result = returned === undefined ? old : returned;
+  if (Object.prototype.toString.call(result) !== "[object Object]")
+    throw refuse("must return an object with the fields of the new version, or nothing.");
+  return fieldsOf(result as object);
+}
+
+/** The tables of which `fields` has neither the name nor, under another name, the value. */
+const without = (tables: readonly [string, unknown][], fields: Fields): [string, unknown][] =>
+  tables.filter(([name, value]) => !fields.has(name) && ![...fields.values()].includes(value));
+
+/** The fields as if stored and loaded, so that a step cannot change a default that an earlier one gives to all objects. */
+function* copyOf(recipe: Recipe, fields: Fields): Work<object> {
+  const graph = new Graph(recipe, []);
+  const kept = [...fields].filter(([name]) => !recipe.transient.includes(name));
+  yield* adopt(
+    graph,
+    kept.filter(([, value]) => !isTable(value)),
+  );
+  return { ...Object.fromEntries(fields), ...(yield* dataOf(graph.root)) };
+}
+
+function* adopt(graph: Graph, fields: readonly [string, unknown][]): Work<Adoption> {
+  const adoption = new Adoption(graph, graph.nextId);
+  for (const [name, value] of fields) {
+    try {
+      graph.root.put(name, yield* adoption.inSteps(value));
+    } catch (error) {
+      throw located(error, ["this", name]);
+    }
+  }
+  return adoption;
 }
 
 function* graphInSteps(recipe: Recipe, initial: Initial, fields: Fields, digest: string): Work<Graph> {
   const graph = new Graph(recipe, [...initial.fields.keys()]);
   const { root, maxBytes } = graph;
-  const adoption = new Adoption(graph, graph.nextId);
-  for (const [name, value] of storedFields(initial, fields)) {
-    try {
-      root.put(name, yield* adoption.inSteps(value));
-    } catch (error) {
-      throw located(error, ["this", name]);
-    }
-  }
+  const adoption = yield* adopt(graph, storedFields(initial, fields));
   root.noteMirrors(root.slots());
   const found = adoption.sharesObjects ? findCycle(root.slots()) : null;
   if (found !== null) throw cycle(["this", ...pathTo(root, found[0]), found[1]]);

@@ -49,9 +49,11 @@ class Lot {
 
 const lots = served(Lot, {
   version: 2,
-  migrate(old: Auction, from) {
-    if (from !== 1) throw new Error(`unknown version ${from}`);
-    return { amounts: new Map([...old.bids].map(([user, bid]) => [user, bid.amount])) };
+  migrations: {
+    2: ({ bids, ...others }: Auction) => ({
+      ...others,
+      amounts: new Map([...bids].map(([user, bid]) => [user, bid.amount])),
+    }),
   },
 });
 

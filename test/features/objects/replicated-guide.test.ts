@@ -77,7 +77,7 @@ test("calls, reads and a new version", async () => {
 
   const boards = replicated(BoardV2, {
     version: 2,
-    migrate: (old: Board) => ({ items: old.items.map((text) => ({ text, done: false })) }),
+    migrations: { 2: (old: Board) => ({ items: old.items.map((text) => ({ text, done: false })) }) },
     previous: replicated(Board),
   });
   const next = await (await environment.connect({ keyspaces: { boards } })).boards.open("shopping");

@@ -29,7 +29,7 @@ const blockOf = (kind: string): string =>
 
 test("the guide's changes fit the starter, one after the other", () => {
   const files = new Map<string, string>();
-  for (const { file, before, after } of [...FEATURE, ...RELEASE, ...VERSION]) {
+  for (const { file, before, after } of editsOf(GUIDE)) {
     const text = files.get(file) ?? readFileSync(join(ROOT, "starter", file), "utf8");
     expect(text).toContain(before);
     files.set(file, text.replace(before, after));

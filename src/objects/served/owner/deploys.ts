@@ -8,7 +8,7 @@ import * as hashCalls from "../../../api/types/hash/calls.ts";
 import { InvalidValueError } from "../../../client/errors.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import { outlineText } from "../../classes/outline.ts";
+import { outlineOfMigration, outlineText } from "../../classes/outline.ts";
 import type { Delivery } from "../../classes/receiver.ts";
 import { mayBeForgotten } from "../../classes/releases/pruning.ts";
 import {
@@ -134,7 +134,7 @@ export class Deploys {
     const outline =
       OUTLINE +
       outlineText(
-        { version, maxStateBytes, tables, migrates: migrate !== undefined, members },
+        { version, maxStateBytes, tables, ...outlineOfMigration(migrate, version), members },
         [...backend.definition.signatures.keys()],
         backend.directory.maxValueBytes - OUTLINE.length,
       );

@@ -87,7 +87,7 @@ export class LoadedState {
     const { snapshot: text, pieces, patches } = storedState(stored);
     const state = await ObjectState.restoreInSlices(definition, name, text, patches.map(textOf), pause);
     const { isCurrent } = state;
-    const current = await migrated(backend, state, progressOf(stored.get(PROGRESS_FIELD)!).tables);
+    const current = await migrated(backend, name, state, progressOf(stored.get(PROGRESS_FIELD)!).tables);
     const loaded = new LoadedState(backend, stored, current.state);
     loaded.wasMigrated = !isCurrent;
     loaded.tables = current.tables;

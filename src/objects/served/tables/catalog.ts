@@ -13,6 +13,7 @@ import { SINCE } from "../../../core/versions.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import { refusal } from "../../state/errors.ts";
+import { stepsFor } from "../../state/steps.ts";
 import { utf8Length } from "../../state/values/storable.ts";
 import type { Backend } from "../base/backend.ts";
 import { badRequest, entriesOf } from "./order.ts";
@@ -146,10 +147,16 @@ export function decodeRow(
   { migrate }: Pick<TableDeclaration, "migrate">,
   text: string,
 ): unknown {
-  const row = decodeValue(valueInRow(text), rowClasses(definition.classes));
+  const classes = rowClasses(definition.classes);
+  let row = decodeValue(valueInRow(text), classes);
   if (migrate === undefined || versionOfRow(text) >= definition.version) return row;
-  const returned = synchronous(migrate(row, versionOfRow(text)), () =>
-    badRequest("The migrate of a table returned a promise, but it cannot await."),
-  );
-  return returned === undefined ? row : returned;
+  for (const [at, { run }] of stepsFor("A row", migrate, versionOfRow(text), definition.version).entries()) {
+    // A step must not change a default that an earlier one gives to all rows.
+    if (at > 0) row = decodeValue(encodeValue(row, classes), classes);
+    const returned = synchronous(run(row), () =>
+      badRequest("The migration of a table returned a promise, but it cannot await."),
+    );
+    if (returned !== undefined) row = returned;
+  }
+  return row;
 }

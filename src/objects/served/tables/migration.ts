@@ -7,7 +7,8 @@ import { rowText, type StoredTable, type StoredTables, tableField } from "../../
 import { isPlain } from "../../../client/schema/canonical-json.ts";
 import { encodeValue } from "../../classes/encoding.ts";
 import type { ObjectState } from "../../classes/object-state.ts";
-import { table as newTable, tablesIn } from "../../classes/table.ts";
+import { checkTableSteps, table as newTable, tablesIn } from "../../classes/table.ts";
+import { requireSteps } from "../../state/steps.ts";
 import type { Backend } from "../base/backend.ts";
 import type { Fields } from "../base/fields.ts";
 import { redeclareTriggers } from "./triggers/backlog.ts";
@@ -37,9 +38,10 @@ export interface Migrated {
   readonly imported: readonly Fields[];
 }
 
-/** Rejects with what `migrate` throws, or why its result cannot be stored. */
+/** Rejects with what a migration throws, why its result cannot be stored, or the step that is missing. */
 export async function migrated(
   backend: Backend,
+  object: string,
   old: ObjectState,
   stored: StoredTables | undefined,
 ): Promise<Migrated> {
@@ -53,6 +55,8 @@ export async function migrated(
   const standIns = new Map([...fields].map(([name, standIn]) => [standIn, name]));
   const state = old.isCurrent ? old : await old.migratedInSlices(pause, fields);
   const declared = tablesIn(state.graph);
+  // A constructor that needs the name of its object could not be checked where the class was declared.
+  checkTableSteps(declared, backend.definition);
   const hidden = [...declared.keys()].find((name) => state.graph.root.has(name));
   if (hidden !== undefined)
     throw badRequest(
@@ -64,7 +68,7 @@ export async function migrated(
     const former = standIns.get(value);
     if (former === undefined) continue;
     if (newNames.has(former))
-      throw badRequest(`migrate returns the table ${former} twice. To rename it, delete its old field.`);
+      throw badRequest(`A migration returns the table ${former} twice. To rename it, delete its old field.`);
     newNames.set(former, name);
   }
   const isTaken = (name: string): boolean => standIns.has(fields.get(name));
@@ -83,10 +87,16 @@ export async function migrated(
       named(tables, name),
       standIns.has(fields.get(name)) ? [] : rowsIn(name, fields.get(name)),
     ];
+    if ((table?.rows ?? rows.length) > 0) {
+      const from = table === undefined ? old.version : (table.oldest ?? 1);
+      requireSteps(`The table ${name} of ${JSON.stringify(object)}`, declaration.migrate, from, version);
+    }
     if (table !== undefined) redeclare(tables, table, declaration, backend);
     if (rows.length === 0) continue;
     if (table !== undefined)
-      throw badRequest(`migrate returns rows for ${name}, which is a table already. Add them in a method.`);
+      throw badRequest(
+        `A migration returns rows for ${name}, which is a table already. Add them in a method.`,
+      );
     checkCluster(backend);
     // The object may have slept through the versions for which the table has its own `migrate`.
     const { classes } = backend.definition;
@@ -109,7 +119,7 @@ function rowsIn(name: string, value: unknown): (readonly [key: unknown, row: unk
     return [...(value as unknown[])].map((row, at) => [addedKey(at + 1), row]);
   if (value instanceof Map) return [...(value as Map<unknown, unknown>)];
   if (typeof value === "object" && isPlain(value)) return Object.entries(value);
-  throw badRequest(`${name} is a table, so migrate returns an array or a Map of its rows.`);
+  throw badRequest(`${name} is a table, so a migration returns an array or a Map of its rows.`);
 }
 
 function* filling(

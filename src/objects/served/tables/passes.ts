@@ -1,9 +1,10 @@
 /** When a table needs a pass over its rows, and what the end of one proves (SPEC.md, T9). */
 import type { StoredTable, StoredTables } from "../../../api/objects/tables.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
+import { MissingStepError } from "../../state/steps.ts";
 import type { Backend } from "../base/backend.ts";
 import { named } from "./catalog.ts";
-import { badRequest, successor } from "./order.ts";
+import { successor } from "./order.ts";
 
 export const missingIndexes = ({ indexes }: StoredTable, { by }: TableDeclaration): string[] =>
   by.filter((field) => !indexes.some((index) => index.field === field));
@@ -63,9 +64,6 @@ export function endPass(table: StoredTable, hasMigrate: boolean): void {
   table.migratesTo = undefined;
 }
 
-/** Those that stand in for a `migrate` that was removed too early. */
-export const owedMigrations: WeakSet<object> = new WeakSet();
-
 /** Where a `migrate` was removed too early, puts one in its place that refuses the rows which still need it. */
 export function withOwedMigrations(
   declared: ReadonlyMap<string, TableDeclaration>,
@@ -78,11 +76,10 @@ export function withOwedMigrations(
     if (to === 0 || declaration.migrate !== undefined) continue;
     const migrate = (_row: unknown, from: number): void => {
       if (from < to)
-        throw badRequest(
+        throw new MissingStepError(
           `A row of ${name} still has version ${from}. Put the table's migrate to version ${to} back, until upgrade() has succeeded.`,
         );
     };
-    owedMigrations.add(migrate);
     all.set(name, { ...declaration, migrate });
   }
   return all;

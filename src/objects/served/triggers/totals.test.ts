@@ -120,6 +120,16 @@ test("a trigger that reads a renamed field of an old row fails until it takes th
     expect(await call.read()).toBe(36);
   }));
 
+test("a trigger gets rows after all their steps, and waits while its old rows lack one", () =>
+  play(async ({ call, deploy }) => {
+    const third = { 3: ({ boxes }: Row): Row => ({ units: 12 * boxes! }) };
+    const migrations = { 2: ({ boxes }: Row): Row => ({ boxes: boxes! + 1 }), ...third };
+    expect(String(await deploy({ onChange: "_units", migrations }, 3))).toContain("had another shape");
+    expect(String(await deploy({ onChange: "_units", migrations: third }, 3))).toContain("lack step 2");
+    expect(await deploy({ onChange: "_either", migrations }, 3)).toEqual([]);
+    expect(await call.read()).toBe(72);
+  }));
+
 test("an upgrade names the row whose writes are refused", () =>
   play(async ({ deploy }) => {
     expect(await deploy({ onChange: "_tally" })).toEqual([

@@ -44,7 +44,7 @@ export function replicatedObjects(options: SimulationOptions): ObjectWorkload<Ke
   };
   const first: Keyspaces = { sim: replicated(Journal, common) };
   const next = {
-    sim: replicated(NextJournal, { ...common, version: 2, migrate, previous: first.sim }),
+    sim: replicated(NextJournal, { ...common, version: 2, migrations: { 2: migrate }, previous: first.sim }),
   } as unknown as Keyspaces;
   return {
     client: { keyspaces: next },

@@ -88,10 +88,13 @@ type Keyspaces = { readonly sim: ServedOf<Shelf> };
 
 function classOf(version: number, hasTrigger: boolean): new () => Shelf {
   const hasIndex = version % 3 !== 0;
+  // A row whose step is skipped or repeated has the wrong version.
+  const step = (old: Row): Row => ({ ...old, version: old.version + 1 });
+  const migrations = Object.fromEntries(Array.from({ length: version - 1 }, (_, at) => [at + 2, step]));
   return class extends Journal {
     rows = table<Row>({
       by: hasIndex ? ["group"] : [],
-      migrate: (old: Row) => ({ ...old, version }),
+      ...(version < 3 ? { migrate: (old: Row) => ({ ...old, version }) } : { migrations }),
       ...(hasTrigger && { onChange: "_onRow" }),
     });
     numbers = new Map<string, number>();

@@ -188,14 +188,13 @@ export function fitted(given: unknown, place: Place): unknown {
 }
 
 /**
- * The names of fields, rows and elements are columns. Any other object may be a dictionary, in which john_doe is not
- * johnDoe, so only the class can show that a name in it is misspelled.
+ * The fields of all objects come from one class. Anything else, also a row, may be free JSON or a dictionary, in which
+ * john_doe is not johnDoe, so only the class can show that a name in it is misspelled.
  */
 function fittedName(given: string, place: Place): string {
   const { path, declared, remarks } = place;
   const name = knownName(given, place) ?? given;
-  if (name === given || path === "fields" || path.endsWith("[]") || namesIn(declared).includes(name))
-    return name;
+  if (name === given || path === "fields" || namesIn(declared).includes(name)) return name;
   if (declared?.kinds.includes("object"))
     remarks.say("note", `${path}.${given} keeps its name, although stored objects have ${name} there`);
   else
@@ -248,11 +247,9 @@ export function knownName(name: string, { declared, stored }: Place): string | u
   return only(namesIn(declared)) ?? (stored?.inner?.[`.${name}`] ? name : ofStored());
 }
 
-/** Whether the members are all that the place has, or respell one of them: nothing in them is of an earlier version. */
+/** Whether the members include all that the place has, with their names and kinds. */
 export function looksCurrent(members: object, place: Place): boolean {
   const shape = place.declared ?? place.stored;
-  if (Object.keys(members).some((name) => !Object.hasOwn(members, knownName(name, place) ?? name)))
-    return true;
   const required = namesIn(shape).filter((name) => !shape!.inner![`.${name}`]!.kinds.includes("undefined"));
   const fits = (name: string): boolean => {
     const [kind] = kindOfJson(Reflect.get(members, name));

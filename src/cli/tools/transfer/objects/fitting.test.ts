@@ -155,10 +155,10 @@ test(
 test(
   "rows, and fields that begin as null, are held against stored objects",
   play(async (customers, { imported, exported }) => {
-    const value = { shop_id: 1, placed_at: TIME, paidAt: null, extra: "none" };
+    const value = { shop_id: 1, placedAt: TIME, paidAt: null, extra: "none" };
     const text = line({ table: "orders", value }) + line({ fields: { leftAt: TIME } });
-    expect(await imported(text, STRICT)).toMatch(/^refused line 1: orders...placed_at is text/);
-    expect(await imported(text)).toMatch(/placed_at is text.*cannot be checked.*leftAt is text/s);
+    expect(await imported(text, STRICT)).toMatch(/^refused line 1: orders...placedAt is text/);
+    expect(await imported(text)).toMatch(/placedAt is text.*cannot be checked.*leftAt is text/s);
     expect(await exported("customers:c")).toContain('"by":["shopId"]');
     // What the first import has stored must not vouch for the second.
     await customers.get("other").call.put({ leftAt: at }, { placedAt: at, paidAt: at, extra: 1 });
@@ -185,6 +185,49 @@ test(
     );
   }),
 );
+
+test(
+  "rows and elements keep their spelling, whatever other objects have",
+  play(async (customers, { imported }) => {
+    await customers.get("other").call.put({ roles: new Set([{ zipCode: 2 }]) }, { zipCode: 2 });
+    const value = { zip_code: 1 };
+    const text = line({ fields: { roles: [value] } }) + line({ table: "orders", value });
+    expect(await imported(text, STRICT)).toMatch(/^refused .* has zip_code, but stored objects have zipCode/);
+    expect(await imported(text)).toMatch(/^ok.*warning: line 2: orders.. has zip_code/s);
+    const { call } = customers.get("c");
+    expect([await call.read("roles"), await call.read("orders")]).toEqual([new Set([value]), value]);
+  }),
+);
+
+test(
+  "a line without a version reaches the migration that respells its fields",
+  play(
+    async (customers, { imported }) => {
+      expect(await imported(line({ fields: { credit_cents: 5 } }))).toMatch(/^ok.*version is missing/s);
+      expect(await customers.get("c").call.read("creditCents")).toBe(5);
+    },
+    { version: 2, migrate: (old) => ({ creditCents: old.credit_cents }) },
+  ),
+);
+
+test("an object or a row whose step is missing replaces nothing", () => {
+  const migrations = { 3: (old: { creditCents: number }) => void old.creditCents++ };
+  class Later extends Customer {
+    override orders = table<Record<string, unknown>>({ migrations });
+  }
+  const keyspaces = { customers: served(Later, { shards: 1, classes: { Money }, version: 3, migrations }) };
+  return simulateTransfers({ keyspaces, seed: 1, nodes: 1, faults: [] }, async ({ db, imported }) => {
+    await db.customers.serve();
+    const value = { creditCents: 1 };
+    const file = (version: number, ofRow: number): string =>
+      line({ version, fields: value }) + line({ table: "orders", version: ofRow, value });
+    expect(await imported(file(2, 2))).toMatch(/^ok/);
+    expect(await imported(file(1, 1))).toMatch(/^refused .*it has version 1, .* lack step 2/s);
+    expect(await imported(file(2, 1))).toMatch(/^refused .*orders has version 1, .* lack step 2/s);
+    const { call } = db.customers.get("c");
+    expect([await call.read("creditCents"), await call.read("orders")]).toEqual([2, { creditCents: 2 }]);
+  });
+});
 
 test(
   "the mistakes of an earlier file silence no note about the next",
@@ -269,8 +312,7 @@ test(
         expect(await imported(line({ fields }))).toMatch(/^ok.*warning: line 1: version is missing/s);
         await customers.delete("c");
       }
-      for (const fields of [whole, { id: 1, credit_cents: 500 }])
-        expect(await imported(line({ fields }))).toMatch(/^refused line 1: .*add "version":2/);
+      expect(await imported(line({ fields: whole }))).toMatch(/^refused line 1: .*add "version":2/);
       expect(await imported(line({ version: 1, fields: { creditCents: 500 } }))).toContain(
         'write "version":2',
       );

@@ -46,8 +46,21 @@ export const sourceOf = ({ since }: Servers, { prefix, name }: Address): string 
 
 /** During a deploy, one of the classes is enough. */
 export function checkFits(object: IncomingObject, { classes }: Servers): void {
-  const problems = classes.map((outline) => misfit(object, outline));
+  const problems = classes.map((outline) => misfit(object, outline) ?? missingStep(object, outline));
   check(problems.length === 0 || problems.includes(null), `${problems[0]}`);
+}
+
+/** Servers would refuse such an object, so it must not replace one that works. */
+function missingStep({ head, tables }: IncomingObject, outline: ClassOutline): string | null {
+  const lack = (subject: string, version: number): string =>
+    `${subject} has version ${version}, and its migrations lack step ${version + 1}; deploy that step first, ` +
+    `or write "version":${outline.version} if the object is written for the present class`;
+  if (head!.version < (outline.earliest ?? 1)) return lack("it", head!.version);
+  for (const { name, rows, oldest = 1 } of tables?.tables ?? []) {
+    const earliest = outline.members?.tables.find((table) => table.name === name)?.earliest ?? 1;
+    if (rows > 0 && oldest < earliest) return lack(`the table ${name}`, oldest);
+  }
+  return null;
 }
 
 function misfit(object: IncomingObject, { version, maxStateBytes, tables }: ClassOutline): string | null {

@@ -3,10 +3,10 @@ import { versionOfRow } from "../../../../api/objects/tables.ts";
 import type { TableDeclaration } from "../../../classes/table.ts";
 import { isObject } from "../../../state/originals/relinking.ts";
 import { dataGetters } from "../../../state/patches/adoption.ts";
+import { MissingStepError } from "../../../state/steps.ts";
 import type { Backend } from "../../base/backend.ts";
 import { decodeRow } from "../catalog.ts";
 import { badRequest } from "../order.ts";
-import { owedMigrations } from "../passes.ts";
 
 const typeOf = (value: unknown): unknown => (isObject(value) ? Object.getPrototypeOf(value) : typeof value);
 const isCollection = (value: unknown): value is Iterable<unknown> =>
@@ -40,7 +40,7 @@ export function oldRow(
   try {
     migrated = decodeRow(backend, { migrate }, text);
   } catch (error) {
-    if (owedMigrations.has(migrate)) throw error;
+    if (error instanceof MissingStepError) throw error;
     // A row that `migrate` rejects can still be replaced or deleted.
     return old;
   }
