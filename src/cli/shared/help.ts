@@ -1,6 +1,5 @@
 /** Helpers for defining commands and formatting their help. */
-import { type Command, Option } from "commander";
-import { usage } from "./failure.ts";
+import { type Command, CommanderError, Option } from "commander";
 
 export const URL_OPTION: [string, string] = [
   "--url <url>",
@@ -32,10 +31,9 @@ export function selector(
   let first: string | undefined;
   return option.argParser((text: string) => {
     if ((first ??= text) === text) return parse(text);
-    throw usage(
-      `${option.long} is given more than once: "${first}" and "${text}"`,
-      "Give it once, with commas if it takes a list, or run the command for each value.",
-    );
+    const problem = `${option.long} is given more than once: "${first}" and "${text}"`;
+    const advice = "Give it once, with commas if it takes a list, or run the command for each value.";
+    throw new CommanderError(2, "kvorum.repeatedSelector", `${problem}\n${advice}`);
   });
 }
 
