@@ -8,6 +8,42 @@ import { fakeProcess } from "./shared/context.testkit.ts";
 
 afterEach(cleanUp);
 
+describe("a repeated flag", () => {
+  it.each([
+    ["export -", "match keyspace db kvorum-db"],
+    ["import -", "match db"],
+    ["scan a", "prefix from to"],
+    ["object ls", "prefix"],
+    ["object rows a:b c", "by from to"],
+    ["keyspace create a", "regions read-replicas"],
+    ["keyspace promote a", "shard"],
+    ["explain a", "key"],
+    ["directory keys a", "server"],
+    ["ledger append a", "file"],
+    ["ledger verify", "file"],
+    ["user revoke ada a", "role"],
+    ["status", "shards node"],
+    ["verify", "prefer"],
+    ["lost", "data"],
+    ["bench", "workload keyspace"],
+    ["sim", "seeds workload swarm mix faults strikes migrate"],
+    ["chaos", "workload faults changes regions"],
+  ])("is refused where it selects: %s with %s", async (line, names) => {
+    for (const name of names.split(" ")) {
+      const { run, err } = fakeProcess();
+      // With --help, a command that wrongly takes both values does not run.
+      expect(await run(...line.split(" "), `--${name}`, "1", `--${name}=2`, "--help")).toBe(2);
+      expect(err()).toContain(`--${name} is given more than once: "1" and "2"`);
+    }
+  });
+
+  it("overrides a setting, and may select the same again", async () => {
+    const [{ url }, unused] = [await cluster(), await resp()];
+    const line = `status --url ${unused.address} --url ${url} --shards default --shards default`;
+    expect([await fakeProcess().run(...line.split(" ")), unused.sockets.size]).toEqual([0, 0]);
+  });
+});
+
 describe("help", () => {
   it("lists every command, with examples and exit codes", async () => {
     const { run, out } = fakeProcess();

@@ -5,7 +5,15 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { crashesKey, type Suspect } from "../../../src/api/objects/crashes.ts";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
-import { connect, register, replicated, served, servedContext, table } from "../../../src/entries/client.ts";
+import {
+  connect,
+  type Database,
+  register,
+  replicated,
+  served,
+  servedContext,
+  table,
+} from "../../../src/entries/client.ts";
 import { objectRoutes } from "../../../src/server/http/data/objects/routes.ts";
 import type { DataAnswers } from "../../../src/server/http/data/routes.ts";
 import { TestCluster, until } from "../../cluster/cluster.testkit.ts";
@@ -591,4 +599,32 @@ test("waiting work is shown with and without a server, and ends by a retry or a 
   await db.mail.serve();
   await expect.poll(waiting).toEqual([]);
   expect(await Promise.all(["a", "b"].map((name) => db.mail.get(name).call.add(0)))).toEqual([0, 1]);
+});
+
+test("object show lists timers and messages, also without a server", async () => {
+  class Planner extends Tally {
+    plan(): void {
+      const { db, send, timers } = servedContext<Database<typeof keyspaces>>();
+      timers.set(HOSTILE, { every: 3_600_000, method: "add", args: [7] });
+      timers.set("refuse", { cron: "0 9 29 2 *", timeZone: "Europe/Oslo" });
+      send(db.plans, "b").refuse();
+      for (let amount = 0; amount < 600; amount++) send(db.unserved, "c").add(amount);
+    }
+  }
+  const keyspaces = { plans: served(Planner, { shards: 1 }), unserved: served(Tally, { shards: 1 }) };
+  const db = await connect(cluster.url, { keyspaces, user: "root", password: PASSWORD, ensure: true });
+  onTestFinished(() => db.close());
+  const server = await db.plans.serve({ onError: () => undefined });
+  await db.plans.get("a").call.plan();
+  await expect.poll(() => cli("object show plans:a")).toMatch(/plans:b .* refused +refuse\(\)/);
+  await server.drain();
+  const text = await cli("object show plans:a");
+  expect(text).toMatch(/every 1 h 0 m +0 +add\(7\)/);
+  expect(text).toContain("0 9 29 2 * (Europe/Oslo)");
+  expect(text).toMatch(/unserved:c .* undelivered +add\(98\)\nand 501 more/);
+  expect(text).not.toContain("\u001b");
+  const { timerCount, messages } = JSON.parse(
+    await cli("object show plans:a --json"),
+  ) as DataAnswers["GET /objects/{name}/schedule"];
+  expect([timerCount, messages[0]!.refusal]).toEqual([2, "Not today."]);
 });

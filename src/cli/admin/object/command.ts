@@ -5,8 +5,9 @@ import { migrationsText } from "../../../api/objects/migrations.ts";
 import { upkeepText } from "../../../api/objects/tables.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { DataAnswers } from "../../../server/http/data/routes.ts";
-import type { CliContext } from "../../shared/context.ts";
-import { type ReportFlags, subcommands } from "../../shared/help.ts";
+import type { CliContext, Output } from "../../shared/context.ts";
+import { CliError } from "../../shared/failure.ts";
+import { type ReportFlags, selector, subcommands } from "../../shared/help.ts";
 import { count } from "../../shared/input/count.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import {
@@ -23,7 +24,7 @@ import { jsonText } from "../../shared/text/output.ts";
 import { oneLine } from "../../shared/text/printable.ts";
 import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
-import { bytes, plural } from "../../shared/text/units.ts";
+import { bytes, duration, plural } from "../../shared/text/units.ts";
 import { type CallFlags, callObject } from "./call.ts";
 import { act, type ActionFlags, listWaiting, waitingText } from "./waiting.ts";
 
@@ -45,7 +46,7 @@ const LISTED = 100;
 const EXAMPLES = [
   ["kvorum object ls", ""],
   ["kvorum object ls accounts --prefix eu-", ""],
-  ["kvorum object show auctions:lamp", "its state and its recent log"],
+  ["kvorum object show auctions:lamp", "its state, timers and messages"],
   ["kvorum object rows rooms:a posts --reverse", "the last rows first"],
   ["kvorum object rows rooms:a posts 000000000017", "one row"],
   ["kvorum object rows rooms:a posts --by author ada", ""],
@@ -64,7 +65,7 @@ export function defineObject(parent: Command, context: CliContext): void {
   );
   subcommand("ls [keyspace]", "List objects.")
     .alias("list")
-    .option("--prefix <text>", "only those whose names begin with this")
+    .addOption(selector("--prefix <text>", "only those whose names begin with this"))
     .option("--limit <number>", `default: ${LISTED}`)
     .action(async (keyspace: string | undefined, flags: Flags) => {
       const limit = count("--limit", flags.limit) ?? LISTED;
@@ -77,10 +78,10 @@ export function defineObject(parent: Command, context: CliContext): void {
       if (found.length <= limit && flags.prefix === undefined) stdout.write(migrations);
       else if (migrations !== "") stderr.write("Only a list of all objects says whether migrate can go.\n");
     });
-  subcommand("show <object>", "Show its state and its recent log.").action(
+  subcommand("show <object>", "Show its state, and its timers and messages or its recent log.").action(
     async (name: string, flags: Flags) => {
       const reached = await reachCurrent(flags.url, { env, stderr });
-      const object = await showObject(reached, name);
+      const object = await showObject(reached, name, stderr);
       stdout.write(flags.json ? jsonText(object) : objectText(object, style));
       // Nodes before 1.0.0 do not tell.
       if (flags.json || object.way !== "served" || object.waitingSince === undefined) return;
@@ -89,9 +90,11 @@ export function defineObject(parent: Command, context: CliContext): void {
     },
   );
   subcommand("rows <object> <table> [key]", "List or find rows.")
-    .option("--by <field>", "use this index, whose keys are the field's values: JSON, text or dates")
-    .option("--from <key>", "the lowest")
-    .option("--to <key>", "the highest")
+    .addOption(
+      selector("--by <field>", "use this index, whose keys are the field's values: JSON, text or dates"),
+    )
+    .addOption(selector("--from <key>", "the lowest"))
+    .addOption(selector("--to <key>", "the highest"))
     .option("--reverse", "in descending order")
     .option("--limit <number>", `default: ${LISTED}`)
     .option("--cursor <cursor>", "go on where a page has ended, in either direction")
@@ -221,6 +224,45 @@ function rowsText(rows: readonly { readonly key: string; readonly value: string 
   return rows.length === 0 ? "No rows.\n" : table(["KEY", "VALUE"], cells, style);
 }
 
+function repeatsText(schedule: Schedule["timers"][number]["schedule"]): string {
+  if (schedule === undefined) return "no";
+  if ("every" in schedule)
+    return `every ${schedule.every < 1000 ? `${schedule.every} ms` : duration(schedule.every)}`;
+  return `${schedule.cron} (${schedule.timeZone ?? "UTC"})`;
+}
+
+function scheduleParts(object: Partial<Schedule>, style: Style): string[] {
+  const { timers = [], timerCount = 0, messages = [], messageCount = 0 } = object;
+  const part = (header: string[], total: number, rows: string[][]): string[] => {
+    const cells = rows.map((row) => row.map((cell) => oneLine(cell)));
+    const rest = total > rows.length ? `and ${figure(total - rows.length)} more\n` : "";
+    return total === 0 ? [] : [table(header, cells, style) + rest];
+  };
+  return [
+    ...part(
+      ["TIMER", "DUE", "REPEATS", "FAILURES", "CALL"],
+      timerCount,
+      timers.map(({ name, at, schedule, failures, call }) => [
+        name,
+        moment(at),
+        repeatsText(schedule),
+        figure(failures),
+        call,
+      ]),
+    ),
+    ...part(
+      ["MESSAGE TO", "SENT", "STATUS", "CALL"],
+      messageCount,
+      messages.map(({ keyspace, object: name, sentAt, refusal, call }) => [
+        wholeKey(keyspace, name),
+        moment(sentAt),
+        refusal === null ? "undelivered" : "refused",
+        call,
+      ]),
+    ),
+  ];
+}
+
 function objectText(object: ShownObject, style: Style): string {
   const parts = [objectsText([object], style), `${stateLines(object, style)}\n`];
   // A node of an earlier release leaves them out.
@@ -236,6 +278,7 @@ function objectText(object: ShownObject, style: Style): string {
   if (object.exists === false) parts.push("It is not listed: it was erased, or no call has changed it.\n");
   if ((object.migrated ?? 1) > 1) parts.push(`It needs no migrate up to version ${object.migrated}.\n`);
   if (object.alarm !== null) parts.push(`Its alarm is due at ${moment(object.alarm)}.\n`);
+  parts.push(...scheduleParts(object, style));
   const rows = object.log.map(({ time, inState, call }) => [
     moment(time),
     inState ? "yes" : "no",
@@ -253,7 +296,8 @@ interface Placed {
 
 type ListedObject = Placed & DataAnswers["GET /objects"]["objects"][number];
 type RowPage = DataAnswers["GET /objects/{name}/rows"];
-type ShownObject = Placed & DataAnswers["GET /objects/{name}"];
+type Schedule = DataAnswers["GET /objects/{name}/schedule"];
+type ShownObject = Placed & DataAnswers["GET /objects/{name}"] & Partial<Schedule>;
 
 /** The first `most` objects of one keyspace, or of all that can have any. */
 async function listObjects(
@@ -284,9 +328,20 @@ function locate({ url, status }: Reached, whole: string) {
   return { keyspace, name, data: new RemoteData(url, keyspace) };
 }
 
-async function showObject(reached: Reached, whole: string): Promise<ShownObject> {
+async function showObject(reached: Reached, whole: string, stderr: Output): Promise<ShownObject> {
   const { keyspace, name, data } = locate(reached, whole);
-  return { keyspace, ...(await data.get("/objects/{name}", { keyEncoding: "base64url" }, name)) };
+  const query = { keyEncoding: "base64url" };
+  const object = { keyspace, ...(await data.get("/objects/{name}", query, name)) };
+  if (object.way !== "served" || object.problem !== null) return object;
+  try {
+    return { ...object, ...(await data.get("/objects/{name}/schedule", query, name)) };
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    stderr.write(
+      `Its timers and messages, which nodes list from 1.1.0 on, are left out: ${oneLine(error.message)}\n`,
+    );
+    return object;
+  }
 }
 
 /** The first `most` rows, and the cursor that follows them. */

@@ -145,7 +145,7 @@ async function replicated(keys: Keys, { name, size }: Summary): Promise<Contents
 const cut = (text: string): string =>
   text.length > MAX_TEXT_LENGTH ? `${text.slice(0, MAX_TEXT_LENGTH)}…` : text;
 
-const callText = (method: string, args: string): string => cut(`${method}(${args.slice(1, -1)})`);
+export const callText = (method: string, args: string): string => cut(`${method}(${args.slice(1, -1)})`);
 
 /** `lastInState`: the entry with which the shown snapshot ends. */
 async function recentCalls(keys: Keys, name: string, lastInState: string | null): Promise<Contents["log"]> {

@@ -25,6 +25,7 @@ import { contents, contentsOf } from "./contents.ts";
 import { keysOf, noSuchObject, refuseWithoutLog } from "./keyspace.ts";
 import { parsed } from "./owner.ts";
 import { rowsRoute } from "./rows.ts";
+import { schedule, scheduleOf } from "./schedule.ts";
 import { type Summary, summary, summaryOf } from "./summaries.ts";
 import { waitingRoutes } from "./waiting-routes.ts";
 
@@ -161,6 +162,23 @@ export const objectRoutes = [
       const found = await summaryOf(keys, "served", name);
       if (found === null) throw noSuchObject(request.incoming, "served object", name);
       return { body: await activityOf(request.incoming, keys, found) };
+    },
+  }),
+  route("GET /objects/{name}/schedule", {
+    id: "getObjectSchedule",
+    group,
+    summary: "Get the stored timers and messages of a served object",
+    query: READING,
+    answers: {
+      200: { description: "Its timers and messages.", schema: schedule },
+      404: { description: "There is no such served object.", schema: null },
+    },
+    async run(request) {
+      const keys = keysOf(request);
+      const name = Buffer.from(request.element("name")).toString();
+      if ((await summaryOf(keys, "served", name)) === null)
+        throw noSuchObject(request.incoming, "served object", name);
+      return { body: await scheduleOf(keys, name) };
     },
   }),
   route("GET /objects/{name}/visitors", {

@@ -1,0 +1,78 @@
+/** The timers and the sent messages of a served object, as its hash has them (src/objects/served/schedule/SPEC.md). */
+import { z } from "zod";
+import { textOf } from "../../../../api/objects/messages.ts";
+import { servedKey } from "../../../../api/objects/served.ts";
+import { fieldRange } from "../../../../api/objects/tables.ts";
+import { callText } from "./contents.ts";
+import { parsed } from "./owner.ts";
+import type { Keys } from "./summaries.ts";
+
+const MAX_LISTED = 100;
+const FIELDS_PER_READ = 500;
+
+const recurrence = z.union([
+  z.object({ every: z.number().describe("In milliseconds.") }),
+  z.object({ cron: z.string(), timeZone: z.string().optional() }),
+]);
+const timer = z.object({
+  name: z.string(),
+  at: z.number(),
+  failures: z.int(),
+  schedule: recurrence.optional(),
+});
+const message = z.object({ keyspace: z.string(), object: z.string(), sentAt: z.number() });
+const call = z.string().describe('Such as `remind("ada")`, cut if it is long.');
+
+const storedCall = { method: z.string(), args: z.string() };
+/** The timers of refused messages are not the user's. */
+const storedTimer = timer.extend({ ...storedCall, refused: z.never().optional() });
+const storedMessage = message.extend({ ...storedCall, id: z.int() });
+const storedRefusal = z.object({ message: z.string() });
+
+export const schedule = z.strictObject({
+  timers: z
+    .array(timer.extend({ call }))
+    .describe(`The next ${MAX_LISTED}. Times are milliseconds since 1970.`),
+  timerCount: z.int(),
+  messages: z
+    .array(message.extend({ call, refusal: z.string().nullable().describe("The receiver's error.") }))
+    .describe(`The oldest ${MAX_LISTED} that it has sent, and that are undelivered or refused.`),
+  messageCount: z.int(),
+});
+
+export async function scheduleOf(keys: Keys, name: string): Promise<z.infer<typeof schedule>> {
+  /** The fields that begin with `letter`, by the rest of their names. */
+  async function records<T>(letter: string, schema: z.ZodType<T>): Promise<Map<string, T>> {
+    const found = new Map<string, T>();
+    for (let from = letter; ;) {
+      const page = await keys(servedKey(name))(fieldRange({ from, to: `${letter}~` }, FIELDS_PER_READ));
+      for (const [field, value] of page.fields) {
+        const record = parsed(textOf(value), schema);
+        if (record !== undefined) found.set(field.slice(1), record);
+        from = `${field}\0`;
+      }
+      if (!page.hasMore) return found;
+    }
+  }
+  const [timers, messages, refusals] = await Promise.all([
+    records("t", storedTimer),
+    records("q", storedMessage),
+    records("x", storedRefusal),
+  ]);
+  return {
+    timers: [...timers.values()]
+      .sort((a, b) => a.at - b.at)
+      .slice(0, MAX_LISTED)
+      .map(({ method, args, ...rest }) => ({ ...rest, call: callText(method, args) })),
+    timerCount: timers.size,
+    messages: [...messages.values()]
+      .sort((a, b) => a.id - b.id)
+      .slice(0, MAX_LISTED)
+      .map(({ id, method, args, ...rest }) => ({
+        ...rest,
+        call: callText(method, args),
+        refusal: refusals.get(String(id))?.message ?? null,
+      })),
+    messageCount: messages.size,
+  };
+}
