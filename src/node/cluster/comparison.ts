@@ -32,28 +32,20 @@ import { LEADER_CHANGED } from "../../core/compat/reasons.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import { SINCE } from "../../core/versions.ts";
-import { DiskError, type TimerHandle } from "../../core/world.ts";
-import { RecordCheck } from "../../data/merging/index.ts";
-import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
+import { DiskError } from "../../core/world.ts";
 import type { StateStore } from "../../io/storage/state/state-store.ts";
-import { canonicalCatalog } from "../catalog/applier.ts";
 import type { NodeContext } from "../context.ts";
 import { runBackgroundTask } from "../moving/ranges/background-task.ts";
 import { encodeJsonFrame } from "../network/peers/frames.ts";
 import { askEach, PeerQuestions } from "../network/peers/questions.ts";
 import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
-import { SlotCheck } from "../replicas/per-key/slot-store.ts";
 import type { Replica } from "../replicas/replica.ts";
-import { shardStateOf } from "../replicas/shard-applier.ts";
-import { RecordDigest } from "./record-digest.ts";
 import { Examination, type Round } from "./repair/examination.ts";
-import { Inspection } from "./repair/inspection.ts";
-import type { SelfCheck, Step, StepAnswer } from "./repair/messages.ts";
+import { ComparedSnapshots } from "./compared-snapshots.ts";
+import type { Answer, Message, Question, Verdict } from "./comparison-messages.ts";
 import { Participants } from "./repair/participants.ts";
 
 type Leaderless = Exclude<Replica, OrderedReplica>;
-
-type Verdict = "equal" | "wrong" | "differs" | "unknown";
 
 /**
  * A periodic comparison may take a `share` of each node's event-loop time. One that `onlyAsks` tells the replicas no
@@ -63,55 +55,6 @@ type Purpose =
   | { readonly share: number }
   | { readonly onlyAsks: true }
   | { readonly repair: RepairOrder | null };
-
-type Question =
-  | {
-      readonly type: "take";
-      readonly group: GroupId;
-      readonly index: LogIndex | null;
-      readonly inspects?: boolean;
-    }
-  /** Only for nodes that have answered `digest` with a `selfCheck`. */
-  | { readonly type: "step"; readonly snapshot: string; readonly step: Step }
-  | { readonly type: "digest"; readonly snapshot: string; readonly share: number }
-  | { readonly type: "root"; readonly group: GroupId }
-  /** `group`: for a replica that has no snapshot. */
-  | {
-      readonly type: "end";
-      readonly snapshot: string;
-      readonly verdict: Verdict;
-      readonly group?: GroupId | undefined;
-    }
-  | {
-      readonly type: "verify";
-      readonly group: GroupId;
-      readonly repair?: RepairOrder | null;
-      readonly onlyAsks?: boolean;
-    }
-  | { readonly type: "forgotten"; readonly group: GroupId; readonly index: LogIndex }
-  /** Follows `forgotten` if that node had to go on from an old copy, which takes version 6. */
-  | { readonly type: "loss-accepted" }
-  /** The sender has been repaired, and holds these groups again. Older nodes ignore it. */
-  | { readonly type: "repaired"; readonly groups: readonly GroupId[] };
-
-/** Only the fields relevant to the question are set. */
-interface Answer extends StepAnswer {
-  readonly version?: string;
-  /** Why there is nothing to compare. */
-  readonly problem?: string;
-  /** A retry may succeed. */
-  readonly again?: boolean;
-  /** The replica had passed the entry, and applied this one. */
-  readonly applied?: LogIndex;
-  readonly digest?: string;
-  readonly records?: number;
-  readonly selfCheck?: SelfCheck | undefined;
-  readonly verification?: Verification;
-}
-
-type Message =
-  | { readonly id: string; readonly question: Question }
-  | { readonly id: string; readonly answer: Answer };
 
 interface Asked {
   readonly to: NodeId;
@@ -123,24 +66,10 @@ type Answers = ReadonlyMap<NodeId, Answer>;
 /** Each node's snapshot id: the id of the question for which it was taken. */
 type Snapshots = ReadonlyMap<NodeId, string>;
 
-/** A snapshot of a replica here, which its leader has asked for. */
-interface Held {
-  readonly group: GroupId;
-  readonly asker: NodeId;
-  readonly inspection: Inspection | null;
-  handle: SnapshotHandle | null;
-  /** Releases the snapshot unless its digest is requested in time. */
-  timeout: TimerHandle;
-}
-
 const TAKE_MS = 5000;
 const ROOT_MS = 2000;
 /** The timeout of messages that need no answer. */
 const TELL_MS = 0;
-/** A replica releases its snapshot if the digest is not requested within this time. */
-const HOLD_MS = 30_000;
-/** An inspection waits so long for its next step, since another replica may still be scanning. */
-const INSPECTION_MS = 3_600_000;
 /** Attempts to snapshot all replicas at the same entry, before one that is always busy is left out. */
 const MAX_ATTEMPTS = 10;
 const ATTEMPT_MS = 150;
@@ -164,12 +93,6 @@ function stateOf(replica: Replica): string {
   return `${high}-${low}`;
 }
 
-/** Null: its records are compared with the others' instead. */
-function checkOf(replica: Replica): RecordCheck | SlotCheck | null {
-  if (replica.kind === "ordered") return null;
-  return replica.kind === "merging" ? new RecordCheck(replica.state.summary.tree) : new SlotCheck();
-}
-
 const NOT_ALL_PRESENT = "its records are intact, but comparing them takes all replicas";
 
 export interface Findings {
@@ -183,11 +106,10 @@ export interface Findings {
 
 export class Comparisons {
   readonly #node: NodeContext;
-  readonly #state: Pick<StateStore, "exportSnapshot" | "flush">;
   readonly #findings: Findings;
   readonly #isOldCopy: boolean;
   readonly #questions: PeerQuestions<Asked>;
-  readonly #held = new Map<string, Held>();
+  readonly #snapshots: ComparedSnapshots;
   /** For each shard that this node compares periodically: when it last did, and the state found equal. */
   readonly #compared = new Map<GroupId, { readonly at: Millis; readonly state: string | null }>();
   /** For each comparison under way, what tells its caller that there will be no result. */
@@ -210,7 +132,9 @@ export class Comparisons {
   ) {
     this.#isOldCopy = isOldCopy;
     this.#node = node;
-    this.#state = state;
+    this.#snapshots = new ComparedSnapshots(node, state, (replica, problem) =>
+      this.#onWrong(replica, problem),
+    );
     this.#findings = findings;
     this.#questions = new PeerQuestions<Asked>(node.clock, node.epoch, ({ answer }) => answer(null));
   }
@@ -221,15 +145,14 @@ export class Comparisons {
 
   onPeerDown(peer: NodeId): void {
     this.#questions.onPeerDown(peer);
-    for (const [id, { asker, inspection }] of this.#held)
-      if (asker === peer && inspection !== null) this.#release(id);
+    this.#snapshots.onPeerDown(peer);
   }
 
   close(): void {
     this.#closed = true;
     for (const abort of this.#aborts) abort();
     this.#questions.close();
-    for (const id of this.#held.keys()) this.#release(id);
+    this.#snapshots.close();
   }
 
   /** Called periodically. Compares, one at a time, the shards that this node leads or is the first holder of. */
@@ -605,17 +528,13 @@ export class Comparisons {
   #onQuestion(asker: NodeId, id: string, question: Question, reply: (answer: Answer) => void): void {
     switch (question.type) {
       case "take":
-        this.#take(asker, id, question, reply);
+        this.#snapshots.take(asker, id, question, reply);
         return;
-      case "step": {
-        const held = this.#held.get(question.snapshot);
-        if (!held?.inspection) return reply({ problem: "it has given up its snapshot" });
-        this.#awaitStep(question.snapshot, held);
-        held.inspection.onStep(question.step, reply);
+      case "step":
+        this.#snapshots.step(question.snapshot, question.step, reply);
         return;
-      }
       case "digest":
-        this.#digest(asker, question.snapshot, question.share, reply);
+        this.#snapshots.digest(asker, question.snapshot, question.share, reply);
         return;
       case "root": {
         const replica = this.#node.replicas.get(question.group);
@@ -653,90 +572,6 @@ export class Comparisons {
     }
   }
 
-  #take(
-    asker: NodeId,
-    id: string,
-    { group, index, inspects }: Extract<Question, { type: "take" }>,
-    reply: (answer: Answer) => void,
-  ): void {
-    const { clock } = this.#node;
-    const { version } = this.#node.options;
-    const replica = this.#node.replicas.get(group);
-    if (replica === undefined || replica.failure !== null) {
-      reply({ problem: replica?.failure?.message ?? "it has no replica" });
-      return;
-    }
-    const take = (inspection: Inspection | null): void =>
-      this.#state.exportSnapshot(group, (error, handle) => {
-        if (error !== null || handle === undefined) reply({ problem: error?.message ?? "no snapshot" });
-        else if (this.#closed || (index !== null && handle.index !== index)) {
-          handle.release();
-          reply({ problem: "it was busy", again: true });
-        } else {
-          const timeout = clock.setTimer(HOLD_MS, () => this.#release(id));
-          this.#held.set(id, { group, asker, inspection, handle, timeout });
-          reply({ version });
-        }
-      });
-    if (index === null || replica.kind !== "ordered") take(null);
-    else
-      replica.whenApplied(index, (exactly) => {
-        const applier = inspects === true ? shardStateOf(replica) : null;
-        if (exactly) take(applier && new Inspection(replica, applier, this.#state));
-        else reply({ problem: "it was ahead", again: true, applied: replica.appliedIndex });
-      });
-  }
-
-  #digest(asker: NodeId, snapshot: string, share: number, reply: (answer: Answer) => void): void {
-    const held = this.#held.get(snapshot);
-    const replica = held === undefined ? undefined : this.#node.replicas.get(held.group);
-    if (held === undefined || held.handle === null || replica === undefined) {
-      reply({ problem: "it has given up its snapshot" });
-      return;
-    }
-    const { handle, inspection } = held;
-    // The scan holds it from here on.
-    held.handle = null;
-    held.timeout.cancel();
-    const digest = new RecordDigest();
-    const check = checkOf(replica);
-    handle.scan(
-      share,
-      (space, id, value) => {
-        inspection?.add(space, id, value);
-        (check ?? digest).add(space, id, held.group === SYSTEM_GROUP ? canonicalCatalog(value) : value);
-      },
-      (error) => {
-        if (inspection !== null && this.#held.has(snapshot)) this.#awaitStep(snapshot, held);
-        if (error !== null) reply({ problem: error.message });
-        else if (check === null)
-          reply({ digest: digest.toString(), records: digest.records, selfCheck: inspection?.selfCheck });
-        else if (check.fits) reply({ records: check.items });
-        else {
-          const problem = `${this.#node.table().titleOf(held.group)}: the replica here has records that contradict each other or their checksums`;
-          reply({ problem, again: false });
-          // Healing ends this node's comparisons: one that it leads itself is reported first.
-          if (asker !== this.#node.self) this.#onWrong(replica, new DiskError("corrupt", "state", problem));
-        }
-      },
-    );
-    if (inspection === null) handle.release();
-    else inspection.keep(handle);
-  }
-
-  #awaitStep(snapshot: string, held: Held): void {
-    held.timeout.cancel();
-    held.timeout = this.#node.clock.setTimer(INSPECTION_MS, () => this.#release(snapshot));
-  }
-
-  #release(snapshot: string): void {
-    const held = this.#held.get(snapshot);
-    this.#held.delete(snapshot);
-    held?.handle?.release();
-    held?.inspection?.close();
-    held?.timeout.cancel();
-  }
-
   #forgot(group: GroupId, index: LogIndex): void {
     const replica = this.#node.replicas.get(group);
     if (replica === undefined || replica.failure !== null) return;
@@ -746,9 +581,8 @@ export class Comparisons {
 
   /** Releases the snapshot, and acts on the leader's verdict. */
   #conclude(snapshot: string, verdict: Verdict, named: GroupId | undefined): void {
-    const held = this.#held.get(snapshot);
-    const group = held?.group ?? named;
-    this.#release(snapshot);
+    const held = this.#snapshots.release(snapshot);
+    const group = held ?? named;
     if (group === undefined) return;
     const replica = this.#node.replicas.get(group);
     const title = this.#node.table().titleOf(group);
@@ -762,7 +596,8 @@ export class Comparisons {
     } else if (verdict === "differs") {
       this.#findings.onDoubt(
         group,
-        `${title}: its replicas differ, and there is no majority to say which is right. Run \`kvorum verify --repair\`, which decides record by record.`,
+        `${title}: its replicas differ, and there is no majority to say which is right. ` +
+          "Run `kvorum verify --repair`, which decides record by record.",
       );
     } else if (verdict === "equal") this.#findings.onDoubt(group, null);
   }

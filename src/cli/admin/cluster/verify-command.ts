@@ -110,7 +110,9 @@ export function defineVerify(verify: Command, context: CliContext): void {
         context.stderr.write(`${shardText("the catalog", catalog, context.style)}\n`);
       const isCatalogWrong =
         catalog?.replicas.some(({ state }) => state === "wrong" || state === "differs") === true;
-      const advice = `${repair === undefined ? "Run `kvorum verify --repair`: see" : "See"} "Repairing keys" in docs/operating/clusters.md.`;
+      const section = '"Repairing keys" in docs/operating/clusters.md';
+      const advice =
+        repair === undefined ? `Run \`kvorum verify --repair\`: see ${section}.` : `See ${section}.`;
       if (unequal.length === 0 && !isCatalogWrong) {
         if (damaged.length === 0) return;
         throw new CliError(
@@ -124,7 +126,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
           : `${plural(unequal.length, "shard")} of ${shards.length} cannot be said to be equal on all replicas: ${unequal.join(", ")}`,
         needsRepair
           ? advice
-          : "A replica that is wrong stops serving and repairs itself: see `kvorum status` and docs/operating/clusters.md.",
+          : "A node with a wrong replica checks its other shards, and then repairs itself: see `kvorum status` and docs/operating/clusters.md.",
       );
     });
   addHelp(verify, [
