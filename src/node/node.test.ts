@@ -1,5 +1,7 @@
 /** Stories of whole nodes, in virtual time. */
 import { describe, expect, test, vi } from "vitest";
+import type { GroupId } from "../core/ids.ts";
+import type { OrderedReplica } from "./replicas/log/ordered-replica.ts";
 import { extent } from "../../test/extent.ts";
 import { SYSTEM_GROUP } from "../core/ids.ts";
 import type { SimulatedHost } from "../sim/simulated-host.ts";
@@ -614,6 +616,25 @@ describe("limits and failures", () => {
     expect(story.do(follower, "get a", stale(500))).toMatch(/NOLEADER|TIMEOUT|leader|deadline/i);
   });
 
+  test("a new leader sends no snapshot to a replica that lacks only the last write", () => {
+    const story = new Story({ limits: { compactAtBytes: 8000 } });
+    const leader = story.leaderOf("{a}");
+    const [lagging, next] = story.othersThan(leader) as [SimulatedHost, SimulatedHost];
+    const log = () => (next.node!.running!.replicas.get(groupOf(next, "{a}")) as OrderedReplica).machine;
+    const write = (value: string) => story.do(leader.name, `set {a} ${value.repeat(500)}`);
+    while (log().logBytes < 7500) write("x");
+    story.pass(100);
+    lagging.crash("process");
+    write("y");
+    const start = log().logStart;
+    story.until("a compaction", () => log().logStart > start);
+    leader.crash();
+    lagging.start();
+    story.pass(10_000);
+    expect(story.do(lagging.name, "getrange {a} 0 0")).toBe("y");
+    expect(next.node!.metrics().counters["snapshot_bytes_total"]).toBe(0);
+  });
+
   test("a group deleted before a restart does not keep the log from being truncated", () => {
     const limits = { compactAtBytes: 2000, compactForcedAtBytes: 6000, logRetainBytes: 128 * 1024 };
     const story = new Story({ limits });
@@ -644,6 +665,6 @@ test("one seed replays one history", () => {
   expect(run()).toBe(run());
 });
 
-function groupOf(host: SimulatedHost, key: string): number {
+function groupOf(host: SimulatedHost, key: string): GroupId {
   return host.node!.groupOfKey(new TextEncoder().encode(key), 0)!;
 }

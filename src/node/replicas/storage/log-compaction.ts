@@ -5,6 +5,7 @@
  */
 import type { GroupId } from "../../../core/ids.ts";
 import type { LogIndex } from "../../../core/replication/machine.ts";
+import type { OrderedReplica } from "../log/ordered-replica.ts";
 import type { ReplicaSet } from "../replica-set.ts";
 import type { Replica } from "../replica.ts";
 import type { OpenStorage } from "./open-storage.ts";
@@ -24,8 +25,25 @@ export class LogCompaction {
     const replica = this.#replicas.get(group);
     const { compactAtBytes, compactForcedAtBytes } = this.#storage.sizes;
     if (replica === undefined || replica.machine.logBytes < compactAtBytes) return false;
-    this.#compact(replica, stored, replica.machine.logBytes >= compactForcedAtBytes);
+    const isForced = replica.machine.logBytes >= compactForcedAtBytes;
+    if (replica.kind === "ordered") this.#compactToTail(replica, stored, isForced);
+    else replica.compact(stored);
     return true;
+  }
+
+  /**
+   * Keeps the newest entries. A follower does not know what its peers lack, and as their next leader it would otherwise
+   * send the whole shard to one that is a single entry behind.
+   */
+  #compactToTail(replica: OrderedReplica, stored: LogIndex, isForced: boolean): void {
+    const { machine } = replica;
+    const { compactAtBytes } = this.#storage.sizes;
+    // The tail is estimated from the mean size of entries, so large ones at the end take further rounds.
+    for (let start = -1; machine.logStart > start && machine.logBytes >= compactAtBytes;) {
+      start = machine.logStart;
+      const tail = Math.floor(((machine.lastIndex - start) * compactAtBytes) / 2 / machine.logBytes);
+      this.#compact(replica, Math.min(stored, machine.lastIndex - tail), isForced);
+    }
   }
 
   /** Calls `checkpoint` once that is worth it. Calls during a flush are dropped, as the log repeats them. */
