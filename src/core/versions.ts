@@ -231,4 +231,6 @@ export const SINCE = {
   // Release 1.1.
   /** Commands in the log report a miscounted collection as damaged. */
   damagedCollections: 10,
+  /** A restore can close keys by patterns, brings deleted objects back, and renews the tokens of directories. */
+  matchedRestores: 10,
 } as const;

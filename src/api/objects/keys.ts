@@ -1,4 +1,5 @@
-/** Tells the keys that objects use from a program's own. Keys lack the prefix of their keyspace. */
+/** Tells the keys that objects use from a program's own. Keys lack the prefix of their keyspace, unless they are called whole. */
+import { KEYSPACE_NAME } from "../../core/text/keyspace-name.ts";
 import { crashesKey } from "./crashes.ts";
 import { REPLICATED_PREFIX } from "./replicated.ts";
 import * as served from "./served.ts";
@@ -39,3 +40,22 @@ export function isSideKey(key: string): boolean {
 
 /** Whether servers and gateways make a key of such a name anew. Revoked logins have to last. */
 export const isKeyOfServers = (key: string): boolean => SHARED_KEYS.has(key) && key !== REVOCATIONS_KEY;
+
+/** Whether all objects of a keyspace use a key of such a name. */
+export const isSharedKey = (key: string): boolean => SHARED_KEYS.has(key);
+
+/** The prefix of a whole key. Also that of a keyspace which has yet to be created, and to take its keys over. */
+export function prefixIn(key: string): string {
+  const name = key.slice(0, Math.max(0, key.indexOf(":")));
+  return KEYSPACE_NAME.test(name) && name !== "default" ? `${name}:` : "";
+}
+
+const OF_OBJECT = /^(?:served|replicated)\/\{(.+)\}(?:\/[^{}]*)?$/s;
+
+/** The ways to write KEYSPACE:NAME for the object that has this whole key. None for any other key. */
+export function namesOfOwner(key: string): string[] {
+  const prefix = prefixIn(key);
+  const name = OF_OBJECT.exec(key.slice(prefix.length))?.[1];
+  if (name === undefined) return [];
+  return prefix === "" ? [`default:${name}`, name] : [prefix + name];
+}

@@ -82,6 +82,11 @@ export const CLAIM_FIELD = "o";
 export const PROGRESS_FIELD = "m";
 /** Present while the hash has messages or channels, which have to outlast an erasure. */
 export const KEPT_FIELD = "k";
+/** These begin the fields of timers, of sent messages, of their refusals, and of background work. */
+export const TIMER_PREFIX = "t";
+export const MESSAGE_PREFIX = "q";
+export const REFUSAL_PREFIX = "x";
+export const WORK_PREFIX = "b";
 /** The fields of a small object with few callers, the most common first. `.hload` answers in this order, so it is fixed. */
 export const USUAL_FIELDS: readonly string[] = [
   "o",
@@ -203,6 +208,20 @@ export function claimOf(bytes: Uint8Array): Claim {
 }
 
 export const progressOf = (bytes: Uint8Array): Progress => parse(bytes) as Progress;
+
+/** Like `progressOf`, for a hash that may be any program's. */
+export function progressIn(bytes: Uint8Array | undefined): Partial<Progress> | null {
+  try {
+    return bytes === undefined ? null : progressOf(bytes);
+  } catch (error) {
+    if (error instanceof SyntaxError) return null;
+    throw error;
+  }
+}
+
+/** Whether the hash only holds replies and messages. So does that of an object which no call has changed. */
+export const isDeleted = ({ isBlank, isKept }: Partial<Progress>): boolean =>
+  isBlank === true || isKept === true;
 
 /** A read of `servedKey(name)`. Answers null if there is no hash. */
 export const servedSummary = (): Call<ServedSummary | null, "hmget"> =>

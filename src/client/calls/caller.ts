@@ -35,6 +35,8 @@ interface OfTrace {
   readonly traceparent?: string | undefined;
 }
 
+type OfClosed = Pick<CallSpec, "failsIfClosed">;
+
 export class Caller {
   readonly driver: ClientDriver;
   /** The keyspaces of the database, by name. */
@@ -57,7 +59,11 @@ export class Caller {
     return this.#defaults.traceparent?.();
   }
 
-  read(target: Target, operation: ClientOperation, options: ReadOptions & OfQuorum = {}): Promise<Reply> {
+  read(
+    target: Target,
+    operation: ClientOperation,
+    options: ReadOptions & OfQuorum & OfClosed = {},
+  ): Promise<Reply> {
     const { hedgeAfter } = "hedgeAfter" in options ? options : this.#defaults;
     const merging = this.#mergingKeyspace(target);
     if (merging !== null) {
@@ -87,6 +93,7 @@ export class Caller {
         ack: null,
         idempotency: null,
         hedgeAfter: hedgeAfter ?? null,
+        failsIfClosed: options.failsIfClosed,
       },
       merging ? null : (timeout) => this.read(target, operation, { ...options, timeout }),
     );
@@ -96,7 +103,7 @@ export class Caller {
     target: Target,
     operation: ClientOperation,
     kind: WriteKind,
-    options: WriteOptions & OfQuorum & OfAck & OfTrace = {},
+    options: WriteOptions & OfQuorum & OfAck & OfTrace & OfClosed = {},
   ): Promise<Reply> {
     const { delivery, idempotencyKey, idempotencyLifetime, ack } = options;
     if (ack !== undefined) {
@@ -154,6 +161,7 @@ export class Caller {
         ack: ack ?? null,
         idempotency,
         hedgeAfter: null,
+        failsIfClosed: options.failsIfClosed,
       },
       merging ? null : (timeout) => this.write(target, operation, kind, { ...options, timeout }),
     );

@@ -44,6 +44,8 @@ export interface CallSpec {
   /** For writes that can choose; null: the keyspace's setting. */
   readonly ack: Ack | null;
   readonly traceparent?: string | undefined;
+  /** It fails instead of waiting for keys that a restore has closed. */
+  readonly failsIfClosed?: boolean | undefined;
   /** On the clock of `step`. */
   readonly deadline: Millis;
   /** Milliseconds after which a read that has no answer is also sent to another node; null: never. */

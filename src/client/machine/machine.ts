@@ -27,7 +27,7 @@ import { closedError } from "../errors.ts";
 import { Alarms } from "./alarms.ts";
 import { type CallSpec, plainCall } from "./call.ts";
 import { Lane, Call } from "./lane.ts";
-import { atAbort, atDeadline, atMissingKeyspace, judge, type Outcome } from "./outcome.ts";
+import { atAbort, atDeadline, atMissingKeyspace, isClosedKey, judge, type Outcome } from "./outcome.ts";
 import { probeOf, Reach, type ReachOptions } from "./reach.ts";
 import { chooseNode, Outages, Routes } from "./routes.ts";
 import { ClientSession } from "./session.ts";
@@ -412,6 +412,7 @@ export class ClientMachine {
       return;
     }
     call.lastError = verdict.error;
+    if (isClosedKey(verdict.error) && !call.unresolved) return this.#onClosedKey(call, verdict.error);
     if (verdict.renew !== "nothing") this.#leaveSession(call);
     if (verdict.renew === "route") {
       this.#reroute(call, verdict.error);
@@ -424,6 +425,14 @@ export class ClientMachine {
       call.redirects++;
       this.#resume(call);
     } else this.#again(call, verdict.error);
+  }
+
+  /** The call waits without its slot and its sequence number, which would hold up the shard's other keys. */
+  #onClosedKey(call: Call, error: KvorumError): void {
+    if (call.spec.failsIfClosed === true) return this.#settle(call, { ok: false, error });
+    call.session?.release(call.sequence);
+    call.session = null;
+    this.#reroute(call, error);
   }
 
   #noteTime({ answerTimes }: Lane, { write, hedgeAfter, consistency }: CallSpec, time: Millis): void {

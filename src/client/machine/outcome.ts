@@ -82,6 +82,10 @@ export function judge(repetition: Repetition, reply: Reply, othersUnresolved: bo
   return { type: "again", error, renew: "nothing" };
 }
 
+/** Whether a restore has closed one of the call's keys, which may last for minutes. */
+export const isClosedKey = (error: unknown): error is KvorumError =>
+  error instanceof KvorumError && reasonOfRefusal(error) === "closed";
+
 /** The deadline has passed. `last`: the newest definite error, null when nothing was ever tried. */
 export function atDeadline(
   repetition: Repetition,

@@ -15,6 +15,8 @@ export type RefusalReason =
   | "short-ledger"
   /** The cursor has expired, or the nodes that held it have restarted. */
   | "lost-cursor"
+  /** A restore has closed one of the keys. */
+  | "closed"
   /** The server lacks the command, or its cluster is not upgraded yet. */
   | "too-new";
 
@@ -24,6 +26,7 @@ const TOO_LARGE = {
   reply: "ERR the reply would have too many elements",
 };
 const KEY_CHANGED = "has changed since the transaction read it.";
+const CLOSED = "are closed until their restore is complete";
 const SHORT_LEDGER = "ERR the ledger has";
 const UNKNOWN_CURSOR = "ERR unknown cursor";
 const NEEDS_FACTS = "ERR The script needs facts from outside its shard: ";
@@ -34,6 +37,7 @@ export const NEEDS_UPGRADE = "needs all nodes upgraded";
 export function reasonOfRefusal({ code, message }: Pick<Failure, "code" | "message">): RefusalReason | null {
   if (Object.values(TOO_LARGE).some((opening) => message.startsWith(opening))) return "too-large";
   if (code === "conflict" && message.includes(KEY_CHANGED)) return "key-changed";
+  if (code === "contended" && message.includes(CLOSED)) return "closed";
   if (message.startsWith(SHORT_LEDGER)) return "short-ledger";
   if (message.startsWith(UNKNOWN_CURSOR)) return "lost-cursor";
   return message.includes("unknown command") || message.includes(NEEDS_UPGRADE) ? "too-new" : null;
@@ -47,6 +51,9 @@ export const tooLarge = (what: keyof typeof TOO_LARGE, rest: string): Failure =>
   new Failure(TOO_LARGE[what] + rest);
 
 export const changedKeyText = (key: string): string => `The key ${key} ${KEY_CHANGED}`;
+
+export const closedKeysText = (keyspace: string): string =>
+  `These keys of "${keyspace}" ${CLOSED} (kvorum doctor).`;
 
 export const shortLedger = (size: number, wanted: number): Failure =>
   new Failure(`${SHORT_LEDGER} ${size} entries, not ${wanted}`);

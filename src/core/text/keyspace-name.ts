@@ -5,3 +5,5 @@
  */
 export const keyspaceNameOf = (declared: string): string =>
   declared.replace(/([a-z\d])([A-Z])/g, "$1-$2").toLowerCase();
+
+export const KEYSPACE_NAME: RegExp = /^[a-z][a-z0-9._-]{0,62}$/;

@@ -75,7 +75,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   560: "directory.join directory.renew directory.orders directory.release directory.leave directory.lookup",
   566: "directory.owners directory.changes directory.report directory.move directory.share directory.drain",
   572: "directory.resume directory.rebalance directory.configure directory.info directory.keys .directories",
-  578: ".acquire",
+  578: ".acquire .restore-tokens",
 
   // Ranges
   600: ".range-expect .range-freeze .range-release .range-adopt .range-flush .range-keys .range-elements",
@@ -91,7 +91,7 @@ const GIVEN: Readonly<Record<number, string>> = {
   700: ".locks .prepared",
 
   // Backups
-  720: ".position .restore .restore-tidy .header .restore-clear .restore-pending",
+  720: ".position .restore .restore-tidy .header .restore-clear .restore-pending .restore-vacate",
 
   // Prefixes
   740: ".prefix-assign .prefix-states .prefix-recall .prefix-headers .prefix-elements .prefix-peek",

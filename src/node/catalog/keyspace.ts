@@ -28,7 +28,7 @@ import {
   promisesOf,
 } from "../../core/replication/replications.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
-import { keyspaceNameOf } from "../../core/text/keyspace-name.ts";
+import { KEYSPACE_NAME, keyspaceNameOf } from "../../core/text/keyspace-name.ts";
 import { plural } from "../../core/text/plural.ts";
 import { SINCE } from "../../core/versions.ts";
 import { gossipText, withGossip } from "./gossip.ts";
@@ -36,7 +36,6 @@ import { DEFAULT_RANGE_LIMITS, firstLayout } from "./ranges.ts";
 import { type Refusal, badRequest, contradiction } from "./refusal.ts";
 import { DEFAULT_KEYSPACE, DEFAULT_LIMITS, DEFAULT_REPLICAS, DEFAULT_SHARDS } from "./state.ts";
 
-export const KEYSPACE_NAME = /^[a-z][a-z0-9._-]{0,62}$/;
 const MAX_SHARDS = 1024;
 const MIN_RANGE_BYTES = 1024;
 /** etcd takes requests of 1.5 MiB by default, and keeps all keys in memory. */

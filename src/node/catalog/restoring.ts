@@ -9,6 +9,7 @@
  * - A replica that is cut off serves what it had before, where its protocol allows that.
  */
 import { binaryString } from "../../core/bytes.ts";
+import { closedKeysText } from "../../core/compat/reasons.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
 import type { CommandSpec } from "../../data/engine/contract.ts";
@@ -16,6 +17,7 @@ import { INDEXED_TYPES } from "../../data/engine/keys/header.ts";
 import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
 import { declaredKeysOf } from "../../data/engine/state/scope.ts";
 import { holdsWholeShard, namedKeys } from "../../data/engine/transactions/holds.ts";
+import { selectorOf } from "../../data/shard/backup/selection.ts";
 import type { CatalogCommand, RestoreCommand } from "./command-types.ts";
 import { openHandovers } from "./handovers.ts";
 import { contradiction, type Outcome, type Refusal } from "./refusal.ts";
@@ -29,6 +31,12 @@ export type CatalogProgress = number | "withdrawn";
 
 const MAX_CLOSED = 10_000;
 
+/** Whether the first selection has all keys of the second. Patterns are only compared for equality. */
+export const covers = ({ keyspace, prefix, match }: ClosedKeys, other: ClosedKeys): boolean =>
+  keyspace === other.keyspace &&
+  other.prefix.startsWith(prefix) &&
+  (match === undefined || other.match?.every((pattern) => match.includes(pattern)) === true);
+
 export function changeRestoring(catalog: Catalog, { type, keys }: RestoreCommand): Outcome {
   const { restoring = [], version } = catalog;
   const coming = openHandovers(catalog).find(
@@ -38,11 +46,7 @@ export function changeRestoring(catalog: Catalog, { type, keys }: RestoreCommand
   if (type === "restore-close" && coming !== undefined)
     return { code: "contended", message: `The keyspace "${coming.name}" is being created: wait for that.` };
   const others = restoring.filter(
-    (closed) =>
-      !keys.some(
-        ({ keyspace, prefix, inUse }) =>
-          keyspace === closed.keyspace && closed.prefix.startsWith(prefix) && (!inUse || closed.inUse),
-      ),
+    (closed) => !keys.some((each) => covers(each, closed) && (!each.inUse || closed.inUse)),
   );
   const after = type === "restore-close" ? [...others, ...keys] : others;
   if (after.length > MAX_CLOSED) return contradiction("Too many restores are unfinished (kvorum doctor).");
@@ -89,9 +93,11 @@ export function refuseWhileRestoring(catalog: Catalog, command: CatalogCommand):
   };
 }
 
+const RESTORING: ReadonlySet<string> = new Set([".restore", ".restore-vacate", ".restore-tokens", ".header"]);
+
 /** Commands with keys by which restores, backups and moves do their work. */
 const isMaintenance = ({ name, housekeeping }: CommandSpec): boolean =>
-  housekeeping || name === ".restore" || name === ".header" || name.startsWith(".range-");
+  housekeeping || RESTORING.has(name) || name.startsWith(".range-");
 
 /** What lists or counts the keys of a shard. */
 const LISTINGS: ReadonlySet<string> = new Set([
@@ -103,9 +109,7 @@ const LISTINGS: ReadonlySet<string> = new Set([
 ]);
 
 const sentenceOf = (closed: ClosedKeys | undefined): string | null =>
-  closed === undefined
-    ? null
-    : `These keys of "${closed.keyspace}" are closed until their restore is complete (kvorum doctor).`;
+  closed === undefined ? null : closedKeysText(closed.keyspace);
 
 /** Why the shard must not take the operation, or null. A removal that comes late would hit restored keys. */
 export function whyRestoreRefuses(
@@ -120,15 +124,19 @@ export function whyRestoreRefuses(
     : "These keys are not closed for a replacement.";
 }
 
+interface Closure extends ClosedKeys {
+  readonly selects: (key: string) => boolean;
+}
+
 export class ClosedShards {
   readonly keyspaces: readonly string[];
-  readonly #byGroup = new Map<GroupId, ClosedKeys[]>();
+  readonly #byGroup = new Map<GroupId, Closure[]>();
 
   constructor(catalog: Catalog, restoring: readonly ClosedKeys[]) {
     this.keyspaces = [...new Set(restoring.map(({ keyspace }) => keyspace))];
     for (const closed of restoring) {
       if (closed.inUse) continue;
-      const { keyspace, prefix } = closed;
+      const { keyspace, prefix, match } = closed;
       const own = keyspaceNamed(catalog, keyspace);
       if (own !== undefined) this.#add(own.groups, closed);
       // The keyspace that the restore creates would take over what is written to `default` until then.
@@ -136,11 +144,13 @@ export class ClosedShards {
         this.#add(keyspaceNamed(catalog, DEFAULT_KEYSPACE)?.groups ?? [], {
           keyspace,
           prefix: prefix || `${keyspace}:`,
+          ...(match && { match }),
         });
     }
   }
 
-  #add(groups: readonly GroupId[], closed: ClosedKeys): void {
+  #add(groups: readonly GroupId[], keys: ClosedKeys): void {
+    const closed = { ...keys, selects: selectorOf(keys) };
     for (const group of groups)
       if (this.#byGroup.get(group)?.push(closed) === undefined) this.#byGroup.set(group, [closed]);
   }
@@ -156,7 +166,7 @@ export class ClosedShards {
       spec.task === undefined ? [] : ["", ...declaredKeysOf(args).map((key) => binaryString(key))],
     );
     const keys = [...reads, ...writes, ...ofScripts];
-    return sentenceOf(closed.find(({ prefix }) => keys.some((key) => key.startsWith(prefix))));
+    return sentenceOf(closed.find(({ selects }) => keys.some(selects)));
   }
 
   /** The same for a client's command without keys. */
@@ -167,14 +177,15 @@ export class ClosedShards {
 
   isClearing(group: GroupId, key: string): boolean {
     return (
-      this.#byGroup
-        .get(group)
-        ?.some(({ prefix, isClearing }) => isClearing === true && key.startsWith(prefix)) ?? false
+      this.#byGroup.get(group)?.some(({ selects, isClearing }) => isClearing === true && selects(key)) ??
+      false
     );
   }
 
   /** What closes all keys of the shard that begin with `start`. */
   wholeOf(group: GroupId, start = ""): ClosedKeys | undefined {
-    return this.#byGroup.get(group)?.find(({ prefix }) => start.startsWith(prefix));
+    return this.#byGroup
+      .get(group)
+      ?.find(({ prefix, match }) => match === undefined && start.startsWith(prefix));
   }
 }

@@ -169,6 +169,8 @@ export interface Predecessor {
 export interface ClosedKeys {
   readonly keyspace: string;
   readonly prefix: string;
+  /** Only the keys and objects that match one of these patterns. */
+  readonly match?: readonly string[];
   /** The keys are being restored, but are in use and stay open. */
   readonly inUse?: true;
   /** The keys are being replaced with those of this time. */

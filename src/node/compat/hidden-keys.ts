@@ -5,7 +5,7 @@ import { SINCE } from "../../core/versions.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import type { Operation } from "../../data/engine/state/batch.ts";
 import { namedKeys } from "../../data/engine/transactions/holds.ts";
-import { KEYSPACE_NAME } from "../catalog/keyspace.ts";
+import { KEYSPACE_NAME } from "../../core/text/keyspace-name.ts";
 import { committedVersion, DEFAULT_KEYSPACE, type ReadCatalog } from "../catalog/state.ts";
 import { whyNotYet } from "../catalog/upgrade.ts";
 import type { NodeContext } from "../context.ts";

@@ -9,6 +9,8 @@ import {
   type FollowedMoment,
   MAX_FAILURE_LENGTH,
 } from "../../api/backups.ts";
+import { binaryBytes } from "../../core/bytes.ts";
+import { refuseGlobs } from "../../data/engine/arguments/glob.ts";
 import type { ClosedKeys } from "../../node/catalog/state.ts";
 import { momentSchema, type Spec, specSchema, type Users } from "./repository/manifest.ts";
 import { outlinedKeyspaceSchema } from "./repository/outlines.ts";
@@ -137,6 +139,21 @@ const replacedWith = z
   .exactOptional()
   .meta({ description: "Keys are being replaced with those of this time." });
 
+const match = z
+  .array(z.string().min(1))
+  .min(1)
+  .refine(
+    (patterns) => refuseGlobs(patterns.map((each) => binaryBytes(each))) === null,
+    "a pattern is too long",
+  )
+  .readonly()
+  .exactOptional()
+  .meta({ description: "Only the keys and objects that match one of these patterns." });
+
+const searchCursor = z
+  .strictObject({ layout: z.string(), from: z.array(z.string().nullable()) })
+  .meta({ description: "Where the search for keys goes on in each shard." });
+
 export const selectionSchema = z.strictObject({
   keyspace: z.string(),
   prefix: z.string().max(65_536).meta({ description: "One character for each byte." }),
@@ -144,17 +161,36 @@ export const selectionSchema = z.strictObject({
     .literal(true)
     .exactOptional()
     .meta({ description: "Only the keys of the object with this prefix." }),
+  match,
+  cursor: searchCursor.exactOptional(),
+});
+
+export const foundSchema = z.object({ hasKeys: z.boolean(), cursor: searchCursor.exactOptional() });
+
+export const recallSchema = z.strictObject({
+  keyspace: z.string(),
+  objects: z
+    .array(selectionSchema)
+    .exactOptional()
+    .meta({ description: "The served objects among these keys." }),
+  below: z.int().exactOptional().meta({ description: "In all directories, the keys with lower tokens." }),
 });
 
 export const clearedSchema = z.object({
   removed: z.int(),
   isDone: z.boolean().meta({ description: "False: ask again." }),
+  cursor: searchCursor.exactOptional(),
 });
 
 export const targetSchema = z.object({
   spec: specSchema.nullable().meta({ description: "Null: there is no such keyspace." }),
   hasKeys: z.boolean(),
   closes: z.boolean().exactOptional().meta({ description: "The cluster can close keys, and arm alarms." }),
+  matches: z.boolean().exactOptional().meta({ description: "The cluster can close keys by patterns." }),
+  closedPatterns: z
+    .array(z.string())
+    .exactOptional()
+    .meta({ description: "The patterns of unfinished restores in the keyspace." }),
   hasDenseSerials: z
     .boolean()
     .exactOptional()
@@ -199,6 +235,7 @@ export const closedKeysSchema = z.array(
       .string()
       .max(65_536)
       .meta({ description: "One character for each byte. Empty: the whole keyspace." }),
+    match,
     inUse: z
       .literal(true)
       .exactOptional()
@@ -224,6 +261,10 @@ export const tallySchema = z.object({
   expired: z.int(),
   hidden: z.int().meta({ description: "Keys of `default` that begin with the name of another keyspace." }),
   broken: z.int().meta({ description: "Pieces whose predecessors are missing." }),
+  busy: z
+    .array(z.string())
+    .exactOptional()
+    .meta({ description: "Deleted objects that were not restored, since they still have work to do." }),
 });
 
 export type CutRequest = z.infer<typeof cutRequestSchema>;
@@ -238,6 +279,9 @@ export type Target = z.infer<typeof targetSchema>;
 export type TargetHistory = z.infer<typeof historySchema>;
 export type TargetDisk = z.infer<typeof diskSchema>;
 export type Selection = z.infer<typeof selectionSchema>;
+export type SearchCursor = z.infer<typeof searchCursor>;
+export type Found = z.infer<typeof foundSchema>;
+export type Recall = z.infer<typeof recallSchema>;
 export type Cleared = z.infer<typeof clearedSchema>;
 export type Tally = z.infer<typeof tallySchema>;
 
@@ -284,11 +328,15 @@ export interface RestoreEndpoint {
   open(keys: readonly ClosedKeys[]): Promise<void>;
   /** Resolves once all replicas that merge have the same writes. */
   converge(keyspace: string): Promise<void>;
+  /** Whether the keyspace has any of the keys. If the answer has a cursor, ask again with it. */
+  find(selection: Selection): Promise<Found>;
+  /** Has servers release keys of directories, which they get back under new tokens. */
+  recall(recall: Recall): Promise<void>;
   /** Removes some of the keys, which must be closed with `isClearing`. */
   clear(selection: Selection): Promise<Cleared>;
   /** Tells the servers of served objects when to wake them. */
   alarms(alarms: Alarms): Promise<void>;
-  /** Raises the command numbers of all shards, and frees half-restored collections. */
+  /** Raises the command numbers of all shards and the tokens of directories, and frees half-restored collections. */
   settle(destination: Destination): Promise<void>;
   keys(destination: Destination, chunk: Uint8Array): Promise<Tally>;
   /** Restores scripts and function libraries. Returns the reasons why libraries were skipped. */

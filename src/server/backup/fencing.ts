@@ -6,7 +6,7 @@
  * up for a few seconds.
  */
 import { RECOVERY_LEAP } from "../../core/replication/recovery-leap.ts";
-import { commandAtSerial, MAX_COMMAND_NUMBER } from "../../data/types/directory/serials.ts";
+import { commandAtSerial, firstSerialOf, MAX_COMMAND_NUMBER } from "../../data/types/directory/serials.ts";
 import { sparseFloorOf } from "../compat/sparse-floors.ts";
 import { BackupError } from "./errors.ts";
 import type { Count } from "./repository/manifest.ts";
@@ -77,6 +77,15 @@ export function floorOf(fencing: Fencing): number {
     "there is no room above the fencing tokens that may have been issued; nothing was restored",
     "Check this machine's clock, and name the highest tokens that your resources have seen with --tokens-above.",
   );
+}
+
+/**
+ * Owners whose directory token is below this one need a new token, because resources may have seen higher ones. They
+ * got it from a new cluster before any restore had made it skip. 0: there are no such owners.
+ */
+export function leastTokenOf({ counts, tokens, isSource }: Fencing, floor: number): number {
+  const counted = isSource ? 0 : Math.min(floor, (counts[0]?.commandNumber ?? 0) + RECOVERY_LEAP);
+  return Math.max(firstSerialOf(counted), ...tokens.map((token) => token + 1));
 }
 
 /**

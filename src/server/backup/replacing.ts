@@ -14,45 +14,11 @@
  * - Watches report the deletions, and then the restored keys. A `stale` read at a replica that lags may show a
  *   state between the two.
  */
-import { sizeOfPiece } from "../../data/engine/keys/backup-pieces.ts";
-import { decodeChunk } from "./chunks.ts";
-import { DiskEstimate } from "./disk-estimate.ts";
+import type { ClosedKeys } from "../../node/catalog/state.ts";
 import type { Target } from "./endpoint.ts";
 import { BackupError } from "./errors.ts";
 import { type Manifest, type Spec, timeText } from "./repository/manifest.ts";
-
-export interface KeySurvey {
-  readonly keys: number;
-  /** The length of the longest key. */
-  readonly longest: number;
-  /** The estimated bytes on disk of the keys from each shard. */
-  readonly sizes: readonly number[];
-}
-
-/** Decodes all chunks. `nameOf` gives a key's name at its destination, or null if it is not restored. */
-export async function surveyKeys(
-  shards: readonly AsyncIterable<Uint8Array>[],
-  nameOf: (key: string) => string | null,
-  signal: AbortSignal,
-): Promise<KeySurvey> {
-  const survey = { keys: 0, longest: 0, sizes: shards.map(() => 0) };
-  for (const [at, chunks] of shards.entries()) {
-    const estimate = new DiskEstimate();
-    for await (const chunk of chunks) {
-      signal.throwIfAborted();
-      for (const piece of decodeChunk(chunk)) {
-        const name = nameOf(piece.key);
-        if (name === null) continue;
-        if (piece.header !== null) survey.keys++;
-        survey.longest = Math.max(survey.longest, name.length);
-        const values = piece.elements.map(({ value }) => value);
-        estimate.add(sizeOfPiece(piece), piece.header === null ? values : [...values, piece.header]);
-      }
-    }
-    survey.sizes[at] = estimate.bytes;
-  }
-  return survey;
-}
+import { typed } from "./selection.ts";
 
 /** Stored in manifests, where `checkComplete` looks for these words. */
 export const halfRestoredNote = (keyspace: string): string =>
@@ -81,14 +47,28 @@ export function checkKeyLength({ name, limits }: Pick<Spec, "name" | "limits">, 
  * hold that mixture too.
  */
 export function checkUnfinished(
-  name: string,
-  { replacedWith }: Target,
+  { keyspace: name, prefix, match }: ClosedKeys,
+  { replacedWith, closedPatterns = [] }: Target,
   replaces: boolean,
   time: number,
 ): void {
+  // Other patterns may select some of the same keys, which would stay closed after this restore.
+  if (closedPatterns.some((pattern) => prefix !== "" || match?.includes(pattern) === false))
+    throw new BackupError(
+      `a restore of ${closedPatterns.map((each) => `--match '${typed(each)}'`).join(" ")} is unfinished in ${name}; nothing was restored`,
+      `Wait for it, or repeat its command, or give it up: kvorum keyspace reopen ${name}`,
+    );
   if (replacedWith === undefined || (replaces && time <= replacedWith)) return;
   throw new BackupError(
     `keys of ${name} are being replaced with those of ${timeText(replacedWith)}; nothing was restored`,
     `Finish that with --replace --at ${timeText(replacedWith)}, or give it up: kvorum keyspace reopen ${name}`,
   );
+}
+
+export function checkMatches(matches: boolean | undefined): void {
+  if (matches !== true)
+    throw new BackupError(
+      "this cluster cannot restore by patterns yet",
+      "Finish its upgrade to release 1.1 first, or repeat --object.",
+    );
 }

@@ -1,95 +1,18 @@
 /** Restores into a simulated cluster that is in use. */
 import { describe, expect, test, vi } from "vitest";
 import { passing } from "../../client/cluster.testkit.ts";
-import { ClientStory } from "../../client/simulated.testkit.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { directories } from "../../entries/client.ts";
 import { openHandovers } from "../../node/catalog/handovers.ts";
 import { element, Harm, header } from "../../node/cluster/repair/harm.testkit.ts";
 import { diagnose } from "../../node/report/diagnosis.ts";
 import { healthReports } from "../../sim/oracle/service.ts";
-import { plain, type Story } from "../../sim/stories.testkit.ts";
+import { plain } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
-import type { Supervision } from "./attempts.ts";
 import { Backups } from "./cluster/backups.ts";
 import { Holder } from "./cluster/holder.ts";
 import { Restores } from "./cluster/restores.ts";
 import { Interruption } from "./errors.ts";
-import type { Manifest } from "./repository/manifest.ts";
-import { type ChunkSource, Restore } from "./restore.ts";
-import { takeBackup } from "./take.ts";
-
-const SUPERVISION: Supervision = {
-  signal: new AbortController().signal,
-  retryForMs: 0,
-  onRetry() {},
-  onProgress() {},
-};
-const CLOSED = /^CONTENDED .* closed until their restore is complete.* It was not done/;
-
-class Scene extends ClientStory {
-  readonly #chunks = new Map<string, Uint8Array>();
-  #manifest: Manifest | null = null;
-
-  constructor(nodes = 1) {
-    super({ nodes, defaultShards: 1, peerVersion: PEER_VERSION });
-  }
-
-  /** Gives n3 so many bytes to spare. */
-  async leaveRoom(bytes: number): Promise<void> {
-    const { disk } = this.host("n3");
-    disk.setCapacity(2 ** 40);
-    this.pass(3000);
-    const disks = await passing(this.cluster, new Restores(this.host("n1").node!).disks("other", ""));
-    disk.setCapacity(2 ** 40 - disks[2]!.room + bytes);
-    // Until it has trimmed its log, and told the others.
-    this.pass(5000);
-  }
-
-  async backUp(keyspace: string, source: Story = this): Promise<Manifest> {
-    const sink = {
-      key: null,
-      put: async (hash: string, chunk: Uint8Array) => this.#chunks.set(hash, chunk).size,
-      commit: async () => undefined,
-    };
-    const backups = new Backups(new Holder(source.host("n1").node!));
-    this.#manifest = (
-      await passing(source.cluster, takeBackup(backups, [keyspace], sink, SUPERVISION))
-    ).manifest;
-    return this.#manifest;
-  }
-
-  /** `diesAt`: the call at which the restoring program is killed. */
-  restore(
-    { prefix = "", merges = false, closesAll = false, replaces = false, afterCheck = (): void => undefined },
-    diesAt?: "create" | "clear" | "keys" | "open",
-  ): Promise<unknown> {
-    const [manifest, chunks] = [this.#manifest!, this.#chunks];
-    const source: ChunkSource = {
-      get: async (hash) => Buffer.from(chunks.get(hash)!),
-      async *getAll(hashes) {
-        for (const hash of hashes) yield await this.get(hash);
-      },
-      verify: async () => undefined,
-    };
-    const endpoint = new Restores(this.host("n1").node!);
-    if (diesAt !== undefined) vi.spyOn(endpoint, diesAt).mockRejectedValue(new Error("killed"));
-    const transfers = manifest.keyspaces.map((saved) => ({ saved, prefix, into: saved.spec }));
-    const plan = { manifest, transfers, code: false, users: false, merges, closesAll, replaces, floor: 1e10 };
-    const restore = new Restore(endpoint, source, plan, SUPERVISION);
-    return passing(
-      this.cluster,
-      restore
-        .check()
-        .then(afterCheck)
-        .then(() => restore.run()),
-    );
-  }
-
-  drop(): void {
-    expect(this.admin("n1", { type: "keyspace-drop", name: "p" }).ok).toBe(true);
-  }
-}
+import { CLOSED, Scene } from "./restore.testkit.ts";
 
 describe("a restore that is killed", () => {
   test.each(["raft", "quorum", "paxos"] as const)(

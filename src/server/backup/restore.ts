@@ -3,15 +3,15 @@
  * replaces a key: a restore that replaces first removes the keys, while they are closed.
  */
 import { isDeepStrictEqual } from "node:util";
-import { z } from "zod";
+import { namesOfOwner } from "../../api/objects/keys.ts";
 import { REPLICATED_PREFIX } from "../../api/objects/replicated.ts";
-import { dueEntriesOf, PROGRESS_FIELD, SERVED_PREFIX, servedName } from "../../api/objects/served.ts";
-import { binaryString } from "../../core/bytes.ts";
+import { SERVED_PREFIX } from "../../api/objects/served.ts";
 import { isMerging, promisesOf } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
 import type { Piece } from "../../data/engine/keys/backup-pieces.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
 import { typeName } from "../../data/engine/keys/header.ts";
+import { type KeySelection, selectorOf } from "../../data/shard/backup/selection.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { localityOf } from "../../node/catalog/locality.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
@@ -23,25 +23,25 @@ import {
   emptyTally,
   MAX_ALARMS,
   type RestoreEndpoint,
+  type Selection,
   type Tally,
   type Target,
 } from "./endpoint.ts";
 import { BackupError, Interruption } from "./errors.ts";
-import { checkKeyLength, checkUnfinished, surveyKeys } from "./replacing.ts";
+import { checkKeyLength, checkMatches, checkUnfinished } from "./replacing.ts";
 import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./repository/manifest.ts";
 import type { Repository } from "./repository/repository.ts";
 import { type Demand, lackOfRoom } from "./room.ts";
-import { isSelected, keyPrefixOf } from "./selection.ts";
+import { dueEntriesIn, Forecast, type PendingWork } from "./schedules.ts";
+import { keyPrefixOf, mayMatchIn, PREFIX_ADVICE, typed } from "./selection.ts";
 import { checkFit, sizeOfKeys } from "./size-limit.ts";
+import { type KeySurvey, surveyKeys } from "./survey.ts";
 
-export interface Transfer {
+/** It selects keys by their names in the backup. With `match`, `into` must not rename them. */
+export interface Transfer extends KeySelection {
   readonly saved: SavedKeyspace;
   /** The spec to create if no keyspace of its name exists. */
   readonly into: Spec;
-  /** A prefix of full keys as stored in the backup, as a binary string. */
-  readonly prefix: string;
-  /** Only the keys of the object with this prefix. */
-  readonly isObject?: true;
   /** The keys were bound for `default`, but begin with the name of `into`, which therefore gets them. */
   readonly isDiverted?: true;
 }
@@ -59,6 +59,10 @@ export interface Plan {
   readonly closesAll?: boolean;
   /** Command numbers continue above this. With 0, directories are unchanged and can be compared. */
   readonly floor: number;
+  /** The keys of directories that have a lower token get a new one. */
+  readonly leastToken?: number;
+  /** Patterns that are meant for all keyspaces of the cluster, also for those that the backup lacks. */
+  readonly matchEverywhere?: readonly string[];
 }
 
 export interface Restored {
@@ -95,8 +99,21 @@ const isEmptyCollection = ({ header, follows, elements }: Piece): boolean =>
 
 function keysOf(transfer: Transfer): ClosedKeys {
   const [keyspace, prefix] = [transfer.into.name, renamed(transfer, transfer.prefix)];
-  return { keyspace, prefix: prefix === keyPrefixOf(keyspace) ? "" : prefix };
+  return {
+    keyspace,
+    prefix: prefix === keyPrefixOf(keyspace) ? "" : prefix,
+    ...(transfer.match && { match: transfer.match }),
+  };
 }
+
+const selectionOf = (transfer: Transfer): Selection => ({
+  ...keysOf(transfer),
+  ...(transfer.isObject && { isObject: true }),
+});
+
+const isPartial = ({ prefix, match }: Transfer): boolean => prefix !== "" || match !== undefined;
+
+const EARLIER = "choose an earlier moment with --at (kvorum backup list).";
 
 function objectsAmong({ keyspace, prefix }: ClosedKeys): ClosedKeys[] {
   return [REPLICATED_PREFIX, SERVED_PREFIX].flatMap((kind) => {
@@ -106,26 +123,29 @@ function objectsAmong({ keyspace, prefix }: ClosedKeys): ClosedKeys[] {
   });
 }
 
-const wakeSchema = z.object({ at: z.number(), id: z.string() });
-const progressSchema = z.object({
-  alarm: wakeSchema.nullable(),
-  wake: wakeSchema.optional(),
-  waiting: wakeSchema.optional(),
-});
-
-/** The entries of the due index for the timers and messages in a piece of a served object. */
-function dueEntriesIn({ saved }: Transfer, { key, elements }: Piece): Alarms["hints"] {
-  const object = servedName(key.slice(keyPrefixOf(saved.spec.name).length));
-  const progress = object === null ? undefined : elements.find(({ id }) => id === PROGRESS_FIELD);
-  if (progress === undefined) return [];
-  try {
-    const { data } = progressSchema.safeParse(JSON.parse(binaryString(progress.value)));
-    return data === undefined ? [] : dueEntriesOf(object!, data);
-  } catch (error) {
-    // Any program may have a key of such a name.
-    if (error instanceof SyntaxError) return [];
-    throw error;
-  }
+/** Throws unless each object, prefix or keyspace that was asked for is among the transfers that have `found` keys. */
+function checkFound(transfers: readonly Transfer[], found: readonly Transfer[], replaces: boolean): void {
+  const titleOf = ({ isObject, prefix }: Transfer): string =>
+    `"${typed(isObject ? namesOfOwner(prefix)[0]! : prefix)}"`;
+  const titles = new Set(found.map(titleOf));
+  const missing = [...new Set(transfers.map(titleOf))].filter((title) => !titles.has(title)).join(", ");
+  const { isObject, prefix = "" } = transfers[0] ?? {};
+  if (missing !== "" && !isObject && !replaces)
+    throw new BackupError(
+      `no key of this backup begins with ${missing}`,
+      `Choose an earlier one with --at. ${PREFIX_ADVICE}`,
+    );
+  if (missing !== "")
+    throw new BackupError(
+      `the backup has ${isObject ? "no such object" : "none of these keys"}${prefix === "" ? "" : `: ${missing}`}; nothing was changed`,
+      `Check the name, or ${EARLIER}${isObject || prefix === "" ? "" : ` ${PREFIX_ADVICE}`}`,
+    );
+  const empty = transfers.filter((each) => !found.includes(each));
+  if (replaces && !isObject && empty.length > 0)
+    throw new BackupError(
+      `the backup has none of these keys in ${empty.map(({ saved }) => saved.spec.name).join(", ")}; nothing was changed`,
+      `Name only the others with --keyspace, or ${EARLIER}`,
+    );
 }
 
 function fits(saved: Spec, target: Spec): boolean {
@@ -146,16 +166,20 @@ export class Restore {
   /** Null until `close`. False: the cluster is too old to close keys. */
   #closes: boolean | null = null;
   readonly #hints = new Map<string, Alarms["hints"]>();
-  /** The keyspaces whose keys `#divert` has looked for. */
+  /** The keyspaces whose keys `#divert` has looked for, each with the prefix of the transfer. */
   readonly #searched = new Set<string>();
-  /** For the transfers that were surveyed: the bytes in each shard of the backup. */
-  readonly #sizes = new Map<Transfer, readonly number[]>();
+  readonly #surveys = new Map<Transfer, KeySurvey>();
+  readonly #forecast = new Forecast();
+  /** Deleted objects, as KEYSPACE:NAME, that were not restored because they still have work to do. */
+  readonly busyObjects = new Set<string>();
+  /** The keyspaces whose numbers have skipped. */
+  readonly #settled = new Set<string>();
   #bytesDone = 0;
   #hasOpened = false;
   readonly #emptyCollections = new Set<string>();
   readonly #limitNotes: string[] = [];
-  /** The transfers in which keys of objects were sent. */
-  readonly #withObjects = new Set<Transfer>();
+  /** The keyspaces to which keys of objects were sent. */
+  readonly #withObjects = new Set<string>();
 
   constructor(endpoint: RestoreEndpoint, repository: ChunkSource, plan: Plan, supervision: Supervision) {
     this.#endpoint = endpoint;
@@ -170,18 +194,55 @@ export class Restore {
     const { manifest, transfers, code } = this.#plan;
     await this.#inspectAll();
     const needed = chunksOf({
-      keyspaces: transfers.map(({ saved }) => saved),
+      keyspaces: [...new Set(transfers.map(({ saved }) => saved))],
       code: code ? manifest.code : [],
     });
     await this.#repository.verify(needed, this.#supervision.signal, undefined, (done) =>
       this.#supervision.onProgress("checking the backup", { done, total: needed.length, unit: "chunk" }),
     );
-    if (this.#replaces || transfers.some(({ isObject }) => isObject)) await this.#checkPresent();
+    if (this.#replaces || transfers.some(isPartial)) await this.#checkPresent();
     for (const [at, target] of (await this.#inspectAll()).entries()) {
       await this.#checkSize(this.#transfers[at]!, target);
       await this.#divert(this.#transfers[at]!, target.others ?? []);
     }
+    await this.#checkUnsaved();
     await this.#checkRoom();
+  }
+
+  /** After `check`: the work of the selected objects. Whole keyspaces are only examined for a replacement. */
+  get pendingWork(): PendingWork[] {
+    return this.#forecast.work;
+  }
+
+  /** Matching keys in a keyspace that the backup lacks would stay as they are, beside others of an earlier time. */
+  async #checkUnsaved(): Promise<void> {
+    const { matchEverywhere: match } = this.#plan;
+    if (match === undefined || !this.#replaces) return;
+    const { others = [] } = await this.#withRetries(() => this.#endpoint.inspect(DEFAULT_KEYSPACE, ""));
+    const names = this.keyspaces;
+    const open = match.filter((each) => !names.some((name) => each.startsWith(`${name}:`)));
+    for (const keyspace of [DEFAULT_KEYSPACE, ...others]) {
+      if (names.includes(keyspace) || !open.some((each) => mayMatchIn(keyspace, each))) continue;
+      if (await this.#find({ keyspace, prefix: "", match: open }))
+        throw new BackupError(
+          `${keyspace} has keys that match, but is not in the backup; nothing was changed`,
+          `To leave it as it is, name the others: --keyspace ${names.join(",")}`,
+        );
+    }
+  }
+
+  async #find(selection: Selection): Promise<boolean> {
+    const { hasKeys, cursor } = await this.#withRetries(() => this.#endpoint.find(selection));
+    return cursor === undefined ? hasKeys : this.#find({ ...selection, cursor });
+  }
+
+  /** The names of the destinations. */
+  get keyspaces(): string[] {
+    return [...new Set(this.#transfers.map(({ into }) => into.name))];
+  }
+
+  #transfersInto(keyspace: string): Transfer[] {
+    return this.#transfers.filter(({ into }) => into.name === keyspace);
   }
 
   /** How much a merge adds is not known beforehand. Like any restore, it stops when a node has no room to spare. */
@@ -195,7 +256,7 @@ export class Restore {
       lackOfRoom(await inParallel(transfers, 1, (transfer) => this.#demandOf(transfer)), this.#replaces);
     if ((await lack()) === null) return;
     // The sizes in the manifest are those of whole keyspaces, before compression.
-    for (const transfer of transfers) if (!this.#sizes.has(transfer)) await this.#survey(transfer);
+    await this.#survey(transfers.filter((transfer) => !this.#surveys.has(transfer)));
     const refusal = await lack();
     if (refusal !== null) throw refusal;
   }
@@ -211,43 +272,80 @@ export class Restore {
 
   /** A misspelled name, or a moment after the mistake, must not replace keys with nothing. */
   async #checkPresent(): Promise<void> {
-    const counts = await inParallel(this.#transfers, 1, (transfer) => this.#survey(transfer));
-    if (counts.every((count) => count === 0))
-      throw new BackupError(
-        `the backup has ${this.#transfers[0]?.isObject ? "no such object" : "none of these keys"}; nothing was changed`,
-        "Check the name, or choose an earlier moment with --at (kvorum backup list).",
-      );
-    const empty = this.#transfers.filter(({ isObject }, at) => !isObject && counts[at] === 0);
-    if (empty.length > 0)
-      throw new BackupError(
-        `the backup has none of these keys in ${empty.map(({ saved }) => saved.spec.name).join(", ")}; nothing was changed`,
-        "Name only the others with --keyspace, or choose an earlier moment with --at (kvorum backup list).",
-      );
-    // An object is looked for as both kinds.
-    this.#transfers = this.#transfers.filter(({ isObject }, at) => !isObject || counts[at]! > 0);
-  }
-
-  /** Throws what would otherwise stop a replacement halfway. Returns the number of keys in the backup. */
-  async #survey(transfer: Transfer): Promise<number> {
-    const { keys, longest, sizes } = await surveyKeys(
-      transfer.saved.shards.map((hashes) => this.#repository.getAll(hashes)),
-      (key) => (isSelected(transfer, key) ? renamed(transfer, key) : null),
-      this.#supervision.signal,
+    const transfers = this.#transfers;
+    const unmatched = new Map(
+      transfers
+        .flatMap(({ match = [] }) => match)
+        .map((each) => [each, selectorOf({ prefix: "", match: [each] })]),
     );
-    this.#sizes.set(transfer, sizes);
-    const { spec } = await this.#inspect(transfer);
-    checkKeyLength(spec ?? transfer.into, longest);
-    if (spec !== null && this.#replaces) await this.#withRetries(() => this.#endpoint.converge(spec.name));
-    return keys;
+    await this.#survey(transfers, (keyspace, piece, isData) => {
+      this.#forecast.add(keyspace, piece);
+      for (const [pattern, selects] of unmatched) if (isData && selects(piece.key)) unmatched.delete(pattern);
+    });
+    if (unmatched.size > 0)
+      throw new BackupError(
+        `nothing in the backup matches ${[...unmatched.keys()].map((each) => `"${typed(each)}"`).join(" or ")}; nothing was changed`,
+        `Objects match by KEYSPACE:NAME, as in 'tickets:acme/*'. Check the pattern, or ${EARLIER}`,
+      );
+    const found = transfers.filter((each) => {
+      const { keys, hasData } = this.#surveys.get(each)!;
+      return each.isObject && !this.#replaces ? hasData : keys > 0;
+    });
+    if (transfers[0]?.match === undefined) checkFound(transfers, found, this.#replaces);
+    // A replacement also removes what matches in keyspaces that had nothing of it at the time of the backup.
+    const isNeeded = await inParallel(
+      transfers,
+      1,
+      async (each) =>
+        found.includes(each) ||
+        (each.match !== undefined && this.#replaces && (await this.#inspect(each)).spec !== null),
+    );
+    this.#transfers = transfers.filter((_, at) => isNeeded[at]);
   }
 
-  async #checkSize({ saved, into, prefix }: Transfer, { spec, hasKeys }: Target): Promise<void> {
+  /** Throws what would otherwise stop a replacement halfway. */
+  async #survey(
+    transfers: readonly Transfer[],
+    visit?: (keyspace: string, piece: Piece, isData: boolean) => void,
+  ): Promise<void> {
+    for (const name of new Set(transfers.map(({ into }) => into.name))) {
+      const own = transfers.filter(({ into }) => into.name === name);
+      const { saved, into } = own[0]!;
+      const surveys = await surveyKeys(
+        this.#repository,
+        saved,
+        own,
+        this.#supervision.signal,
+        (piece, isData) => visit?.(name, piece, isData),
+      );
+      const { spec } = await this.#inspect(own[0]!);
+      for (const [at, transfer] of own.entries()) {
+        this.#surveys.set(transfer, surveys[at]!);
+        if (surveys[at]!.keys > 0)
+          checkKeyLength(spec ?? into, renamed(transfer, surveys[at]!.longest).length);
+      }
+      if (spec !== null && this.#replaces) await this.#withRetries(() => this.#endpoint.converge(name));
+    }
+  }
+
+  /** For each shard of the backup, the chunks that may have keys of the transfer. */
+  #chunksOf(transfer: Transfer): string[][] {
+    const survey = this.#surveys.get(transfer);
+    return transfer.saved.shards.map((hashes) => hashes.filter((hash) => survey?.chunks.has(hash) ?? true));
+  }
+
+  async #checkSize(transfer: Transfer, { spec, hasKeys }: Target): Promise<void> {
+    const { saved, into, prefix, match } = transfer;
     const { name, limits } = spec ?? into;
     const hasOtherKeys =
-      (hasKeys && !this.#replaces) || (spec !== null && prefix.length > keyPrefixOf(saved.spec.name).length);
+      (hasKeys && !this.#replaces) ||
+      (spec !== null && (match !== undefined || prefix.length > keyPrefixOf(saved.spec.name).length));
     const { maxBytes = 0, eviction } = limits;
     if (maxBytes === 0) return;
-    const bytes = await sizeOfKeys(this.#repository.getAll(saved.shards.flat()), prefix);
+    const bytes = await sizeOfKeys(
+      this.#repository.getAll(this.#chunksOf(transfer).flat()),
+      selectorOf(transfer),
+    );
     const savedMaxBytes = saved.spec.limits.maxBytes ?? 0;
     const note = checkFit({ name, maxBytes, eviction, savedMaxBytes, bytes, hasOtherKeys });
     if (note !== null) this.#limitNotes.push(note);
@@ -257,9 +355,10 @@ export class Restore {
     const { keyspace, prefix } = keysOf(transfer);
     const disks = await this.#withRetries(() => this.#endpoint.disks(keyspace, prefix));
     return {
-      sizes: this.#sizes.get(transfer) ?? [transfer.saved.bytes],
+      sizes: this.#surveys.get(transfer)?.sizes ?? [transfer.saved.bytes],
       replicas: transfer.into.replicas,
-      disks,
+      // The keys that do not match keep their space.
+      disks: transfer.match === undefined ? disks : disks.map((disk) => ({ ...disk, stored: 0 })),
     };
   }
 
@@ -269,57 +368,68 @@ export class Restore {
 
   /** Throws unless the transfer may go ahead. */
   async #inspect(transfer: Transfer): Promise<Target> {
-    const { saved, into, prefix } = transfer;
+    const { saved, into, prefix, match } = transfer;
     const target = await this.#withRetries(() =>
       this.#endpoint.inspect(into.name, renamed(transfer, prefix), into.regions),
     );
-    const { spec, hasKeys } = target;
+    const { spec } = target;
+    if (match !== undefined) checkMatches(target.matches);
     if (this.#replaces && target.closes !== true)
       throw new BackupError(
         "this cluster cannot replace keys yet",
         "Finish its upgrade to release 0.4 first.",
       );
-    checkUnfinished(into.name, target, this.#replaces, this.#plan.manifest.time);
+    checkUnfinished(keysOf(transfer), target, this.#replaces, this.#plan.manifest.time);
     const aside = `--keyspace ${saved.spec.name} --as NAME restores into a new keyspace.`;
     if (spec !== null && !fits(saved.spec, spec))
       throw new BackupError(
         `${into.name} (${summaryOf(spec)}) cannot hold the backup's keys (${summaryOf(saved.spec)})`,
         aside,
       );
+    if (!target.hasKeys || this.#plan.merges || this.#replaces) return target;
+    const present =
+      spec === null ? { keyspace: DEFAULT_KEYSPACE, prefix: keyPrefixOf(into.name) } : keysOf(transfer);
+    if (match !== undefined && !(await this.#find({ ...present, match })))
+      return { ...target, hasKeys: false };
     const found =
       spec === null
         ? `${DEFAULT_KEYSPACE} already has keys with the prefix "${into.name}:"`
-        : `${into.name} already has keys${prefix === "" ? "" : " with this prefix"}`;
-    if (hasKeys && !this.#plan.merges && !this.#replaces)
-      throw new BackupError(
-        `${found}, which may be newer; nothing was restored`,
-        `--merge keeps them and adds what is missing. --replace deletes them first. ${aside}`,
-      );
-    return target;
+        : `${into.name} already has keys${match ? " that match" : prefix === "" ? "" : " with this prefix"}`;
+    throw new BackupError(
+      `${found}, which may be newer; nothing was restored`,
+      `--merge keeps them and adds what is missing. --replace deletes them first. ${aside}`,
+    );
   }
 
   /** Adds a transfer for each of these keyspaces that would hide keys of the transfer in `default`. */
   async #divert(transfer: Transfer, keyspaces: readonly string[]): Promise<void> {
-    const { saved } = transfer;
+    const { saved, match } = transfer;
+    const selects = selectorOf(transfer);
     // What was hidden when the backup was taken comes back as it was.
     const unseen = new Set(
       keyspaces.filter(
         (name) =>
-          !this.#searched.has(name) &&
+          !this.#searched.has(`${name} ${transfer.prefix}`) &&
           !this.#transfers.some((other) => other.saved.spec.name === name && other.into.name === name),
       ),
     );
     if (unseen.size === 0) return;
-    for (const name of unseen) this.#searched.add(name);
-    for await (const stored of this.#repository.getAll(saved.shards.flat())) {
+    for (const name of unseen) this.#searched.add(`${name} ${transfer.prefix}`);
+    for await (const stored of this.#repository.getAll(this.#chunksOf(transfer).flat())) {
       this.#supervision.signal.throwIfAborted();
       for (const { key } of decodeChunk(stored)) {
         const name = /^[^:]+(?=:)/.exec(renamed(transfer, key))?.[0] ?? "";
-        if (!key.startsWith(transfer.prefix) || !unseen.delete(name)) continue;
+        if (!selects(key) || !unseen.delete(name)) continue;
         const owned = `${keyPrefixOf(saved.spec.name)}${name}:`;
         const prefix = owned.startsWith(transfer.prefix) ? owned : transfer.prefix;
-        const diverted = { saved, prefix, into: { ...saved.spec, name }, isDiverted: true } as const;
-        if (this.#replaces && prefix !== transfer.prefix) {
+        const diverted = {
+          saved,
+          prefix,
+          into: { ...saved.spec, name },
+          isDiverted: true,
+          ...(match && { match }),
+        } as const;
+        if (this.#replaces && prefix !== transfer.prefix && match === undefined) {
           this.#leftOut.push(diverted);
           continue;
         }
@@ -327,9 +437,9 @@ export class Restore {
         await this.#checkSize(diverted, target);
         if (target.spec === null) continue;
         const added = { ...diverted, into: target.spec };
-        if (this.#replaces) await this.#survey(added);
-        // A replacement diverts all keys of a transfer, or none.
-        if (this.#replaces) this.#sizes.set(transfer, []);
+        if (this.#replaces) await this.#survey([added]);
+        // All keys of the transfer are diverted.
+        if (this.#replaces && prefix === transfer.prefix) this.#surveys.get(transfer)!.sizes.fill(0);
         this.#transfers.push(added);
       }
     }
@@ -338,6 +448,7 @@ export class Restore {
   /**
    * Closes the destinations to clients. One that has keys is in use and stays open, since each missing key comes
    * back whole; only its objects, which consist of several, are closed, unless the plan says `closesAll`.
+   * What patterns select is always closed.
    */
   async close(): Promise<void> {
     const targets = await this.#inspectAll();
@@ -346,7 +457,7 @@ export class Restore {
     const keys = this.#replaces
       ? this.#replacedKeys()
       : this.#transfers.flatMap((transfer, at) =>
-          targets[at]!.hasKeys && this.#plan.closesAll !== true
+          targets[at]!.hasKeys && this.#plan.closesAll !== true && transfer.match === undefined
             ? [{ ...keysOf(transfer), inUse: true as const }, ...objectsAmong(keysOf(transfer))]
             : keysOf(transfer),
         );
@@ -376,16 +487,27 @@ export class Restore {
     const keys = this.#replacedKeys();
     await this.#withRetries(() => this.#endpoint.close(keys.map((each) => ({ ...each, isClearing: true }))));
     const counts = await inParallel(this.#transfers, 1, async (transfer) => {
-      const selection = { ...keysOf(transfer), ...(transfer.isObject && { isObject: transfer.isObject }) };
+      const selection = selectionOf(transfer);
       for (let total = 0; ;) {
         this.#supervision.onProgress(`clearing ${selection.keyspace}`);
-        const { removed, isDone } = await this.#withRetries(() => this.#endpoint.clear(selection));
+        const { removed, isDone, cursor } = await this.#withRetries(() => this.#endpoint.clear(selection));
         total += removed;
         if (isDone) return total;
+        if (cursor !== undefined && transfer.match !== undefined) selection.cursor = cursor;
       }
     });
     await this.#withRetries(() => this.#endpoint.close(keys));
     return counts;
+  }
+
+  /** A loaded object would go on to run its timers, also those that the restore takes back. */
+  async #unloadObjects(): Promise<void> {
+    for (const keyspace of this.keyspaces) {
+      const objects = this.#transfersInto(keyspace)
+        .filter(({ match }) => this.#replaces || match !== undefined)
+        .map(selectionOf);
+      if (objects.length > 0) await this.#withRetries(() => this.#endpoint.recall({ keyspace, objects }));
+    }
   }
 
   async #open(): Promise<void> {
@@ -396,6 +518,9 @@ export class Restore {
         await this.#withRetries(() =>
           this.#endpoint.alarms({ keyspace, hints: all.slice(at, at + MAX_ALARMS) }),
         );
+    const { leastToken: below = 0 } = this.#plan;
+    for (const keyspace of below > 0 ? this.#settled : [])
+      await this.#withRetries(() => this.#endpoint.recall({ keyspace, below }));
   }
 
   async run(): Promise<Restored> {
@@ -406,7 +531,8 @@ export class Restore {
     if (!this.#closes)
       notes.push("clients could use the keys while they were restored: not all nodes are upgraded");
     const keyspaces: Restored["keyspaces"] = [];
-    for (const { into } of transfers) {
+    for (const name of this.keyspaces) {
+      const { into } = this.#transfersInto(name)[0]!;
       const spec = await this.#withRetries(() => this.#endpoint.create(into));
       if (summaryOf(spec) !== summaryOf(into))
         notes.push(`${into.name} is ${summaryOf(spec)} here; it was ${summaryOf(into)}`);
@@ -419,12 +545,18 @@ export class Restore {
     }
     for (const { into, prefix } of this.#leftOut)
       notes.push(`${into.name} is a keyspace now, and stays as it is; --prefix ${prefix} replaces it too`);
-    const removed = this.#replaces ? await this.#clear() : null;
-    for (const [at, transfer] of transfers.entries()) {
-      const { name } = transfer.into;
-      const { restored, kept, expired, hidden } = await this.#keyspace(transfer);
-      keyspaces.push({ name, restored, kept, expired, ...(removed && { removed: removed[at]! }) });
-      if (kept > 0 && !this.#replaces && this.#withObjects.has(transfer))
+    await this.#unloadObjects();
+    const removals = this.#replaces ? await this.#clear() : null;
+    for (const name of this.keyspaces) {
+      const own = this.#transfersInto(name);
+      const removed = removals?.reduce(
+        (sum, count, at) => sum + (transfers[at]!.into.name === name ? count : 0),
+        0,
+      );
+      if (removed === 0 && own.every((each) => this.#surveys.get(each)!.keys === 0)) continue;
+      const { restored, kept, expired, hidden } = await this.#keyspace(own);
+      keyspaces.push({ name, restored, kept, expired, ...(removed !== undefined && { removed }) });
+      if (kept > 0 && !this.#replaces && this.#withObjects.has(name))
         notes.push(
           `${name} has objects, and ${plural(kept, "key")} of it ${kept === 1 ? "was" : "were"} already there. ` +
             "An object that was called before the restore lacks the backup's state, and a replicated " +
@@ -452,8 +584,8 @@ export class Restore {
     };
   }
 
-  async #keyspace(transfer: Transfer): Promise<Tally> {
-    const { saved, into } = transfer;
+  async #keyspace(transfers: readonly Transfer[]): Promise<Tally> {
+    const { saved, into } = transfers[0]!;
     const { manifest } = this.#plan;
     const destination = {
       keyspace: into.name,
@@ -462,9 +594,11 @@ export class Restore {
     };
     const total = emptyTally();
     await this.#withRetries(() => this.#endpoint.settle(destination));
-    await inParallel(saved.shards, SHARDS_AT_ONCE, (hashes) =>
-      this.#shard(transfer, destination, hashes, total),
-    );
+    this.#settled.add(into.name);
+    for (const transfer of transfers)
+      await inParallel(this.#chunksOf(transfer), SHARDS_AT_ONCE, (hashes) =>
+        this.#shard(transfer, destination, hashes, total),
+      );
     await this.#withRetries(() => this.#endpoint.settle(destination));
     // A replica that lags would show a part of the keys.
     if (this.#replaces && isMerging(saved.spec.replication))
@@ -486,18 +620,20 @@ export class Restore {
       for (const { key } of wanted.filter(isEmptyCollection)) this.#emptyCollections.add(key);
       const pieces = wanted.filter((piece) => !isEmptyCollection(piece));
       if (pieces.length === 0) return { pieces, isBroken: false };
-      if (pieces.some(({ key }) => isOfObject(transfer, key))) this.#withObjects.add(transfer);
+      if (pieces.some(({ key }) => isOfObject(transfer, key))) this.#withObjects.add(destination.keyspace);
       this.#noteAlarms(transfer, pieces);
       const chunk = encodeChunk(pieces.map((piece) => ({ ...piece, key: renamed(transfer, piece.key) })));
       const tally = await this.#withRetries(() => this.#endpoint.keys(destination, chunk));
-      for (const fate of Object.keys(total) as (keyof Tally)[]) total[fate] += tally[fate];
+      for (const fate of ["restored", "kept", "expired", "hidden"] as const) total[fate] += tally[fate];
+      for (const name of tally.busy ?? []) this.busyObjects.add(`${destination.keyspace}:${name}`);
       return { pieces, isBroken: tally.broken > 0 };
     };
     const diverted = [...this.#transfers, ...this.#leftOut].filter(
       (other) => other.isDiverted && other !== transfer && other.saved === transfer.saved,
     );
+    const selects = selectorOf(transfer);
     const isOwn = (key: string): boolean =>
-      isSelected(transfer, key) && !diverted.some(({ prefix }) => key.startsWith(prefix));
+      selects(key) && !diverted.some(({ prefix }) => key.startsWith(prefix));
     /** The chunk in which the latest key began. */
     let start = 0;
     let at = -1;
@@ -516,24 +652,24 @@ export class Restore {
         });
       }
       if (pieces.at(-1)?.follows === "") start = at;
-      this.#advance(`restoring ${destination.keyspace}`, transfer.saved);
+      this.#advance(`restoring ${destination.keyspace}`, transfer);
     }
   }
 
   #noteAlarms(transfer: Transfer, pieces: readonly Piece[]): void {
     // A whole keyspace brings its own due index.
-    if (transfer.prefix === "" && !this.#plan.merges) return;
+    if (!isPartial(transfer) && !this.#plan.merges) return;
     const { name } = transfer.into;
-    for (const hint of pieces.flatMap((piece) => dueEntriesIn(transfer, piece)))
+    for (const hint of pieces.flatMap(dueEntriesIn))
       if (this.#hints.get(name)?.push(hint) === undefined) this.#hints.set(name, [hint]);
   }
 
-  /**
-   * Reports one chunk as done. It counts as an equal share of its keyspace's size, even if a prefix excluded
-   * all its keys.
-   */
-  #advance(task: string, { bytes, shards }: Transfer["saved"]): void {
-    this.#bytesDone += bytes / shards.reduce((sum, hashes) => sum + hashes.length, 0);
+  /** Reports one chunk as done. Each that the transfer needs counts as an equal share of its keyspace's size. */
+  #advance(task: string, transfer: Transfer): void {
+    const { bytes, shards } = transfer.saved;
+    this.#bytesDone +=
+      bytes /
+      (this.#surveys.get(transfer)?.chunks.size ?? shards.reduce((sum, { length }) => sum + length, 0));
     this.#supervision.onProgress(task, {
       done: Math.floor(this.#bytesDone),
       total: this.#transfers.reduce((sum, { saved }) => sum + saved.bytes, 0),

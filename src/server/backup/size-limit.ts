@@ -6,8 +6,11 @@ import { expireAt } from "../../data/engine/keys/header.ts";
 import { decodeChunk } from "./chunks.ts";
 import { BackupError } from "./errors.ts";
 
-/** What the keys with this prefix count for, without those that have expired. */
-export async function sizeOfKeys(chunks: AsyncIterable<Uint8Array>, prefix: string): Promise<number> {
+/** What the selected keys count for, without those that have expired. */
+export async function sizeOfKeys(
+  chunks: AsyncIterable<Uint8Array>,
+  selects: (key: string) => boolean,
+): Promise<number> {
   const now = Date.now();
   let total = 0;
   let ofKey = 0;
@@ -15,7 +18,7 @@ export async function sizeOfKeys(chunks: AsyncIterable<Uint8Array>, prefix: stri
     for (const piece of decodeChunk(chunk)) {
       ofKey += sizeOfPiece(piece);
       if (piece.header === null) continue;
-      if (piece.key.startsWith(prefix) && (expireAt(piece.header) || Infinity) > now) total += ofKey;
+      if (selects(piece.key) && (expireAt(piece.header) || Infinity) > now) total += ofKey;
       ofKey = 0;
     }
   return total;

@@ -34,7 +34,7 @@ import { Repository } from "../../../src/server/backup/repository/repository.ts"
 import { Folder } from "../../../src/server/backup/storage/folder.ts";
 
 const page = readFileSync(new URL("../../../docs/operating/backups.md", import.meta.url), "utf8");
-const [taking, restoring, streaming, scheduling, inUse, rollingBack, following] = [
+const [taking, restoring, streaming, scheduling, inUse, rollingBack, ofTenant, following] = [
   ...page.matchAll(/```sh\n([^`]*)\n```/g),
 ].map(([, block]) => block!.split("\n"));
 const root = mkdtempSync(join(tmpdir(), "kvorum-backups-"));
@@ -247,6 +247,55 @@ test("--replace rolls back what is named, and only from an intact backup", async
   rmSync(join(root, "backups-replaced", "chunks"), { recursive: true });
   await expect(own("restore backups --keyspace accounts --replace")).rejects.toThrow("missing");
   expect(await send(`mget ${keys.join(" ")}`)).toEqual(["saved", "saved", "later"]);
+});
+
+test("every repeated --object, --prefix and --match is restored, or none is", async () => {
+  const { cli, send } = await start();
+  const own = (line: string) => cli(line.replace("backups", "backups-tenant").replaceAll("'", ""));
+  const keys = ["a:served/{acme/é}", "b:served/{acme/2}", "b:acme/plain", "a:served/{other/1}"];
+  const setAll = (value: string) => Promise.all(keys.map((key) => send(`hset ${key} v ${value}`)));
+  const values = async () => (await Promise.all(keys.map((key) => send(`hget ${key} v`)))).join("");
+  for (const name of ["a", "b", "empty"]) await cli(`keyspace create ${name} --shards 2`);
+  await setAll("0");
+  await send(`hset ${keys[0]} t1 {"method":"escalate","at":1}`);
+  await send('hset a:served/{gone} m {"isBlank":true}');
+  await send("set visits 1");
+  await own("backup backups");
+  await setAll("1");
+  for (const [flags, message] of [
+    ["--replace --object a:acme/é --object b:eve", 'no such object: "b:eve"'],
+    ["--replace --match *:acme/* --match *:eve/*", 'matches "*:eve/*"'],
+    ["--merge --prefix b:eve --prefix b:acme", 'begins with "b:eve"'],
+    ["--merge --object a:gone", "no such object"],
+    ["--merge --match a:gone", "nothing in the backup"],
+    ["--replace --match *:s*", "nothing in the backup"],
+    ["--replace --match v*", "Add --match visits"],
+    ["--match *:acme/*", "already has keys that match"],
+    ["--match a:* --as c", "their own names"],
+    ["--at 10:00 --at 11:00", "--at"],
+  ] as const)
+    await expect(own(`restore backups ${flags}`)).rejects.toThrow(message);
+  expect(await own(ofTenant![0]!)).toContain("a: 1 timer escalate(), 1 due at once");
+  expect(await values()).toBe("1111");
+  await send("set empty:acme/new 1");
+  for (const [line, expected] of [
+    [ofTenant![1]!, "0001"],
+    ["restore backups --replace --object a:acme/é --object b:acme/2 --object a:other/1", "0010"],
+    ["restore backups --replace --prefix b:acme --prefix b:a --prefix a:served/{o", "1100"],
+    ["restore backups --replace --match *:acme/é --match *:other/* --keyspace a", "0110"],
+  ] as const) {
+    await setAll("1");
+    await own(line);
+    expect(await values()).toBe(expected);
+  }
+  expect(await send("exists empty:acme/new")).toBe(0);
+  await send(`del ${keys[3]}`);
+  expect(await own("restore backups --match *:other/*")).toContain("a: 1 key restored");
+  await send(`hset ${keys[0]} m {"isKept":true} q1 {}`);
+  await expect(own(ofTenant![2]!)).rejects.toThrow(/not restored: 1 deleted object.*a:acme\/é/s);
+  await cli("keyspace create later --shards 1");
+  await send("set later:acme/1 1");
+  await expect(own(ofTenant![1]!)).rejects.toThrow("later has keys that match");
 });
 
 test("--replace refuses several keyspaces if one of them is empty in the backup", async () => {

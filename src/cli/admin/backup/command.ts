@@ -17,7 +17,7 @@ import { takeBackup } from "../../../server/backup/take.ts";
 import { parseNumber } from "../../../server/options/notation.ts";
 import type { CliContext, Output } from "../../shared/context.ts";
 import { CliError, EXIT, messageOf, usage } from "../../shared/failure.ts";
-import { addHelp, command, examplesOf } from "../../shared/help.ts";
+import { addHelp, command, examplesOf, selector } from "../../shared/help.ts";
 import { durationOf } from "../../shared/input/duration-flag.ts";
 import { table } from "../../shared/text/table.ts";
 import { bytes, duration, plural } from "../../shared/text/units.ts";
@@ -85,7 +85,7 @@ export function defineBackup(backup: Command, context: CliContext): void {
     .action(action(list));
   command(backup, "verify <source>")
     .description("Check every backup against its checksums. Exit code 0: all are sound.")
-    .option("--at <time|id>", "only this backup")
+    .addOption(selector("--at <time|id>", "only this backup"))
     .option(...TEST_OPTION)
     .action(action(verify));
   command(backup, "prune <directory>")

@@ -104,6 +104,8 @@ export async function withCluster<T>(
       close: (keys) => post("restore/close", keys),
       open: (keys) => post("restore/open", keys),
       converge: (keyspace) => post("restore/converge", { keyspace }),
+      find: (selection) => post("restore/find", selection),
+      recall: (recall) => post("restore/recall", recall, { isOptional: true }),
       clear: (selection) => post("restore/clear", selection),
       alarms: (alarms) => post("restore/alarms", alarms),
       settle: (destination) => post("restore/settle", destination),

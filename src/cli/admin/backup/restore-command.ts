@@ -3,42 +3,32 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import type { Command } from "commander";
-import { REPLICATED_PREFIX } from "../../../api/objects/replicated.ts";
-import { servedKey } from "../../../api/objects/served.ts";
-import { isDatabase } from "../../../core/keys/databases.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
 import { hasCode } from "../../../server/backup/errors.ts";
-import { floorOf } from "../../../server/backup/fencing.ts";
+import { floorOf, leastTokenOf } from "../../../server/backup/fencing.ts";
 import { withPoint } from "../../../server/backup/point.ts";
 import { checkComplete } from "../../../server/backup/replacing.ts";
-import {
-  countOf,
-  type Manifest,
-  sha256,
-  type Spec,
-  timeText,
-} from "../../../server/backup/repository/manifest.ts";
+import { countOf, sha256, timeText } from "../../../server/backup/repository/manifest.ts";
 import { PIN_LIFETIME_MS } from "../../../server/backup/repository/pins.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
-import { Restore, type Restored, type Transfer } from "../../../server/backup/restore.ts";
+import { Restore, type Restored } from "../../../server/backup/restore.ts";
+import type { PendingWork } from "../../../server/backup/schedules.ts";
 import { keyPrefixOf } from "../../../server/backup/selection.ts";
 import { parseNumber } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
-import { addHelp } from "../../shared/help.ts";
+import { addHelp, selector } from "../../shared/help.ts";
 import { duration, plural } from "../../shared/text/units.ts";
 import { choosePinned, choosePoint, endsOfEarlierClusters, type Point } from "./choose.ts";
 import { identityOf, KEY_OPTION, type KeyFlag, S3_HELP, withSource } from "./places.ts";
+import { checkedSelection, chosenOf, maySelect, type SelectingFlags, transfersOf } from "./selecting.ts";
 import { type ClusterFlags, failureOf, inSession, type Session, withClusterOptions } from "./session.ts";
 
-interface Flags extends ClusterFlags, KeyFlag {
-  readonly prefix?: string;
-  readonly object?: string;
+interface Flags extends ClusterFlags, KeyFlag, SelectingFlags {
   readonly replace?: true;
-  readonly as?: string;
   readonly at?: string;
-  readonly tokensAbove?: string;
+  readonly tokensAbove?: string[];
   readonly users: boolean;
   readonly merge?: true;
   readonly close?: true;
@@ -48,23 +38,28 @@ interface Flags extends ClusterFlags, KeyFlag {
 /** A moment that is further from the time asked for gets a note. */
 const NEAR_MS = 5000;
 
-const PREFIX_ADVICE = "Write the start of the keys as Redis clients see them, without wildcards: carts:eu:";
+const MAX_NAMED_OBJECTS = 20;
+
+const collect = (text: string, earlier: readonly string[] = []): string[] => [...new Set([...earlier, text])];
 
 export function defineRestore(restore: Command, context: CliContext): void {
   withClusterOptions(restore)
-    .option("--prefix <text>", "only keys that begin with it, the keyspace's name included")
-    .option("--object <keyspace:name>", "only this served or replicated object")
-    .option("--as <name>", "into a keyspace of this name")
-    .option(
-      "--at <time|id>",
-      "the last moment kept up to this time, or the backup with this id (default: the newest)",
+    .option("--match <pattern>", "only keys and objects (KEYSPACE:NAME) that match, as in SCAN", collect)
+    .option("--prefix <text>", "only keys that begin with it, the keyspace's name included", collect)
+    .option("--object <keyspace:name>", "only this served or replicated object", collect)
+    .addOption(selector("--as <name>", "into a keyspace of this name"))
+    .addOption(
+      selector(
+        "--at <time|id>",
+        "the last moment kept up to this time, or the backup with this id (default: the newest)",
+      ),
     )
     .option("--replace", "delete the selected keys first: all that was written to them since is lost")
     .option("--merge", "go ahead where there are keys: they stay, and missing ones are added")
     .option("--close", "with --merge: refuse clients until all keys are back, also where there are keys")
     .option("--no-users", "leave out the users")
     .option("--dry-run", "check the backup and the cluster, and write nothing")
-    .option("--tokens-above <tokens>", "fencing tokens go on above these, separated by spaces")
+    .option("--tokens-above <tokens>", "fencing tokens go on above these, separated by spaces", collect)
     .option(...KEY_OPTION)
     .action((source: string, flags: Flags) =>
       inSession(context, flags, (session) => run(source, checked(flags), context, session)),
@@ -77,73 +72,30 @@ export function defineRestore(restore: Command, context: CliContext): void {
       ["kvorum restore backups --prefix carts:eu: --merge", "keys that were deleted by mistake"],
       ['kvorum restore backups --keyspace carts --replace --at "2h ago"', "roll a keyspace back"],
       ["kvorum restore backups --object accounts:ada --replace", "roll one object back"],
+      ["kvorum restore backups --match '*:acme/*' --replace", "roll one tenant back"],
       ["kvorum restore - < carts.kvorum", "from a stream"],
       ["kvorum restore s3://bucket/shop --key-file backup.key", "from S3, encrypted"],
     ],
-    `Only --replace changes keys that exist. After an interruption, the same command continues.\n${S3_HELP}`,
+    `--keyspace, --match, --prefix and --object may be repeated.\nOnly --replace changes keys that exist. After an interruption, the same command continues.\n${S3_HELP}`,
   );
 }
 
-/** Refuses flags that contradict each other, and selects the keyspace of `--object`. */
+/** Refuses flags that contradict each other. */
 function checked(flags: Flags): Flags {
-  const { keyspace, prefix, object, replace, merge } = flags;
+  const { keyspace, prefix, object, match, replace, merge } = flags;
   if (replace && merge) throw usage("--replace deletes the keys that --merge keeps", "Give one of the two.");
-  if (replace && (keyspace ?? prefix ?? object) === undefined)
-    throw usage("--replace needs to know what to replace", "Name it with --keyspace, --prefix or --object.");
-  if (object === undefined) return flags;
-  if ((keyspace ?? prefix) !== undefined)
-    throw usage("--object selects the keys by itself", "Leave out --keyspace and --prefix.");
-  const name = /^[^:]+(?=:.)/s.exec(object)?.[0];
-  if (name === undefined)
-    throw usage(`--object: "${object}" is not KEYSPACE:NAME`, "`kvorum object ls` lists the objects.");
-  return { ...flags, keyspace: [name.toLowerCase()] };
-}
-
-/** One transfer for each kind of object. */
-function narrowedTo(object: string, transfer: Transfer): Transfer[] {
-  const name = Buffer.from(object.slice(object.indexOf(":") + 1)).toString("latin1");
-  return [servedKey(name), `${REPLICATED_PREFIX}${name}}/`].map((start) => ({
-    ...transfer,
-    prefix: keyPrefixOf(transfer.saved.spec.name) + start,
-    isObject: true,
-  }));
+  if (replace && (keyspace ?? prefix ?? object ?? match) === undefined)
+    throw usage(
+      "--replace needs to know what to replace",
+      "Name it with --keyspace, --match, --prefix or --object.",
+    );
+  return checkedSelection(flags);
 }
 
 function tokenOf(text: string): number {
   const token = parseNumber(text);
   if (token !== null && Number.isSafeInteger(token) && token >= 0) return token;
   throw usage(`--tokens-above: "${text}" is not a fencing token`, "Give a whole number below 2^53.");
-}
-
-const prefixOf = (flags: Flags): string => Buffer.from(flags.prefix ?? "").toString("latin1");
-
-function chosenOf<Keyspace extends { readonly spec: Spec }>(
-  all: readonly Keyspace[],
-  flags: Flags,
-): Keyspace[] {
-  const prefix = prefixOf(flags);
-  let chosen = all.filter(({ spec }) => flags.keyspace?.includes(spec.name) ?? true);
-  if (flags.prefix !== undefined) {
-    chosen = chosen.filter(({ spec }) => prefix !== "" && prefix.startsWith(keyPrefixOf(spec.name)));
-    // Any prefix fits every database. It means database 0, unless others are named.
-    if (flags.keyspace === undefined) chosen = chosen.filter(({ spec }) => !isDatabase(spec.name));
-    if (chosen.some(({ spec }) => keyPrefixOf(spec.name) !== ""))
-      chosen = chosen.filter(({ spec }) => spec.name !== DEFAULT_KEYSPACE);
-    if (chosen.length === 0)
-      throw usage(`--prefix: "${flags.prefix}" lies in none of the keyspaces`, PREFIX_ADVICE);
-  }
-  if (flags.as !== undefined && chosen.length !== 1)
-    throw usage("--as renames one keyspace", "Name it with --keyspace.");
-  return chosen;
-}
-
-function transfersOf(manifest: Manifest, flags: Flags): Transfer[] {
-  const transfers = chosenOf(manifest.keyspaces, flags).map((saved) => ({
-    saved,
-    prefix: prefixOf(flags),
-    into: { ...saved.spec, name: flags.as?.toLowerCase() ?? saved.spec.name },
-  }));
-  return flags.object === undefined ? transfers : narrowedTo(flags.object, transfers[0]!);
 }
 
 const OF_REPLACEMENT =
@@ -158,21 +110,21 @@ const onlyOfReplacement = (ends: readonly number[]): CliError =>
 const run = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
   session.withCluster((cluster) =>
     withSource(source, flags, context, session, async (repository) => {
-      const { keyspace, prefix, as, at, object, replace } = flags;
-      const tokens = flags.tokensAbove?.trim().split(/\s+/).map(tokenOf) ?? [];
+      const { keyspace, prefix, as, at, object, match, replace } = flags;
+      const tokens = flags.tokensAbove?.flatMap((each) => each.trim().split(/\s+/)).map(tokenOf) ?? [];
       const target = await withRetries(session, () => cluster.id());
       const bookmark = new Bookmark(context.env, [
         target,
         identityOf(source),
         keyspace,
-        prefix,
+        prefix?.join("\0"),
         as,
         at,
-        ...((object ?? replace) ? [object, replace] : []),
+        ...((object ?? replace) ? [object?.join("\0"), replace] : []),
+        ...(match ?? []),
       ]);
       const unfinished = await bookmark.read(repository);
-      const isNeeded = (name: string): boolean =>
-        keyspace?.includes(name) ?? (prefix === undefined || prefixOf(flags).startsWith(keyPrefixOf(name)));
+      const isNeeded = (name: string): boolean => maySelect(flags, name);
       const choose = async (): Promise<Point> =>
         unfinished ?? choosePoint(repository, keyspace ?? [], at, isNeeded);
       // A dry run has a pin of its own, so as not to remove that of a restore which is running.
@@ -192,15 +144,15 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             `note: the last moment kept is ${duration(point.shortfall)} before the time asked for`,
           );
 
-        const isWhole = (keyspace ?? prefix ?? as) === undefined;
+        const isWhole = (keyspace ?? prefix ?? match ?? as) === undefined;
         const lost =
           at === undefined ? await endsOfEarlierClusters(repository, point.manifest, keyspace ?? []) : [];
         const kept = await (await repository.outlines(point.manifest, point.time)).at(point.time, isNeeded);
         const chosen = chosenOf(
-          [...kept.values()].filter((each) => each !== null),
+          [...kept.values()].flatMap((each) => each?.spec.name ?? []),
           flags,
         );
-        const only = isWhole ? undefined : chosen.map(({ spec }) => spec.name);
+        const only = isWhole ? undefined : [...chosen.keys()];
         await withPoint(repository, { ...point, only }, session, async (chunks, manifest) => {
           const transfers = transfersOf(manifest, flags);
           if (lost.length > 0) {
@@ -222,6 +174,16 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           );
           const lastBackup = history?.lastBackup ?? 0;
           const original = isSource && as !== undefined ? (history?.floor ?? 0) : 0;
+          const fencing = {
+            ...known,
+            tokens,
+            isSource,
+            lastBackup,
+            original,
+            hasDenseSerials,
+            now: Date.now(),
+          };
+          const floor = floorOf(fencing);
           const plan = {
             manifest,
             transfers,
@@ -230,25 +192,27 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             merges: !replace && (flags.merge === true || unfinished !== null),
             replaces: replace === true,
             closesAll: flags.close === true,
-            floor: floorOf({
-              ...known,
-              tokens,
-              isSource,
-              lastBackup,
-              original,
-              hasDenseSerials,
-              now: Date.now(),
-            }),
+            floor,
+            leastToken: leastTokenOf(fencing, floor),
+            ...(match &&
+              !keyspace && { matchEverywhere: [...new Set(transfers.flatMap((each) => each.match!))] }),
           };
           const restore = new Restore(cluster, chunks, plan, session);
           await restore.check();
           const exactly = point.time === point.manifest.time ? backup.id : backup.time;
           if (replace && at !== exactly) checkComplete(manifest, exactly);
-          const names = [...new Set(plan.transfers.map(({ into }) => into.name))];
+          const { keyspaces: names, pendingWork } = restore;
+          const forecast = pendingWork.length > 0 && { pendingWork };
+          if (forecast)
+            session.say(
+              forecastOf(pendingWork, plan.merges),
+              match && !flags.json ? context.stdout : context.stderr,
+            );
+          const selected = (match ?? object ?? prefix)?.map((each) => `"${each}"`).join(", ");
           if (flags.dryRun === true)
             return report(
-              { wouldRestore: names },
-              `would ${replace ? "replace" : "restore"} ${(object ?? prefix) === undefined ? "" : `"${object ?? prefix}" in `}${names.join(", ")}; nothing was written`,
+              { wouldRestore: names, ...forecast },
+              `would ${replace ? "replace" : "restore"} ${selected === undefined ? "" : `${selected} in `}${names.join(", ")}; nothing was written`,
             );
           await restore.close();
           isUnfinished = true;
@@ -268,16 +232,12 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             !replace &&
             result.keyspaces.every(({ restored, kept, expired }) => restored + kept + expired === 0)
           ) {
-            if (prefix !== undefined)
-              throw new CliError(
-                `no key of this backup begins with "${prefix}"`,
-                `Choose an earlier one with --at. ${PREFIX_ADVICE}`,
-              );
             result.notes.push(
               "there were no keys at that moment; `kvorum backup list` shows earlier ones for --at",
             );
           }
-          report(result, textOf(result));
+          report({ ...result, ...forecast }, textOf(result));
+          if (restore.busyObjects.size > 0) throw stillDeleted([...restore.busyObjects], backup.time);
         });
       } catch (error) {
         if (error instanceof CliError || !(await repository.isRemoved(point.manifest.id))) throw error;
@@ -334,6 +294,24 @@ async function runResumably(
   if (isMarked) await bookmark.remove();
   return result;
 }
+
+const forecastOf = (work: readonly PendingWork[], merges: boolean): string =>
+  [
+    `${merges ? "in the objects that are missing, " : ""}this will run, even if it has run since the backup:`,
+    ...work.map(
+      ({ keyspace, kind, method, count, due }) =>
+        `  ${keyspace}: ${merges ? "up to " : ""}${plural(count, kind)}${method === null ? "" : ` ${method}()`}` +
+        (kind === "timer" ? `, ${due} due at once` : ""),
+    ),
+  ].join("\n");
+
+const stillDeleted = (objects: readonly string[], time: string): CliError =>
+  new CliError(
+    `not restored: ${plural(objects.length, "deleted object")} whose messages or triggers have yet to run: ` +
+      `${objects.slice(0, MAX_NAMED_OBJECTS).join(", ")}${objects.length > MAX_NAMED_OBJECTS ? ", …" : ""}`,
+    `Once that work is done or discarded (kvorum object waiting), repeat the command with --merge --at ${time}. ` +
+      "--object with --replace gives the work up.",
+  );
 
 const textOf = ({ keyspaces, users, notes }: Restored): string =>
   [

@@ -1,6 +1,6 @@
 /** The routes that only `kvorum dev` has, on a port of its own. */
 import { z } from "zod";
-import { KEYSPACE_NAME } from "../../../node/catalog/keyspace.ts";
+import { KEYSPACE_NAME } from "../../../core/text/keyspace-name.ts";
 import type { RouteInfo } from "../../../server/http/data/route.ts";
 
 export const faultSchema = z.strictObject({

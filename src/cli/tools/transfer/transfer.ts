@@ -2,7 +2,7 @@
  * Checks, copies and compares keys at a target. Overwrites and deletes only keys that it owns: those it
  * created, or was told to replace.
  */
-import { KEYSPACE_NAME } from "../../../node/catalog/keyspace.ts";
+import { KEYSPACE_NAME } from "../../../core/text/keyspace-name.ts";
 import { CliError } from "../../shared/failure.ts";
 import type { Words } from "../../shared/remote/resp-connection.ts";
 import { plural } from "../../shared/text/units.ts";

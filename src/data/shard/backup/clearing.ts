@@ -11,6 +11,7 @@ import { clearFoundKey, findKeyToWrite } from "../../engine/keys/keys.ts";
 import { WHOLE_SHARD } from "../../engine/transactions/holds.ts";
 import { inPieces } from "../../engine/work.ts";
 import { numberArg } from "../ranges/define.ts";
+import { selectorOf } from "./selection.ts";
 
 /** Running processes act on these leases, so removing one would admit a second holder. */
 const LEASED: ReadonlySet<number> = new Set([TYPES.lock.code, TYPES.directory.code]);
@@ -43,28 +44,26 @@ export const clearingCommands: readonly CommandSpec[] = [
     },
   }),
   /**
-   * `prefix` answers 1 while a prepared transaction, or an offer that returns, may yet write a key with it. It is
-   * logged so that it follows all writes that the leader has accepted.
+   * `prefix [pattern ...]` answers 1 while a prepared transaction, or an offer that returns, may yet write such a
+   * key. It is logged so that it follows all writes that the leader has accepted.
    */
   writeCommand({
     id: 725,
     name: ".restore-pending",
     cost: { work: "page", written: "arguments", reply: "small" },
-    arity: 2,
+    arity: -2,
     keys: noKeys,
     frees: true,
     lasting: true,
     housekeeping: true,
     peerVersion: SINCE.closedRestores,
     run(records, args, { shard }) {
-      const prefix = keyArg(args, 0);
+      const match = args.slice(1).map((pattern) => binaryString(pattern));
+      const selects = selectorOf({ prefix: keyArg(args, 0), ...(match.length > 0 && { match }) });
       const isHeld = [...shard.transactions.prepared.values()].some(
-        ({ claim }) =>
-          claim === WHOLE_SHARD || [...claim.reads, ...claim.writes].some((key) => key.startsWith(prefix)),
+        ({ claim }) => claim === WHOLE_SHARD || [...claim.reads, ...claim.writes].some(selects),
       );
-      return Number(
-        isHeld || new Offers(records).all().some(({ key }) => binaryString(key).startsWith(prefix)),
-      );
+      return Number(isHeld || new Offers(records).all().some(({ key }) => selects(binaryString(key))));
     },
   }),
 ];

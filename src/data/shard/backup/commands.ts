@@ -29,6 +29,7 @@ import { endsPiece, inPieces, PIECE, type Work } from "../../engine/work.ts";
 import { dataTypeOf } from "../../types/table.ts";
 import { numberArg } from "../ranges/define.ts";
 import { clearingCommands } from "./clearing.ts";
+import { vacateCommand } from "./deleted-objects.ts";
 
 export const STAGES = "b";
 
@@ -204,4 +205,5 @@ export const backupCommands: readonly CommandSpec[] = [
     run: (records, args, context) => findKey(records, context, keyArg(args, 0)) ?? null,
   }),
   ...clearingCommands,
+  vacateCommand,
 ];

@@ -31,7 +31,7 @@ import {
 } from "./arguments.ts";
 import { DirectoryState } from "./directory.ts";
 import { resume, successorOf } from "./outages.ts";
-import { assign, move, release, share } from "./ownership.ts";
+import { assign, move, recall, release, share } from "./ownership.ts";
 import {
   changesAfter,
   info,
@@ -44,6 +44,7 @@ import {
 } from "./reading.ts";
 import { rebalance } from "./rebalance.ts";
 import { report, withdraw } from "./reports.ts";
+import { firstSerialOf } from "./serials.ts";
 import { confirm, endLeases, holderOf, join, renew, serverNamed, setStatus } from "./servers.ts";
 import { advance, expire } from "./settle.ts";
 
@@ -240,6 +241,31 @@ const acquire: CommandSpec = {
   doc: undefined,
 };
 
+/** `key floor [token ...]`. Each of these ownerships returns to its server under a new token. */
+const restoreTokens: CommandSpec = {
+  ...write({
+    id: 579,
+    name: ".restore-tokens",
+    summary: "Skip the tokens of commands up to a number, and recall ownerships",
+    arity: -3,
+    peerVersion: SINCE.matchedRestores,
+    parse: (words) => ({
+      floor: serial(words, "a command number"),
+      tokens: batch(words, () => serial(words, "a token")),
+    }),
+    run(directory, { floor, tokens }) {
+      if (directory.root.serial < firstSerialOf(floor)) directory.skipAhead();
+      for (const token of tokens) {
+        const held = directory.ownerships.find(token);
+        if (held !== undefined && held.recall === undefined && directory.leased(held.lease) !== undefined)
+          recall(directory, held, held.lease);
+      }
+      return null;
+    },
+  }),
+  doc: undefined,
+};
+
 const ofClients: readonly CommandSpec[] = [
   write({
     id: 565,
@@ -378,6 +404,7 @@ const ofOperators: readonly CommandSpec[] = [
 export const directoryCommands: readonly CommandSpec[] = [
   ...ofServers,
   acquire,
+  restoreTokens,
   ...ofClients,
   ...ofOperators,
 ];

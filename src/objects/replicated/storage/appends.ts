@@ -2,7 +2,7 @@
 import type { ClientCommand, ClientOperation } from "../../../api/transport.ts";
 import { arrayOf } from "../../../api/types/replies.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
-import { refusalError } from "../../../client/machine/outcome.ts";
+import { isClosedKey, refusalError } from "../../../client/machine/outcome.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
@@ -114,7 +114,7 @@ export class Appends {
         else void this.#sendAlone(append);
       });
     } catch (error) {
-      const isRefusal = error instanceof KvorumError && !isTransient(error);
+      const isRefusal = isClosedKey(error) || (error instanceof KvorumError && !isTransient(error));
       for (const append of appends) {
         if (isRefusal) void this.#sendAlone(append);
         else append.reject(error);
@@ -126,6 +126,10 @@ export class Appends {
     const keys = appends.map(({ command }) => command.args[0]!);
     const traceparent = appends.map((append) => append.traceparent).reduce(sharedTrace);
     const target = { kind: "keys", keyspace: this.#keyspace, keys } as const;
-    return this.#caller.write(target, operation, "conditional", { delivery: "exactly-once", traceparent });
+    return this.#caller.write(target, operation, "conditional", {
+      delivery: "exactly-once",
+      traceparent,
+      failsIfClosed: appends.length > 1,
+    });
   }
 }

@@ -1,16 +1,17 @@
 /** The fields of an object's hash that hold its schedule, each a JSON value (../schedule/SPEC.md, "Fields"). */
 import { bytesOfText, textOf } from "../../../api/objects/messages.ts";
+import { MESSAGE_PREFIX, REFUSAL_PREFIX, TIMER_PREFIX, WORK_PREFIX } from "../../../api/objects/served.ts";
 import { WAITING_PREFIX } from "../../../api/objects/waiting.ts";
 import type { Fields, StoredFields } from "./fields.ts";
 
 const PREFIXES = {
-  timer: "t",
-  message: "q",
-  refusal: "x",
+  timer: TIMER_PREFIX,
+  message: MESSAGE_PREFIX,
+  refusal: REFUSAL_PREFIX,
   channel: "c",
   sender: "i",
   times: "n",
-  work: "b",
+  work: WORK_PREFIX,
   waiting: WAITING_PREFIX,
 } as const;
 const LETTERS: readonly string[] = /* @__PURE__ */ Object.values(PREFIXES);

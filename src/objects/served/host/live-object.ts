@@ -12,6 +12,7 @@
 import { AGAIN, type Answer, isFollowing, refusal } from "../../../api/objects/messages.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
 import { RETRY_MS } from "../../../client/directory/remote.ts";
+import { isClosedKey } from "../../../client/machine/outcome.ts";
 import { notify } from "../../../client/user-code.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -46,6 +47,8 @@ import { TasksAside, type Wait, WAITS } from "../owner/waits.ts";
 
 /** The indexes wake an object several times a second. One that has failed to load waits this long. */
 const RELOAD_PAUSE_MS = 10_000;
+/** How often an object that a restore has closed is tried again. The indexes may wake thousands of them. */
+const CLOSED_PAUSE_MS = { called: 500, woken: 3000 } as const;
 const HAS_LEFT = "its object has left the server";
 
 const nothing = (): void => undefined;
@@ -77,7 +80,8 @@ export class LiveObject implements OwnedObject, CommitListener {
   #scheduler: ObjectScheduler | null = null;
   #connections: ObjectSockets | null = null;
   #isLoading = false;
-  #failedAt: Millis | null = null;
+  /** The indexes do not load the object before this time. */
+  #reloadAt: Millis | null = null;
   /** The only task of a commit that was refused, and the version of the hash that the commit expected. */
   #suspect: { readonly task: Task; readonly error: Error; readonly version: number } | null = null;
   #onGone: (() => void) | null = null;
@@ -412,7 +416,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   async #load(): Promise<void> {
     const { driver } = this.host.caller;
     const { waiting } = this.queue;
-    if (driver.clock.now() - (this.#failedAt ?? -Infinity) < RELOAD_PAUSE_MS && waiting.every(isFromIndex))
+    if (driver.clock.now() < (this.#reloadAt ?? -Infinity) && waiting.every(isFromIndex))
       return this.#turnAway(AGAIN);
     if (this.#token !== UNOWNED && this.host.deploys.placement.delaysLoad(this)) {
       this.queue.wait = WAITS.release;
@@ -439,8 +443,10 @@ export class LiveObject implements OwnedObject, CommitListener {
     } catch (error) {
       if (this.loaded !== null) throw error;
       if (error instanceof PausedError) this.#onPaused(error);
+      else if (isClosedKey(error) && this.queue.waiting.every(isFromIndex))
+        this.#reloadAt = driver.clock.now() + CLOSED_PAUSE_MS.woken;
       else if (isTransient(error) || isConflict(error)) {
-        await driver.sleep(RETRY_MS);
+        await driver.sleep(isClosedKey(error) ? CLOSED_PAUSE_MS.called : RETRY_MS);
         this.queue.admitAgain();
       } else await this.#onUnloadable(error);
     }
@@ -470,7 +476,7 @@ export class LiveObject implements OwnedObject, CommitListener {
    * The loaded state is empty. The indexes must not load another at once, since the constructor may end the process.
    */
   #onDeleted(): void {
-    this.#failedAt = this.host.caller.driver.clock.now();
+    this.#reloadAt = this.host.caller.driver.clock.now() + RELOAD_PAUSE_MS;
     this.#unload("its object was deleted");
   }
 
@@ -500,7 +506,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   async #onUnloadable(error: unknown): Promise<void> {
     const { host, name } = this;
     if (this.#token === UNOWNED) return this.#turnAway(AGAIN);
-    this.#failedAt = host.caller.driver.clock.now();
+    this.#reloadAt = host.caller.driver.clock.now() + RELOAD_PAUSE_MS;
     const moves = error instanceof OutdatedError && (await host.deploys.handOn(name, error.version));
     if (moves || error instanceof NotMineError || host.caller.driver.closed) return this.#turnAway(AGAIN);
     const { code, hint } = error instanceof KvorumError ? error : new KvorumError("invalid-value");

@@ -147,7 +147,9 @@ export class ObjectStore {
     guarded: (load: () => Promise<LoadedState>) => Promise<LoadedState>,
   ): Promise<{ readonly loaded: LoadedState; readonly version: number; readonly isDeleted: boolean }> {
     const { definition, dueIndex } = this.#backend;
-    const usual = (await first).usual ?? (await this.#readUsual());
+    const found = await first;
+    if (found.closed !== null) throw found.closed;
+    const usual = found.usual ?? (await this.#readUsual());
     const [version, stored] = usual.isWhole
       ? [usual.version, usual.fields]
       : await this.#readAll(usual.fields);

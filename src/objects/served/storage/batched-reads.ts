@@ -1,6 +1,7 @@
 /** Linearizable reads of single keys by one command. Those of one turn share a request for each shard. */
 import { arrayOf } from "../../../api/types/replies.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
+import { isClosedKey } from "../../../client/machine/outcome.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Reply } from "../../../core/reply.ts";
@@ -52,12 +53,13 @@ export class BatchedReads {
       const reply = await this.#caller.read(
         { kind: "keys", keyspace: this.#keyspace, keys },
         { kind: "command", name, args: keys },
-        { consistency: "linearizable" },
+        { consistency: "linearizable", failsIfClosed: true },
       );
       replies = name === ".version" ? [reply] : arrayOf(reply);
     } catch (error) {
-      // The keys may no longer share a shard.
-      if (keys.length > 1 && !isTransient(error)) for (const question of batch) void this.#ask([question]);
+      // The keys may no longer share a shard, or a restore may have closed only some of them.
+      if (keys.length > 1 && (!isTransient(error) || isClosedKey(error)))
+        for (const question of batch) void this.#ask([question]);
       else for (const { done } of batch) done(error as Error);
       return;
     }

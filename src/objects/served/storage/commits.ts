@@ -11,7 +11,7 @@ import { arrayOf, countOf } from "../../../api/types/replies.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import { commandsOf, type Operation, word } from "../../../client/calls/operation.ts";
 import type { PlacedKey } from "../../../client/machine/call.ts";
-import { refusalError } from "../../../client/machine/outcome.ts";
+import { isClosedKey, refusalError } from "../../../client/machine/outcome.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
@@ -147,7 +147,8 @@ export class Commits {
       // A refusal may concern only one of them, or only the index.
       for (const commit of commits) {
         const { due } = commit.change;
-        if (isTransient(error) || (commits.length === 1 && due === null)) commit.done(error as Error);
+        if (commits.length > 1 && isClosedKey(error)) void this.#send([commit]);
+        else if (isTransient(error) || (commits.length === 1 && due === null)) commit.done(error as Error);
         else if (due === null) void this.#send([commit]);
         else this.#indexApart(commit, due);
       }
@@ -171,7 +172,10 @@ export class Commits {
     if (commits.some(changesIndex)) keys.push(this.#dueIndex.key);
     const target = { kind: "keys", keyspace: this.#keyspace, keys } as const;
     const traceparent = commits.map(({ change }) => change.extras.traceparent).reduce(sharedTrace);
-    const options = optionsOf(this.#caller, commits[0]!.change, traceparent);
+    const options =
+      commits.length > 1
+        ? { traceparent, failsIfClosed: true }
+        : optionsOf(this.#caller, commits[0]!.change, traceparent);
     return this.#caller.write(target, operation, "conditional", options).then(arrayOf);
   }
 

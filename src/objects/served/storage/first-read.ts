@@ -1,6 +1,7 @@
 /** The read with which a load begins. Many loads share its request, and for a small object it is the only one. */
 import { crashesKey } from "../../../api/objects/crashes.ts";
 import { servedKey, USUAL_FIELDS } from "../../../api/objects/served.ts";
+import { isClosedKey } from "../../../client/machine/outcome.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { hasWaking } from "../../compat/served/old-nodes.ts";
 import type { Backend } from "../base/backend.ts";
@@ -19,6 +20,8 @@ export interface FirstRead {
   /** Null if the hash has to be read by itself. */
   readonly usual: UsualFields | null;
   readonly mayHaveCrashes: boolean;
+  /** The refusal, if a restore has closed the hash. Further reads would wait for its end. */
+  readonly closed: Error | null;
 }
 
 /** `values` has the order of `USUAL_FIELDS`, and `size` counts all fields. */
@@ -37,6 +40,7 @@ export function readFirst(
   const found: { -readonly [Part in keyof FirstRead]: FirstRead[Part] } = {
     usual: null,
     mayHaveCrashes: true,
+    closed: null,
   };
   if (!hasWaking(caller.driver)) return Promise.resolve(found);
   return new Promise((resolve) => {
@@ -44,6 +48,7 @@ export function readFirst(
     loads.read(names.inside(servedKey(name)), (reply) => {
       if (Array.isArray(reply))
         found.usual = usualFields(reply[0] as number, reply[1] as number, reply.slice(2));
+      else if (isClosedKey(reply)) found.closed = reply;
       if (--left === 0) resolve(found);
     });
     loads.read(names.inside(crashesKey(name)), (reply) => {

@@ -1,12 +1,9 @@
 /** Removes the keys that a restore replaces (SPEC.md, "Replacing"). */
-import { isDeepStrictEqual } from "node:util";
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
-import { METHODS_KEY, PULSES_KEY, SERVERS_KEY } from "../../../api/objects/served.ts";
-import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
-import { shardOfKey } from "../../../core/placement/layout.ts";
+import { METHODS_KEY, PULSES_KEY } from "../../../api/objects/served.ts";
+import { binaryString } from "../../../core/bytes.ts";
 import { isMerging, promisesOf } from "../../../core/replication/replications.ts";
-import { headerVersion, typeName } from "../../../data/engine/keys/header.ts";
+import { headerVersion } from "../../../data/engine/keys/header.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import type { Trimmed } from "../../../data/merging/clearing.ts";
 import type { Position } from "../../../data/shard/backup/commands.ts";
@@ -14,13 +11,13 @@ import type { KvorumNode } from "../../../node/api.ts";
 import { inParallel } from "../attempts.ts";
 import type { Cleared, Selection } from "../endpoint.ts";
 import { Interruption } from "../errors.ts";
-import { isSelected, keyPrefixOf } from "../selection.ts";
-import { accessOf, ask, currentKeyspaces, scan, titleOf } from "./shards.ts";
+import { keyPrefixOf } from "../selection.ts";
+import { Directories } from "./directories.ts";
+import { searchKeys } from "./search.ts";
+import { accessOf, ask, shardOf, titleOf } from "./shards.ts";
 
 const SHARDS_AT_ONCE = 8;
 const KEYS_AT_ONCE = 32;
-/** Well below the timeout of the request. */
-const PASS_MS = 10_000;
 
 /** Resolves once every replica of a merging keyspace has all that any of them had at the call. */
 export async function converge(node: KvorumNode, { replication, shardList }: KeyspaceInfo): Promise<void> {
@@ -39,7 +36,6 @@ export class ClearingPass {
   readonly #node: KvorumNode;
   readonly #keyspace: KeyspaceInfo;
   readonly #selection: Selection;
-  readonly #deadline = performance.now() + PASS_MS;
   #removed = 0;
 
   constructor(node: KvorumNode, keyspace: KeyspaceInfo, selection: Selection) {
@@ -49,62 +45,40 @@ export class ClearingPass {
   }
 
   async run(): Promise<Cleared> {
-    const { name, replication, shardList, layout } = this.#keyspace;
+    const { replication, shardList } = this.#keyspace;
+    const { prefix, match = [] } = this.#selection;
     const { ordered } = promisesOf(replication);
     await converge(this.#node, this.#keyspace);
     const spared = ordered ? await this.#keysOfServers() : [];
     await inParallel(shardList, SHARDS_AT_ONCE, async (shard) => {
-      if (ordered && (await ask(this.#node, shard, ".restore-pending", this.#selection.prefix)) === 1)
+      if (ordered && (await ask(this.#node, shard, ".restore-pending", prefix, ...match)) === 1)
         throw new Interruption(`${titleOf(shard)} has a transaction or a blocking pop to finish`);
     });
-    await inParallel(shardList, SHARDS_AT_ONCE, (shard) => this.#clear(shard, spared));
-    // Keys that moved during the pass may have escaped it.
-    const after = (await currentKeyspaces(this.#node)).find((each) => each.name === name);
-    const isUnmoved = after?.replication === replication && isDeepStrictEqual(after.layout, layout);
-    return { removed: this.#removed, isDone: this.#removed === 0 && isUnmoved };
+    const cursor = await searchKeys(this.#node, this.#keyspace, this.#selection, (keys) =>
+      this.#clear(keys.filter((key) => !spared.includes(binaryString(key)))),
+    );
+    return { removed: this.#removed, isDone: cursor === null, ...(cursor && { cursor }) };
   }
 
   /** What the running servers of objects have stored about themselves stays with their directory. */
   async #keysOfServers(): Promise<readonly string[]> {
     const start = keyPrefixOf(this.#keyspace.name);
-    const key = binaryBytes(start + SERVERS_KEY);
-    if (!this.#isVisible(key)) return [];
-    const header = await ask<Uint8Array | null>(this.#node, this.#shardOf(key), ".header", key);
-    return header !== null && typeName(header) === "directory"
+    return (await new Directories(this.#node, this.#keyspace).hasServers())
       ? [start + METHODS_KEY, start + PULSES_KEY]
       : [];
   }
 
-  #shardOf(key: Uint8Array): ShardInfo {
-    const { shardList } = this.#keyspace;
-    return shardList[shardList.length === 1 ? 0 : shardOfKey(this.#keyspace, key)]!;
-  }
-
-  /** Keys that another keyspace hides are kept for its take-over. */
-  #isVisible(key: Uint8Array): boolean {
-    const { name } = this.#keyspace;
-    return this.#node.keyspaceOfKey(key, databaseOfKeyspace(name)) === name;
-  }
-
-  async #clear(shard: ShardInfo, spared: readonly string[]): Promise<void> {
-    const { prefix } = this.#selection;
-    for await (const page of scan(this.#node, shard, prefix)) {
-      if (this.#removed > 0 && performance.now() > this.#deadline) return;
-      const keys = page.filter(
-        (key) =>
-          isSelected(this.#selection, binaryString(key)) &&
-          !spared.includes(binaryString(key)) &&
-          this.#isVisible(key),
+  /** Returns false if no key was removed meanwhile. */
+  async #clear(keys: readonly Uint8Array[]): Promise<boolean> {
+    const before = this.#removed;
+    // After a resharding, a shard also lists keys that others own.
+    const owners = keys.map((key) => shardOf(this.#keyspace, key));
+    for (const owner of new Set(owners))
+      await this.#remove(
+        owner,
+        keys.filter((_, at) => owners[at] === owner),
       );
-      // After a resharding, a shard also lists keys that others own.
-      const owners = keys.map((key) => this.#shardOf(key));
-      for (const owner of new Set(owners))
-        await this.#remove(
-          owner,
-          keys.filter((_, at) => owners[at] === owner),
-        );
-      if (page.length > 0 && !binaryString(page.at(-1)!).startsWith(prefix)) return;
-    }
+    return this.#removed > before;
   }
 
   async #remove(shard: ShardInfo, keys: readonly Uint8Array[]): Promise<void> {

@@ -17,11 +17,13 @@ import { FATE, type Piece, writePiece } from "../../../data/engine/keys/backup-p
 import { newHeader, STRING } from "../../../data/engine/keys/header.ts";
 import { SPACE as LIBRARIES } from "../../../data/scripts/libraries.ts";
 import { sha1 } from "../../../data/scripts/sha1.ts";
+import { MAX_VACATED_KEYS } from "../../../data/shard/backup/deleted-objects.ts";
 import { internalCallOf } from "../../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { dropsSafely, ordersHandovers } from "../../../node/catalog/handovers.ts";
 import { localityOf, maxReplicas, whyPinUnmet, withLocality } from "../../../node/catalog/locality.ts";
 import { floorAboveKeyspace } from "../../../node/catalog/numbers.ts";
+import { covers } from "../../../node/catalog/restoring.ts";
 import {
   type ClosedKeys,
   clusterVersion,
@@ -38,6 +40,8 @@ import {
   type Cleared,
   type Destination,
   emptyTally,
+  type Found,
+  type Recall,
   type RestoreEndpoint,
   type Selection,
   type Tally,
@@ -46,10 +50,13 @@ import {
   type TargetHistory,
 } from "../endpoint.ts";
 import { BackupError, Interruption } from "../errors.ts";
-import { checkKeyLength } from "../replacing.ts";
+import { checkKeyLength, checkMatches } from "../replacing.ts";
 import { type Spec, specSchema, type Users } from "../repository/manifest.ts";
+import { isOfDeletedObject, servedObjectOf } from "../schedules.ts";
 import { keyPrefixOf } from "../selection.ts";
 import { ClearingPass, converge } from "./clearing.ts";
+import { Directories } from "./directories.ts";
+import { searchKeys } from "./search.ts";
 import { accessOf, ask, currentKeyspaces, errorOf, replyOf, scan, succeeded } from "./shards.ts";
 
 const CALLS_AT_ONCE = 128;
@@ -76,6 +83,7 @@ export class Restores implements RestoreEndpoint {
     const version = clusterVersion(accessOf(this.#node).catalog);
     const abilities = {
       closes: version >= SINCE.closedRestores,
+      matches: this.#matches,
       hasDenseSerials: version >= SINCE.denseSerials,
     };
     if (keyspace === undefined && isDatabase(name)) return { spec: null, hasKeys: false, ...abilities };
@@ -95,6 +103,33 @@ export class Restores implements RestoreEndpoint {
         others: this.#node.keyspaces().flatMap((other) => (keyPrefixOf(other.name) === "" ? [] : other.name)),
       }),
     };
+  }
+
+  get #matches(): boolean {
+    return clusterVersion(accessOf(this.#node).catalog) >= SINCE.matchedRestores;
+  }
+
+  /** Null where a restore leaves directories alone: there are none, or not all nodes are upgraded. */
+  #directoriesOf(keyspace: KeyspaceInfo): Directories | null {
+    return this.#matches && promisesOf(keyspace.replication).ordered
+      ? new Directories(this.#node, keyspace)
+      : null;
+  }
+
+  async find(selection: Selection): Promise<Found> {
+    await currentKeyspaces(this.#node);
+    const keyspace = this.#keyspace(selection.keyspace);
+    if (promisesOf(keyspace.replication).external === true) return { hasKeys: false };
+    const found = { hasKeys: false };
+    const cursor = await searchKeys(this.#node, keyspace, selection, async () => (found.hasKeys = true));
+    return found.hasKeys || cursor === null ? found : { ...found, cursor };
+  }
+
+  async recall({ keyspace, objects, below }: Recall): Promise<void> {
+    await currentKeyspaces(this.#node);
+    const directories = this.#directoriesOf(this.#keyspace(keyspace));
+    if (objects !== undefined) await directories?.recallObjects(objects);
+    if (below !== undefined) await directories?.recallBelow(below);
   }
 
   async history(name: string): Promise<TargetHistory> {
@@ -144,12 +179,14 @@ export class Restores implements RestoreEndpoint {
     });
   }
 
-  #unfinished(name: string, prefix: string): Pick<Target, "isClosed" | "replacedWith"> {
+  #unfinished(name: string, prefix: string): Pick<Target, "isClosed" | "replacedWith" | "closedPatterns"> {
     const overlapping = (accessOf(this.#node).catalog.restoring ?? []).filter(
       (each) => each.keyspace === name && (each.prefix.startsWith(prefix) || prefix.startsWith(each.prefix)),
     );
     const times = overlapping.flatMap(({ replacedWith }) => replacedWith ?? []);
+    const closedPatterns = overlapping.flatMap(({ match = [] }) => match);
     return {
+      ...(closedPatterns.length > 0 && { closedPatterns }),
       ...(overlapping.length > 0 && { isClosed: true }),
       ...(times.length > 0 && { replacedWith: Math.min(...times) }),
     };
@@ -192,6 +229,7 @@ export class Restores implements RestoreEndpoint {
   }
 
   async close(keys: readonly ClosedKeys[]): Promise<void> {
+    if (keys.some(({ match }) => match !== undefined)) checkMatches(this.#matches);
     const lagging = await this.#setClosed(keys, true);
     if (lagging.length > 0) throw new Interruption(`the catalog of ${lagging.join(", ")} is behind`);
   }
@@ -217,11 +255,7 @@ export class Restores implements RestoreEndpoint {
   async clear(selection: Selection): Promise<Cleared> {
     await currentKeyspaces(this.#node);
     const { restoring = [] } = accessOf(this.#node).catalog;
-    const isAllowed = restoring.some(
-      ({ keyspace, prefix, isClearing }) =>
-        isClearing === true && keyspace === selection.keyspace && selection.prefix.startsWith(prefix),
-    );
-    if (!isAllowed)
+    if (!restoring.some((closed) => closed.isClearing === true && covers(closed, selection)))
       throw new BackupError(
         `the keys of ${selection.keyspace} are not closed for a replacement`,
         "They were reopened or dropped, or another restore is writing them.",
@@ -254,6 +288,7 @@ export class Restores implements RestoreEndpoint {
       await ask(this.#node, shard, ".restore", String(floor), token);
       for (let more = 1; more === 1;) more = await ask<number>(this.#node, shard, ".restore-tidy");
     });
+    if (floor > 0) await this.#directoriesOf(this.#keyspace(keyspace))?.skipTo(floor);
   }
 
   /** A drop cannot ask shards without a log how far they have counted, and goes by the catalog. */
@@ -291,7 +326,9 @@ export class Restores implements RestoreEndpoint {
         args.push(key, writer.finish());
       }
       const isHidden = this.#isHidden(shard.keyspace, pieces[0]!);
-      const reply = await replyOf(this.#node, shard, isHidden ? ".restore-hidden" : ".restore", args);
+      const refusal = isHidden ? null : await this.#vacate(shard, pieces, tally);
+      const reply =
+        refusal ?? (await replyOf(this.#node, shard, isHidden ? ".restore-hidden" : ".restore", args));
       if (reply instanceof Failure && reply.code === "wrong-shard" && performance.now() < deadline)
         return sleep(MOVE_POLL_MS, pieces);
       for (const number of succeeded<number[]>(shard, reply)) {
@@ -312,6 +349,28 @@ export class Restores implements RestoreEndpoint {
       left = (await inParallel(batches, CALLS_AT_ONCE, send)).flat();
     }
     return tally;
+  }
+
+  /** Removes the hashes of deleted objects that exist in the backup, and notes in `tally` those that have to stay. */
+  async #vacate(shard: ShardInfo, pieces: readonly Piece[], tally: Tally): Promise<Failure | null> {
+    const keys = [...new Set(pieces.filter(beginsObject).map(({ key }) => key))];
+    if (
+      keys.length === 0 ||
+      !this.#matches ||
+      !promisesOf(this.#keyspace(shard.keyspace).replication).ordered
+    )
+      return null;
+    for (let at = 0; at < keys.length; at += MAX_VACATED_KEYS) {
+      const reply = await replyOf(
+        this.#node,
+        shard,
+        ".restore-vacate",
+        keys.slice(at, at + MAX_VACATED_KEYS),
+      );
+      if (reply instanceof Failure) return reply;
+      for (const key of reply as Uint8Array[]) (tally.busy ??= []).push(servedObjectOf(binaryString(key))!);
+    }
+    return null;
   }
 
   /**
@@ -368,6 +427,9 @@ export class Restores implements RestoreEndpoint {
     if (!result.ok && result.code !== "exists") throw errorOf(result.code as ErrorCode, result.message);
   }
 }
+
+const beginsObject = (piece: Piece): boolean =>
+  piece.follows === "" && servedObjectOf(piece.key) !== null && !isOfDeletedObject(piece);
 
 /**
  * Under `paxos`, new keys start above the versions of forgotten keys. This key stores only its version, and

@@ -3,6 +3,8 @@ import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { ERRORS, type ErrorCode, mayPass, hintFor } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/ids.ts";
+import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
+import { shardOfKey } from "../../../core/placement/layout.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Done } from "../../../core/world.ts";
 import { type CallWord, internalCallOf } from "../../../data/shard/internal-call.ts";
@@ -52,17 +54,36 @@ export const ask = async <T extends Reply>(
   ...args: CallWord[]
 ): Promise<T> => succeeded<T>(shard, await replyOf(node, shard, name, args));
 
+export const shardOf = (keyspace: KeyspaceInfo, key: Uint8Array): ShardInfo =>
+  keyspace.shardList[keyspace.shardList.length === 1 ? 0 : shardOfKey(keyspace, key)]!;
+
+/** False for a key that another keyspace hides, which is kept for its take-over. */
+export const isVisible = (node: KvorumNode, { name }: KeyspaceInfo, key: Uint8Array): boolean =>
+  node.keyspaceOfKey(key, databaseOfKeyspace(name)) === name;
+
+type Page = readonly [next: Uint8Array | null, keys: readonly Uint8Array[]];
+
+/** The replies of a command that lists keys from a cursor on. */
+export async function* pagesOf(
+  node: KvorumNode,
+  shard: ShardInfo,
+  name: string,
+  from: string,
+  ...rest: CallWord[]
+): AsyncGenerator<Page> {
+  for (let page: Page = [binaryBytes(from), []]; page[0] !== null;) {
+    page = await ask<Page>(node, shard, name, page[0], ...rest);
+    yield page;
+  }
+}
+
 /** Pages of keys, in order. */
 export async function* scan(
   node: KvorumNode,
   shard: ShardInfo,
   from: string,
 ): AsyncGenerator<readonly Uint8Array[]> {
-  type Page = readonly [next: Uint8Array | null, keys: readonly Uint8Array[]];
-  for (let page: Page = [binaryBytes(from), []]; page[0] !== null;) {
-    page = await ask<Page>(node, shard, ".scan", page[0], "256", "*", "");
-    yield page[1];
-  }
+  for await (const [, keys] of pagesOf(node, shard, ".scan", from, "256", "*", "")) yield keys;
 }
 
 export async function currentKeyspaces(node: KvorumNode): Promise<readonly KeyspaceInfo[]> {

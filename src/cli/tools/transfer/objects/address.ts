@@ -1,5 +1,6 @@
 /** Where an object is stored. Keys are binary strings. */
 import { isUtf8 } from "node:buffer";
+import { namesOfOwner, prefixIn } from "../../../../api/objects/keys.ts";
 import {
   keptKey,
   latestKey,
@@ -9,7 +10,6 @@ import {
 } from "../../../../api/objects/replicated.ts";
 import { servedKey, servedName } from "../../../../api/objects/served.ts";
 import { compileGlob } from "../../../../data/engine/arguments/glob.ts";
-import { KEYSPACE_NAME } from "../../../../node/catalog/keyspace.ts";
 import { oldKeysOf } from "../../../../objects/compat/replicated/store.ts";
 import { binaryOf, quoted } from "../items.ts";
 
@@ -36,12 +36,6 @@ export function keysOf({ prefix, name, type }: Address): [string, ...string[]] {
   return [whole(logKey(name)), ...others.map(whole)];
 }
 
-/** Also that of a keyspace which has yet to be created, and to take its keys over. */
-export function prefixIn(key: string): string {
-  const name = key.slice(0, Math.max(0, key.indexOf(":")));
-  return KEYSPACE_NAME.test(name) && name !== "default" ? `${name}:` : "";
-}
-
 /** Null unless this is the first key of an object. */
 export function addressOf(key: string): Address | null {
   const prefix = prefixIn(key);
@@ -54,17 +48,10 @@ export function addressOf(key: string): Address | null {
 export const NO_MATCH =
   "--match selects no object; it takes their names as KEYSPACE:NAME, such as 'rooms:acme-*'";
 
-const OF_OBJECT = /^(?:served|replicated)\/\{(.+)\}(?:\/[^{}]*)?$/s;
-
 /** Selects the keys that match, and all keys of the objects whose KEYSPACE:NAME does. */
 export function matcherOf(pattern: string): (key: string) => boolean {
   const matches = compileGlob(pattern);
-  return (key) => {
-    if (matches(key)) return true;
-    const prefix = prefixIn(key);
-    const name = OF_OBJECT.exec(key.slice(prefix.length))?.[1];
-    return name !== undefined && (matches(prefix + name) || (prefix === "" && matches(`default:${name}`)));
-  };
+  return (key) => matches(key) || namesOfOwner(key).some(matches);
 }
 
 /** The patterns with which SCAN finds all keys that `matcherOf` selects, among others. */

@@ -1,5 +1,5 @@
 /** Takes the objects out of the keys of an export, and leaves out what only their running servers need. */
-import { isKeyOfServers, isSideKey } from "../../../../api/objects/keys.ts";
+import { isKeyOfServers, isSideKey, prefixIn } from "../../../../api/objects/keys.ts";
 import { ALARMS_KEY, SERVERS_KEY, SIGNATURES_KEY } from "../../../../api/objects/served.ts";
 import { CodecError } from "../../../../core/bytes.ts";
 import { printable } from "../../../shared/text/printable.ts";
@@ -8,7 +8,7 @@ import { binaryOf } from "../items.ts";
 import { textOf } from "../link.ts";
 import { Findings, type TransferReport } from "../report.ts";
 import type { Server } from "../server.ts";
-import { type Address, addressOf, keysOf, prefixIn } from "./address.ts";
+import { type Address, addressOf, keysOf } from "./address.ts";
 import { type Scan, watchDeliveries } from "./deliveries.ts";
 import { jsonText, UNSETTLED } from "./lines.ts";
 import { CONCURRENT_READS, named, ObjectReader } from "./reader.ts";

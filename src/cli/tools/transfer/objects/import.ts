@@ -1,4 +1,5 @@
 /** Checks, writes and compares the objects of a file, whose lines may come in any order. */
+import { prefixIn } from "../../../../api/objects/keys.ts";
 import { getOrInsert } from "../../../../core/algorithms/maps.ts";
 import { CodecError } from "../../../../core/bytes.ts";
 import { promisesOf } from "../../../../core/replication/replications.ts";
@@ -11,7 +12,7 @@ import { awaitRoom } from "../room.ts";
 import { keyspaceOf, type Server } from "../server.ts";
 import { SizeLimits } from "../size-limits.ts";
 import { type Choices, EXISTING_ADVICE, verdict } from "../transfer.ts";
-import { keysOf, NO_MATCH, prefixIn } from "./address.ts";
+import { keysOf, NO_MATCH } from "./address.ts";
 import { MisfitError } from "./conversion.ts";
 import { planEdit } from "./edits.ts";
 import { objectsText } from "./export.ts";
