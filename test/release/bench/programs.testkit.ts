@@ -33,6 +33,7 @@ export const RUNS = {
       command: "backup.mjs --keys 1000 --nodes 1 --shards 1 --seconds 0.2 --port PORT",
       prints: /rebuilding the last moment: \d/,
     },
+    { command: "tenant.mjs --objects 20 --rounds 1 --port PORT", prints: /2 keys restored/ },
     {
       command: "eviction.mjs --held 200 --requests 2000 --only allkeys-lru --seconds 0 --port PORT",
       prints: /allkeys-lru( +[\d.]+% +\d+){2}/,
