@@ -31,7 +31,7 @@ import type { RoutingTable } from "../catalog/routing-table.ts";
 import { WritePause } from "../cluster/backup/write-pause.ts";
 import type { NodeContext } from "../context.ts";
 import { RangeRouting, type RoutingHost } from "../moving/ranges/routing.ts";
-import { isOverAllKeys, WholeKeyspace } from "../moving/ranges/whole-keyspace.ts";
+import { isOverAllKeys, listsKeys, WholeKeyspace } from "../moving/ranges/whole-keyspace.ts";
 import type { NodeOptions } from "../options.ts";
 import { stepOf } from "../replicas/log/admission.ts";
 import type { Quarantine } from "../replicas/quarantine/quarantine.ts";
@@ -355,7 +355,7 @@ export class Requests {
   askShard(group: GroupId, call: CommandCall, options: CallOptions, done: ReplyCallback): void {
     const refusal = this.#state.closing ? failureReply("closing") : this.#refuseUnlessCurrent([]);
     if (refusal !== null) done(refusal, null);
-    else if (call.spec.name === ".scan" && this.#state.table.keyspaceOfGroup(group)?.layout?.bySlot === true)
+    else if (listsKeys(call) && this.#state.table.keyspaceOfGroup(group)?.layout?.bySlot === true)
       this.#executeAt(group, call, options, done);
     else
       this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done, {

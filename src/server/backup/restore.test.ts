@@ -327,6 +327,8 @@ describe("a restore that replaces", () => {
     expect(story.do("n1", `mset ${keys.join(" v ")} v`)).toBe("OK");
     expect(story.admin("n1", { type: "keyspace-alter", name: "p", limits: {}, shards: 3 }).ok).toBe(true);
     story.pass(5000);
+    await story.restore({ replaces, match: "p:[1k]*" });
+    expect(story.do("n1", `exists ${keys.join(" ")}`)).toBe(9);
     await story.restore({ replaces });
     expectSaved(story);
     expect(story.do("n1", `exists ${keys.join(" ")}`)).toBe(0);

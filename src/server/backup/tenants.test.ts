@@ -59,7 +59,7 @@ test("a tenant stands still through interrupted restores and a failover, and the
   for (const moment of ["clear", "keys", "open"] as const) {
     await expect(story.restore({ match, replaces: true }, moment)).rejects.toThrow("killed");
     if (moment === "keys") story.isolate(story.host("n2"));
-    await wait(story.sleep(8000));
+    await wait(story.sleep(moment === "keys" ? 8000 : 2000));
     expect(story.do("n3", "exists inboxes:served/{acme/new}")).toMatch(CLOSED);
   }
   story.cluster.network.heal();
@@ -124,7 +124,7 @@ test.each(["raft", "gossip", "paxos"] as const)(
 
 test("a search that runs out of time goes on where it stopped", async () => {
   const story = new Scene();
-  story.do("n1", `mset ${Array.from({ length: 2100 }, (_, at) => `k${at} v`).join(" ")} z v`);
+  story.do("n1", `mset ${Array.from({ length: 2100 }, (_, at) => `k${at} v`).join(" ")} z saved`);
   await story.backUp("default");
   story.do("n1", "set z later");
   let now = 0;

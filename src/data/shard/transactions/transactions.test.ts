@@ -107,6 +107,7 @@ test("a restore learns of a prepared transaction that would create one of its ke
   const shard = new Shard();
   take(shard, prepare(1), "set ab 1");
   expect(["", "a", "b"].map((prefix) => shard.run(".restore-pending", prefix))).toEqual([1, 1, 0]);
+  expect(["a*", "b*"].map((pattern) => shard.run(".restore-pending", "", pattern))).toEqual([1, 0]);
   take(shard, finish(1, true));
   expect(shard.run(".restore-pending", "")).toBe(0);
 });

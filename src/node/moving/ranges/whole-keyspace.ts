@@ -43,6 +43,9 @@ const EMPTY_SHARD_REPLIES: ReadonlyMap<string, Reply> = new Map<string, Reply>([
   [".flush", OK],
 ]);
 
+export const listsKeys = ({ spec: { name } }: CommandCall): boolean =>
+  name === ".scan" || LISTED_TYPES.has(name);
+
 export const isOverAllKeys = ({ spec }: CommandCall): boolean => EMPTY_SHARD_REPLIES.has(spec.name);
 
 export class WholeKeyspace {
@@ -63,7 +66,7 @@ export class WholeKeyspace {
   execute(group: GroupId, call: CommandCall, options: CallOptions, done: Done): void {
     const { name } = call.spec;
     const keyspace = this.#host.table().keyspaceOfGroup(group);
-    const lists = name === ".scan" || LISTED_TYPES.has(name);
+    const lists = listsKeys(call);
     if (!isRanged(keyspace) || (name === ".range-scan" && keyspace.layout.bySlot === true)) {
       done(keyspace === undefined ? DROPPED : failureReply("contradiction", notRanged(keyspace.name)));
     } else if (name === ".range-scan")

@@ -41,7 +41,7 @@ export async function searchKeys(
     for await (const [next, page] of pagesOf(node, shard, ".scan", reached, size, "*", "")) {
       const keys = page.filter((key) => selects(binaryString(key)) && isVisible(node, keyspace, key));
       if (keys.length > 0 && (await visit(keys))) mayStop = hasCounted = true;
-      const isLast = next === null || !binaryString(page.at(-1) ?? next).startsWith(prefix);
+      const isLast = next === null || (page.length > 0 && !binaryString(page.at(-1)!).startsWith(prefix));
       if (!hasCounted) reached = isLast ? null : binaryString(next);
       if (isLast || (mayStop && performance.now() > deadline)) break;
     }
