@@ -47,8 +47,8 @@ import { TasksAside, type Wait, WAITS } from "../owner/waits.ts";
 
 /** The indexes wake an object several times a second. One that has failed to load waits this long. */
 const RELOAD_PAUSE_MS = 10_000;
-/** How often an object that a restore has closed is tried again. The indexes may wake thousands of them. */
-const CLOSED_PAUSE_MS = { called: 500, woken: 3000 } as const;
+/** The same for one that a restore has closed. Its timers are late by at most this much afterwards. */
+const CLOSED_PAUSE_MS = 3000;
 const HAS_LEFT = "its object has left the server";
 
 const nothing = (): void => undefined;
@@ -443,10 +443,9 @@ export class LiveObject implements OwnedObject, CommitListener {
     } catch (error) {
       if (this.loaded !== null) throw error;
       if (error instanceof PausedError) this.#onPaused(error);
-      else if (isClosedKey(error) && this.queue.waiting.every(isFromIndex))
-        this.#reloadAt = driver.clock.now() + CLOSED_PAUSE_MS.woken;
+      else if (isClosedKey(error)) this.#onClosed();
       else if (isTransient(error) || isConflict(error)) {
-        await driver.sleep(isClosedKey(error) ? CLOSED_PAUSE_MS.called : RETRY_MS);
+        await driver.sleep(RETRY_MS);
         this.queue.admitAgain();
       } else await this.#onUnloadable(error);
     }
@@ -491,6 +490,12 @@ export class LiveObject implements OwnedObject, CommitListener {
       this.queue.waiting.splice(at, 1);
       this.queue.settle(task, refusal(error));
     }
+  }
+
+  /** A restore may close thousands of objects for long, so their tasks wait at their callers and in the indexes. */
+  #onClosed(): void {
+    this.#reloadAt = this.host.caller.driver.clock.now() + CLOSED_PAUSE_MS;
+    this.#turnAway(AGAIN);
   }
 
   /** Callers repeat what can wait for the end of the pause. */
