@@ -154,6 +154,11 @@ export class ClientDriver {
     return this.#machine.nearestOf(nodes);
   }
 
+  /** Whether more calls to this shard would only wait behind the client's open ones. */
+  isBacklogged(group: GroupId): boolean {
+    return this.#machine.isBacklogged(group);
+  }
+
   status(): ClientStatus {
     return this.#machine.status();
   }

@@ -55,7 +55,12 @@ export class Remote {
     return this.driver.keyspace(this.#keyspace)?.limits.maxValueBytes ?? Infinity;
   }
 
-  send<R>(asked: DirectoryCall<R>, done: (result: Result<R>) => void, timeout = this.timeout): void {
+  send<R>(
+    asked: DirectoryCall<R>,
+    done: (result: Result<R>) => void,
+    timeout = this.timeout,
+    isUrgent = false,
+  ): void {
     const { name, kind, rest, decode } = asked;
     const keyspace = this.#keyspace;
     const deadline = this.driver.clock.now() + timeout;
@@ -66,6 +71,7 @@ export class Remote {
         write: kind !== "read",
         repetition: kind === "once" ? "exactly-once" : "read",
         deadline,
+        isUrgent,
       },
     );
     this.driver.submit(call, (outcome) => {
@@ -73,7 +79,7 @@ export class Remote {
         this.#hasUsedKeyspace ||= keyspace !== "default";
         done({ ok: true, value: decode(outcome.reply) });
       } else if (outcome.error.code === "unknown-keyspace" && keyspace !== this.#keyspace)
-        this.send(asked, done, deadline - this.driver.clock.now());
+        this.send(asked, done, deadline - this.driver.clock.now(), isUrgent);
       else done(outcome);
     });
   }

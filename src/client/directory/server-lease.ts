@@ -312,7 +312,10 @@ export class ServerLease {
     });
   }
 
-  /** Repeats the call for as long as the lease holds, and calls back only while it does. */
+  /**
+   * Repeats the call for as long as the lease holds, and calls back only while it does. The call is urgent, so it
+   * passes the client's other calls.
+   */
   #sendWhileHeld<R>(call: DirectoryCall<R>, timeout: Millis, then: (value: R, sentAt: Millis) => void): void {
     if (!this.isHeld()) return;
     const sentAt = this.#now();
@@ -326,6 +329,7 @@ export class ServerLease {
         else this.#lose(result.error);
       },
       timeout,
+      true,
     );
   }
 

@@ -14,6 +14,8 @@ const FAR_MS = 25;
 const HEDGE_MARGIN = 1.25;
 
 export class AnswerTimes {
+  /** What a write takes when it waits for no other. 0: not known yet. */
+  quickestWrite: Millis = 0;
   /** Kept apart: a leader answers reads by itself, and asks other nodes for writes. 0: not known yet. */
   #reads: Millis = 0;
   #writes: Millis = 0;
@@ -24,6 +26,7 @@ export class AnswerTimes {
   readonly #quickest: Record<Consistency, Millis> = { linearizable: 0, sequential: 0, stale: 0 };
 
   add(isWrite: boolean, time: Millis): void {
+    if (isWrite && (this.#writes === 0 || time < this.quickestWrite)) this.quickestWrite = time;
     if (isWrite) this.#writes = averaged(this.#writes, time);
     else this.#reads = averaged(this.#reads, time);
   }

@@ -50,13 +50,20 @@ export interface CallSpec {
   readonly deadline: Millis;
   /** Milliseconds after which a read that has no answer is also sent to another node; null: never. */
   readonly hedgeAfter: Millis | null;
+  /** For the few calls that keep a lease, and need no session: the limits on open calls do not apply. */
+  readonly isUrgent?: boolean;
 }
 
 /** A linearizable call of the client's own, with the keyspace's settings. */
 export const plainCall = (
   target: Target,
   { name, args }: ClientCommand,
-  { write, repetition, deadline }: Pick<CallSpec, "write" | "repetition" | "deadline">,
+  {
+    write,
+    repetition,
+    deadline,
+    isUrgent = false,
+  }: Pick<CallSpec, "write" | "repetition" | "deadline" | "isUrgent">,
 ): CallSpec => ({
   target,
   operation: { kind: "command", name, args },
@@ -69,4 +76,5 @@ export const plainCall = (
   ack: null,
   hedgeAfter: null,
   deadline,
+  isUrgent,
 });

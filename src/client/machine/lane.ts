@@ -41,6 +41,8 @@ export class Lane {
   unseenUpTo = 0;
   /** Calls that hold one of the lane's slots. */
   inFlight = 0;
+  /** The keys of its open calls. They measure the work that the shard owes, since one call may be a batch. */
+  openKeys = 0;
   readonly answerTimes = new AnswerTimes();
   /** Writes that need a session. */
   readonly #writes = new LinkedQueue<Call>();

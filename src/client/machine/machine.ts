@@ -90,6 +90,9 @@ export type Effect =
 
 /** Leader redirects that are followed at once, before backing off. */
 const MAX_REDIRECTS = 3;
+/** So many open keys keep near shards busy. Far ones need more, for each millisecond that a write takes. */
+const BUSY_KEYS = 512;
+const BUSY_KEYS_PER_MS = 16;
 
 interface Attempt {
   readonly call: Call;
@@ -120,6 +123,8 @@ export class ClientMachine {
   readonly declared = new Set<string>();
   #lastAttempt = 0;
   #lastOrder = 0;
+  /** The sum over the lanes. */
+  #openKeys = 0;
   #cluster: number | undefined;
   #closed = false;
   #effects: Effect[] = [];
@@ -167,6 +172,14 @@ export class ClientMachine {
     return this.#reach.nearestOf(nodes);
   }
 
+  /** Whether more calls to this shard would only wait: the client has enough open, and the shard has its share. */
+  isBacklogged(group: GroupId): boolean {
+    const lane = this.#lanes.get(group);
+    if (lane === undefined) return false;
+    const enough = Math.max(BUSY_KEYS, BUSY_KEYS_PER_MS * lane.answerTimes.quickestWrite);
+    return this.#openKeys >= enough && lane.openKeys >= enough / this.#lanes.size;
+  }
+
   status(): ClientStatus {
     const lanes = [...this.#lanes.values()];
     const sum = (part: (lane: Lane) => number): number =>
@@ -209,7 +222,7 @@ export class ClientMachine {
   // From a call to its first attempt
 
   #admit(id: number, spec: CallSpec): void {
-    const refusal = this.#refusal();
+    const refusal = this.#refusal(spec);
     if (refusal !== null) {
       this.#effects.push({ type: "settle", id, outcome: { ok: false, error: refusal } });
       return;
@@ -220,9 +233,9 @@ export class ClientMachine {
     this.#route(call);
   }
 
-  #refusal(): KvorumError | null {
+  #refusal({ isUrgent }: CallSpec): KvorumError | null {
     if (this.#closed) return closedError();
-    if (this.#calls.size < this.#options.maxCalls) return null;
+    if (this.#calls.size < this.#options.maxCalls || isUrgent === true) return null;
     return new KvorumError("overloaded", `The client has ${this.#calls.size} open calls.`);
   }
 
@@ -246,8 +259,19 @@ export class ClientMachine {
     const lane = this.#lane(group);
     call.lane = lane;
     call.otherGroups = this.#routes.otherGroups(call.spec.target, group);
+    this.#countKeys(lane, call, 1);
+    if (call.spec.isUrgent === true && !call.needsSession) {
+      lane.inFlight++;
+      return this.#send(call);
+    }
     lane.enqueue(call);
     this.#pump(lane);
+  }
+
+  #countKeys(lane: Lane, { spec: { target } }: Call, sign: 1 | -1): void {
+    const keys = sign * (target.kind === "group" ? 1 : target.keys.length);
+    lane.openKeys += keys;
+    this.#openKeys += keys;
   }
 
   /**
@@ -503,6 +527,7 @@ export class ClientMachine {
     }
     if (call.state === "waiting") lane.remove(call);
     else lane.inFlight--;
+    this.#countKeys(lane, call, -1);
     call.lane = null;
     this.#again(call, error);
     this.#pump(lane);
@@ -575,6 +600,7 @@ export class ClientMachine {
     else {
       if (call.state === "waiting") lane.remove(call);
       else lane.inFlight--;
+      this.#countKeys(lane, call, -1);
       this.#pump(lane);
     }
   }

@@ -122,6 +122,8 @@ export class RequestSender {
   readonly #pending = new PendingMap<number, Pending>();
   readonly #lines = new PendingMap<string, CallLine>();
   readonly #oldServers: OldServers<Pending>;
+  /** By server, when it last replied, and the highest number among its replies. Kept while replies keep coming. */
+  readonly #progress = new Map<string, { at: Millis; number: number }>();
   #lastNumber = 0;
   #timer: TimerHandle | null = null;
 
@@ -324,13 +326,27 @@ export class RequestSender {
     this.#timer = this.#driver.clock.setTimer(TICK_MS, () => {
       const now = this.#driver.clock.now();
       for (const call of this.#pending.values()) if (call.deadline <= now) this.#expire(call);
-      this.#repeat(
-        ({ repeatAt, sentAt, server }) => repeatAt <= now && !this.#network.isUnderWay(server, sentAt),
-      );
+      for (const [server, { at }] of this.#progress)
+        if (now - at > REPEATS.base) this.#progress.delete(server);
+      this.#repeat((call) => call.repeatAt <= now && !this.#isQueued(call, now));
       this.#timer = null;
       if (this.#pending.size > 0) this.#keepTicking();
     });
     this.#network.check();
+  }
+
+  /** Copies of the calls that wait their turn would only slow down a server that is already behind. */
+  #isQueued({ isSent, number, server, sentAt, outgoing }: Pending, now: Millis): boolean {
+    const canWait =
+      isSent && outgoing.madeBy === null && now - sentAt < Math.min(REPEATS.cap, outgoing.timeout / 4);
+    const isBehindOthers = canWait && number > (this.#progress.get(server)?.number ?? Infinity);
+    return isBehindOthers || this.#network.isUnderWay(server, sentAt);
+  }
+
+  #onReply(call: Pending, reply: Answer): void {
+    const number = Math.max(call.number, this.#progress.get(call.server)?.number ?? 0);
+    this.#progress.set(call.server, { at: this.#driver.clock.now(), number });
+    this.#settle(call, reply);
   }
 
   #onAnswer(number: number, answer: Answer): void {
@@ -338,7 +354,7 @@ export class RequestSender {
     if (call === undefined) return;
     const args = answer.kind === "returned" ? call.outgoing.onPart?.(answer) : null;
     if (args) return this.#keepOpen(call, args);
-    if (answer.kind === "returned" || answer.kind === "threw") return this.#settle(call, answer);
+    if (answer.kind === "returned" || answer.kind === "threw") return this.#onReply(call, answer);
     if (answer.kind !== "lost") call.unanswered--;
     if (answer.kind === "refused") return this.#fail(call, refusalOf(answer));
     if (answer.kind === "too-old") {

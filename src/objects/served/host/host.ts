@@ -5,6 +5,7 @@ import {
   AGAIN,
   type Answer,
   bytesOfText,
+  isFollowing,
   readRequest,
   refusal,
   type Request,
@@ -51,6 +52,8 @@ import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { RecentCalls } from "../owner/recent-calls.ts";
 import { callTask, mayBeRefused, type Task } from "../owner/tasks.ts";
 import { Telemetry } from "../owner/telemetry.ts";
+import { TimeSlices } from "../owner/time-slices.ts";
+import { Admission } from "./admission.ts";
 import { WaitingSweep } from "./waiting-sweep.ts";
 
 /** After a server's death, the objects that are called move first. The others have nobody waiting. */
@@ -113,6 +116,7 @@ export class ServerHost implements HostServices {
   readonly streams: OpenStreams;
   readonly deploys: Deploys;
   readonly telemetry: Telemetry;
+  readonly slices: TimeSlices;
   readonly recentCalls = new RecentCalls();
   readonly awaitingMethods = new Set<string>();
   readonly methodTimeout: Millis;
@@ -128,6 +132,7 @@ export class ServerHost implements HostServices {
   #unownedAgedAt: Millis = 0;
   readonly #terms: ServerTerms;
   readonly #network: PeerNetwork;
+  readonly #admission: Admission = new Admission(this);
   readonly #liveness: Liveness;
   readonly #dueSearch: DueSearch;
   readonly #waitingSweep: WaitingSweep;
@@ -160,6 +165,7 @@ export class ServerHost implements HostServices {
     const isStreaming = (name: string): boolean => this.streams.countOf(name) > 0;
     this.deploys = new Deploys(this, isStreaming, (error) => this.#reportOnce(error));
     this.telemetry = new Telemetry(this, terms.trace);
+    this.slices = new TimeSlices(driver);
     this.methodTimeout = terms.methodTimeout;
     this.#terms = terms;
     this.commits = new Commits(caller, names.keyspace, this.dueIndex);
@@ -264,6 +270,10 @@ export class ServerHost implements HostServices {
     return this.#objects;
   }
 
+  get arriving(): number {
+    return this.#arriving.size;
+  }
+
   abandonCalls(): void {
     for (const live of this.running.keys()) live.abandon();
   }
@@ -274,6 +284,7 @@ export class ServerHost implements HostServices {
     this.#liveness.stop();
     this.deploys.stop();
     this.streams.close();
+    this.#admission.close();
     this.#forgetClient();
     return this.#network.close();
   }
@@ -313,6 +324,7 @@ export class ServerHost implements HostServices {
 
   #receive(from: string, request: Request): void {
     if (request.kind === "pull") return this.streams.pull(from, request);
+    if (!isFollowing(request.kind)) return this.#admission.receive(from, request);
     this.take(request.object, callTask(from, request, this.caller.driver.clock.now(), this.definition));
   }
 
@@ -372,6 +384,10 @@ export class ServerHost implements HostServices {
 
   settle(task: Task, answer: Answer | null): void {
     this.#queuedBytes -= task.bytes;
+    if (task.kind === "call" && task.client !== null) {
+      task.client.open--;
+      task.client = null;
+    }
     this.telemetry.onSettled(task, answer);
     if (answer === null) return;
     if (task.kind === "call") {
@@ -405,6 +421,7 @@ export class ServerHost implements HostServices {
     this.#network.check();
     if (this.#opening !== null) return;
     this.streams.tick();
+    this.#admission.forgetIdleClients();
     if (clock.now() - this.#compactedAt >= COMPACT_AFTER_MS) {
       this.#compactedAt = clock.now();
       for (const live of this.#activeBefore) if (!this.active.has(live)) live.guard(() => live.compact());

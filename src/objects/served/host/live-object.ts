@@ -316,6 +316,7 @@ export class LiveObject implements OwnedObject, CommitListener {
     if (this.#triggers?.hasTurn === true) return WAITS.trigger;
     if (!commitQueue.admitsCall) return WAITS.commit;
     if (this.#token !== UNOWNED && !this.host.use(this.name)) return WAITS.lease;
+    if (this.loaded !== null && !this.host.slices.admits(this)) return WAITS.slice;
     return this.loaded?.state.graph.needsReload === true && !commitQueue.isEmpty ? WAITS.commit : null;
   }
 

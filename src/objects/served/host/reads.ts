@@ -38,9 +38,21 @@ export async function serveReads(
   if (tasks.length === 0) return;
   for (let pending; (pending = object.host.pendingTime());) await pending;
   const isCurrent = await object.confirm(loaded);
+  return isCurrent ? serveConfirmed(object, loaded, tasks) : object.retry(tasks);
+}
+
+async function serveConfirmed(
+  object: ReadObject,
+  loaded: LoadedState,
+  tasks: readonly CallTask[],
+): Promise<void> {
+  const { slices } = object.host;
   for (let held; (held = object.tables?.triggers.pending());) await held;
-  if (!isCurrent || object.loaded !== loaded) return object.retry(tasks);
-  for (const task of tasks) {
+  if (object.loaded !== loaded) return object.retry(tasks);
+  for (const [at, task] of tasks.entries()) {
+    const resume = (): void => object.guard(() => serveConfirmed(object, loaded, tasks.slice(at)));
+    // The end of a slice must not let a read pass the earlier calls of its caller.
+    if (!slices.admits({ resume }, task.request.after === 0 ? undefined : object)) return;
     const { kind } = task.request;
     const isWaiting =
       kind === "views"

@@ -4,6 +4,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import { isPairedJoin, VISIT_OVER } from "../../classes/visit-calls.ts";
 import { failed, positioned } from "../network/answers.ts";
 import { MAX_QUEUED_CALLS } from "../options.ts";
+import { FairOrder, LONG_QUEUE } from "./fair-order.ts";
 import { needsEntry } from "./scheduler.ts";
 import { KeptReplies } from "../storage/kept-replies.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -41,6 +42,8 @@ export class TaskQueue {
   #reads: CallTask[] | null = null;
   /** By origin, the last read that came in its turn. No stored reply tells that to the call after it. */
   #lastReads: Map<string, number> | null = null;
+  /** Null while the queue is short. */
+  #order: FairOrder | null = null;
   #handedOver: ReadonlySet<Task> | null = null;
 
   constructor(object: QueueOwner) {
@@ -60,8 +63,7 @@ export class TaskQueue {
     const { host, name, loaded } = this.#object;
     const known = this.#open?.get(task.id);
     if (known === undefined) {
-      const count = task.kind === "call" && task.isRead ? (this.#open?.size ?? 0) : this.waiting.length;
-      if (count < MAX_QUEUED_CALLS || !mayBeRefused(task)) return this.admit(task) ? task : null;
+      if (this.#hasRoomFor(task) || !mayBeRefused(task)) return this.admit(task) ? task : null;
       const detail = `${MAX_QUEUED_CALLS} calls wait for ${JSON.stringify(name)}.`;
       host.settle(task, refusal(new KvorumError("overloaded", detail)));
     } else if (known.kind !== "call" || task.kind !== "call") host.settle(task, null);
@@ -77,6 +79,22 @@ export class TaskQueue {
     return null;
   }
 
+  /** A caller that has filled the queue does not lock the others out. */
+  #hasRoomFor(task: Task): boolean {
+    const count = task.kind === "call" && task.isRead ? (this.#open?.size ?? 0) : this.waiting.length;
+    if (count < MAX_QUEUED_CALLS) return true;
+    return (
+      count < 2 * MAX_QUEUED_CALLS && task.kind === "call" && this.#order?.passes(this.waiting, task) === true
+    );
+  }
+
+  #enqueue(task: Task): void {
+    if (this.waiting.length >= LONG_QUEUE)
+      return (this.#order ??= new FairOrder()).insert(this.waiting, task);
+    this.#order = null;
+    this.waiting.push(task);
+  }
+
   /** Queues the task, or settles it if it need not or must not run. An unloaded object cannot tell yet. */
   admit(task: Task): boolean {
     const { loaded } = this.#object;
@@ -86,12 +104,12 @@ export class TaskQueue {
       return false;
     }
     (this.#open ??= new Map()).set(task.id, task);
-    if (loaded === null || task.kind !== "call") this.waiting.push(task);
+    if (loaded === null || task.kind !== "call") this.#enqueue(task);
     else if (task.isRead) {
       this.#noteRead(task, loaded);
       (this.#reads ??= []).push(task);
     } else {
-      this.waiting.push(task);
+      this.#enqueue(task);
       if (task.request.idempotencyKey !== undefined)
         (loaded.kept ??= new KeptReplies(this.#object)).lookUp(task);
     }

@@ -37,6 +37,8 @@ interface Queued<Stamp = number> {
   verdict: Error | null;
   /** The measurement of its method's latest run. */
   measurement?: Measurement | undefined;
+  /** Its place in a long queue (`fair-order.ts`). */
+  round?: number | undefined;
 }
 
 export interface CallTask extends Queued, CallIdentity {
@@ -53,6 +55,8 @@ export interface CallTask extends Queued, CallIdentity {
   /** It only looks at the object: a read-only method, a follower or an inspection. */
   readonly isRead: boolean;
   key: IdempotencyKey | null;
+  /** Counts it among the open calls of its client until it is settled (`../host/admission.ts`). */
+  client: { open: number } | null;
 }
 
 /** A generator's turn to run up to its next `yield`, or what it has changed on the way. */
@@ -163,6 +167,8 @@ export function callTask(from: string, request: Request, now: Millis, definition
         ? definition.isReadOnly(method)
         : isFollowing(kind) || kind === "inspect",
     key: null,
+    client: null,
+    round: undefined,
     measurement: undefined,
   };
 }

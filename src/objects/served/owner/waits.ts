@@ -20,6 +20,7 @@ export interface Wait {
 export const WAITS = {
   commit: { reason: "Earlier changes have yet to commit." },
   lease: { reason: "The server has yet to renew its lease." },
+  slice: { reason: "The server is busy with other methods." },
   trigger: { reason: "A trigger works off its backlog." },
   generator: { reason: "A generator has yet to reach its next yield." },
   socket: { reason: "A new socket has yet to be recorded." },
