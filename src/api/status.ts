@@ -240,6 +240,8 @@ export interface NodeStatus {
   readonly shardAdvice?: readonly ShardAdvice[];
   /** Of the whole cluster. Only present where it was asked for, since it has to be read from the keyspaces. */
   readonly waitingWork?: readonly WaitingSummary[];
+  /** The keyspaces that could not be read for `waitingWork`. */
+  readonly waitingWorkUnknown?: readonly string[];
   /** What this node's clients have sent to keyspaces of one shard in the last five to ten minutes. */
   readonly recentCommands?: readonly RecentCommands[];
   /** The keyspaces in which a restore has closed keys; absent if there are none. */

@@ -3,7 +3,7 @@ import type { ReactNode } from "react";
 import { type Action, ageText } from "../../../src/api/objects/waiting.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import { Line, REFRESH } from "../listing/index.ts";
-import { ActionButton, Card, type Column, href, notify, plural, Table } from "../ui/index.ts";
+import { ActionButton, Card, type Column, href, Notice, notify, plural, Table } from "../ui/index.ts";
 
 const WAITING = "GET /v1/keyspaces/{keyspace}/waiting-work";
 
@@ -85,7 +85,13 @@ export function WaitingWork({
   readonly object?: string;
 }): ReactNode {
   const query = { object, limit: "20", consistency: "stale" } as const;
-  const { data } = useApi(WAITING, { params: { keyspace }, query }, REFRESH);
+  const { data, error } = useApi(WAITING, { params: { keyspace }, query }, REFRESH);
+  if (error !== null && !data?.objects.length)
+    return (
+      <Notice tone="warn" title="Waiting work could not be read">
+        {error.message}
+      </Notice>
+    );
   if (data === undefined || data.objects.length === 0) return null;
   const title = object === undefined ? `Waiting work in ${keyspace}` : "Waiting work";
   const isCut = data.cursor !== null || data.objects.some(({ hasMore }) => hasMore);

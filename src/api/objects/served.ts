@@ -131,6 +131,8 @@ export interface Progress {
   readonly wake?: Wake | undefined;
   /** Present while it has notes on waiting work, with the time of the oldest. */
   readonly waiting?: Wake | undefined;
+  /** A timer that is past its time because its method takes long, and by when that run has to be committed. */
+  readonly running?: { readonly timer: string; readonly server: string; readonly until: number } | undefined;
   readonly tables?: StoredTables | undefined;
 }
 

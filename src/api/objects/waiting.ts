@@ -29,6 +29,9 @@ export interface Waiting {
   readonly kind: "timer" | "message" | "work" | "trigger";
   /** Such as "The timer expire()". */
   readonly what: string;
+  readonly method?: string | undefined;
+  /** The schedule of a repeating timer, such as "every 5000 ms". */
+  readonly repeats?: string | undefined;
   readonly cause: Cause;
   readonly reason: string;
   /** Milliseconds since 1970. */

@@ -163,6 +163,18 @@ describe("the client's machine", () => {
     expect(cluster.value("hits", "hits:a")).toBe("10");
   });
 
+  test("an urgent call passes the calls that wait, and the limit on open calls", () => {
+    const cluster = new FakeCluster(8);
+    const driver = cluster.driver({ maxCalls: 10, maxInFlight: 2 });
+    expectWarm(cluster, driver);
+    const calls = Array.from({ length: 10 }, () => new Watched(driver, writeTo("hits:warm", 50)));
+    calls.push(new Watched(driver, { ...readOf("hits:warm", 50), isUrgent: true }));
+    expect(driver.status()).toMatchObject({ inFlight: 3, waiting: 8 });
+    cluster.scheduler.run(500);
+    expect(calls.map(({ result }) => result)).toEqual(Array(11).fill("ok"));
+    expect(driver.status()).toMatchObject({ inFlight: 0, waiting: 0 });
+  });
+
   test("an abort is definite before the call is sent, and unknown after", () => {
     const cluster = new FakeCluster(9);
     const driver = cluster.driver();

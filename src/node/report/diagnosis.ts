@@ -122,6 +122,8 @@ export function diagnose(
     ...stoppedCopies(statuses, false),
     ...backups.notes,
     ...adviseOnShards(statuses),
+    // An outage already says that keyspaces cannot be read.
+    ...(found.some(({ severity }) => severity === "critical") ? [] : statuses.flatMap(unknownWaitingWork)),
   ].filter(isShown);
   if (problems.some(({ severity }) => severity === "critical"))
     return { health: "unavailable", summary: "Not all requests can be served.", problems, notes };
@@ -140,6 +142,12 @@ export function diagnose(
     problems,
     notes,
   };
+}
+
+function unknownWaitingWork({ waitingWorkUnknown = [] }: NodeStatus): Note[] {
+  if (waitingWorkUnknown.length === 0) return [];
+  const text = `Whether work of objects waits in ${waitingWorkUnknown.join(", ")} could not be read in time.`;
+  return [{ code: "waiting-work-unknown", text, advice: "See `kvorum object waiting --summary`." }];
 }
 
 function waitingProblem({ keyspace, objects, oldest }: WaitingSummary): Problem {

@@ -29,6 +29,9 @@ export function visibleStatus(status: NodeStatus, access: Access): NodeStatus {
     ...(status.waitingWork && {
       waitingWork: status.waitingWork.filter(({ keyspace }) => access.in(keyspace, "read")),
     }),
+    ...(status.waitingWorkUnknown && {
+      waitingWorkUnknown: status.waitingWorkUnknown.filter((keyspace) => access.in(keyspace, "read")),
+    }),
     ...(status.placement && { placement: visiblePlacement(status.placement, access) }),
     keyspaces: visibleKeyspaces(status.keyspaces, access),
     replicas: status.replicas.filter(({ keyspace }) => access.sees(keyspace)),

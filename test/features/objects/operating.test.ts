@@ -545,6 +545,9 @@ test("waiting work is shown with and without a server, and ends by a retry or a 
     plan(at: number): void {
       servedContext().timers.set("_mail", { at });
     }
+    repeat(): void {
+      servedContext().timers.set("_mail", { every: 100 });
+    }
     _mail(): void {
       if (!isMended) throw new Error(`No mail for ${HOSTILE}`);
       this.total++;
@@ -581,6 +584,20 @@ test("waiting work is shown with and without a server, and ends by a retry or a 
   );
   const pages = await Promise.all(scrapes.map(async (page) => (await page).text()));
   expect(pages.join("")).toContain('kvorum_waiting_objects{keyspace="mail"} 3');
+
+  expect(await cli("object waiting --summary")).toMatch(
+    /mail, timer _mail\(\): 3 tasks in 3 objects.*\n {2}3 tasks, as in mail:a: No mail/,
+  );
+
+  await db.mail.get("often").call.repeat();
+  await expect.poll(() => cli("object waiting mail:often")).toContain("It repeats (every 100 ms)");
+  for (const [flags, verb] of [
+    [[], "would end"],
+    [["--yes"], "has ended"],
+  ] as const)
+    expect((await attempt("root", "object", "discard", "mail:often", "--all", ...flags)).err).toContain(
+      `${verb} 1 repeating schedule`,
+    );
 
   const id = (await waiting())[0]!.work[0]!.id!;
   expect((await attempt("root", "object", "discard", "mail:a", id)).err).toContain("--yes");

@@ -26,6 +26,7 @@ import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
 import { bytes, duration, plural } from "../../shared/text/units.ts";
 import { type CallFlags, callObject } from "./call.ts";
+import { summaryText, sumUp } from "./waiting-summary.ts";
 import { act, type ActionFlags, listWaiting, waitingText } from "./waiting.ts";
 
 interface Flags extends ReportFlags {
@@ -134,16 +135,24 @@ export function defineObject(parent: Command, context: CliContext): void {
     });
   subcommand("waiting [keyspace|object]", "List the work that fails or is overdue.")
     .option("--limit <number>", `of objects; default: ${LISTED}`)
-    .action(async (target: string | undefined, flags: Flags) => {
-      const limit = count("--limit", flags.limit) ?? LISTED;
+    .option("--summary", "count all of it by keyspace, method and error")
+    .action(async (target: string | undefined, flags: Flags & { readonly summary?: true }) => {
+      const limit = count("--limit", flags.limit) ?? (flags.summary ? Infinity : LISTED);
       const found = await listWaiting(await reachCurrent(flags.url, { env, stderr }), target, limit + 1);
       const shown = found.slice(0, limit);
-      const text = shown.map((each) => waitingText(each, style)).join("\n");
+      const sums = flags.summary && sumUp(shown);
+      const text = (
+        sums?.map((each) => summaryText(each, style)) ?? shown.map((each) => waitingText(each, style))
+      ).join("\n");
       const next = "kvorum object retry|discard OBJECT ID, or --all for all of it\n";
       stdout.write(
-        flags.json ? jsonText(shown) : text === "" ? "Nothing waits.\n" : `${text}\nTo act on it: ${next}`,
+        flags.json
+          ? jsonText(sums ?? shown)
+          : text === ""
+            ? "Nothing waits.\n"
+            : `${text}\nTo act on it: ${next}`,
       );
-      if (found.length > limit) stderr.write("There are more: raise --limit.\n");
+      if (found.length > limit) stderr.write("There are more: raise --limit. --summary alone counts all.\n");
     });
   const action = (name: "retry" | "discard", description: string): Command =>
     subcommand(`${name} [keyspace|object] [ids...]`, description)

@@ -6,7 +6,7 @@ import type { CliContext } from "../../shared/context.ts";
 import { CliError, usage } from "../../shared/failure.ts";
 import type { ReportFlags } from "../../shared/help.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
-import { collect, orderedKeyspaces, ownerOf, RemoteData, wholeKey } from "../../shared/remote/data.ts";
+import { orderedKeyspaces, ownerOf, RemoteData, wholeKey } from "../../shared/remote/data.ts";
 import type { Reached } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
 import { oneLine } from "../../shared/text/printable.ts";
@@ -18,9 +18,11 @@ export interface ActionFlags extends ReportFlags {
   readonly yes?: true;
 }
 
-type Listed = WaitingObject & { readonly keyspace: string };
+export type Listed = WaitingObject & { readonly keyspace: string };
 
-const OBJECTS_AT_ONCE = 16;
+const OBJECTS_AT_ONCE = 64;
+/** A node reads each object of a page, and has to answer in time while the backlog keeps it busy. */
+const OBJECTS_PER_PAGE = 100;
 const LIST = "kvorum object waiting";
 
 /** `target`: a keyspace, an object, or nothing for the whole cluster. */
@@ -46,25 +48,50 @@ export async function listWaiting(
   const all = new Map<string, Listed>();
   for (const keyspace of keyspaces) {
     const data = new RemoteData(reached.url, keyspace);
-    const found = await collect(
-      (paging) => data.get("/waiting-work", { object, ...paging }),
-      (page) => page.objects,
-      most,
-    );
-    for (const each of found) all.set(wholeKey(keyspace, each.name), { keyspace, ...each });
+    const [limit, enough] = [Math.min(most, OBJECTS_PER_PAGE), all.size + most];
+    // Counted by name, since an object can be on two pages.
+    for (let cursor: string | null | undefined; cursor !== null && all.size < enough;) {
+      const page = await data.get("/waiting-work", { object, cursor, limit });
+      for (const each of page.objects) all.set(wholeKey(keyspace, each.name), { keyspace, ...each });
+      ({ cursor } = page);
+    }
   }
   return [...all.values()].sort((a, b) => a.since - b.since);
 }
 
 export function waitingText({ keyspace, name, work, hasMore }: Listed, style: Style): string {
-  const lines = work.flatMap(({ id, what, ageMilliseconds, reason, remedy }) => [
+  const lines = work.flatMap(({ id, what, ageMilliseconds, reason, remedy, repeats }) => [
     `  ${what} has waited for ${ageText(ageMilliseconds)}.`,
     ...(id === null ? [] : [`    id:     ${id}`]),
     `    reason: ${reason}`,
     `    remedy: ${remedy}`,
+    ...(repeats === undefined ? [] : [`    It repeats (${repeats}). A discard ends this schedule for good.`]),
   ]);
   if (hasMore) lines.push("  It has more, which --all includes.");
   return `${[style.bold(oneLine(`${keyspace}:${name}`)), ...lines.map((line) => oneLine(line))].join("\n")}\n`;
+}
+
+type Target = Pick<Listed, "keyspace" | "name"> & Partial<Listed>;
+
+/** The repeating timers that a discard of these ids, or else of everything, ends. */
+const schedulesOf = ({ keyspace, name, work = [] }: Target, ids: readonly string[]): string[] =>
+  work
+    .filter(({ id, repeats }) => repeats !== undefined && (ids.length === 0 || ids.includes(id!)))
+    .map(({ what, repeats }) => `${what} of ${keyspace}:${name}, ${repeats}`);
+
+/** Sentences on what a discard does to schedules, each after a space. */
+function schedulesText(verb: string, objects: readonly Target[], ids: readonly string[]): string {
+  const all = objects.flatMap((object) => schedulesOf(object, ids));
+  const others = all.length > 1 ? `, and ${plural(all.length - 1, "other")}` : "";
+  const isCut = ids.length === 0 && objects.some(({ hasMore }) => hasMore);
+  return (
+    (all.length > 0
+      ? ` This ${verb} ${plural(all.length, "repeating schedule")} for good: ${oneLine(all[0]!)}${others}.`
+      : "") +
+    (isCut
+      ? ` This ${verb} the schedule of any repeating timer among the tasks that were too many to list.`
+      : "")
+  );
 }
 
 export async function act(
@@ -79,35 +106,45 @@ export async function act(
   const { keyspaces, object } = scopeOf(reached, target);
   if (object === undefined && !flags.all)
     throw usage("ids belong to one object", "Name it as KEYSPACE:NAME.");
-  const objects =
-    object === undefined
-      ? await listWaiting(reached, target, Infinity)
-      : [{ keyspace: keyspaces[0]!, name: object }];
+  const objects: Target[] = await listWaiting(reached, target, Infinity);
+  if (object !== undefined && objects.length === 0) objects.push({ keyspace: keyspaces[0]!, name: object });
   if (action === "discard" && !flags.yes && objects.length > 0) {
     const what = flags.all
       ? `all waiting work of ${plural(objects.length, "object")}, with the messages that wait behind it`
       : plural(ids.length, "task");
-    throw usage(`this would give up ${what}, and cannot be undone`, "Add --yes to do it.");
+    throw usage(
+      `this would give up ${what}, and cannot be undone`,
+      `${schedulesText("would end", objects, ids)} Add --yes to do it.`.trim(),
+    );
   }
   let done = 0;
   const failed = new Map<string, CliError>();
-  async function actOn({ keyspace, name }: (typeof objects)[number]): Promise<void> {
+  const discarded: Target[] = [];
+  async function actOn(each: Target): Promise<void> {
+    const { keyspace, name } = each;
     const body = { object: name, ids: flags.all ? undefined : ids };
     try {
       const answer = await new RemoteData(reached.url, keyspace).post(`/waiting-work/${action}`, body, LIST);
       done += answer.done;
+      if (action === "discard" && answer.done > 0) discarded.push(each);
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
       failed.set(`${keyspace}:${name}`, error);
     }
   }
   // Each object without a server would take a timeout to fail.
-  const served = objects.filter((each: { keyspace: string; name: string; work?: Listed["work"] }) => {
-    const stuck = each.work?.find(({ cause }) => cause === "no-server");
+  const served = objects.filter((each) => {
+    const stuck = each.work?.find(({ cause }) => cause === "no-server" && object === undefined);
     if (stuck) failed.set(`${each.keyspace}:${each.name}`, new CliError(stuck.reason, stuck.remedy));
     return stuck === undefined;
   });
-  while (served.length > 0) await Promise.all(served.splice(0, OBJECTS_AT_ONCE).map(actOn));
+  const remaining = served.values();
+  const workers = Array.from({ length: OBJECTS_AT_ONCE }, async () => {
+    for (const each of remaining) await actOn(each);
+  });
+  await Promise.all(workers);
+  const ended = schedulesText("has ended", discarded, ids).trim();
+  if (ended !== "") stderr.write(`${ended}\n`);
   const verb = action === "retry" ? "retried" : "discarded";
   const [first] = failed;
   if (first !== undefined) {

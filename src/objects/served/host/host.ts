@@ -433,6 +433,7 @@ export class ServerHost implements HostServices {
     }
     for (const [live, since] of this.running) {
       this.use(live.name);
+      live.guard(() => live.runner.noteLongRun());
       if (clock.now() - since < methodTimeout) continue;
       const detail = `A method of ${JSON.stringify(live.name)} did not end within methodTimeout (${methodTimeout} ms).`;
       live.runner.abort(new KvorumError("aborted", `${detail} It has changed nothing.`));

@@ -1,5 +1,6 @@
 /** Runs the tasks of one object, one at a time, and hands what they have changed to its commit queue. */
 import { AGAIN, type Answer, textOf } from "../../../api/objects/messages.ts";
+import { OVERDUE_MS } from "../../../api/objects/waiting.ts";
 import type { Operation } from "../../../client/calls/operation.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { refusalOf } from "../../classes/allow.ts";
@@ -20,6 +21,9 @@ import { waitOfCall } from "../tables/unbuilt-index.ts";
 import { Run } from "../owner/run.ts";
 import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
 import { actOn } from "./retries.ts";
+
+/** A shorter run is not worth the commit that tells operators of it. */
+const LONG_RUN_MS = 1_000;
 
 const NONE: readonly never[] = [];
 const nothing = (): void => undefined;
@@ -144,6 +148,22 @@ export class TaskRunner {
     const { running } = this;
     if (running?.run === run && !running.isStale)
       this.#end(this.#object.scheduler.keepTime(run, running.loaded), running.loaded, AGAIN);
+  }
+
+  /** Commits that a timer is running, before nodes would list it as overdue (../schedule/SPEC.md, W5). */
+  noteLongRun(): void {
+    if (this.running === null || this.running.isStale) return;
+    const { task, run, loaded } = this.running;
+    const { host, scheduler } = this.#object;
+    if (
+      task.kind !== "timer" ||
+      host.time() < Math.max(run.startedAt + LONG_RUN_MS, task.timer.at + OVERDUE_MS / 2)
+    )
+      return;
+    const until = run.startedAt + host.methodTimeout + OVERDUE_MS;
+    if (loaded.schedule!.running?.until === until) return;
+    loaded.schedule!.running = { timer: task.timer.name, server: host.server, until };
+    this.#end(scheduler.updateTask(nothing), loaded, AGAIN);
   }
 
   /** Fails a queued call for which the running one waits. The failure commits, so that no copy runs later. */

@@ -44,6 +44,7 @@ export interface OwnedObject extends RunHost, QueueOwner {
     readonly method: string | null;
     readonly background: { onTriggerFailed(cause: string): void; retry(id: string): void } | null;
     finish(task: Task, run: Run, loaded: LoadedState, applied: Applied): Applied;
+    noteLongRun(): void;
     abort(reason: KvorumError): void;
   };
   readonly tables: ObjectTables | null;

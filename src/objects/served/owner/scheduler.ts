@@ -114,7 +114,7 @@ export class ObjectScheduler implements SendingObject {
   /** Stores the time of a run that has not ended, for a second run. Returns a task for the commit. */
   keepTime(run: Run, loaded: LoadedState): Task {
     this.#scheduleOf(loaded).keepTime(run.cause, run.startedAt);
-    return this.#updateTask(() => undefined);
+    return this.updateTask(() => undefined);
   }
 
   /** Adds the schedule's changes to those of a task that ends. */
@@ -252,7 +252,7 @@ export class ObjectScheduler implements SendingObject {
     return new Promise((resolve) =>
       this.host.take(
         this.name,
-        this.#updateTask(() => resolve(change())),
+        this.updateTask(() => resolve(change())),
       ),
     );
   }
@@ -349,7 +349,7 @@ export class ObjectScheduler implements SendingObject {
     return (this.#schedule = loaded.needSchedule());
   }
 
-  #updateTask(change: () => void): Task {
+  updateTask(change: () => void): Task {
     return {
       kind: "update",
       schedule: this.#schedule!,

@@ -23,6 +23,9 @@ export const whyOf = ({ code, message }: ErrorRecord, otherwise: Cause): Why => 
 const messageText = ({ method, keyspace, object }: Message): string =>
   `The message ${method}() to ${keyspace}:${object}`;
 
+const scheduleText = (schedule: NonNullable<Timer["schedule"]>): string =>
+  "every" in schedule ? `every ${schedule.every} ms` : `cron "${schedule.cron}"`;
+
 export class WaitingWork {
   readonly #host: Backend;
   readonly #loaded: LoadedState;
@@ -36,24 +39,36 @@ export class WaitingWork {
 
   /** Also for the timers that begin background work, or run an `onRefused`. */
   noteTimer(timer: Timer, why: Why): void {
-    const { name, id, method, refused, isWork, at } = timer;
+    const { name, id, method, refused, isWork, at, schedule } = timer;
     const message = refused === undefined ? undefined : this.#schedule.sent.refused.get(refused)?.message;
-    if (isWork) this.#note("work", id, `The background work ${method}()`, why);
+    if (isWork) this.#note("work", id, { what: `The background work ${method}()`, method }, why);
     else if (message !== undefined)
       this.#note(
         "timer",
         name,
-        `${messageText(message)} was refused, and its onRefused ${method}()`,
+        { what: `${messageText(message)} was refused, and its onRefused ${method}()`, method },
         why,
         at,
       );
     // A timer may be set for a time that has long passed.
-    else this.#note("timer", name, timerText(timer), why);
+    else
+      this.#note(
+        "timer",
+        name,
+        { what: timerText(timer), method, repeats: schedule && scheduleText(schedule) },
+        why,
+      );
   }
 
   noteRefused({ message, error }: Refused): void {
     const why = whyOf(error, "refused");
-    this.#note("message", String(message.id), messageText(message), why, message.sentAt);
+    this.#note(
+      "message",
+      String(message.id),
+      { what: messageText(message), method: message.method },
+      why,
+      message.sentAt,
+    );
   }
 
   /** The first message stands for those that wait behind it. */
@@ -61,11 +76,17 @@ export class WaitingWork {
     const [first] = waiting;
     if (first === undefined) return;
     const rest = waiting.length > 1 ? ` (with ${plural(waiting.length - 1, "later one")})` : "";
-    this.#note("message", String(first.id), messageText(first) + rest, why, first.sentAt);
+    this.#note(
+      "message",
+      String(first.id),
+      { what: messageText(first) + rest, method: first.method },
+      why,
+      first.sentAt,
+    );
   }
 
   noteTrigger({ table, method }: Pick<Backlog, "table" | "method">, why: Why): void {
-    this.#note("trigger", table, `The trigger ${method}() of ${table}`, why);
+    this.#note("trigger", table, { what: `The trigger ${method}() of ${table}`, method }, why);
   }
 
   /** Notes what no event tells: silent receivers, missing triggers, and what was stored without a note. */
@@ -98,14 +119,20 @@ export class WaitingWork {
       if (this.#positionOf(note.kind, note.key) !== note.position) waiting.remove(note);
   }
 
-  #note(kind: Note["kind"], key: string, what: string, { cause, reason }: Why, since = Infinity): void {
+  #note(
+    kind: Note["kind"],
+    key: string,
+    work: Pick<Note, "what" | "method" | "repeats">,
+    { cause, reason }: Why,
+    since = Infinity,
+  ): void {
     const { driver } = this.#host.caller;
     // Nodes do not announce that they have been upgraded.
     if ((driver.topology?.clusterVersion ?? 0) < SINCE.waitingWork) return void driver.transport.refresh();
     const position = this.#positionOf(kind, key);
     since = Math.floor(Math.min(since, this.#host.time()));
     if (position !== undefined)
-      this.#schedule.waiting.set({ kind, key, what, cause, reason, position, since });
+      this.#schedule.waiting.set({ kind, key, ...work, cause, reason, position, since });
   }
 
   /** Undefined if there is no such work. */

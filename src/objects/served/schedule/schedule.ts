@@ -26,6 +26,8 @@ export class Schedule {
   readonly work: WorkTable;
   readonly waiting: WaitingList;
   wake: Wake | null;
+  /** Kept while its timer is due, which a repeating one may be again when its run ends. */
+  running: Progress["running"];
   /** Its tables have work that another server is to take up. */
   hasUpkeep = false;
   /** The `now` of tasks that have begun and not ended, by their cause. */
@@ -75,6 +77,7 @@ export class Schedule {
   /** Notes in `fields` what has changed since the last time. */
   save(fields: Fields, now: number, newId: () => string): void {
     this.#planWake(now, newId);
+    if (this.running && (this.timers.get(this.running.timer)?.at ?? Infinity) > now) this.running = undefined;
     this.waiting.planEntry(newId);
     this.#records.moveTo(fields);
     this.#keptField.save(this.isKept, fields);

@@ -40,14 +40,14 @@ export class WaitingList {
   }
 
   /** Work that has a note already keeps its id and its age. */
-  set({ kind, key, what, cause, reason, position, since }: Omit<Note, "id">): void {
+  set({ kind, key, what, method, repeats, cause, reason, position, since }: Omit<Note, "id">): void {
     const old = this.get(kind, key);
     since = old?.since ?? since;
     reason = reason.slice(0, MAX_REASON_LENGTH);
     // With the time, since keys are used again, and an operator's id must not come to mean other work.
     const { high, low } = hash64(bytesOfText(`${kind} ${key} ${since}`));
     const id = ((high & 0xffff) * 2 ** 32 + (low >>> 0)).toString(16).padStart(12, "0");
-    const note = { id, kind, key, what, cause, reason, position, since };
+    const note = { id, kind, key, what, method, repeats, cause, reason, position, since };
     if (JSON.stringify(note) === JSON.stringify(old)) return;
     this.#notes.set(kind + key, note);
     this.#records.put("waiting", id, note);

@@ -166,6 +166,7 @@ export class LoadedState {
       isKept,
       wake: schedule?.wake ?? undefined,
       waiting: schedule?.waiting.entry,
+      running: schedule?.running,
       tables: this.tables,
     };
   }

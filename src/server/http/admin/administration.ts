@@ -60,7 +60,7 @@ export function serveAdministration(
   });
   app.get<{ Querystring: { current?: unknown; waiting?: unknown } }>("/v1/status", async (request) => {
     if (request.query.current === "true") await catchUp(node);
-    const waiting = request.query.waiting === "true" && { waitingWork: await surveyWaiting(node) };
+    const waiting = request.query.waiting === "true" && (await surveyWaiting(node));
     return visibleStatus({ ...node.status(), ...waiting }, authentication.accessOf(request));
   });
   app.get(

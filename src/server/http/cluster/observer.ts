@@ -2,7 +2,6 @@
  * Keeps this node's event journal, and collects the statuses and journals of other nodes while there are
  * readers.
  */
-import type { WaitingSummary } from "../../../api/objects/waiting.ts";
 import type { NodeStatus, ReplicaStatus } from "../../../api/status.ts";
 import { untilNextPeriod } from "../../../core/algorithms/periods.ts";
 import type { NodeId } from "../../../core/ids.ts";
@@ -28,7 +27,7 @@ type Observed = Pick<KvorumNode, "status" | "nodes" | "inquiries">;
 
 export class ClusterObserver {
   readonly #node: Observed;
-  readonly #surveyWaiting: () => Promise<readonly WaitingSummary[]>;
+  readonly #surveyWaiting: () => Promise<Partial<NodeStatus>>;
   readonly #journal = new EventJournal();
   /** Keyed by node name, so that a node's events outlive its process. */
   #journals = new Map<string, readonly Observation[]>();
@@ -46,7 +45,7 @@ export class ClusterObserver {
   /** The events that go with the last reports. */
   #liveEvents: Promise<readonly ClusterEvent[]> | null = null;
 
-  constructor(node: Observed, surveyWaiting = async (): Promise<readonly WaitingSummary[]> => []) {
+  constructor(node: Observed, surveyWaiting = async (): Promise<Partial<NodeStatus>> => ({})) {
     this.#surveyWaiting = surveyWaiting;
     this.#node = node;
   }
@@ -134,7 +133,7 @@ export class ClusterObserver {
       own.nodes.map(async (info) => {
         const status =
           info.id === own.id
-            ? Object.assign(own, { waitingWork: await this.#surveyWaiting() })
+            ? Object.assign(own, await this.#surveyWaiting())
             : await this.#ask<NodeStatus>(info.id, "status", null);
         return { info, status, problem: status !== null || info.up ? null : "unreachable" };
       }),

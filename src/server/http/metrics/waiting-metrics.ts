@@ -6,7 +6,7 @@ import type { Access } from "../../security/access.ts";
 import { surveyWaiting } from "../data/objects/waiting-survey.ts";
 import { metricFamily } from "./metric-family.ts";
 
-/** By keyspace. Undefined where nothing waits. */
+/** By keyspace. Undefined where nothing waits. A keyspace that could not be read is left out, rather than shown as 0. */
 type Surveyed = ReadonlyMap<string, WaitingSummary | undefined>;
 
 /** One node reports each keyspace, so that sums over the nodes are right. */
@@ -15,8 +15,9 @@ export async function surveyLedKeyspaces(node: KvorumNode): Promise<Surveyed> {
     .status()
     .replicas.filter(({ group, shard, role }) => group !== 0 && shard === 0 && role === "leader")
     .map(({ keyspace }) => keyspace);
-  const found = await surveyWaiting(node, new Set(led));
-  return new Map(led.map((name) => [name, found.find(({ keyspace }) => keyspace === name)]));
+  const { waitingWork = [], waitingWorkUnknown = [] } = await surveyWaiting(node, new Set(led));
+  const known = led.filter((name) => !waitingWorkUnknown.includes(name));
+  return new Map(known.map((name) => [name, waitingWork.find(({ keyspace }) => keyspace === name)]));
 }
 
 /** Registers them, and returns the function that sets them. */

@@ -185,6 +185,7 @@ export const allowedStatus = fields<NodeStatus>({
   stoppedCopies: count,
   shardAdvice: count,
   waitingWork: count,
+  waitingWorkUnknown: count,
   recentCommands: count,
   restoring: count,
   placement: fields({

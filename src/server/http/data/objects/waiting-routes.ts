@@ -6,7 +6,8 @@ import { bounded, COMMON, cursorOut, PAGING, READING, text } from "../inputs.ts"
 import { answering, route } from "../route.ts";
 import { keysOf, noSuchObject } from "./keyspace.ts";
 import { OwnerRequests, resultOf } from "./owner.ts";
-import { candidates, waitingAmong, waitingObject } from "./waiting.ts";
+import { candidates, CURSOR } from "./waiting-index.ts";
+import { waitingAmong, waitingObject } from "./waiting.ts";
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const MAX_IDS = 1000;
@@ -52,7 +53,7 @@ export const waitingRoutes = [
       limit: PAGING.limit,
       cursor: z
         .string()
-        .regex(/^\d{1,12}$/, "expected the cursor of the previous page")
+        .regex(CURSOR, "expected the cursor of the previous page")
         .optional()
         .describe("From the previous page."),
       object: text.min(1).optional().describe("Only this object."),
@@ -60,11 +61,10 @@ export const waitingRoutes = [
     answers: answering("A page of served objects.", { objects: z.array(waitingObject), cursor: cursorOut }),
     async run(request) {
       const { object, limit, cursor } = request.query;
-      const [keys, now, offset] = [keysOf(request), request.incoming.node.wall(), Number(cursor ?? 0)];
-      const { names, rest } =
-        object === undefined ? await candidates(keys, now, offset, limit) : { names: [object], rest: 0 };
-      const objects = await waitingAmong(keys, names, now);
-      return { body: { objects, cursor: rest > 0 ? String(offset + limit) : null } };
+      const [keys, now] = [keysOf(request), request.incoming.node.wall()];
+      const page =
+        object === undefined ? await candidates(keys, now, limit, cursor) : { names: [object], cursor: null };
+      return { body: { objects: await waitingAmong(keys, page.names, now), cursor: page.cursor } };
     },
   }),
   actionRoute("retry", "Run the waiting work of an object now, with the code that serves it"),

@@ -2,8 +2,10 @@
  * Sums up the waiting work of each keyspace, for the cluster's status and the metrics. Its reads are stale, so they
  * need no quorum and leave groups quiesced.
  */
-import { wholeKey } from "../../../../api/objects/served.ts";
+import { ALARMS_KEY, wholeKey } from "../../../../api/objects/served.ts";
 import type { WaitingSummary } from "../../../../api/objects/waiting.ts";
+import type { NodeStatus } from "../../../../api/status.ts";
+import { countByScore } from "../../../../api/types/sorted-set/calls.ts";
 import { isDatabase } from "../../../../core/keys/databases.ts";
 import { promisesOf } from "../../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../../core/reply.ts";
@@ -11,12 +13,13 @@ import type { KvorumNode } from "../../../../node/api.ts";
 import { HttpProblem } from "../../problems.ts";
 import { commandOf, problemOf } from "../calls.ts";
 import type { Keys } from "./summaries.ts";
-import { candidates, waitingAmong } from "./waiting.ts";
+import { pageOfPart, partsOfIndex, type Scores } from "./waiting-index.ts";
+import { waitingAmong, type WaitingObject } from "./waiting.ts";
 
 /** A shard that is stuck must not hold up the status that would tell so. */
 const READ_TIMEOUT_MS = 500;
 const MAX_NAMES = 200;
-/** So many objects are read at a time. The others count by their index entries. */
+/** So many objects are read at a time. Once all of them wait, the others count by their index entries. */
 const SAMPLE = 10;
 
 type SurveyedNode = Pick<KvorumNode, "execute" | "keyspaces" | "wall" | "isCutOff">;
@@ -32,37 +35,57 @@ const staleKeys =
     return sent.decode(reply);
   };
 
-async function summaryOf(node: SurveyedNode, keyspace: string): Promise<WaitingSummary[]> {
-  const [keys, now] = [staleKeys(node, keyspace), node.wall()];
-  try {
-    const { names, rest } = await candidates(keys, now, 0, MAX_NAMES);
-    while (names.length > 0) {
-      const found = await waitingAmong(keys, names.splice(0, SAMPLE), now);
-      if (found.length === 0) continue;
-      const { name: object, since, work } = found[0]!;
-      const { what, reason, remedy } = work[0]!;
-      const oldest = { object, what, reason, remedy, ageMilliseconds: Math.max(0, now - since) };
-      return [{ keyspace, objects: found.length + names.length + rest, oldest }];
-    }
-  } catch (error) {
-    // A keyspace that cannot be read is a problem of its own in the status.
-    if (!(error instanceof HttpProblem)) throw error;
-  }
-  return [];
+/** `names`: the first objects that count as waiting. `rest` counts those after them. */
+async function surveyPart(keys: Keys, part: Scores, now: number) {
+  const { names: unread, next } = await pageOfPart(keys, part, MAX_NAMES);
+  const [listed, found] = [unread.length, [] as WaitingObject[]];
+  for (let some: WaitingObject[] = []; unread.length > 0 && some.length < SAMPLE; found.push(...some))
+    some = await waitingAmong(keys, unread.splice(0, SAMPLE), now);
+  const names = [...found.map(({ name }) => name), ...unread];
+  const entries = next === null ? 0 : Math.max(0, (await keys(ALARMS_KEY)(countByScore(part))) - listed);
+  // Not every entry stands for waiting work: a running timer has one too.
+  const rest = unread.length > 0 ? entries : Math.round((entries * found.length) / MAX_NAMES);
+  return { found, names, rest };
 }
 
+/** Null if nothing waits. */
+export async function summaryOf(keys: Keys, now: number): Promise<Omit<WaitingSummary, "keyspace"> | null> {
+  const parts = await Promise.all((await partsOfIndex(keys, now)).map((part) => surveyPart(keys, part, now)));
+  const [first] = parts.flatMap(({ found }) => found).sort((a, b) => a.since - b.since);
+  if (first === undefined) return null;
+  const { what, reason, remedy } = first.work[0]!;
+  // Not the sum, since a failing timer whose retry is late has entries in two parts.
+  const counts = parts.map(({ names, rest }) => new Set(names).size + rest);
+  return {
+    objects: Math.max(new Set(parts.flatMap(({ names }) => names)).size, ...counts),
+    oldest: { object: first.name, what, reason, remedy, ageMilliseconds: Math.max(0, now - first.since) },
+  };
+}
+
+type WaitingSurvey = Pick<NodeStatus, "waitingWork" | "waitingWorkUnknown">;
+
 /** Leaves out the keyspaces in which nothing waits. */
-export async function surveyWaiting(
-  node: SurveyedNode,
-  only?: ReadonlySet<string>,
-): Promise<WaitingSummary[]> {
-  // In its old data, all timers would seem overdue.
-  if (node.isCutOff()) return [];
+export async function surveyWaiting(node: SurveyedNode, only?: ReadonlySet<string>): Promise<WaitingSurvey> {
   const keyspaces = node
     .keyspaces()
     .filter(
       ({ name, replication }) =>
         promisesOf(replication).ordered && !isDatabase(name) && (only?.has(name) ?? true),
-    );
-  return (await Promise.all(keyspaces.map(({ name }) => summaryOf(node, name)))).flat();
+    )
+    .map(({ name }) => name);
+  // In its old data, all timers would seem overdue.
+  if (node.isCutOff()) return { waitingWork: [], waitingWorkUnknown: keyspaces };
+  const unknown: string[] = [];
+  const surveys = keyspaces.map(async (keyspace): Promise<WaitingSummary[]> => {
+    try {
+      const summary = await summaryOf(staleKeys(node, keyspace), node.wall());
+      return summary === null ? [] : [{ keyspace, ...summary }];
+    } catch (error) {
+      if (!(error instanceof HttpProblem)) throw error;
+      unknown.push(keyspace);
+      return [];
+    }
+  });
+  const waitingWork = (await Promise.all(surveys)).flat();
+  return { waitingWork, ...(unknown.length > 0 && { waitingWorkUnknown: unknown.sort() }) };
 }

@@ -1,13 +1,11 @@
 /**
- * Reads the waiting work of served objects from their keyspace's index and their hashes. It needs no server, wakes no
+ * Reads the waiting work of served objects from their hashes. It needs no server, wakes no
  * object, and reads none that is well (src/objects/served/schedule/SPEC.md).
  */
 import { z } from "zod";
 import { crashesKey, pauseText, suspects, workText } from "../../../../api/objects/crashes.ts";
 import { textOf } from "../../../../api/objects/messages.ts";
 import {
-  ALARMS_KEY,
-  INDEX_OFFSETS,
   type Progress,
   SERVERS_KEY,
   servedKey,
@@ -24,8 +22,6 @@ import {
   WAITING_PREFIX,
 } from "../../../../api/objects/waiting.ts";
 import * as directoryCalls from "../../../../api/types/directory/calls.ts";
-import * as keyCalls from "../../../../api/types/key/calls.ts";
-import * as sortedSetCalls from "../../../../api/types/sorted-set/calls.ts";
 import { storedTimers } from "./activity.ts";
 import { parsed } from "./owner.ts";
 import { type Keys, problemOf } from "./summaries.ts";
@@ -37,6 +33,8 @@ const note = z.object({
   id: z.string().nullable().describe("For a retry or a discard. Null if no server has taken the work up."),
   kind: z.enum(["timer", "message", "work", "trigger"]),
   what: z.string().describe("Such as: The timer expire()"),
+  method: z.string().optional(),
+  repeats: z.string().optional().describe("The schedule of a repeating timer, which a discard ends."),
   cause: z.enum(Object.keys(REMEDIES) as Cause[]),
   reason: z.string(),
   since: z.number().describe("In milliseconds since 1970."),
@@ -56,7 +54,7 @@ export const waitingObject = z.strictObject({
 export type WaitingObject = z.infer<typeof waitingObject>;
 
 /** Keys that hold something else have no waiting work. The object's summary tells that they are damaged. */
-async function unlessMalformed<T>(read: Promise<T>): Promise<T | null> {
+export async function unlessMalformed<T>(read: Promise<T>): Promise<T | null> {
   try {
     return await read;
   } catch (error) {
@@ -65,6 +63,8 @@ async function unlessMalformed<T>(read: Promise<T>): Promise<T | null> {
     return null;
   }
 }
+
+const LATE = { cause: "overdue", reason: "It is due, but no server has run it." } as const;
 
 async function whyOverdue(keys: Keys, name: string): Promise<Pick<Note, "cause" | "reason">> {
   const [{ servers }, stored, marks] = await Promise.all([
@@ -81,17 +81,24 @@ async function whyOverdue(keys: Keys, name: string): Promise<Pick<Note, "cause" 
     };
   const load = [...marks.values()].find(({ kind, crashes }) => kind === "load" && crashes > 0);
   const pause = load && `${workText(load)} ${pauseText(load.crashes, new Date(load.at).toJSON())}`;
-  return { cause: "overdue", reason: pause ?? "It is due, but no server has run it." };
+  return pause === undefined ? LATE : { cause: "overdue", reason: pause };
 }
 
 /** The work that no owner has noted, because none has come to it. */
-async function overdueWork(keys: Keys, name: string, { alarm, wake, tables }: Progress, before: number) {
+async function overdueWork(
+  keys: Keys,
+  name: string,
+  { alarm, wake, tables }: Progress,
+  before: number,
+  running?: string,
+) {
   const timers = [...(await storedTimers(keys, name))];
   if (alarm !== null) timers.push({ name: "onAlarm", method: "onAlarm", ...alarm });
-  const found: Pick<Note, "kind" | "what" | "since">[] = timers
-    .filter(({ at }) => at <= before)
-    .map((timer) => ({ kind: "timer", what: timerText(timer), since: timer.at }));
-  if (wake === undefined || wake.at > before) return found;
+  const found: Pick<Note, "kind" | "what" | "method" | "since">[] = timers
+    .filter((timer) => timer.at <= before && timer.name !== running)
+    .map((timer) => ({ kind: "timer", what: timerText(timer), method: timer.method, since: timer.at }));
+  // The wake cannot move on while a timer runs.
+  if (wake === undefined || wake.at > before || running !== undefined) return found;
   // A wake alone proves nothing, since it stays when its timer is postponed.
   for (const [kind, what, from] of [
     ["message", "The delivery of its messages", "q"],
@@ -104,26 +111,38 @@ async function overdueWork(keys: Keys, name: string, { alarm, wake, tables }: Pr
   return found;
 }
 
+/** The name of the timer that the object's owner is running. A server that has died runs none. */
+async function runningTimer(keys: Keys, { running }: Progress, now: number): Promise<string | undefined> {
+  if (running === undefined || running.until <= now) return undefined;
+  const { servers } = await keys(SERVERS_KEY)(directoryCalls.info());
+  return servers.some(({ name }) => name === running.server) ? running.timer : undefined;
+}
+
 async function readObject(keys: Keys, name: string, now: number): Promise<WaitingObject | null> {
   const ask = keys(servedKey(name));
   const progress = await ask(servedProgress());
   if (progress === null || progress.isBlank) return null;
   const { waiting, alarm, wake } = progress;
-  const page =
-    waiting && (await ask(fieldRange({ from: WAITING_PREFIX, to: `${WAITING_PREFIX}~` }, MAX_LISTED)));
-  const notes = page?.fields.flatMap(([, value]) => parsed(textOf(value), note) ?? []) ?? [];
   const before = now - OVERDUE_MS;
   // An imported object has timers, but no wake yet.
-  if (wake === undefined || Math.min(wake.at, alarm?.at ?? Infinity) <= before) {
-    const overdue = await overdueWork(keys, name, progress, before);
-    const why = overdue.length > 0 ? await whyOverdue(keys, name) : null;
+  const mayBeOverdue = wake === undefined || Math.min(wake.at, alarm?.at ?? Infinity) <= before;
+  if (!mayBeOverdue && waiting === undefined) return null;
+  const overdue = mayBeOverdue
+    ? await overdueWork(keys, name, progress, before, await runningTimer(keys, progress, now))
+    : [];
+  // The notes are read last, since overdue work that fails meanwhile gets one.
+  const page = await ask(fieldRange({ from: WAITING_PREFIX, to: `${WAITING_PREFIX}~` }, MAX_LISTED));
+  const notes = page.fields.flatMap(([, value]) => parsed(textOf(value), note) ?? []);
+  if (overdue.length > 0) {
+    const why = await whyOverdue(keys, name);
     // A timer that is set aside keeps the wake in the past, while the owner goes on with all else.
     const isExplained =
-      why?.cause === "overdue" && notes.some(({ cause }) => ["paused", "index"].includes(cause));
+      why.cause === "overdue" && notes.some(({ cause }) => ["paused", "index"].includes(cause));
     for (const each of isExplained ? [] : overdue) {
       const known = notes.find(({ what }) => what === each.what);
-      if (known === undefined) notes.push({ id: null, ...each, ...why! });
-      else Object.assign(known, why);
+      if (known === undefined) notes.push({ id: null, ...each, ...why });
+      // That a retry is late, as in any large backlog, must not hide the error.
+      else if (known.cause !== "failing" || why !== LATE) Object.assign(known, why);
     }
   }
   if (notes.length === 0) return null;
@@ -140,7 +159,7 @@ async function readObject(keys: Keys, name: string, now: number): Promise<Waitin
     name,
     since,
     work,
-    hasMore: page?.hasMore === true || notes.length > MAX_LISTED,
+    hasMore: page.hasMore || notes.length > MAX_LISTED,
   });
 }
 
@@ -158,27 +177,4 @@ export async function waitingAmong(
     for (const object of await Promise.all(some)) if (object !== null) found.push(object);
   }
   return found.sort((a, b) => a.since - b.since);
-}
-
-/**
- * The objects in which work may wait, the oldest first: a page from each of the index's three parts. `rest` counts the
- * entries after these.
- */
-export async function candidates(keys: Keys, now: number, offset: number, limit: number) {
-  const ask = keys(ALARMS_KEY);
-  const entries: { name: string; at: number }[] = [];
-  let rest = 0;
-  // An absent key has an odd version. Unlike other reads, this one does not count among the misses of a cache.
-  const version = (await unlessMalformed(ask(keyCalls.version()))) ?? 1;
-  if (version % 2 === 0 && (await unlessMalformed(ask(sortedSetCalls.size()))))
-    for (const [part, base] of Object.entries(INDEX_OFFSETS)) {
-      // The servers' time may be a little ahead.
-      const bounds = [base, base + now + (part === "waiting" ? OVERDUE_MS : -OVERDUE_MS)] as const;
-      const page = await ask(sortedSetCalls.rangeByScore(bounds, { reverse: false, offset, limit }));
-      for (const { member, score } of page)
-        entries.push({ name: textOf(member).replace(/^[^:]*:/, ""), at: score - base });
-      if (page.length === limit)
-        rest += Math.max(0, (await ask(sortedSetCalls.countByScore(bounds))) - offset - limit);
-    }
-  return { names: [...new Set(entries.sort((a, b) => a.at - b.at).map(({ name }) => name))], rest };
 }
