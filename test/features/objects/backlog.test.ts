@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { ALARMS_KEY, INDEX_OFFSETS } from "../../../src/api/objects/served.ts";
 import { sumUp } from "../../../src/cli/admin/object/waiting-summary.ts";
 import { Failure } from "../../../src/core/reply.ts";
-import { served, servedContext, sortedSet } from "../../../src/entries/client.ts";
+import { served, servedContext, sortedSet, text } from "../../../src/entries/client.ts";
 import { simulate, type Simulation } from "../../../src/entries/testing.ts";
 import type { KvorumNode } from "../../../src/node/api.ts";
 import { ServerHost } from "../../../src/objects/served/host/host.ts";
@@ -53,7 +53,7 @@ test.each([1, 7, 1000])(
   "a listing misses no object while the index changes, with %i entries of each time",
   (ties) =>
     play(async ({ sim, keys }) => {
-      const { hooks: index } = await sim.connect({ keyspaces: { hooks: sortedSet() } });
+      const { hooks: index } = await sim.connect({ keyspaces: { hooks: sortedSet({ codec: text() }) } });
       const names = namesOf(200);
       const add = (member: string, part: "wake" | "waiting", at: number) =>
         index.add(ALARMS_KEY, member, INDEX_OFFSETS[part] + Math.floor(at / ties));
