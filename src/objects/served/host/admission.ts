@@ -54,7 +54,7 @@ interface Backlog {
 
 const bytesOf = ({ args }: Request): number => REQUEST_BYTES + (args?.length ?? 0);
 
-export class Admission {
+export class CallAdmission {
   readonly #host: AdmittingHost;
   readonly #clients = new Map<string, Client>();
   /** The next to be served is first. */

@@ -53,7 +53,7 @@ import { RecentCalls } from "../owner/recent-calls.ts";
 import { callTask, mayBeRefused, type Task } from "../owner/tasks.ts";
 import { Telemetry } from "../owner/telemetry.ts";
 import { TimeSlices } from "../owner/time-slices.ts";
-import { Admission } from "./admission.ts";
+import { CallAdmission } from "./admission.ts";
 import { WaitingSweep } from "./waiting-sweep.ts";
 
 /** After a server's death, the objects that are called move first. The others have nobody waiting. */
@@ -132,7 +132,7 @@ export class ServerHost implements HostServices {
   #unownedAgedAt: Millis = 0;
   readonly #terms: ServerTerms;
   readonly #network: PeerNetwork;
-  readonly #admission: Admission = new Admission(this);
+  readonly #admission: CallAdmission = new CallAdmission(this);
   readonly #liveness: Liveness;
   readonly #dueSearch: DueSearch;
   readonly #waitingSweep: WaitingSweep;

@@ -4,7 +4,7 @@ import { extent, seeds } from "../../../../test/extent.ts";
 import { served } from "../../../entries/client.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
 import { MAX_QUEUED_CALLS } from "../options.ts";
-import { Admission } from "./admission.ts";
+import { CallAdmission } from "./admission.ts";
 import { ServerHost } from "./host.ts";
 
 let runs: number;
@@ -123,7 +123,7 @@ test("callers take turns at one object, and calls that wait their turn are not r
   play(async (sim) => {
     const visitor = (await sim.connect()).counters.get("hot").call;
     await visitor.add();
-    const received = vi.spyOn(Admission.prototype, "receive");
+    const received = vi.spyOn(CallAdmission.prototype, "receive");
     const flood = times(200, () => sim.db.counters.get("hot").call.addSlowly(20));
     await flood[30];
 
