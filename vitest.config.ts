@@ -3,28 +3,29 @@ import { availableParallelism, devNull } from "node:os";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { extent } from "./test/extent.ts";
 import { ROOT, testFiles } from "./test/runner/imports.ts";
+import { unfinished } from "./test/runner/journal.ts";
 import { type Kind, KINDS, kindOf } from "./test/runner/kinds.ts";
 import { plainExports } from "./test/runner/plain-exports.ts";
 import { relativeImports } from "./test/runner/relative-imports.ts";
-import { hasTurn, IS_CI, IS_GATE, isInGate, ROTATING_TESTS, runsAfterGate } from "./test/runner/sample.ts";
+import { IS_CI, IS_GATE, isInGate, runsAfterGate } from "./test/runner/sample.ts";
 import { LongestFirst } from "./test/runner/sequencer.ts";
-import { changedSince, shareOf, slowTestsOf } from "./test/runner/shares.ts";
+import { changedSince, partOf, slowTestsOf } from "./test/runner/soak.ts";
 import { WAIT_LIMIT_MS } from "./test/timeout.ts";
 
-const { TEST_SHARE, TEST_SINCE } = process.env;
+const { TEST_PART, TEST_SINCE, TEST_JOURNAL, TEST_RESUME } = process.env;
 
-const files =
-  TEST_SHARE === undefined && TEST_SINCE === undefined
+const chosen =
+  TEST_PART === undefined && TEST_SINCE === undefined
     ? testFiles()
-    : new Set([
-        ...(TEST_SHARE === undefined ? [] : shareOf(testFiles(), Number(TEST_SHARE))),
+    : [
+        ...(TEST_PART === undefined ? [] : partOf(testFiles(), TEST_PART)),
         ...(TEST_SINCE === undefined ? [] : slowTestsOf(changedSince(TEST_SINCE))),
-      ]);
-const resting = ROTATING_TESTS.filter((_, at) => !hasTurn(at));
+      ];
+const files = new Set(TEST_RESUME === undefined ? chosen : unfinished(TEST_JOURNAL!, chosen));
 const filesByKind = new Map<Kind, string[]>(KINDS.map((kind) => [kind, []]));
 for (const file of files) {
   const runs = IS_GATE ? isInGate(file) : !IS_CI || runsAfterGate(file);
-  if (runs && !resting.includes(file)) filesByKind.get(kindOf(file))!.push(file);
+  if (runs) filesByKind.get(kindOf(file))!.push(file);
 }
 
 /** Each worker loads the sources anew, so more of them than this gain nothing. */
@@ -101,7 +102,7 @@ export default defineConfig({
   test: {
     projects: KINDS.map(project),
     sequence: { sequencer: LongestFirst },
-    passWithNoTests: TEST_SINCE !== undefined && TEST_SHARE === undefined,
+    passWithNoTests: files.size === 0,
     testTimeout: TEST_LIMIT_MS,
     hookTimeout: TEST_LIMIT_MS,
     expect: { poll: { timeout: WAIT_LIMIT_MS } },

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs Debian packages that Kvorum is compared with, without starting what they install. By default those that tests
 # need (test/requirements.ts).
-#   ./scripts/debian-packages.sh [PACKAGE...]
+#   ./scripts/debian-packages.sh [--ci | PACKAGE...]
 #   redis-server, redis-tools   the differential test; redis-cli against a node
 #   lua5.1                      the comparison of the Lua engine
 #   prometheus                  the alerts and the dashboard
@@ -12,10 +12,15 @@
 #   iproute2                    partitions between network namespaces
 #   e2fsprogs                   file systems whose power is cut
 #   spin, gcc, libc6-dev        the models of views, migration and ranges
+#   firefox-esr, webkit2gtk-driver, xvfb, xauth   the starter in other browsers, which --ci leaves out
 set -eu
-packages=("$@")
-[ $# -gt 0 ] || packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus nginx-light wrk procps iproute2 e2fsprogs
+packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus nginx-light wrk procps iproute2 e2fsprogs
   spin gcc libc6-dev)
+case "${1:-}" in
+  --ci) ;;
+  "") packages+=(firefox-esr webkit2gtk-driver xvfb xauth) ;;
+  *) packages=("$@") ;;
+esac
 missing=()
 for package in "${packages[@]}"; do
   dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q "install ok installed" || missing+=("$package")

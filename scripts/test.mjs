@@ -4,19 +4,20 @@
  *   npm test                      the gate: types, lint, format, most unit tests, and a sample of each other kind
  *   npm test -- src/io/storage    with any argument for vitest: those checks, and all files that match
  *   npm test -- --checks          all checks, and no tests
- *   npm test -- --ci              all checks, the gate on Node.js 24, most other files,
- *                                 and the commit's share of the soak; skips fail
- *   npm run soak                  every file, each with all its cases; arguments go to vitest
- *   npm run soak -- --share 7     one share of it
- *   npm run soak -- --since main  the slow tests of what has changed since a commit; --ci takes it too, by default HEAD~1
- *   npm run soak -- --record      also writes down how long its files took, by which the shares are dealt
+ *   npm test -- --ci              all checks, the gate on Node.js 24, and all other files but the slow ones; skips fail
+ *   npm run soak                  every file, each with all its cases; arguments go to vitest; with --ci, skips fail
+ *   npm run soak -- --part 3/8    the third of eight parts; --share N is one of 48, counted in a circle from 0
+ *   npm run soak -- --resume      leaves out the files that have passed a soak of the same sources
+ *   npm run soak -- --since main  the slow tests of what has changed since a commit; --ci takes it too
+ *   npm run soak -- --record      also writes down how long its files took, by which the parts are dealt
  *
  * @typedef {import("./test-summary.mjs").Step} Step
  * @typedef {[name: string, tool: string, ...args: string[]]} Check
  */
 import { spawn, spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism, constants, homedir, setPriority } from "node:os";
 import { join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
@@ -50,6 +51,7 @@ const FURTHER_CHECKS = [
 const V8_FLAGS = ["--max-semi-space-size=64"];
 const RESULTS = join(ROOT, "test-results");
 const SOAK_SECONDS = join(ROOT, "test/runner/soak-seconds.json");
+const SHARES = 48;
 const MIN_RECORDED_SECONDS = 6;
 /** Where install-runtimes.sh puts the version that the manual recommends. */
 const NODE_24 = join(
@@ -62,16 +64,23 @@ const isSoak = takeFlag("--soak");
 const isCi = takeFlag("--ci");
 const onlyChecks = takeFlag("--checks");
 const records = takeFlag("--record");
+const resumes = takeFlag("--resume");
 const share = takeOption("--share");
+const part = takeOption("--part") ?? (share && `${(Number(share) % SHARES) + 1}/${SHARES}`);
 const since = takeOption("--since");
 if (share !== undefined && !/^\d+$/.test(share))
-  fail(`--share takes a whole number, not "${share}"`, "CI prints the one it used.");
+  fail(`--share takes a whole number, not "${share}"`, "Run npm run soak -- --share 7.");
+if (part !== undefined && !isPart(part))
+  fail(
+    `--part takes a part's number and the number of parts, not "${part}"`,
+    "The third of eight is --part 3/8.",
+  );
 if (since !== undefined && !isSoak && !isCi)
   fail("--since is an option of the soak and of CI", "Run npm run soak -- --since main.");
 if (since !== undefined && commitOf(since) === undefined)
   fail(`--since takes a commit, not "${since}"`, "A shallow clone may lack it: run git fetch --unshallow.");
-if (!isSoak && (records || share !== undefined))
-  fail("--record and --share are options of the soak", "Run npm run soak -- --share 7.");
+if (!isSoak && (records || resumes || part !== undefined))
+  fail("--part, --share, --resume and --record are options of the soak", "Run npm run soak -- --part 3/8.");
 if (isCi && args.length > 0)
   fail("--ci takes no further arguments", "Leave it out to run some of the tests.");
 if (onlyChecks && process.argv.length > 3)
@@ -83,14 +92,14 @@ const steps = [];
 await step("install and build", async () => (ensure(), { ok: true }));
 mkdirSync(RESULTS, { recursive: true });
 if (isSoak) {
-  const { files = [] } = await soak(share, since);
+  const { files = [] } = await soak();
   if (records) recordSeconds(files);
 } else {
   const checked = checks();
   if (isCi) {
     await tests("the gate on Node.js 24", { TEST_GATE: "1" }, { node: NODE_24 });
-    await tests("the other tests", { TEST_CI: shareOfCommit() });
-    await soak(shareOfCommit(), commitOf(since ?? "HEAD~1"));
+    await tests("the other tests", { TEST_CI: "1" });
+    if (since !== undefined) await soak();
   } else if (!onlyChecks) await tests("tests", args.length > 0 ? {} : { TEST_GATE: "1" });
   await checked;
 }
@@ -124,9 +133,24 @@ function commitOf(name) {
   return status === 0 ? stdout.trim() : undefined;
 }
 
-/** The same commit gets the same share. Outside of a git repository there is no commit, and the first share runs. */
-function shareOfCommit() {
-  return String(Number.parseInt((commitOf("HEAD") ?? "0").slice(0, 4), 16));
+/** @type {(text: string) => boolean} */
+function isPart(text) {
+  const [, number, count] = /^([1-9]\d*)\/(\d{1,3})$/.exec(text) ?? [];
+  return Number(number) <= Number(count);
+}
+
+/** The soak's journal is named after the sources and the Node.js that it tests. Undefined outside of a git repository. */
+function journalPath() {
+  const command = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
+  const { status, stdout } = spawnSync("git", command, { cwd: ROOT, encoding: "utf8" });
+  if (status !== 0) return undefined;
+  const hash = createHash("sha256").update(process.version);
+  for (const name of stdout.split("\0").sort()) {
+    const path = join(ROOT, name);
+    if (path !== SOAK_SECONDS && statSync(path, { throwIfNoEntry: false })?.isFile())
+      hash.update(`\0${name}\0`).update(readFileSync(path));
+  }
+  return join(RESULTS, `soak-${hash.digest("hex").slice(0, 12)}.tsv`);
 }
 
 /** @type {(name: string, work: () => Promise<Omit<Step, "name" | "seconds">>) => Promise<Step>} */
@@ -191,18 +215,24 @@ function tests(name, env, { repeat, node } = {}) {
     const ok = await run("vitest", all, { ...env, TEST_RESULTS: results }, "foreground", node);
     const outcome = existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : { files: [] };
     rmSync(results, { force: true });
-    return { ok, ...outcome, repeat };
+    // Vitest passes without a file only if --resume or --since has left none.
+    return ok && outcome.files.length === 0 ? { ok } : { ok, ...outcome, repeat };
   });
 }
 
-/** @type {(share: string | undefined, since: string | undefined) => Promise<Step>} */
-function soak(number, base) {
-  if (number === undefined && base === undefined) return tests("the soak", { TEST_SOAK: "1" });
-  const repeat = ["npm run soak --", number && `--share ${number}`, base && `--since ${base}`]
-    .filter(Boolean)
-    .join(" ");
-  console.log(`\nA share of the soak: ${repeat}`);
-  return tests("the share of the soak", { TEST_SOAK: "1", TEST_SHARE: number, TEST_SINCE: base }, { repeat });
+function soak() {
+  const journal = journalPath();
+  if (resumes && journal === undefined)
+    fail("--resume needs git to tell whether the sources have changed", "Run the soak in a clone.");
+  if (resumes && journal !== undefined && !existsSync(journal))
+    console.log("No soak has run on these sources, so this one starts from the beginning.");
+  const choice = [part && `--part ${part}`, since && `--since ${since}`].filter(Boolean).join(" ");
+  const env = { TEST_SOAK: "1", TEST_PART: part, TEST_SINCE: since, TEST_JOURNAL: journal };
+  return tests(
+    resumes ? "the rest of the soak" : "the soak",
+    { ...env, ...(resumes && { TEST_RESUME: "1" }) },
+    choice === "" ? {} : { repeat: `npm run soak -- ${choice}` },
+  );
 }
 
 /**

@@ -1,6 +1,6 @@
 /**
  * How many of its cases a test runs: a few in the gate and in CI, all of them in `npm run soak`. Both try the same
- * cases each time. The shares of the soak have the test files that import this one, and those of `SLOW_TESTS`.
+ * cases each time.
  */
 const SOAKS = process.env["TEST_SOAK"] !== undefined;
 

@@ -25,7 +25,12 @@ test("a test fails for output that it has not announced, and for announced outpu
   const config = { globals: true, setupFiles: `${runner}/setup.ts`, reporters: `${runner}/reporter.ts` };
   writeFileSync(join(cwd, "vitest.config.mjs"), `export default { test: ${JSON.stringify(config)} };`);
   writeFileSync(join(cwd, "a.test.js"), TESTS);
-  const env = { ...process.env, TEST_GATE: "1", TEST_RESULTS: join(cwd, "results.json") };
+  const env = {
+    ...process.env,
+    TEST_GATE: "1",
+    TEST_JOURNAL: undefined,
+    TEST_RESULTS: join(cwd, "results.json"),
+  };
   spawnSync(process.execPath, [`${ROOT}node_modules/vitest/vitest.mjs`, "run"], { cwd, env });
 
   const { files } = JSON.parse(readFileSync(env.TEST_RESULTS, "utf8")) as Results;

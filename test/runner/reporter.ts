@@ -1,8 +1,9 @@
 /** Shows the progress of a run, and writes what became of each test file for scripts/test-summary.mjs. */
 import { writeFileSync } from "node:fs";
 import { relative } from "node:path";
-import type { Reporter, SerializedError, TestCase, TestModule, TestState } from "vitest/node";
+import type { Reporter, SerializedError, TestCase, TestModule, TestState, Vitest } from "vitest/node";
 import { ROOT } from "./imports.ts";
+import { noteOutcome } from "./journal.ts";
 
 export interface FileResult {
   readonly file: string;
@@ -29,16 +30,26 @@ export default class ResultsReporter implements Reporter {
   #files = 0;
   #done = 0;
   #shownAt = 0;
+  #vitest!: Vitest;
+
+  onInit(vitest: Vitest): void {
+    this.#vitest = vitest;
+  }
 
   onTestRunStart(files: readonly unknown[]): void {
     this.#files = files.length;
   }
 
-  onTestModuleEnd({ project }: TestModule): void {
+  onTestModuleEnd(module: TestModule): void {
+    const { file, kind, skipped, failures } = resultOf(module);
+    // An error outside of all tests may come from any file, so none counts as passed after it.
+    const problems = skipped + failures.length + this.#vitest.state.getUnhandledErrors().length;
+    const journal = process.env["TEST_JOURNAL"];
+    if (journal !== undefined) noteOutcome(journal, file, module.state() === "passed" && problems === 0);
     this.#done++;
     if (performance.now() - this.#shownAt < PROGRESS_EVERY_MS) return;
     this.#shownAt = performance.now();
-    console.log(`   ${this.#done} of ${this.#files} files (${project.name})`);
+    console.log(`   ${this.#done} of ${this.#files} files (${kind})`);
   }
 
   /** Vitest shows why a test failed only at the end, which a long run that is interrupted never reaches. */

@@ -1,10 +1,12 @@
-import { existsSync } from "node:fs";
-import { dirname } from "node:path";
-import { describe, expect, test } from "vitest";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { ROOT, testFiles } from "./imports.ts";
+import { noteOutcome, unfinished } from "./journal.ts";
 import { kindOf } from "./kinds.ts";
-import { isInGate, LONG_UNIT_TESTS, ROTATING_TESTS, runsAfterGate, SAMPLE, SLOW_TESTS } from "./sample.ts";
-import { deal, isInShares, RECORDED_SECONDS, shareOf, slowTestsOf } from "./shares.ts";
+import { isInGate, LONG_UNIT_TESTS, runsAfterGate, SAMPLE, SLOW_TESTS } from "./sample.ts";
+import { partOf, RECORDED_SECONDS, slowTestsOf } from "./soak.ts";
 
 const FILES = testFiles();
 
@@ -20,7 +22,7 @@ test.each([
 ])("%s is of kind %s", (file, kind) => expect(kindOf(file)).toBe(kind));
 
 test("the lists and the recorded times name files that exist", () => {
-  const named = [...SAMPLE, ...LONG_UNIT_TESTS, ...ROTATING_TESTS, ...Object.keys(RECORDED_SECONDS)];
+  const named = [...SAMPLE, ...LONG_UNIT_TESTS, ...Object.keys(SLOW_TESTS), ...Object.keys(RECORDED_SECONDS)];
   expect(named.filter((file) => !FILES.includes(file))).toEqual([]);
 });
 
@@ -39,9 +41,9 @@ test("each layer, protocol and part of nodes and objects that has simulations ha
 });
 
 test("each part of a layer with a long unit test keeps another test in the gate", () => {
-  const partOf = (file: string): string => dirname(file).split("/", 3).join("/");
-  const covered = new Set(FILES.filter(isInGate).map(partOf));
-  expect(LONG_UNIT_TESTS.filter((file) => !covered.has(partOf(file)))).toEqual([]);
+  const areaOf = (file: string): string => dirname(file).split("/", 3).join("/");
+  const covered = new Set(FILES.filter(isInGate).map(areaOf));
+  expect(LONG_UNIT_TESTS.filter((file) => !covered.has(areaOf(file)))).toEqual([]);
 });
 
 describe("the slow tests of a change", () => {
@@ -54,49 +56,44 @@ describe("the slow tests of a change", () => {
   test("are those of the changed folders, and those that changed themselves", () => {
     const changed = ["src/server/etcd/a.ts", "test/cluster/ranges.test.ts", "src/server/etcd-b.ts"];
     expect(slowTestsOf(changed).sort()).toEqual([
+      "test/cluster/etcd/conformance.test.ts",
       "test/cluster/etcd/faults.test.ts",
       "test/cluster/ranges.test.ts",
     ]);
     expect(slowTestsOf(["README.md"])).toEqual([]);
   });
-
-  test("fit into one share, however much has changed", () => {
-    const taken = slowTestsOf(folders.map((folder) => `${folder}/a.ts`));
-    expect(taken.length).toBeGreaterThan(1);
-    expect(deal(taken)).toHaveLength(1);
-  });
 });
 
-test("CI skips only files that its soak shares run, and reruns only those sampled by the gate", () => {
-  expect(FILES.filter((file) => !isInGate(file) && !runsAfterGate(file))).toEqual(
-    Object.keys(SLOW_TESTS).toSorted(),
-  );
-  expect(runsAfterGate("test/correctness/planted/planted.test.ts")).toBe(true);
-  expect(runsAfterGate("src/core/bytes.test.ts")).toBe(false);
-});
+test.each([
+  ["test/cluster/large/large.test.ts", true],
+  ["test/release/package/last-release.test.ts", true],
+  // The gate takes only some of its cases.
+  ["src/sim/seeded/workloads.test.ts", true],
+  ["src/core/bytes.test.ts", false],
+  ["test/cluster/failures.test.ts", false],
+])("CI runs %s after the gate: %s", (file, runs) => expect(runsAfterGate(file)).toBe(runs));
 
-describe("shares of the soak", () => {
-  test("include the files that CI leaves to them, none of which is in the gate", () => {
-    const dealt = FILES.filter(isInShares);
-    expect(Object.keys(SLOW_TESTS).filter((file) => !dealt.includes(file) || SAMPLE.includes(file))).toEqual(
-      [],
-    );
+describe("the soak", () => {
+  test("has parts of about equal length", () => {
+    const files = ["60", "120", "30", "180", "20"];
+    expect(partOf(files, "1/2", Number)).toEqual(["180", "30"]);
+    expect(partOf(files, "2/2", Number)).toEqual(["120", "60", "20"]);
   });
 
-  test("are about equally long, and more of them when the soak grows", () => {
-    const seconds = Number;
-    expect(deal(["60", "120", "30"], seconds)).toEqual([["120", "60", "30"]]);
-    expect(deal(["60", "120", "30", "180", "20"], seconds)).toEqual([
-      ["180", "30"],
-      ["120", "60", "20"],
-    ]);
+  test("has every file in exactly one part", () => {
+    expect(["1/3", "2/3", "3/3"].flatMap((part) => partOf(FILES, part)).sort()).toEqual(FILES);
   });
 
-  test("with consecutive numbers cover every soak-scaled file exactly once", () => {
-    const growing = FILES.filter(isInShares);
-    const taken = deal(growing).flatMap((_, i) => shareOf(growing, 1000 + i));
-    expect(taken.sort()).toEqual(growing);
-    expect(growing).toContain("src/sim/seeded/chain.test.ts");
-    expect(growing).not.toContain("src/core/encoding/slabs.test.ts");
+  test("resumes with the files whose latest run has not passed", () => {
+    const folder = mkdtempSync(join(tmpdir(), "kvorum-journal-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const journal = join(folder, "soak.tsv");
+    const files = ["mended", "broken", "new"];
+    expect(unfinished(journal, files)).toEqual(files);
+    for (const isLater of [false, true]) {
+      noteOutcome(journal, "mended", isLater);
+      noteOutcome(journal, "broken", !isLater);
+    }
+    expect(unfinished(journal, files)).toEqual(["broken", "new"]);
   });
 });

@@ -63,8 +63,11 @@ export const SAMPLE: readonly string[] = [
   "src/objects/replicated/calls.test.ts",
   "src/objects/replicated/deploys.test.ts",
   "src/objects/served/host/live-object.test.ts",
+  "src/objects/served/host/retries.test.ts",
+  "src/objects/served/host/waking.test.ts",
   "src/objects/served/streams/streams.test.ts",
   "src/objects/served/tables/tables.test.ts",
+  "src/objects/served/triggers/triggers.test.ts",
   "src/objects/state/originals/audit.test.ts",
   // Alone.
   "test/cluster/defaults.test.ts",
@@ -77,7 +80,6 @@ export const SAMPLE: readonly string[] = [
 
 /** Unit tests that take seconds. The gate leaves them to CI, which runs them with every commit. */
 export const LONG_UNIT_TESTS: readonly string[] = [
-  "exercises/tests/exercises.test.ts",
   "src/cli/admin/cluster/cluster-commands.test.ts",
   "src/cli/admin/cluster/scaling.test.ts",
   "src/cli/run/init/command.test.ts",
@@ -104,57 +106,58 @@ export const LONG_UNIT_TESTS: readonly string[] = [
 ];
 
 export const isInGate = (file: string): boolean =>
-  kindOf(file) === "unit" ? !LONG_UNIT_TESTS.includes(file) : SAMPLE.includes(file);
+  kindOf(file) === "unit" ? !LONG_UNIT_TESTS.includes(file) && !(file in SLOW_TESTS) : SAMPLE.includes(file);
 
-/** Set by scripts/test.mjs for CI's run of the other files, between the gate and its share of the soak. */
+/** Set by scripts/test.mjs for CI's run of the other files, after the gate. */
 export const IS_CI = process.env["TEST_CI"] !== undefined;
 
-/** That run takes every third item of a list that rotates, by a number from the commit's hash. Other runs take all. */
-export const hasTurn = (index: number): boolean => !IS_CI || index % 3 === Number(process.env["TEST_CI"]) % 3;
-
-/** Long files that rotate in this way. Neighbours are of one kind and of similar length, so the thirds are even. */
-export const ROTATING_TESTS: readonly string[] = [
-  "src/sim/seeded/active.test.ts",
-  "src/cli/tools/sim/following.test.ts",
-  "src/client/transactions/turns.test.ts",
-  "src/sim/seeded/faults.test.ts",
-  "src/sim/seeded/primary.test.ts",
-  "src/objects/gateway/transports.test.ts",
-  "src/sim/stories/merging.test.ts",
-  "src/node/replicas/storage/copies.test.ts",
-  "src/sim/seeded/chain.test.ts",
-  "src/server/kubernetes/pods.test.ts",
-  "test/correctness/high-counters.test.ts",
-  "src/sim/seeded/scaling.test.ts",
-  "test/cluster/flips.test.ts",
-  "test/features/objects/operating.test.ts",
-  "src/cli/tools/transfer/objects/objects.test.ts",
-  "test/features/postgres/effects.test.ts",
-  "test/cluster/backup/s3.test.ts",
-  "test/cluster/platform/windows.test.ts",
-  "test/cluster/full-disk.test.ts",
-  "test/cluster/scaling.test.ts",
-  "test/release/monitoring/rules.test.ts",
-  "test/cluster/backup/stopping.test.ts",
-  "test/redis/differential/bits-and-sketches.test.ts",
-  "test/cluster/chaos/power.test.ts",
-  "test/cluster/upgrade-held.test.ts",
-  "test/release/toolchains/toolchains.test.ts",
-  "test/release/console/data.test.ts",
-];
-
 /**
- * Files that are slow even with their fewest cases, and the folders that they test. They drive the built program, so
- * their imports do not tell. CI runs one if its share of the soak has it, or if the commit touches such a folder.
+ * The files that CI leaves to the soak, since they are slow even with their fewest cases. Each names the folders that
+ * it tests, for `--since`. Tests of stored data and of earlier releases should be the last to move here.
  */
 export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
+  "exercises/tests/exercises.test.ts": ["exercises"],
+  "experiments/chain.test.ts": ["experiments"],
+  "experiments/contention.test.ts": ["experiments"],
+  "experiments/elections.test.ts": ["experiments"],
+  "experiments/epidemics.test.ts": ["experiments"],
+  "experiments/placements.test.ts": ["experiments"],
+  "experiments/swim.test.ts": ["experiments"],
+  "experiments/tails.test.ts": ["experiments"],
+  "src/cli/run/dev/dev.test.ts": ["src/cli/run/dev"],
+  "src/cli/tools/bench/command.test.ts": ["src/cli/tools/bench"],
+  "src/cli/tools/sim/following.test.ts": ["src/cli/tools/sim"],
+  "src/cli/tools/sim/swarm.test.ts": ["src/cli/tools/sim"],
+  "src/client/transactions/turns.test.ts": ["src/client/transactions"],
+  "src/node/wide-area.test.ts": ["src/node/network"],
+  "src/objects/gateway/transports.test.ts": ["src/objects/gateway", "src/objects/page"],
+  "src/server/http/data/browsing/browsing.test.ts": ["src/server/http/data/browsing"],
+  "src/server/kubernetes/pods.test.ts": ["src/server/kubernetes"],
+  "src/sim/campaign/campaign.test.ts": ["src/sim/campaign"],
+  "src/sim/playground/lessons/lessons.test.ts": ["src/sim/playground"],
+  "src/sim/seeded/active.test.ts": ["src/protocols/active"],
+  "src/sim/seeded/chain.test.ts": ["src/protocols/chain"],
+  "src/sim/seeded/mesh.test.ts": ["src/node/network/mesh"],
+  "src/sim/seeded/mixes.test.ts": ["src/sim/workloads"],
+  "src/sim/seeded/primary.test.ts": ["src/protocols/primary"],
+  "src/sim/seeded/readers.test.ts": ["src/node/requests"],
+  "src/sim/seeded/regions.test.ts": ["src/node/catalog/planner"],
+  "src/sim/seeded/scaling.test.ts": ["src/node/cluster"],
+  "src/sim/seeded/wide-area.test.ts": ["src/node/network"],
+  "src/sim/stories/merging.test.ts": ["src/node/replicas/merging"],
+  "test/cluster/addresses.test.ts": ["src/io/transport"],
   "test/cluster/backup/bank.test.ts": [
     "src/server/backup",
     "src/node/cluster/backup",
     "src/data/shard/backup",
   ],
   "test/cluster/backup/manual.test.ts": ["src/cli/admin/backup"],
+  "test/cluster/backup/s3.test.ts": ["src/server/backup/storage"],
+  "test/cluster/backup/stopping.test.ts": ["src/cli/admin/backup"],
   "test/cluster/chaos/changes.test.ts": ["src/node/moving/migration", "src/cli/tools/chaos"],
+  "test/cluster/chaos/chaos.test.ts": ["src/cli/tools/chaos"],
+  "test/cluster/chaos/network.test.ts": ["src/cli/tools/chaos"],
+  "test/cluster/chaos/partitions.test.ts": ["src/io/transport"],
   "test/cluster/chaos/paxos-active.test.ts": [
     "src/protocols/paxos",
     "src/protocols/active",
@@ -167,29 +170,69 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   ],
   "test/cluster/chaos/regions.test.ts": ["src/node/catalog/planner"],
   "test/cluster/cluster-clients.test.ts": ["src/server/resp/cluster"],
+  "test/cluster/descriptors.test.ts": ["src/io/world"],
+  "test/cluster/etcd/conformance.test.ts": ["src/server/etcd"],
   "test/cluster/etcd/faults.test.ts": ["src/server/etcd"],
   "test/cluster/failures.test.ts": ["src/protocols/raft", "src/node/lifecycle"],
   "test/cluster/flips-running-log.test.ts": ["src/io/storage/log"],
   "test/cluster/flips-running-store.test.ts": ["src/io/storage/state", "src/io/storage/leveldb"],
+  "test/cluster/idle.test.ts": ["src/node/replicas"],
+  "test/cluster/locks.test.ts": ["src/data/types/lock"],
+  "test/cluster/merging.test.ts": ["src/node/replicas/merging"],
+  "test/cluster/mesh.test.ts": ["src/node/network/mesh"],
+  "test/cluster/paxos.test.ts": ["src/protocols/paxos"],
+  "test/cluster/platform/windows.test.ts": ["src/io/world/platform"],
+  "test/cluster/proxy/affinity.test.ts": ["src/cli/tools/proxy"],
+  "test/cluster/pubsub.test.ts": ["src/node/network/channels"],
   "test/cluster/quarantine.test.ts": ["src/node/replicas/quarantine"],
   "test/cluster/ranges.test.ts": ["src/node/moving/ranges"],
-  "test/cluster/released-clients.test.ts": ["src/server/wire", "src/server/compat", "src/objects/compat"],
   "test/cluster/resharding.test.ts": ["src/node/moving"],
+  "test/cluster/scaling.test.ts": ["src/cli/admin/cluster"],
+  "test/cluster/scripts.test.ts": ["src/data/scripts"],
   "test/cluster/secured.test.ts": ["src/server/security", "src/io/transport"],
   "test/cluster/transfer/copy.test.ts": ["src/cli/tools/transfer"],
+  "test/cluster/transfer/live.test.ts": ["src/cli/tools/transfer"],
+  "test/cluster/year/year.test.ts": ["test/cluster/year"],
+  "test/correctness/high-counters.test.ts": ["src/core/encoding"],
+  "test/correctness/planted/planted.test.ts": ["test/correctness/planted", "src/sim/checkers"],
   "test/correctness/models/models.test.ts": ["test/correctness/models"],
   "test/features/client/exactly-once.test.ts": ["src/client/calls", "src/data/engine/sessions"],
+  "test/features/client/transactions.test.ts": ["src/client/transactions"],
   "test/features/client/transfers.test.ts": ["src/client/transactions", "src/node/requests/transactions"],
   "test/features/ledger/damage.test.ts": ["src/data/types/ledger"],
+  "test/features/objects/bulkhead.test.ts": ["src/objects/served"],
+  "test/features/objects/operating.test.ts": ["src/objects/served"],
+  "test/features/postgres/effects.test.ts": ["src/client/postgres"],
   "test/features/postgres/outbox.test.ts": ["src/client/postgres"],
   "test/features/queues/exactly-once.test.ts": ["src/client/queues", "src/data/types/queue"],
+  "test/features/queues/operating.test.ts": ["src/client/queues"],
+  "test/redis/differential/bits-and-sketches.test.ts": ["src/data/types"],
+  "test/redis/differential/geo.test.ts": ["src/data/types"],
   "test/redis/differential/shards.test.ts": ["src/data/commands"],
+  "test/redis/differential/sort.test.ts": ["src/data/commands"],
   "test/redis/ecosystem/ecosystem.test.ts": ["src/server/resp", "src/data/scripts"],
+  "test/release/bench/comparisons.test.ts": ["bench"],
+  "test/release/bench/features.test.ts": ["bench"],
+  "test/release/bench/load.test.ts": ["bench"],
+  "test/release/bench/micro.test.ts": ["bench"],
+  "test/release/bench/replication.test.ts": ["bench"],
+  "test/release/console/break.test.ts": ["console"],
+  "test/release/console/cluster.test.ts": ["console"],
   "test/release/console/coordination.test.ts": ["src/client/locks", "src/data/types/directory"],
+  "test/release/console/data.test.ts": ["console"],
+  "test/release/console/metrics.test.ts": ["console"],
   "test/release/console/playground.test.ts": ["console/src/playground", "src/sim/playground"],
+  "test/release/console/typed-channels.test.ts": ["console"],
+  "test/release/examples/cards.test.ts": ["examples/cards"],
+  "test/release/examples/chat.test.ts": ["examples/chat"],
   "test/release/examples/example.test.ts": ["examples"],
+  "test/release/examples/likes.test.ts": ["examples/likes"],
+  "test/release/monitoring/rules.test.ts": ["deploy"],
   "test/release/package/deploying.test.ts": ["starter", "docs/operating/deploying.md"],
   "test/release/package/next.test.ts": ["starter", "src/objects/react"],
+  "test/release/scripts/course.test.ts": ["exercises"],
+  "test/release/scripts/deploy.test.ts": ["deploy"],
+  "test/release/toolchains/toolchains.test.ts": ["src/objects/classes"],
 };
 
 /** A test file imports this module in order to take fewer cases in the gate. */

@@ -5,7 +5,7 @@
 import { relative } from "node:path";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { ROOT } from "./imports.ts";
-import { soakSeconds } from "./shares.ts";
+import { soakSeconds } from "./soak.ts";
 
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

@@ -1,12 +1,12 @@
 /**
  * The checkers are proven: planted bugs are caught, and without them the same histories are clean. The gate
- * plants a sample, and CI the bugs of a third of the histories, by its commit. Every other run plants all.
+ * plants a sample, also in CI. Every other run plants all.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { hasTurn, IS_GATE } from "../../runner/sample.ts";
+import { IS_GATE } from "../../runner/sample.ts";
 import { fullOf } from "./brief.ts";
 import { PLANTED_BUGS } from "./bugs.ts";
 import { buildWorker } from "./build.ts";
@@ -42,9 +42,7 @@ for (const { name } of BUGS) {
   groups.get(title)!.bugs.push(name);
 }
 
-const chosen = [...groups].filter((_, at) => hasTurn(at));
-
-describe.each(chosen)("planted bugs in %s", (_, { history, bugs }) => {
+describe.each([...groups])("planted bugs in %s", (_, { history, bugs }) => {
   // A hook, so that the control also runs when a filter chooses one bug.
   afterAll(() => runControl(runner!, history));
 

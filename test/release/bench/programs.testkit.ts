@@ -14,7 +14,7 @@ export interface Run {
 /** The most ports that a run spreads its servers over. */
 export const PORT_COUNT = 92;
 
-/** By test file: CI takes its share of the soak by whole files. */
+/** By test file: the parts of the soak consist of whole files. */
 export const RUNS = {
   micro: [
     { command: "micro/log.mjs --smoke", prints: /64 at once .* turns of 0.3 ms +\d+ appends\/s/ },

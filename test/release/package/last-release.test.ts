@@ -29,10 +29,17 @@ const PARTS: Readonly<Record<string, readonly string[]>> = {
     "objects/presence-guide.",
   ],
   examples: ["release/examples/example.", "release/examples/cards.", "release/examples/chat."],
-  starters: ["starter/server/", "objects/starter-health.", "package/starter.", "package/next."],
+  starters: [
+    "starter/server/",
+    "objects/starter-health.",
+    "package/starter.",
+    ...extent({ gate: [], soak: ["package/next."] }),
+  ],
 };
-/** These install the package, which they do only in a soak. */
-const SOAKED = ["manual", "starters"];
+/** In the soak, these parts also run their cases that install the package, which take minutes. */
+const SOAKED = extent({ gate: [], soak: ["manual", "starters"] });
+/** A part is a whole run of vitest. */
+const PART_LIMIT_MS = 900_000;
 
 const SPIES = "It intercepts an internal class of the release's sources, which no package exports.";
 
@@ -81,38 +88,44 @@ test.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))(
   },
 );
 
-describe.each(extent<string[]>({ gate: [], soak: [RELEASED] }))("release %s", (commit) => {
+describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))(`release ${RELEASED}`, () => {
   let release: Project;
   beforeAll(() => {
     release = new Project();
-    checkOut(release.folder, commit);
+    checkOut(release.folder, RELEASED);
     replaceProduct(release);
   });
   afterAll(() => release.remove());
 
-  test.each(Object.entries(PARTS))("its tests of %s pass with today's package", async (part, filters) => {
-    const ofThisRun = Object.keys(process.env).filter((name) => /^(TEST_|VITEST)/.test(name));
-    const variables = Object.fromEntries(ofThisRun.map((name) => [name, undefined]));
-    const flags = ["--config", "package.config.ts", "--reporter=json", `--outputFile=${part}.json`];
-    const failure = await release
-      .run("node_modules/.bin/vitest", ["run", ...flags, ...filters], {
-        ...variables,
-        ...(SOAKED.includes(part) && { TEST_SOAK: "1" }),
-      })
-      .then(
-        () => null,
-        (error: unknown) => error,
-      );
-    const results = JSON.parse(readFileSync(join(release.folder, `${part}.json`), "utf8")) as JsonTestResults;
-    const failed = results.testResults.flatMap(({ name, message, assertionResults }) => [
-      ...(message === "" ? [] : [[relative(release.folder, name), message]]),
-      ...assertionResults
-        .filter(({ status }) => status === "failed")
-        .map(({ title, failureMessages }) => [title, failureMessages?.[0]?.slice(0, 600)]),
-    ]);
-    const expected = Object.keys(DIFFERENCES[part] ?? {}).map((title) => [title, expect.anything()]);
-    expect(Object.fromEntries(failed)).toEqual(Object.fromEntries(expected));
-    expect(failed.length === 0 ? failure : null).toBeNull();
-    expect(results.numPassedTests).toBeGreaterThan(0);
-  });
+  test.each(Object.entries(PARTS))(
+    "its tests of %s pass with today's package",
+    { timeout: PART_LIMIT_MS },
+    async (part, filters) => {
+      const ofThisRun = Object.keys(process.env).filter((name) => /^(TEST_|VITEST)/.test(name));
+      const variables = Object.fromEntries(ofThisRun.map((name) => [name, undefined]));
+      const flags = ["--config", "package.config.ts", "--reporter=json", `--outputFile=${part}.json`];
+      const failure = await release
+        .run("node_modules/.bin/vitest", ["run", ...flags, ...filters], {
+          ...variables,
+          ...(SOAKED.includes(part) && { TEST_SOAK: "1" }),
+        })
+        .then(
+          () => null,
+          (error: unknown) => error,
+        );
+      const results = JSON.parse(
+        readFileSync(join(release.folder, `${part}.json`), "utf8"),
+      ) as JsonTestResults;
+      const failed = results.testResults.flatMap(({ name, message, assertionResults }) => [
+        ...(message === "" ? [] : [[relative(release.folder, name), message]]),
+        ...assertionResults
+          .filter(({ status }) => status === "failed")
+          .map(({ title, failureMessages }) => [title, failureMessages?.[0]?.slice(0, 600)]),
+      ]);
+      const expected = Object.keys(DIFFERENCES[part] ?? {}).map((title) => [title, expect.anything()]);
+      expect(Object.fromEntries(failed)).toEqual(Object.fromEntries(expected));
+      expect(failed.length === 0 ? failure : null).toBeNull();
+      expect(results.numPassedTests).toBeGreaterThan(0);
+    },
+  );
 });
