@@ -1,6 +1,6 @@
 /**
  * The history format: what clients asked for and what they were told, one event a line, in the order in which
- * one observer saw it. docs/reference/histories.md describes it for people who write such files with other tools.
+ * one observer saw it. docs/guides/histories.md describes it for people who write such files with other tools.
  */
 
 /** What an argument or a result can be: JSON without objects. */

@@ -1,4 +1,4 @@
-/** `kvorum check`: checks a history that was recorded anywhere. docs/reference/histories.md describes the format. */
+/** `kvorum check`: checks a history that was recorded anywhere. docs/guides/histories.md describes the format. */
 import { readFile } from "node:fs/promises";
 import { buffer as readStream } from "node:stream/consumers";
 import { Command } from "commander";
