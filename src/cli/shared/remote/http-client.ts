@@ -14,6 +14,7 @@ import type { AnswerAt } from "./answers.ts";
 import { type Finding, noNodeAnswers, whatIsThere, whyUnreachable, NotReady } from "./endpoint-probe.ts";
 import { type HttpAnswer, requestJson, requestWith } from "./http-request.ts";
 import { remote } from "./login.ts";
+import { findPublishedPorts, reachable } from "./published-ports.ts";
 import { openConnection, statusOver } from "./resp-connection.ts";
 import { namedCluster, targetsOf } from "./target.ts";
 
@@ -50,7 +51,8 @@ export function nodeUrls(flag: string | undefined, env: Environment): string[] {
 }
 
 /** The URL of a node at an address that the cluster reported. */
-export const urlOfHost = (host: string): string => `${remote().encrypted ? "https" : "http"}://${host}`;
+export const urlOfHost = (host: string): string =>
+  `${remote().encrypted ? "https" : "http"}://${reachable(host)}`;
 
 /**
  * The first member that answers, or else a removed node. Throws when none answers, and says why for each. If its
@@ -62,6 +64,7 @@ export async function reachNode(urls: readonly string[], keyspace?: string): Pro
   for (const url of urls) {
     try {
       const reached = await knowing({ url, status: await fetchStatus(url) }, keyspace);
+      await findPublishedPorts(reached.status);
       if (reached.status.removed !== true) return reached;
       removed = reached;
     } catch (error) {
@@ -110,6 +113,7 @@ async function reachBeside(resp: Address): Promise<Reached> {
   if (own?.nodes.length === 0) throw notJoined(own);
   const http = own?.nodes.find(({ id }) => id === own.id)?.http ?? "";
   if (own === null || http === "") throw elsewhere("no Kvorum with an HTTP port is behind it");
+  await findPublishedPorts(own);
   const url = urlOfHost(http);
   const status = await fetchStatus(url).catch(async (error: unknown) => {
     if (error instanceof CliError || error instanceof NotReady) throw error;

@@ -9,7 +9,7 @@ import type { Command } from "commander";
 import type { CliContext } from "../context.ts";
 import { variable } from "../input/environment.ts";
 import { CliError, usage } from "../failure.ts";
-import { loginOf, namedCluster, targetsOf } from "./target.ts";
+import { loginOf, namedCluster, type Target, targetsOf } from "./target.ts";
 import { decodeInput, followTextFile, readTextFile } from "../input/text-file.ts";
 
 export interface Login {
@@ -27,6 +27,8 @@ export interface Remote {
   readonly ca: string | null;
   /** For a server that asks its clients for a certificate. */
   readonly identity?: { readonly cert: string; readonly key: string };
+  /** The addresses that the user has named, and by advertised address what `published-ports.ts` has found there. */
+  readonly ports?: { readonly named: readonly Target[]; readonly published: Map<string, string> };
 }
 
 interface RemoteFlags {
@@ -125,6 +127,7 @@ export async function resolveRemote(command: Command, context: CliContext): Prom
     },
     encrypted,
     login,
+    ports: { named: targets, published: new Map() },
   };
 }
 

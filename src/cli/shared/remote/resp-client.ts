@@ -6,6 +6,7 @@ import { CliError, EXIT } from "../failure.ts";
 import type { Environment } from "../input/environment.ts";
 import { type Finding, noNodeAnswers, whatIsThere, NotReady, whyUnreachable } from "./endpoint-probe.ts";
 import { fetchStatus, urlOfHost, notJoined } from "./http-client.ts";
+import { findPublishedPorts, reachable } from "./published-ports.ts";
 import { openConnection, type RespConnection, statusOver } from "./resp-connection.ts";
 import { namedCluster, targetsOf } from "./target.ts";
 
@@ -58,7 +59,8 @@ async function connectBeside(http: Address, replyTimeoutMs: number | undefined):
     throw isSlow ? new NotReady(whyUnreachable(error)) : elsewhere("no Kvorum answers there");
   }
   if (status.nodes.length === 0) throw notJoined(status);
-  const resp = parseAddress(status.nodes.find(({ id }) => id === status.id)?.resp ?? "");
+  await findPublishedPorts(status);
+  const resp = parseAddress(reachable(status.nodes.find(({ id }) => id === status.id)?.resp ?? ""));
   if (resp === null) throw elsewhere("its node has no port for Redis clients");
   let connection: RespConnection;
   try {

@@ -7,6 +7,7 @@ import { formatAddress, parseAddress } from "../../../server/options/notation.ts
 import { CliError, usage } from "../../shared/failure.ts";
 import type { Environment } from "../../shared/input/environment.ts";
 import { fetchStatus, nodeUrls, reachNode, urlOfHost } from "../../shared/remote/http-client.ts";
+import { reachable } from "../../shared/remote/published-ports.ts";
 import { connectFirst } from "../../shared/remote/resp-client.ts";
 import { targetsOf } from "../../shared/remote/target.ts";
 import { nearest } from "../../shared/text/suggest.ts";
@@ -45,7 +46,7 @@ export async function clusterAt(
   const up = status.nodes.filter(({ up: isUp, id }) => isUp || id === status.id);
   return {
     nodes: await Promise.all(up.map(versionOf)),
-    addresses: up.map(({ resp }) => parseAddress(resp)).filter((address) => address !== null),
+    addresses: up.map(({ resp }) => parseAddress(reachable(resp))).filter((address) => address !== null),
     replication: keyspace.replication,
   };
 }

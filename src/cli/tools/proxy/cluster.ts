@@ -7,6 +7,7 @@ import { sleepUnlessAborted } from "../../../io/world/retry.ts";
 import { LoginRefused, reachNode, urlOfHost } from "../../shared/remote/http-client.ts";
 import { requestJson } from "../../shared/remote/http-request.ts";
 import { type Login, remote, type Remote as Access } from "../../shared/remote/login.ts";
+import { reachable } from "../../shared/remote/published-ports.ts";
 import type { ProxyCluster } from "./proxy.ts";
 import type { CaseList } from "./quarantine-coordinator.ts";
 
@@ -23,7 +24,7 @@ export async function openCluster(
   const login = access.login && { user: access.login.user, password: access.login.password };
   const { url, status } = await reachNode(urls);
   const ports = (kind: "resp" | "http"): string[] =>
-    status.nodes.map((node) => node[kind]).filter((host) => host !== "");
+    status.nodes.map((node) => reachable(node[kind])).filter((host) => host !== "");
   let calls!: Remote;
   const db = await connect(`${encrypted ? "kvorums" : "kvorum"}://${ports("resp").join(",")}`, {
     ...login,

@@ -9,6 +9,7 @@ import type { Address } from "../../../core/world.ts";
 import { formatAddress, parseAddress } from "../../../server/options/notation.ts";
 import { CliError, messageOf } from "../../shared/failure.ts";
 import { countKeys, urlOfHost } from "../../shared/remote/http-client.ts";
+import { findPublishedPorts, reachable } from "../../shared/remote/published-ports.ts";
 import { connectFirst } from "../../shared/remote/resp-client.ts";
 import { openConnection, type RespConnection, statusOver } from "../../shared/remote/resp-connection.ts";
 import { PipelineSender, textOf } from "./link.ts";
@@ -50,8 +51,9 @@ export async function openCluster(
     await link.call("EXISTS", `${keyspace}:`);
     status = await askStatus();
   }
+  await findPublishedPorts(status);
   const others = status.nodes.flatMap(({ id, resp }) =>
-    id === status.id ? [] : (parseAddress(resp ?? "") ?? []),
+    id === status.id ? [] : (parseAddress(reachable(resp ?? "")) ?? []),
   );
   const ways = [...others.map((address) => () => openConnection(address, REPLY_TIMEOUT_MS)), openGiven];
   let turn = 0;
