@@ -3,6 +3,7 @@ import { notify } from "../../client/user-code.ts";
 import { httpSocket } from "./http-socket.ts";
 import { loginsOf } from "./logins.ts";
 import type { OpenSocket, PageClock, PageOptions } from "./options.ts";
+import { probedSocket } from "./probed-socket.ts";
 import { browser, type Runtime } from "./runtime.ts";
 
 const BACKOFF_BASE_MS = 400;
@@ -42,9 +43,14 @@ export function runtimeOf(
   const socket: OpenSocket = (relative, listener) => {
     const { href } = new URL(relative, browser.location?.href);
     const isHttp = options.transport ? options.transport === "http" : typeof WebSocket === "undefined";
-    return isHttp ? httpSocket(href.replace(/^ws/, "http"), listener, runtime) : webSocket(href, listener);
+    return isHttp
+      ? httpSocket(href.replace(/^ws/, "http"), listener, runtime)
+      : openWebSocket(href, listener);
   };
   const clock = options.clock ?? CLOCK;
+  const openWebSocket = browser.navigator?.userAgent?.includes("Firefox/")
+    ? probedSocket(webSocket, clock)
+    : webSocket;
   const random = (): number =>
     options.random?.next() ?? crypto.getRandomValues(new Uint32Array(1))[0]! / 2 ** 32;
   const memory: Record<string, string> = {};

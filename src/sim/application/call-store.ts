@@ -25,6 +25,7 @@ const recordsIn = <Value extends object>(values: Map<string, Value>, later: Late
 
 export class BrowserStorage {
   readonly calls = new Map<string, StoredCall>();
+  readonly notes = new Map<string, string>();
   readonly logins = new Map<string, StoredLogin>();
   /** The sessions of the pages that are alive. */
   readonly locks = new Set<string>();
@@ -39,6 +40,8 @@ export class BrowserStorage {
         this.locks.add(session);
         return () => void this.locks.delete(session);
       },
+      noteOf: (id) => this.notes.get(id),
+      setNote: (id, note) => void (note === undefined ? this.notes.delete(id) : this.notes.set(id, note)),
       held: () => later(() => [...this.locks]),
     };
   }

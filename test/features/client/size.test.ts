@@ -22,10 +22,10 @@ test.each([
   expect(minified).toBeLessThan(budgetBytes);
 });
 
-test("the client of a gateway, with its hooks, is under 30 KiB and needs only React", async () => {
+test("the client of a gateway, with its hooks, is under 31 KiB and needs only React", async () => {
   const { code, minified, imports } = await clientSize(PAGES["a gateway's client"]!);
   expect(imports).toEqual(["react"]);
-  expect(minified).toBeLessThan(30 * 1024);
+  expect(minified).toBeLessThan(31 * 1024);
   // Rollup and Rolldown refuse to build a page with a dynamic import into one file.
   expect(code).not.toContain("import(");
 });

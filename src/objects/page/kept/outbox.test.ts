@@ -360,6 +360,51 @@ test.each(["full", "forbidden"])(
     })(),
 );
 
+test.each(["is answered", "loses its answer", "was sent by another tab", "cannot be noted"])(
+  "storage is lost while a call waits, which %s: no page gives it a later stamp",
+  (fate) =>
+    inBrowser(async ({ sim, storage, openTab, lines }) => {
+      let isLost = false;
+      const refuse = (): Promise<never> => Promise.reject(new Error("lost"));
+      const first = openTab({}, (store) => ({
+        read: () => (isLost ? refuse() : store.read()),
+        write: (changes) => (isLost ? refuse() : store.write(changes)),
+        ...(fate === "cannot be noted" && { setNote: () => undefined }),
+      }));
+      // An object that has forgotten a call would run it again with a later stamp.
+      const stamps: number[] = [];
+      const watched = (tab: typeof first): typeof first => {
+        tab.network.onSent = (_link, text) => {
+          const stamp = Number(/"stamp":(\d+)/.exec(text)?.[1]);
+          if (stamp > 0) stamps.push(stamp);
+          if (stamp > 0 && tab === first && fate === "loses its answer") setTimeout(first.cutOff, 11);
+        };
+        return tab;
+      };
+      await watched(first).goOffline();
+      first.say("1");
+      await sim.sleep(100);
+      isLost = true;
+      if (fate === "was sent by another tab") {
+        storage.locks.clear();
+        watched(openTab());
+        await lines();
+      }
+      if (fate === "cannot be noted") expectOutput(/so old that the object no longer knows/);
+      first.restore();
+      await sim.until("it is sent", () => (fate === "loses its answer" ? stamps : first.outcomes).length > 0);
+      await first.crash();
+      const second = watched(openTab());
+      expect(await lines()).toEqual(["ada 1"]);
+      expect([...first.outcomes, ...second.outcomes]).toEqual(
+        fate === "cannot be noted" ? ["unknown false", 1] : [1],
+      );
+      expect(Math.max(...stamps)).toBe(stamps[0]);
+      // A page that cannot read the store also notes a call that is gone already.
+      expect(storage.notes.size).toBe(fate === "was sent by another tab" ? 1 : 0);
+    })(),
+);
+
 test("a kept view expires after maxAge, however often it is shown", () =>
   simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async (sim) => {
     const { openTab } = await browserOf(sim);

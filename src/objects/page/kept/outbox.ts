@@ -7,7 +7,8 @@ import type { GatewayLink } from "../connection.ts";
 import { definite, PageError } from "../errors.ts";
 import type { Runtime } from "../runtime.ts";
 import type { PageSession } from "../session.ts";
-import { type CallStore, type Change, hashOf, type StoredCall } from "./store.ts";
+import { SETTLED, withNotes } from "./notes.ts";
+import { type CallStore, type Change, hashOf, idOf, type StoredCall } from "./store.ts";
 import type { KeptViews } from "./views.ts";
 
 /** A call that an earlier page has made. */
@@ -60,9 +61,9 @@ const STALLED_AFTER_MS = 5000;
 export const DEFAULT_MAX_AGE_MS = 7 * 24 * 3_600_000;
 /** The earliest time. For every object, so old a call is too old to run, but is answered if its outcome is known. */
 const ONLY_ASK = 0;
+/** How far two pages may disagree on the cluster's time. */
+const CLOCK_MARGIN_MS = 10_000;
 
-const idOf = ({ session, sequence }: Pick<StoredCall, "session" | "sequence">): string =>
-  `${session} ${sequence}`;
 const queueOf = ({ object: { address } }: OpenCall): string =>
   JSON.stringify([address.keyspace, address.name]);
 
@@ -125,7 +126,7 @@ export class CallOutbox implements Keeper {
     this.#session = session;
     this.#runtime = runtime;
     this.#connection = connection;
-    this.#store = store;
+    this.#store = withNotes(store);
     this.#options = options;
     this.#scan();
   }
@@ -298,11 +299,32 @@ export class CallOutbox implements Keeper {
       ]);
       before = await this.#attempt(() => this.#store.write(changes));
     } else if (changes.some(([, change]) => change)) this.#isFailing = false;
+    if (!before) await this.#noteStamps(batch.map(([, written]) => written));
     batch.forEach(([entry, written], at) =>
       this.#onWritten(entry, written, changes[at]![1], before?.[at], !before),
     );
     if (this.#entries.size === 0) this.#unlock = void this.#unlock();
     this.#connection.flushSoon();
+  }
+
+  /** For stored calls that are about to be sent, although the store has refused both their stamps and their deletion. */
+  async #noteStamps(entries: readonly Entry[]): Promise<void> {
+    const unsent = entries.filter(
+      ({ stored, stamp, fields, end }) => stored && stamp !== undefined && !fields && !end,
+    );
+    if (unsent.length === 0) return;
+    const hasLock = (await this.#attempt(() => this.#store.held()))?.includes(this.#connection.secret);
+    for (const entry of unsent) {
+      const { madeAt, stamp } = entry.stored!;
+      // Another page may have run the call. A stamp from before its making is below that page's, so it cannot run again.
+      const age = Math.abs(this.#runtime.clock.now() - madeAt) + CLOCK_MARGIN_MS;
+      const safe =
+        hasLock && !entry.restored
+          ? entry.stamp
+          : Math.max(ONLY_ASK, Math.floor(this.#connection.time - age));
+      const id = this.#idOf(entry);
+      if (!this.#store.noteOf(id)) this.#store.setNote(id, String(stamp ?? safe));
+    }
   }
 
   #idOf({ restored, call }: Entry): string {
@@ -347,7 +369,7 @@ export class CallOutbox implements Keeper {
     if (!entry.stored || entry.stored.visitor) this.#ownerless.delete(entry);
     if (stamp !== undefined)
       entry.fields ??= {
-        stamp: isTaken ? ONLY_ASK : (old?.stamp ?? stamp),
+        stamp: isTaken ? Number(this.#store.noteOf(this.#idOf(entry))) || ONLY_ASK : (old?.stamp ?? stamp),
         ...((restored || isTaken || old?.isShared) && { repeated: true }),
         // Other tabs may be sending it too, and need its outcome, so it acknowledges nothing.
         ...(restored && {
@@ -361,7 +383,10 @@ export class CallOutbox implements Keeper {
     if (!end) return;
     const { error, stays, finish } = end;
     this.#entries.delete(entry.call);
-    if (entry.stored && !stays) this.#undeleted.add(this.#idOf(entry));
+    if (entry.stored && !stays) {
+      this.#undeleted.add(this.#idOf(entry));
+      this.#store.setNote(this.#idOf(entry), SETTLED);
+    }
     if (!error) return;
     if (stays && entry.stored && (old || hasFailed))
       finish(unknown(error, "It is kept, and is sent when its visitor is back."));

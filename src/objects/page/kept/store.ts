@@ -47,6 +47,9 @@ export interface StoredLogin extends Pick<StoredCall, "url" | "token" | "release
   readonly views: readonly StoredView[];
 }
 
+export const idOf = ({ session, sequence }: Pick<StoredCall, "session" | "sequence">): string =>
+  `${session} ${sequence}`;
+
 export const hashOf = (token: string | null | undefined): string | undefined =>
   token && typeof token === "string" ? sha256(new TextEncoder().encode(token)).join() : undefined;
 
@@ -64,6 +67,10 @@ export interface CallStore extends Records<StoredCall> {
   hold(session: string): () => void;
   /** The sessions that are alive. Undefined where the browser cannot tell. */
   held(): Promise<readonly string[] | undefined>;
+  /** What a page that could not write has noted about a call (`notes.ts`). */
+  noteOf(id: string): string | undefined;
+  /** Undefined deletes the note. The browser may refuse, so only `noteOf` tells what is noted. */
+  setNote(id: string, note: string | undefined): void;
 }
 
 interface Request<T> {
@@ -92,6 +99,7 @@ interface Database extends Pick<Request<never>, "addEventListener"> {
 
 const browser = globalThis as {
   readonly indexedDB?: { open(name: string): Request<Database> };
+  readonly localStorage?: Record<string, string>;
   readonly navigator?: {
     readonly locks?: {
       request(name: string, hold: () => Promise<void>): Promise<void>;
@@ -176,12 +184,28 @@ function recordsIn<Value extends object>(name: string): Records<Value> {
 export const browserViews = (): Records<StoredLogin> | undefined =>
   "indexedDB" in browser ? recordsIn("kvorum-views") : undefined;
 
-/** IndexedDB and Web Locks. Undefined outside a browser. */
+/** IndexedDB, localStorage and Web Locks. Undefined outside a browser. */
 export function browserStore(): CallStore | undefined {
   if (!("indexedDB" in browser)) return undefined;
   const locks = browser.navigator?.locks;
   return {
     ...recordsIn<StoredCall>(NAME),
+    noteOf(id) {
+      try {
+        return browser.localStorage?.[`${NAME} ${id}`];
+      } catch {
+        // Where localStorage is forbidden, no page has made a note.
+        return undefined;
+      }
+    },
+    setNote(id, note) {
+      try {
+        if (note === undefined) delete browser.localStorage![`${NAME} ${id}`];
+        else browser.localStorage![`${NAME} ${id}`] = note;
+      } catch {
+        // A call without its note is only asked about, and the failure of the store is reported already.
+      }
+    },
     hold(session) {
       let release: () => void;
       const released = new Promise<void>((resolve) => (release = resolve));
