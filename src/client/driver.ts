@@ -20,6 +20,7 @@ import {
   type MachineOptions,
 } from "./machine/machine.ts";
 import type { Outcome } from "./machine/outcome.ts";
+import type { Heap } from "./process/heap.ts";
 import { isOutdated } from "./topology.ts";
 
 /** The client's clock and random source. Those of a `World` fit. */
@@ -32,6 +33,8 @@ export interface ClientRuntime {
   readonly random: Pick<Random, "next">;
   /** Names the process as the owner of locks. Default: its host and process id. */
   readonly name?: string;
+  /** Finds the heap within which servers keep their objects. Default: they have no limit. */
+  readonly heap?: (() => Heap | undefined) | undefined;
 }
 
 export type OutcomeListener = (outcome: Outcome) => void;
@@ -45,6 +48,7 @@ export class ClientDriver {
   readonly realClock: ClientRuntime["clock"];
   readonly random: ClientRuntime["random"];
   readonly name: string | undefined;
+  readonly heap: ClientRuntime["heap"];
   /** Exposed for watches and channels, which do their own routing. */
   readonly transport: ClientTransport;
   readonly #machine: ClientMachine;
@@ -64,13 +68,14 @@ export class ClientDriver {
 
   constructor(
     transport: ClientTransport,
-    { clock, random, name }: ClientRuntime,
+    { clock, random, name, heap }: ClientRuntime,
     options?: Partial<MachineOptions>,
   ) {
     this.clock = clock;
     this.realClock = clock.real ?? clock;
     this.random = random;
     this.name = name;
+    this.heap = heap;
     this.transport = transport;
     this.#machine = new ClientMachine(() => random.next(), { ...DEFAULT_MACHINE_OPTIONS, ...options });
     transport.listen({

@@ -1,6 +1,7 @@
 /** Options and set-up shared by the Node.js and browser versions of `connect`. */
 import { KvorumError } from "../../core/errors.ts";
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../connect.ts";
+import { processHeap } from "../process/heap.ts";
 import type { Target } from "./address.ts";
 import { systemClock } from "./system-clock.ts";
 import { type SocketOptions, SocketTransport } from "./socket-transport.ts";
@@ -53,7 +54,7 @@ export async function openTransport<const K extends Keyspaces>(
   try {
     // Randomness is used only for jitter.
     const random = { next: () => Math.random() };
-    return await openClient(transport, { clock, random }, options, SOCKET_OPTIONS);
+    return await openClient(transport, { clock, random, heap: processHeap }, options, SOCKET_OPTIONS);
   } catch (error) {
     throw explained(error, transport);
   }

@@ -4,6 +4,7 @@ import { type ClientOptions, type Database, type Keyspaces, openClient } from ".
 import { hasSignOfDevelopment } from "../../client/development.ts";
 import { directories } from "../../client/directory/directory.ts";
 import { stoppingAtBreakpoints } from "../../client/process/breakpoints.ts";
+import { processHeap } from "../../client/process/heap.ts";
 import { systemClock } from "../../client/socket/system-clock.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { SILENT } from "../../core/silent-logger.ts";
@@ -88,7 +89,7 @@ export async function createNode({
         else node.whenReady(() => end());
       }),
     connect: async (clientOptions) => {
-      const runtime = { clock: stoppingAtBreakpoints(clock), random: createNodeRandom() };
+      const runtime = { clock: stoppingAtBreakpoints(clock), random: createNodeRandom(), heap: processHeap };
       const database = await openClient(new NodeTransport(node, clock), runtime, {
         directories,
         ...clientOptions,

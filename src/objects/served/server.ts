@@ -58,12 +58,13 @@ export class ObjectServer {
   }
 
   [METRICS](): ClassMetrics {
-    const { names, definition, objects, telemetry } = this.#host;
+    const { names, definition, objects, telemetry, shortage } = this.#host;
     return {
       keyspace: names.keyspace,
       className: definition.name,
       objects: objects.size,
       methods: telemetry.methods,
+      shortage,
     };
   }
 

@@ -58,6 +58,10 @@ export const RUNS = {
       command: "cold-objects.mjs --smoke --rounds 1 --seconds 0.05 --callers 4 --port PORT",
       prints: /read and write a key +\d[^]*an unloaded object +\d/,
     },
+    {
+      command: "busy-day.mjs --smoke --users 20 --servers 1 --loaded --only loop,messages,flood --port PORT",
+      prints: /loop +\d[^]*messages +\d[^]*flood +\d/,
+    },
     { command: "table-transfer.mjs --smoke --rows 3000 --port PORT", prints: /export +\d[^]*import +\d/ },
     {
       command: "tables.mjs --smoke --rows 300 --calls 5 --rounds 1 --port PORT",

@@ -34,6 +34,8 @@ export interface ClassMetrics {
   readonly className: string;
   readonly objects: number;
   readonly methods: ReadonlyMap<string, MethodMetrics>;
+  /** For a server: the objects that it has unloaded, and the loads that it has refused, for lack of memory. */
+  readonly shortage?: { readonly evicted: number; readonly refused: number };
 }
 
 export const METRICS: unique symbol = /* @__PURE__ */ Symbol("metrics");
@@ -45,11 +47,19 @@ export interface MetricsSource {
 
 export function metricsText(sources: readonly MetricsSource[]): string {
   const live: string[] = [];
+  const evicted: string[] = [];
+  const refused: string[] = [];
   const calls: string[] = [];
   const durations: string[] = [];
-  for (const { keyspace, className, objects, methods } of sources.map((source) => source[METRICS]())) {
+  for (const { keyspace, className, objects, methods, shortage } of sources.map((source) =>
+    source[METRICS](),
+  )) {
     const ofClass = `keyspace=${quotedLabel(keyspace)},class=${quotedLabel(className)}`;
     live.push(`{${ofClass}} ${objects}`);
+    if (shortage !== undefined) {
+      evicted.push(`{${ofClass}} ${shortage.evicted}`);
+      refused.push(`{${ofClass}} ${shortage.refused}`);
+    }
     for (const [method, metrics] of methods) {
       const labels = `${ofClass},method=${quotedLabel(method)}`;
       for (const [outcome, count] of Object.entries(metrics.outcomes))
@@ -59,6 +69,13 @@ export function metricsText(sources: readonly MetricsSource[]): string {
   }
   return (
     metricFamily("kvorum_objects_live", "gauge", "Objects that live in this process.", live) +
+    metricFamily("kvorum_objects_evicted_total", "counter", "Objects unloaded for lack of memory.", evicted) +
+    metricFamily(
+      "kvorum_object_loads_refused_total",
+      "counter",
+      "Loads refused for lack of memory.",
+      refused,
+    ) +
     metricFamily("kvorum_object_calls_total", "counter", "Runs of methods.", calls) +
     metricFamily("kvorum_object_call_seconds", "histogram", "From a method's start to its commit.", durations)
   );

@@ -7,6 +7,7 @@ import {
 } from "../../../api/objects/messages.ts";
 import { isRelayed, KEPT_FIELD, versionOf } from "../../../api/objects/served.ts";
 import * as directoryCalls from "../../../api/types/directory/calls.ts";
+import { BATCH } from "../../../api/types/directory/limits.ts";
 import type { DirectoryServer } from "../../../api/types/directory/replies.ts";
 import { OwnerCache } from "../../../client/directory/cache.ts";
 import type { Remote } from "../../../client/directory/remote.ts";
@@ -133,11 +134,13 @@ const OVERDUE_MS = 600;
 /** A server of 0.3.0 keeps the named timers and the messages of its objects, but does nothing about them. */
 export async function takeFromOldServers(
   host: Backend,
+  servers: readonly DirectoryServer[],
   due: readonly { readonly object: string; readonly at: number }[],
 ): Promise<void> {
+  if (servers.every(({ name }) => isRelayed(name))) return;
   const objects = [
     ...new Set(due.flatMap(({ object, at }) => (at < host.time() - OVERDUE_MS ? object : []))),
-  ];
+  ].slice(0, BATCH);
   if (objects.length === 0) return;
   const { keys } = await host.directory.ask(directoryCalls.owners(objects));
   const stuck = objects.filter((_, at) => keys[at]!.owners.some(({ name }) => !isRelayed(name)));

@@ -33,6 +33,10 @@ const candidateOf = (server: DirectoryServer): Candidate => ({
   guess: server.name.endsWith(SERVER_SUFFIX) ? { ...server, token: GUESSED, shared: false } : undefined,
 });
 
+/** The servers among which the directory chooses the owner of a sleeping object. */
+export const candidatesAmong = (servers: readonly DirectoryServer[]): Candidate[] =>
+  servers.filter(({ name, status }) => status === "up" && readsAllRequests(name)).map(candidateOf);
+
 export class Targets {
   readonly #directory: Remote;
   readonly #owners: Lookups;
@@ -74,8 +78,6 @@ export class Targets {
     this.#servers = [];
     // The ordinary look-up, which follows, reports the problem.
     const { servers } = await this.#directory.ask(directoryCalls.info()).catch(() => ({ servers: [] }));
-    this.#servers = servers
-      .filter(({ name, status }) => status === "up" && readsAllRequests(name))
-      .map(candidateOf);
+    this.#servers = candidatesAmong(servers);
   }
 }

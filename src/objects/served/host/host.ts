@@ -22,7 +22,6 @@ import { closedError } from "../../../client/errors.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
 import { notifyLater } from "../../../client/process/contexts.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
-import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import { PendingMap } from "../../../core/algorithms/pending-map.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
@@ -38,6 +37,9 @@ import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
 import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
+import { WorkPacer, SLOTS } from "../schedule/pacer.ts";
+import { ALARM } from "../timers/table.ts";
+import { ObjectMemory } from "./memory.ts";
 import { DueSearch } from "./due-search.ts";
 import { CLOSE } from "../owner/socket-connection.ts";
 import { SocketIndex } from "../sockets/socket-index.ts";
@@ -117,6 +119,10 @@ export class ServerHost implements HostServices {
   readonly deploys: Deploys;
   readonly telemetry: Telemetry;
   readonly slices: TimeSlices;
+  readonly pacer: WorkPacer;
+  readonly memory: ObjectMemory;
+  /** How many objects were unloaded, and how many loads refused, for lack of memory. */
+  readonly shortage = { evicted: 0, refused: 0 };
   readonly recentCalls = new RecentCalls();
   readonly awaitingMethods = new Set<string>();
   readonly methodTimeout: Millis;
@@ -128,25 +134,30 @@ export class ServerHost implements HostServices {
   /** Set by `start`. */
   serving!: Serving;
   /** The sleeping objects that are loaded only to be read. Each read is confirmed as an owner's is. */
-  readonly #unowned = new RecentMap<string, LiveObject>();
+  readonly #unowned = new Map<string, LiveObject>();
+  /** Those of them that were read since `#unownedAgedAt`. */
+  readonly #readLately = new Set<string>();
   #unownedAgedAt: Millis = 0;
   readonly #terms: ServerTerms;
   readonly #network: PeerNetwork;
   readonly #admission: CallAdmission = new CallAdmission(this);
   readonly #liveness: Liveness;
-  readonly #dueSearch: DueSearch;
+  readonly #dueSearches: readonly DueSearch[];
   readonly #waitingSweep: WaitingSweep;
   /** The objects that wait for the next heartbeat before they start a call. */
   readonly #stalled = new Set<string>();
   readonly #objects = new Map<string, LiveObject>();
   /** The tasks of objects that the directory has yet to bring here. */
   readonly #arriving = new PendingMap<string, Task[]>();
+  /** The sockets, viewers, streams and long work of each object that has any. */
+  readonly #pins = new Map<string, number>();
   readonly #forgetClient: () => void;
   /** Told when the network opens, or why it does not. */
   #opening: ((error?: KvorumError) => void) | null = null;
   #queuedBytes = 0;
   #timer: TimerHandle | null = null;
   #lastProblem = "";
+  #isShutDown = false;
 
   constructor(caller: Caller, names: Names, definition: Definition, terms: ServerTerms) {
     const { driver } = caller;
@@ -169,7 +180,13 @@ export class ServerHost implements HostServices {
     this.methodTimeout = terms.methodTimeout;
     this.#terms = terms;
     this.commits = new Commits(caller, names.keyspace, this.dueIndex);
-    this.#dueSearch = new DueSearch(this, (error) => this.#reportOnce(error));
+    this.memory = ObjectMemory.of(driver);
+    this.memory.open();
+    // Timers that await have no slot, but their objects cannot be unloaded.
+    this.pacer = new WorkPacer(driver, () => !this.memory.isTight || this.running.size < SLOTS);
+    this.#dueSearches = (definition.has(ALARM) ? (["alarm", "wake"] as const) : (["wake"] as const)).map(
+      (kind) => new DueSearch(this, kind, (error) => this.#reportOnce(error)),
+    );
     this.#waitingSweep = new WaitingSweep(this, (error) => this.#reportOnce(error));
     this.#liveness = new Liveness(this, terms, {
       onServers: (others) => {
@@ -259,10 +276,39 @@ export class ServerHost implements HostServices {
     this.deploys.placement.onReleased(name);
     const live = this.#objects.get(name);
     const forget = (): string | undefined => {
-      if (this.#objects.get(name) === live) this.#objects.delete(name);
+      if (live !== undefined) this.#drop(live);
       return reason === "moved" ? MOVED : undefined;
     };
     return live?.stop(isHandover)?.then(forget) ?? forget();
+  }
+
+  #drop(live: LiveObject): void {
+    const { name } = live;
+    if (this.#objects.get(name) === live) this.#objects.delete(name);
+    if (this.#unowned.get(name) === live) this.#unowned.delete(name);
+    this.#readLately.delete(name);
+    this.active.delete(live);
+    this.#activeBefore.delete(live);
+    this.memory.remove(live);
+  }
+
+  evict(live: LiveObject): boolean {
+    if (this.#pins.has(live.name)) return false;
+    this.shortage.evicted++;
+    this.#giveUp(live);
+    return true;
+  }
+
+  onLoadRefused(live: LiveObject): void {
+    this.shortage.refused++;
+    this.#giveUp(live);
+  }
+
+  #giveUp(live: LiveObject): void {
+    if (this.#objects.get(live.name) !== live) return this.#drop(live);
+    this.memory.remove(live);
+    live.guard(() => live.compact());
+    this.serving.forget(live.name);
   }
 
   /** The objects that have been used since they came here. */
@@ -281,6 +327,9 @@ export class ServerHost implements HostServices {
   /** Resolves when the last answers have left. */
   shutDown(): Promise<void> {
     this.#timer?.cancel();
+    if (!this.#isShutDown) this.memory.close();
+    this.#isShutDown = true;
+    for (const live of this.#unowned.values()) this.#drop(live);
     this.#liveness.stop();
     this.deploys.stop();
     this.streams.close();
@@ -306,12 +355,23 @@ export class ServerHost implements HostServices {
 
   renew(name: string, token: number): LiveObject {
     const live = new LiveObject(this, name, token);
-    (token === UNOWNED ? this.#unowned : this.#objects).set(name, live);
+    const objects = token === UNOWNED ? this.#unowned : this.#objects;
+    if (objects.has(name)) this.memory.remove(objects.get(name)!);
+    objects.set(name, live);
+    this.memory.add(live);
     return live;
   }
 
   pin(name: string): () => void {
-    return this.serving.pin(name);
+    let unpin: (() => void) | null = this.serving.pin(name);
+    this.#pins.set(name, (this.#pins.get(name) ?? 0) + 1);
+    return () => {
+      if (unpin === null) return;
+      unpin();
+      unpin = null;
+      if (this.#pins.get(name) === 1) this.#pins.delete(name);
+      else this.#pins.set(name, this.#pins.get(name)! - 1);
+    };
   }
 
   get lostAt(): number {
@@ -349,6 +409,7 @@ export class ServerHost implements HostServices {
     }
     const live = this.#objects.get(name);
     if (task.kind === "call" && task.request.kind === "read") {
+      if (task.isRead && live === undefined) this.#readLately.add(name);
       if (task.isRead) (live ?? this.#unowned.get(name) ?? this.renew(name, UNOWNED)).add(task);
       else this.settle(task, AGAIN);
     } else if (live !== undefined) live.add(task);
@@ -365,13 +426,17 @@ export class ServerHost implements HostServices {
     const [first] = tasks;
     try {
       const mayBeAsleep =
-        first?.kind === "call" && first.request.isGuess === true && hasWaking(this.caller.driver);
+        (first?.kind === "due" || (first?.kind === "call" && first.request.isGuess === true)) &&
+        hasWaking(this.caller.driver);
       const asked = mayBeAsleep ? this.serving.askFor(name) : undefined;
-      const earlyRead = asked === undefined ? null : readFirst(this, name);
+      const earlyRead =
+        asked !== undefined && this.memory.admits(this.#arriving.size) ? readFirst(this, name) : null;
       const assigned = asked && (await asked);
       await this.serving.handle(name, ({ token }) => {
+        const live = this.renew(name, token);
+        live.wasAsleep = token === assigned;
         // If the object has come from another owner, that one may have committed after the read.
-        this.renew(name, token).earlyRead = token === assigned ? earlyRead : null;
+        live.earlyRead = live.wasAsleep ? earlyRead : null;
         for (const task of arrived()) this.#objects.get(name)!.add(task);
       });
     } catch (error) {
@@ -379,6 +444,7 @@ export class ServerHost implements HostServices {
       if (!(error instanceof KvorumError)) this.report(error);
       const answer = passes || !(error instanceof KvorumError) ? AGAIN : refusal(error);
       for (const task of arrived()) this.settle(task, answer);
+      this.pacer.free(name);
     }
   }
 
@@ -429,7 +495,7 @@ export class ServerHost implements HostServices {
     }
     if (clock.now() - this.#unownedAgedAt >= this.#terms.idle / 2) {
       this.#unownedAgedAt = clock.now();
-      this.#unowned.age();
+      for (const [name, live] of this.#unowned) if (!this.#readLately.delete(name)) this.#drop(live);
     }
     for (const [live, since] of this.running) {
       this.use(live.name);
@@ -438,9 +504,11 @@ export class ServerHost implements HostServices {
       const detail = `A method of ${JSON.stringify(live.name)} did not end within methodTimeout (${methodTimeout} ms).`;
       live.runner.abort(new KvorumError("aborted", `${detail} It has changed nothing.`));
     }
+    this.memory.tick();
+    this.pacer.tick();
     if (this.serving.status !== "up") return;
     this.socketIndex.tick();
-    this.#dueSearch.tick();
+    for (const search of this.#dueSearches) search.tick();
     this.#waitingSweep.tick();
   }
 }

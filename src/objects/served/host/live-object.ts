@@ -38,6 +38,8 @@ import { ObjectTables } from "../owner/tables/tables.ts";
 import { TriggerRunner } from "../triggers/runner.ts";
 import type { Feeds } from "../views/feeds.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
+import { Permits, laneOf } from "./permits.ts";
+import type { ObjectMemory, Resident } from "./memory.ts";
 import { serveReads } from "./reads.ts";
 import type { Run } from "../owner/run.ts";
 import { TaskRunner } from "./runner.ts";
@@ -49,13 +51,22 @@ import { TasksAside, type Wait, WAITS } from "../owner/waits.ts";
 const RELOAD_PAUSE_MS = 10_000;
 /** The same for one that a restore has closed. Its timers are late by at most this much afterwards. */
 const CLOSED_PAUSE_MS = 3000;
+/** An empty object takes about as much memory as a state of so many stored bytes. */
+const EMPTY_WEIGHT = 512;
 const HAS_LEFT = "its object has left the server";
 
 const nothing = (): void => undefined;
 
-type Host = HostServices & { readonly socketIndex: SocketIndex; readonly streams: OpenStreams };
+type Host = HostServices & {
+  readonly socketIndex: SocketIndex;
+  readonly streams: OpenStreams;
+  readonly memory: ObjectMemory;
+  /** Gives up an object to free its memory, unless something pins it. */
+  evict(object: LiveObject): boolean;
+  onLoadRefused(object: LiveObject): void;
+};
 
-export class LiveObject implements OwnedObject, CommitListener {
+export class LiveObject implements OwnedObject, CommitListener, Resident {
   readonly name: string;
   readonly host: Host;
   readonly store: ObjectStore;
@@ -70,15 +81,20 @@ export class LiveObject implements OwnedObject, CommitListener {
   /** Null unless the loaded state has any. */
   tables: ObjectTables | null = null;
   #triggers: TriggerRunner | null = null;
-  /** For the first load of an object that had no owner: the read that ran beside its assignment. */
+  /** For the first load: the object had no owner, and this read may have run beside its assignment. */
+  wasAsleep = false;
   earlyRead: Promise<FirstRead> | null = null;
   upkeepRefusedAt: Millis = -Infinity;
+  weight = 0;
+  previous: Resident | null = null;
+  next: Resident | null = null;
   readonly #token: number;
   #queue: TaskQueue | null = null;
   #runner: TaskRunner | null = null;
   #commitQueue: CommitQueue | null = null;
   #scheduler: ObjectScheduler | null = null;
   #connections: ObjectSockets | null = null;
+  #permits: Permits | null = null;
   #isLoading = false;
   /** The indexes do not load the object before this time. */
   #reloadAt: Millis | null = null;
@@ -116,15 +132,29 @@ export class LiveObject implements OwnedObject, CommitListener {
     return (this.#connections ??= new ObjectSockets(this.host, this.name));
   }
 
+  get permits(): Permits {
+    return (this.#permits ??= new Permits(this));
+  }
+
+  /** Whether a load, a commit or a step of a trigger is under way. */
+  get #isBusy(): boolean {
+    return this.#isLoading || this.#commitQueue?.isIdle === false || this.#triggers?.hasTurn === true;
+  }
+
+  /** Work that only waits for a slot is stored, and the index brings the object back for it. */
+  evict(): boolean {
+    const hasTasks = this.#queue?.isIdle === false && this.#permits?.awaitsSlot !== true;
+    return !hasTasks && !this.#isBusy && !this.host.pacer.has(this.name) && this.host.evict(this);
+  }
+
   /** Without tasks, frees what the next one can make again with neither a read nor the class's code. */
   compact(): void {
-    const hasTasks = this.#queue?.isIdle === false || this.#commitQueue?.isIdle === false;
-    if (hasTasks || this.#isLoading || this.#triggers?.hasTurn === true) {
+    if (this.#queue?.isIdle === false || this.#isBusy) {
       // A read may end without another step of the object.
       if (this.#onGone === null) this.host.active.add(this);
       return;
     }
-    this.#queue = this.#commitQueue = null;
+    this.#queue = this.#commitQueue = this.#permits = null;
     if (this.#runner?.isIdle) this.#runner = null;
     // Generators and background work keep the schedule with which they began.
     if (this.#runner === null && this.generators === null) this.loaded?.dropEmptySchedule();
@@ -154,6 +184,7 @@ export class LiveObject implements OwnedObject, CommitListener {
     // Later, since the step may still be on the stack.
     queueMicrotask(() => this.guard(() => this.abandon("its object is loaded again after an error")));
     queueMicrotask(() => this.guard(() => this.#turnAway(AGAIN)));
+    queueMicrotask(() => this.#permits?.close());
   }
 
   add(task: Task): void {
@@ -162,6 +193,7 @@ export class LiveObject implements OwnedObject, CommitListener {
       if (open?.kind === "call") this.runner.breakCircle(open);
       if (open?.kind === "call" && open !== task) this.followers?.onRepeated(open);
     }, task);
+    if (this.#permits?.awaitsSlot === true && laneOf(task) === null) this.#permits.hurry();
     this.resume();
   }
 
@@ -179,6 +211,7 @@ export class LiveObject implements OwnedObject, CommitListener {
     this.generators?.interruptAll(HAS_LEFT);
     return new Promise((resolve) => {
       this.#onGone = resolve;
+      this.#permits?.close();
       this.resume();
     });
   }
@@ -200,7 +233,13 @@ export class LiveObject implements OwnedObject, CommitListener {
   }
 
   keepTime(run: Run): void {
+    if (this.#runner?.running?.task.kind === "timer") this.host.pacer.take(this.name);
     this.guard(() => this.runner.keepTime(run));
+  }
+
+  /** A timer has ended that gave up its slot while it awaited. Generators and background work share its commit. */
+  paceCommit(): void {
+    if ((this.#onGone ?? this.generators ?? this.runner.background) === null) this.permits.delayCommit();
   }
 
   sockets(): readonly ObjectSocket[] {
@@ -254,8 +293,17 @@ export class LiveObject implements OwnedObject, CommitListener {
 
   /** Does what can be done now. Whatever delays a task calls this when it no longer does. */
   resume(): void {
-    this.host.active.add(this);
+    const { active, memory, pacer } = this.host;
+    active.add(this);
     this.guard(() => this.#advance());
+    memory.touch(this, this.#permits?.awaitsMemory === true ? 0 : EMPTY_WEIGHT + (this.loaded?.size ?? 0));
+    if (pacer.has(this.name) && !this.#needsSlot) pacer.free(this.name);
+  }
+
+  /** A method that awaits needs no slot. A timer that is due keeps the one with which its object was loaded. */
+  get #needsSlot(): boolean {
+    if (this.#isBusy) return true;
+    return this.runner.running === null && (this.queue.waiting.length > 0 || this.#scheduler?.isDue === true);
   }
 
   #advance(): void {
@@ -316,8 +364,10 @@ export class LiveObject implements OwnedObject, CommitListener {
     if (this.#triggers?.hasTurn === true) return WAITS.trigger;
     if (!commitQueue.admitsCall) return WAITS.commit;
     if (this.#token !== UNOWNED && !this.host.use(this.name)) return WAITS.lease;
-    if (this.loaded !== null && !this.host.slices.admits(this)) return WAITS.slice;
-    return this.loaded?.state.graph.needsReload === true && !commitQueue.isEmpty ? WAITS.commit : null;
+    if (this.loaded?.state.graph.needsReload === true && !commitQueue.isEmpty) return WAITS.commit;
+    const mayBePaced = laneOf(this.queue.waiting[0]!) !== null || this.#permits?.awaitsSlot === true;
+    if (mayBePaced && this.permits.delaysTasks()) return WAITS.slot;
+    return this.loaded !== null && !this.host.slices.admits(this) ? WAITS.slice : null;
   }
 
   /** The crash guard comes last, since it marks the task as running. */
@@ -357,6 +407,7 @@ export class LiveObject implements OwnedObject, CommitListener {
   // Commits
 
   onCommitted(committed: readonly Ended[]): void {
+    if (this.commitQueue.isEmpty) this.host.pacer.free(this.name);
     this.tables?.revisions.onCommitted();
     if (this.loaded?.isBlank === false) this.host.deploys.onStored(this.name);
     for (const { task, answer, progress } of committed) {
@@ -423,8 +474,14 @@ export class LiveObject implements OwnedObject, CommitListener {
       this.queue.wait = WAITS.release;
       return;
     }
+    const endLoad = this.permits.beginLoad();
+    if (endLoad === null) {
+      this.queue.wait = WAITS.memory;
+      return;
+    }
     this.#isLoading = true;
-    const wasAsleep = this.earlyRead !== null;
+    const { wasAsleep } = this;
+    this.wasAsleep = false;
     const first = this.earlyRead ?? readFirst(this.host, this.name);
     this.earlyRead = null;
     try {
@@ -452,6 +509,12 @@ export class LiveObject implements OwnedObject, CommitListener {
     }
     this.#isLoading = false;
     this.resume();
+    endLoad();
+  }
+
+  refuseLoad(answer: Answer): void {
+    this.#turnAway(answer);
+    this.host.onLoadRefused(this);
   }
 
   #onLoaded(loaded: LoadedState, version: number): void {

@@ -29,7 +29,8 @@ const NONE: readonly never[] = [];
 const nothing = (): void => undefined;
 const unchanged = (result: string): Applied => ({ ok: true, result, patch: null, undo: nothing });
 
-type RunningObject = FollowedObject & StreamingObject & { readonly connections: ObjectSockets };
+type RunningObject = FollowedObject &
+  StreamingObject & { readonly connections: ObjectSockets; paceCommit(): void };
 
 /** What a task comes to. */
 type Plan = { readonly method: string; readonly args: string | readonly unknown[] } | Applied;
@@ -83,6 +84,7 @@ export class TaskRunner {
       if (!running.isStale) {
         if (!outcome.ok && task.measurement !== undefined) task.measurement.error = outcome.error;
         host.recentCalls.add(run, plan.method, startedAt, outcome);
+        if (hasAwaited && task.kind === "timer") this.#object.paceCommit();
         if (this.background === null) this.finish(task, run, loaded, outcome);
         else this.background.endCall(loaded, () => this.finish(task, run, loaded, outcome));
       } else if (!outcome.ok) {

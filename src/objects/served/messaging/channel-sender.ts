@@ -36,6 +36,8 @@ export interface SendingObject {
   committed(): Promise<boolean>;
   /** Runs `change` between two calls, for the next commit. Stays pending if the object is unloaded first. */
   update(change: () => void): Promise<void>;
+  /** Tells the server of a request, so that it starts timers no faster than their messages are taken. */
+  sending<R>(channel: Channel, request: Promise<R>): Promise<R>;
   onDelayed(channel: Channel, error: ErrorRecord): void;
   onRefused(refused: Refused): void;
   onReleased(channel: Channel): void;
@@ -103,7 +105,7 @@ export class ChannelSender {
     const receiver = await this.#receiverAfterCommit();
     if (receiver === null) return;
     const areLater = receiver.runsInSender ? await areFromLater(messages, host) : [];
-    const outcomes = await Promise.allSettled(
+    const delivered = Promise.allSettled(
       messages.map(async ({ method, args, signature, onRefused, sentAt, onBehalfOf }, at) => {
         const awaitsMethod = onRefused === undefined && host.time() - sentAt < DEPLOY_MS;
         const sequence = next + at;
@@ -122,6 +124,7 @@ export class ChannelSender {
         });
       }),
     );
+    const outcomes = await (this.#failures === 0 ? this.#object.sending(channel, delivered) : delivered);
     if (this.#isStopped) return;
     const errors: (ErrorRecord | null)[] = [];
     for (const outcome of outcomes) {

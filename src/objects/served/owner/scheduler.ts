@@ -34,7 +34,7 @@ export class ObjectScheduler implements SendingObject {
   readonly #object: ScheduledObject;
   /** That of the loaded state. */
   #schedule: Schedule | null = null;
-  #armed: { readonly id: string; readonly handle: TimerHandle } | null = null;
+  #armed: { readonly id: string; readonly at: number; readonly handle: TimerHandle } | null = null;
   #senders: Map<Channel, ChannelSender> | null = null;
   /** The timers that are due, but wait for the crash guard or an index. */
   #paused: readonly Timer[] = NONE;
@@ -53,6 +53,11 @@ export class ObjectScheduler implements SendingObject {
     const loaded = this.#object.loaded!;
     this.#scheduleOf(loaded);
     return new WaitingWork(this.host, loaded);
+  }
+
+  /** Whether the time has come for its next timer or its wake. */
+  get isDue(): boolean {
+    return this.#armed !== null && this.#armed.at <= this.host.time();
   }
 
   // The steps of a task
@@ -233,6 +238,10 @@ export class ObjectScheduler implements SendingObject {
     this.#dispatch(channel);
   }
 
+  sending<R>({ keyspace }: Channel, request: Promise<R>): Promise<R> {
+    return this.host.pacer.sending(keyspace, request);
+  }
+
   onDelayed(channel: Channel, error: ErrorRecord): void {
     this.waiting.noteChannel(channel, whyOf(error, "receiver"));
   }
@@ -334,10 +343,14 @@ export class ObjectScheduler implements SendingObject {
       if (host.time() < at) {
         this.#disarm();
         this.#arm();
-      } else if (timer === null) void this.update(() => this.#disarm());
+      } else if (timer === null)
+        host.take(
+          this.name,
+          this.updateTask(() => this.#disarm(), true),
+        );
       else host.take(this.name, { kind: "timer", timer, ...event(`alarm ${id}`, at) });
     });
-    this.#armed = { id, handle };
+    this.#armed = { id, at, handle };
   }
 
   #disarm(): void {
@@ -349,11 +362,12 @@ export class ObjectScheduler implements SendingObject {
     return (this.#schedule = loaded.needSchedule());
   }
 
-  updateTask(change: () => void): Task {
+  updateTask(change: () => void, renews = false): Task {
     return {
       kind: "update",
       schedule: this.#schedule!,
       change,
+      renews,
       id: this.#newId(),
       stamp: null,
       bytes: 0,

@@ -7,6 +7,7 @@ import type { MethodMetrics } from "../../classes/telemetry/metrics.ts";
 import type { TracedEnd } from "../../classes/telemetry/trace.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
 import type { DueIndex } from "../schedule/due-index.ts";
+import type { WorkPacer } from "../schedule/pacer.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import type { SocketConnection, SocketHook } from "./socket-connection.ts";
 import type { Backend } from "../base/backend.ts";
@@ -46,6 +47,8 @@ export interface CallTask extends Queued, CallIdentity {
   /** The latest copy and its sender, which gets the answer. */
   request: Request;
   from: string;
+  /** The earlier copies from that sender, which have had no answer. */
+  copies: number;
   args: Uint8Array | null;
   readonly deadline: Millis;
   /** It has run here, and its commit has not been confirmed. */
@@ -112,6 +115,8 @@ interface UpdateTask extends Queued<null> {
   readonly kind: "update";
   readonly schedule: Schedule;
   readonly change: () => void;
+  /** It only moves the object's wake on. */
+  readonly renews: boolean;
 }
 
 /** An index entry that is due. It wakes the object, and is removed unless it is still valid. */
@@ -127,6 +132,7 @@ export interface ObjectHost extends Backend {
   readonly awaitingMethods: Set<string>;
   readonly methodTimeout: Millis;
   readonly dueIndex: DueIndex;
+  readonly pacer: WorkPacer;
   pin(name: string): () => void;
   /** The latest time at which a server may have died, as of a second ago. `checkForLoss` asks the directory now. */
   readonly lostAt: number;
@@ -158,6 +164,7 @@ export function callTask(from: string, request: Request, now: Millis, definition
     digest: isMade ? hash64(args, hash64(bytesOfText(method)).low).low : 0,
     request,
     from,
+    copies: 0,
     args,
     deadline: now + request.timeout,
     hasRun: false,

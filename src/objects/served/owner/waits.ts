@@ -27,6 +27,8 @@ export const WAITS = {
   key: { reason: "An idempotency key is being looked up." },
   release: { reason: "The object may have to move to a server of another release." },
   mark: { reason: "Work that a former owner may have begun is being recorded." },
+  slot: { reason: "The server works off other timers and messages first." },
+  memory: { reason: "The server has yet to find the memory to load the object." },
   sender: { reason: "An earlier call of the same caller waits.", isLong: true },
 } as const satisfies Record<string, Wait>;
 

@@ -18,8 +18,8 @@ import type { Names } from "../../../client/keyspaces/names.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { canMakeRoom } from "../../compat/served/old-nodes.ts";
 
-/** The owners of one page can be looked up at once. */
-const PAGE = BATCH;
+export const PAGE: number = BATCH;
+const BACKLOG_PAGE = 1024;
 
 export type DueKind = "alarm" | "wake";
 
@@ -128,30 +128,51 @@ export class DueIndex {
 
   /** The entries that are due at this time. Some are missed if others are removed meanwhile. */
   async *due(kind: DueKind | "waiting", time: number): AsyncGenerator<readonly DueEntry[], void, undefined> {
-    const base = INDEX_OFFSETS[kind];
     for (let offset = 0; ; offset += PAGE) {
-      const entries = await this.#read([base, base + time], offset, PAGE);
-      yield entries.map(({ member, score }) => {
-        const text = textOf(member);
-        return {
-          id: text.slice(0, text.indexOf(":")),
-          object: text.slice(text.indexOf(":") + 1),
-          at: score - base,
-        };
-      });
+      const entries = await this.#page(kind, 0, time, { reverse: false, offset, limit: PAGE });
+      yield entries;
       if (entries.length < PAGE) return;
+    }
+  }
+
+  /** The last page of the entries between two times. */
+  latest(kind: DueKind, from: number, to: number): Promise<DueEntry[]> {
+    return this.#page(kind, from, to, { reverse: true, offset: 0, limit: PAGE });
+  }
+
+  /** All entries between two times, oldest first. Pages count from the end, so removals make it skip no entry. */
+  async *backlog(kind: DueKind, from: number, to: number): AsyncGenerator<DueEntry[], void, undefined> {
+    const base = INDEX_OFFSETS[kind];
+    for (let left = await this.#read(sortedSetCalls.countByScore([base + from, base + to])); left > 0;) {
+      const limit = Math.min(left, BACKLOG_PAGE);
+      left -= limit;
+      yield await this.#page(kind, from, to, { reverse: true, offset: left, limit });
     }
   }
 
   /** When the first entry is due; infinity if there is none. */
   async earliest(kind: DueKind): Promise<number> {
-    const base = INDEX_OFFSETS[kind];
-    const [first] = await this.#read([base, base + WAKE_OFFSET - 1], 0, 1);
-    return first === undefined ? Infinity : first.score - base;
+    const [first] = await this.#page(kind, 0, WAKE_OFFSET - 1, { reverse: false, offset: 0, limit: 1 });
+    return first?.at ?? Infinity;
   }
 
-  async #read(scores: [number, number], offset: number, limit: number) {
-    const call = sortedSetCalls.rangeByScore(scores, { reverse: false, offset, limit });
+  /** Oldest first, from whichever end the page is counted. */
+  async #page(
+    kind: DueKind | "waiting",
+    from: number,
+    to: number,
+    page: sortedSetCalls.Page,
+  ): Promise<DueEntry[]> {
+    const base = INDEX_OFFSETS[kind];
+    const entries = await this.#read(sortedSetCalls.rangeByScore([base + from, base + to], page));
+    return (page.reverse ? entries.toReversed() : entries).map(({ member, score }) => {
+      const text = textOf(member);
+      const colon = text.indexOf(":");
+      return { id: text.slice(0, colon), object: text.slice(colon + 1), at: score - base };
+    });
+  }
+
+  async #read<R>(call: Call<R>): Promise<R> {
     return call.decode(
       await this.#caller.read(this.#target, this.#command(call), { consistency: "linearizable" }),
     );

@@ -126,6 +126,11 @@ export class LoadedState {
     this.#size = this.#largestSize = state.size;
   }
 
+  /** The bytes of its state, as stored. */
+  get size(): number {
+    return this.#size;
+  }
+
   get replies(): ReplyTable {
     if (typeof this.#replies === "string") this.#replies = ReplyTable.unpack(this.#replies);
     return this.#replies;

@@ -1,0 +1,76 @@
+/** The JavaScript heap of this process, by which servers decide how many objects they keep. */
+import { builtin } from "./modules.ts";
+
+/** All sizes are bytes of long-lived data, which V8 calls the old generation. */
+export interface Heap {
+  /** The size at which the process runs out of memory. */
+  readonly limit: number;
+  /** Includes garbage, except just after a full collection. */
+  used(): number;
+  /** What counts towards the limit: it also includes the gaps between values. */
+  reserved(): number;
+  /** Calls back after each full garbage collection, until the returned function is called. */
+  onCollected(listener: () => void): () => void;
+}
+
+interface V8 {
+  getHeapStatistics(): { heap_size_limit: number };
+  getHeapSpaceStatistics(): { space_name: string; space_size: number; space_used_size: number }[];
+}
+
+interface PerfHooks {
+  readonly constants: { NODE_PERFORMANCE_GC_MAJOR: number };
+  readonly PerformanceObserver: {
+    readonly supportedEntryTypes?: readonly string[];
+    new (listener: (list: { getEntries(): { detail: { kind: number } }[] }) => void): {
+      observe(options: { type: string }): void;
+      disconnect(): void;
+    };
+  };
+}
+
+const MIB = 2 ** 20;
+/** Without flags, V8 reserves less than this share of its limit for short-lived data. */
+const YOUNG_SHARE = 0.1;
+
+/** The limit that V8 reports includes up to 192 MiB for short-lived data, however small a flag makes the rest. */
+export function oldGenerationLimit(reported: number, flags: string, workerMib?: number): number {
+  const mibOf = (space: string): number =>
+    Number(
+      [...flags.replaceAll("_", "-").matchAll(RegExp(`-max-${space}-space-size=(\\d+)`, "g"))].at(-1)?.[1],
+    );
+  const chosen = (mibOf("old") || workerMib || Infinity) * MIB;
+  return chosen < reported ? chosen : reported - (3 * mibOf("semi") * MIB || YOUNG_SHARE * reported);
+}
+
+let found: Heap | undefined;
+
+/** Undefined in runtimes that do not report their collections, such as Bun. */
+export function processHeap(): Heap | undefined {
+  const hooks = builtin("node:perf_hooks") as PerfHooks | undefined;
+  if (found !== undefined || !hooks?.PerformanceObserver.supportedEntryTypes?.includes("gc")) return found;
+  const v8 = builtin("node:v8") as V8;
+  const { env, execArgv } = builtin("node:process") as { env: Record<string, string>; execArgv: string[] };
+  const worker = builtin("node:worker_threads") as { resourceLimits?: { maxOldGenerationSizeMb?: number } };
+  const sumOf = (size: "space_size" | "space_used_size"): number =>
+    v8
+      .getHeapSpaceStatistics()
+      .reduce((sum, space) => sum + (space.space_name.startsWith("new_") ? 0 : space[size]), 0);
+  return (found = {
+    limit: oldGenerationLimit(
+      v8.getHeapStatistics().heap_size_limit,
+      [env["NODE_OPTIONS"], ...execArgv].join(" "),
+      worker.resourceLimits?.maxOldGenerationSizeMb,
+    ),
+    used: () => sumOf("space_used_size"),
+    reserved: () => sumOf("space_size"),
+    onCollected(listener) {
+      const observer = new hooks.PerformanceObserver((list) => {
+        if (list.getEntries().some(({ detail }) => detail.kind === hooks.constants.NODE_PERFORMANCE_GC_MAJOR))
+          listener();
+      });
+      observer.observe({ type: "gc" });
+      return () => observer.disconnect();
+    },
+  });
+}

@@ -1,0 +1,310 @@
+/** The bounds of a busy server (SPEC.md), by counts and in virtual time. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { passing } from "../../../client/cluster.testkit.ts";
+import { Serving } from "../../../client/directory/serving.ts";
+import type { Heap } from "../../../client/process/heap.ts";
+import { ClientStory } from "../../../client/simulated.testkit.ts";
+import { PEER_VERSION } from "../../../core/world.ts";
+import { served, servedContext } from "../../../entries/client.ts";
+import { ObjectStore } from "../owner/store.ts";
+import { SLOTS } from "../schedule/pacer.ts";
+import { LiveObject } from "./live-object.ts";
+import { ObjectMemory } from "./memory.ts";
+
+/** Each loaded object takes one unit. Like V8, it collects when half of the room since the last time is used up. */
+class CountedHeap implements Heap {
+  readonly limit: number;
+  readonly objects = new Set<unknown>();
+  peak = 0;
+  /** The share of its reserved memory that is not gaps. */
+  density = 1;
+  #own = 10;
+  #used = 10;
+  #collectsAt = 0;
+  #listener = (): void => undefined;
+
+  constructor(limit: number) {
+    this.limit = limit;
+  }
+
+  used = (): number => this.#used;
+  reserved = (): number => this.#used / this.density;
+
+  onCollected(listener: () => void): () => void {
+    this.#listener = listener;
+    return () => undefined;
+  }
+
+  /** Without an object, the program allocates for itself. */
+  allocate(object?: LiveObject): void {
+    if (object === undefined) this.#own++;
+    else this.objects.add(object);
+    this.peak = Math.max(this.peak, this.#own + this.objects.size);
+    if (++this.#used >= this.#collectsAt) this.collect();
+  }
+
+  collect(): void {
+    this.#used = this.#own + this.objects.size;
+    this.#collectsAt = (this.#used + this.limit) / 2;
+    queueMicrotask(this.#listener);
+  }
+}
+
+const namesOf = (count: number, prefix = "u"): string[] =>
+  Array.from({ length: count }, (_, at) => prefix + at);
+
+/** Counts the loads, the most loads and commits that were under way at once, and the objects in each heap. */
+function measure() {
+  const counts = { loads: 0, underWay: 0, peak: 0 };
+  const begin = (): number => (counts.peak = Math.max(counts.peak, ++counts.underWay));
+  const heapOf = ({ host }: LiveObject) => host.caller.driver.heap!() as CountedHeap | undefined;
+  const [{ load, commit }, { resume }, { remove }] = [
+    ObjectStore.prototype,
+    LiveObject.prototype,
+    ObjectMemory.prototype,
+  ];
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(ObjectStore.prototype, "load").mockImplementation(function (this: ObjectStore, ...args) {
+    counts.loads++;
+    begin();
+    return load.apply(this, args).finally(() => counts.underWay--);
+  });
+  vi.spyOn(ObjectStore.prototype, "commit").mockImplementation(function (
+    this: ObjectStore,
+    fields,
+    progress,
+    extras,
+    done,
+  ) {
+    begin();
+    commit.call(this, fields, progress, extras, (error) => {
+      counts.underWay--;
+      done(error);
+    });
+  });
+  vi.spyOn(LiveObject.prototype, "resume").mockImplementation(function (this: LiveObject) {
+    resume.call(this);
+    if (this.loaded !== null && heapOf(this)?.objects.has(this) === false) heapOf(this)!.allocate(this);
+  });
+  vi.spyOn(ObjectMemory.prototype, "remove").mockImplementation(function (this: ObjectMemory, object) {
+    heapOf(object as LiveObject)?.objects.delete(object);
+    remove.call(this, object);
+  });
+  return counts;
+}
+
+async function stage(story: ClientStory) {
+  const rung: string[] = [];
+  class User {
+    count = 0;
+    add(): number {
+      return ++this.count;
+    }
+    get(): number {
+      return this.count;
+    }
+    wait(duration: number): Promise<void> {
+      return story.sleep(duration);
+    }
+    ringAt(at: number, method: string, args: unknown[]): void {
+      servedContext().timers.set(method, { at, args });
+    }
+    _ring(): void {
+      rung.push(servedContext().name);
+      this.count++;
+    }
+    async _ringAfter(time: number): Promise<void> {
+      await story.sleep(Math.max(1, time - now()));
+      this._ring();
+    }
+    _report(): void {
+      const context = servedContext();
+      context.send(context.db.teams, "all").add();
+      this._ring();
+    }
+  }
+  const now = (): number => Math.round(story.host("n1").node!.wall());
+  const clients: { close(): void }[] = [];
+  async function open(heap?: Heap, version = 1) {
+    const declared = () => served(User, { readOnly: ["get"], version, migrate: (old) => old as User });
+    const client = await story.open({ keyspaces: { users: declared(), teams: declared() } }, undefined, heap);
+    clients.push(client.db);
+    return client;
+  }
+  const { db } = await open();
+  const user = (name: string) => db.users.get(name).call;
+  return {
+    db,
+    user,
+    rung,
+    now,
+    open,
+    clients,
+    counts: measure(),
+    sleep: (duration: number) => story.sleep(duration),
+    serve: async (heap?: Heap, idle = 60_000) =>
+      (await open(heap)).db.users.serve({ idle, onError: () => undefined }),
+    /** Resolves shortly before the timers are due. */
+    async setTimers(names: string[], method = "_ring", awaits = 0): Promise<void> {
+      const at = now() + 9000;
+      await Promise.all(names.map((name) => user(name).ringAt(at, method, awaits > 0 ? [at + awaits] : [])));
+      await story.sleep(at - now() - 50);
+    },
+  };
+}
+
+const play =
+  (tell: (scene: Awaited<ReturnType<typeof stage>>) => Promise<void>) => async (): Promise<void> => {
+    const story = new ClientStory({ nodes: 1, defaultShards: 1, peerVersion: PEER_VERSION });
+    for (const name of ["users", "teams"]) story.createKeyspace({ name, shards: 1 });
+    const scene = await passing(story.cluster, stage(story));
+    await passing(story.cluster, tell(scene));
+    for (const client of scene.clients) client.close();
+  };
+
+test(
+  "objects that fit stay, and then the least recently used of any class go",
+  play(async ({ db, open, user }) => {
+    const heap = new CountedHeap(100);
+    const [users, teams] = [
+      await (await open(heap)).db.users.serve(),
+      await (await open(heap)).db.teams.serve(),
+    ];
+    await user("regular").add();
+    for (const name of namesOf(62)) await db.teams.get(name).call.add();
+    expect(teams.objects()).toHaveLength(62);
+    for (const name of namesOf(100)) {
+      await user("regular").add();
+      await user(name).add();
+      expect(users.objects()).toContain("regular");
+    }
+    expect(heap.peak).toBeLessThan(90);
+    expect(teams.metrics()).toMatch(/^kvorum_objects_evicted_total\{.*\} 62$/m);
+  }),
+);
+
+test(
+  "bursts of calls and reads, and an upgrade, stay within the heap",
+  play(async ({ open, serve, user }) => {
+    const [heap, names] = [new CountedHeap(100), namesOf(250)];
+    const first = await serve(heap);
+    await Promise.all(names.map((name) => user(name).add()));
+    expect(await Promise.all(names.map((name) => user(name).get()))).toEqual(names.map(() => 1));
+    await first.drain();
+    expect(heap.objects.size).toBe(0);
+    const { db } = await open(heap, 2);
+    await db.users.serve();
+    expect(await db.users.upgrade()).toEqual({ upgraded: 250, current: 0, failed: [] });
+    expect(heap.peak).toBeLessThan(100);
+  }),
+);
+
+test(
+  "objects that leave gaps are unloaded before the next collection",
+  play(async ({ serve, user }) => {
+    const heap = Object.assign(new CountedHeap(100), { density: 0.78 });
+    await serve(heap);
+    for (const name of namesOf(80)) await user(name).add();
+    expect(heap.peak / heap.density).toBeLessThan(100);
+  }),
+);
+
+test(
+  "a program whose own data fills the heap does not thrash",
+  play(async ({ serve, user, counts }) => {
+    const heap = new CountedHeap(1000);
+    await serve(heap);
+    for (let round = 0; round < 20; round++) {
+      await Promise.all(namesOf(20).map((name) => user(name).add()));
+      if (round === 0) for (let unit = 0; unit < 860; unit++) heap.allocate();
+      else heap.collect();
+    }
+    expect(counts.loads).toBeLessThanOrEqual(30);
+  }),
+);
+
+test(
+  "while all objects are in use, loads wait, and are then refused as overloaded",
+  play(async ({ serve, user, sleep }) => {
+    const heap = new CountedHeap(100);
+    const server = await serve(heap);
+    const outcomes = namesOf(150).map((name) =>
+      user(name)
+        .wait(8000)
+        .then(
+          () => "ran",
+          ({ code }) => code as string,
+        ),
+    );
+    await sleep(6000);
+    expect(await user("patient").add()).toBe(1);
+    expect(new Set(await Promise.all(outcomes))).toEqual(new Set(["ran", "overloaded"]));
+    expect(heap.peak).toBeLessThan(100);
+    expect(server.metrics()).toMatch(/^kvorum_object_loads_refused_total\{.*\} [67]\d$/m);
+  }),
+);
+
+test.each([
+  ["loaded", 60_000],
+  ["sleeping", 200],
+])("timers of %s objects await side by side, but load and commit in turns", (_, idle) =>
+  play(async ({ serve, setTimers, sleep, rung, counts }) => {
+    await serve(undefined, idle);
+    await setTimers(namesOf(400), "_ringAfter", 2000);
+    counts.peak = 0;
+    await sleep(2500);
+    expect([rung.length, counts.underWay, counts.peak]).toEqual([400, 0, SLOTS]);
+  })(),
+);
+
+test(
+  "a call passes the timers of other objects, but not its own",
+  play(async ({ serve, setTimers, sleep, rung, user }) => {
+    await serve();
+    await setTimers(namesOf(900));
+    while (rung.length <= SLOTS) await sleep(1);
+    expect(await user(namesOf(900).findLast((name) => !rung.includes(name))!).add()).toBe(2);
+    expect(rung.length).toBeLessThan(900);
+  }),
+);
+
+test(
+  "only one of several servers asks for an object that is due",
+  play(async ({ serve, setTimers, sleep, rung }) => {
+    for (let servers = 0; servers < 4; servers++) await serve(undefined, 200);
+    await setTimers(namesOf(300));
+    const asked = vi.spyOn(Serving.prototype, "handle");
+    await sleep(1000);
+    expect([rung.length, asked.mock.calls.length]).toEqual([300, 300]);
+  }),
+);
+
+test(
+  "a dead receiver holds up no timer, and gets each message later",
+  play(async ({ db, open, serve, setTimers, sleep, rung }) => {
+    await serve();
+    await setTimers(namesOf(500), "_report");
+    await sleep(1500);
+    expect(rung).toHaveLength(500);
+    await (await open()).db.teams.serve();
+    await sleep(1000);
+    expect(await db.teams.get("all").call.get()).toBe(500);
+  }),
+);
+
+test(
+  "after a failover amid timers, a small heap suffices, and each takes effect once",
+  play(async ({ db, open, serve, setTimers, sleep, rung }) => {
+    const [heap, dying] = [new CountedHeap(200), await open()];
+    await db.teams.serve();
+    await dying.db.users.serve({ weight: 3 });
+    await serve(heap);
+    await setTimers(namesOf(400), "_report");
+    while (rung.length < 50) await sleep(1);
+    dying.process.kill();
+    dying.transport.close();
+    await sleep(8000);
+    expect(await db.teams.get("all").call.get()).toBe(400);
+    expect(heap.peak).toBeLessThan(200);
+  }),
+);

@@ -1,0 +1,197 @@
+/**
+ * Keeps the objects of all servers in a process within its heap (SPEC.md, "Memory"). Only a full garbage collection
+ * tells how much of the heap is in use, and nothing tells how much of that belongs to objects.
+ */
+import type { ClientDriver } from "../../../client/driver.ts";
+import type { Heap } from "../../../client/process/heap.ts";
+import { type Linked, LinkedList } from "../../../core/algorithms/linked-list.ts";
+
+/** The shares of the heap above which objects are unloaded, and above which no more are loaded if that fails. */
+const HIGH = 0.75;
+const FULL = 0.85;
+/** Gaps between large values can exhaust the heap before that. It is then full when this share is reserved. */
+const FULLY_RESERVED = 0.88;
+/** The objects that one step of unloading looks at, so that it does not block the event loop. */
+const MAX_VISITS = 4096;
+const MIN_LOADS = 8;
+const MAX_LOADS = 1024;
+
+const UNLIMITED: Heap = {
+  limit: Infinity,
+  used: () => 0,
+  reserved: () => 0,
+  onCollected: () => () => undefined,
+};
+
+/** An object in memory. */
+export interface Resident extends Linked<Resident> {
+  /** Its size relative to the others. Only `ObjectMemory` writes it. */
+  weight: number;
+  /** Unloads and removes the object, unless it is in use. */
+  evict(): boolean;
+}
+
+const memories = /* @__PURE__ */ new WeakMap<object, ObjectMemory>();
+
+export class ObjectMemory {
+  readonly #heap: Heap;
+  readonly #byUse = new LinkedList<Resident>();
+  /** The functions that start the waiting loads, oldest first. */
+  readonly #waiting = new Set<() => void>();
+  #loads = 0;
+  #weight = 0;
+  /** The smallest share of the heap in use since objects were last unloaded. Unloading did not free that much. */
+  #floor = 0;
+  /** The weight that is yet to be unloaded. */
+  #excess = 0;
+  /** The weight at which the heap has room again, and that at which loads wait. Infinite while it has room. */
+  #target = Infinity;
+  #ceiling = Infinity;
+  /** As of the last collection. Null if that found the heap too full, or if a load has since. */
+  #measured: { readonly share: number; readonly reserved: number; readonly weight: number } | null = null;
+  #servers = 0;
+  #stopWatching: (() => void) | undefined;
+
+  static of(driver: ClientDriver): ObjectMemory {
+    const heap = driver.heap?.();
+    if (!memories.has(heap ?? driver)) memories.set(heap ?? driver, new ObjectMemory(heap ?? UNLIMITED));
+    return memories.get(heap ?? driver)!;
+  }
+
+  private constructor(heap: Heap) {
+    this.#heap = heap;
+  }
+
+  /** A server has started. The heap is watched until each has called `close`. */
+  open(): void {
+    if (this.#servers++ > 0) return;
+    this.#floor = this.#share;
+    this.#stopWatching = this.#heap.onCollected(() => this.#onCollected());
+  }
+
+  close(): void {
+    if (--this.#servers === 0) this.#stopWatching!();
+  }
+
+  /** The heap is nearly full, and too many objects are in use to make room. */
+  get isTight(): boolean {
+    return this.#weight > this.#target;
+  }
+
+  get isFull(): boolean {
+    return this.#weight >= this.#ceiling;
+  }
+
+  add(resident: Resident): void {
+    this.#byUse.add(resident);
+  }
+
+  /** Makes the object the last to be unloaded. */
+  touch(resident: Resident, weight: number): void {
+    if (!this.#byUse.delete(resident)) return;
+    this.#byUse.add(resident);
+    this.#weight += weight - resident.weight;
+    resident.weight = weight;
+  }
+
+  remove(resident: Resident): void {
+    if (!this.#byUse.delete(resident)) return;
+    this.#weight -= resident.weight;
+    this.#excess -= resident.weight;
+    if (!this.isTight) this.#onRoom();
+  }
+
+  /** Whether so many further loads may begin now. */
+  admits(count: number): boolean {
+    return this.#waiting.size === 0 && this.#hasRoomFor(count);
+  }
+
+  /** Calls `start` when a load may begin, unless the returned function is called first. */
+  wait(start: () => void): () => void {
+    this.#waiting.add(start);
+    return () => this.#waiting.delete(start);
+  }
+
+  /** Counts a load until the returned function is first called. */
+  beginLoad(): () => void {
+    let isCounted = true;
+    this.#loads++;
+    return () => {
+      if (isCounted) this.#loads--;
+      isCounted = false;
+      this.#checkGrowth();
+      this.#startLoads();
+    };
+  }
+
+  /** Unloads what has to go, and starts the loads that then fit. Each server calls it four times a second. */
+  tick(): void {
+    let wanted = this.isFull ? this.#waiting.size : 0;
+    for (let left = Math.min(MAX_VISITS, this.#byUse.size); left > 0; left--) {
+      const oldest = this.#byUse.first;
+      if (oldest === null || !this.isTight || (this.#excess <= 0 && wanted <= 0)) break;
+      if (!oldest.evict()) this.touch(oldest, oldest.weight);
+      else if (!this.isFull) wanted--;
+    }
+    this.#startLoads();
+  }
+
+  get #share(): number {
+    return this.#heap.used() / this.#heap.limit;
+  }
+
+  get #reserved(): number {
+    return this.#heap.reserved() / this.#heap.limit;
+  }
+
+  #onCollected(): void {
+    const share = this.#share;
+    this.#floor = Math.min(this.#floor, share);
+    this.#measured = share > HIGH ? null : { share, reserved: this.#reserved, weight: this.#weight };
+    if (share > HIGH && share > this.#floor + (1 - this.#floor) / 3) this.#halve(share);
+    // Unloading in steps goes on below the mark, or the next collection would find the heap as full.
+    else if (share <= HIGH && this.#excess <= 0) this.#onRoom();
+    const isFull = this.isTight && (share > FULL || this.#reserved > FULLY_RESERVED);
+    this.#ceiling = isFull ? Math.min(this.#ceiling, this.#weight) : Infinity;
+    this.tick();
+  }
+
+  /** The next collection comes too late if the objects since the last one have left large gaps. */
+  #checkGrowth(): void {
+    const last = this.#measured;
+    const mayBeHigh = last !== null && last.share * this.#weight > HIGH * last.weight;
+    if (!(mayBeHigh || this.isTight) || this.#ceiling < Infinity) return;
+    if (this.#reserved <= Math.max(FULLY_RESERVED, last?.reserved ?? 0)) return;
+    this.#measured = null;
+    if (!this.isTight) this.#halve(HIGH);
+    if (this.isTight) this.#ceiling = this.#weight;
+    this.tick();
+  }
+
+  #halve(share: number): void {
+    this.#floor = share;
+    if (this.#weight > 0) this.#target = this.#excess = this.#weight / 2;
+  }
+
+  #onRoom(): void {
+    this.#target = this.#ceiling = Infinity;
+    this.#excess = 0;
+  }
+
+  /** The loads under way may take a quarter of the free heap, if each takes as much as the objects so far. */
+  #hasRoomFor(count: number): boolean {
+    const loads = this.#loads + count;
+    if (this.isFull || loads > MAX_LOADS) return false;
+    const loaded = Math.max(MIN_LOADS, this.#byUse.size - this.#waiting.size - this.#loads);
+    if (loads <= (this.isTight ? 1 : MIN_LOADS)) return true;
+    return loads <= (loaded * (1 / (this.isTight ? this.#reserved : this.#share) - 1)) / 4;
+  }
+
+  #startLoads(): void {
+    for (const start of this.#waiting) {
+      if (!this.#hasRoomFor(1)) return;
+      this.#waiting.delete(start);
+      start();
+    }
+  }
+}

@@ -1,0 +1,138 @@
+/** What one object waits for at a busy server: a slot for work that no caller awaits, and memory to load (SPEC.md). */
+import { AGAIN, type Answer, refusal } from "../../../api/objects/messages.ts";
+import { KvorumError } from "../../../core/errors.ts";
+import type { OwnedObject } from "../owner/owned-object.ts";
+import type { Task } from "../owner/tasks.ts";
+import { type Lane, STALLED_MS, type Ticket } from "../schedule/pacer.ts";
+import type { ObjectMemory } from "./memory.ts";
+
+/** How long a load waits in a full heap. Callers repeat after 3.5 and 7.5 s, so no copy is on its way by then. */
+const MAX_WAIT_MS = 5000;
+
+/** Null if somebody may await the task. */
+export function laneOf(task: Task): Lane | null {
+  if (task.kind === "update") return task.renews ? "renew" : "finish";
+  if (task.kind === "timer") return task.timer.isWork ? null : "timer";
+  return task.kind === "due" ? "renew" : null;
+}
+
+const isUnawaited = (task: Task): boolean => laneOf(task) !== null;
+
+type WaitingObject = OwnedObject & {
+  readonly host: { readonly memory: ObjectMemory };
+  /** Answers the waiting tasks of an object for which there is no memory. */
+  refuseLoad(answer: Answer): void;
+};
+
+export class Permits {
+  readonly #object: WaitingObject;
+  #ticket: Ticket | null = null;
+  /** Set while a load waits. */
+  #stopWaiting: (() => void) | null = null;
+  #mayLoad = false;
+
+  constructor(object: WaitingObject) {
+    this.#object = object;
+  }
+
+  get awaitsSlot(): boolean {
+    return this.#ticket !== null;
+  }
+
+  get awaitsMemory(): boolean {
+    return this.#stopWaiting !== null;
+  }
+
+  /** Whether the waiting tasks lack a slot. The object is resumed when it has one. */
+  delaysTasks(): boolean {
+    const { host, name, queue } = this.#object;
+    const isPaced = queue.waiting.every(isUnawaited);
+    const lane = queue.waiting.some(({ kind }) => kind === "timer") ? "timer" : laneOf(queue.waiting[0]!)!;
+    if (isPaced && this.#ticket?.lane === lane) return true;
+    this.#dropTicket();
+    if (!isPaced || host.pacer.tryTake(name, lane)) return false;
+    this.#enqueue(lane, () => this.#object.resume());
+    return true;
+  }
+
+  /** Holds back the next commit until the object has a slot. */
+  delayCommit(): void {
+    const { host, name, queue, commitQueue } = this.#object;
+    if (!queue.waiting.every(isUnawaited) || host.pacer.tryTake(name, "finish")) return;
+    const release = commitQueue.holdOpen();
+    this.#enqueue("finish", () => release(null));
+  }
+
+  /** Ends the wait for a slot, since somebody now waits for the object. */
+  hurry(): void {
+    if (this.#ticket === null) return;
+    this.#object.host.pacer.take(this.#object.name);
+    this.#ticket.start();
+  }
+
+  #enqueue(lane: Lane, start: () => void): void {
+    this.#ticket = this.#object.host.pacer.enqueue(this.#object.name, lane, () => {
+      this.#dropTicket();
+      start();
+    });
+  }
+
+  #dropTicket(): void {
+    if (this.#ticket !== null) this.#object.host.pacer.cancel(this.#ticket);
+    this.#ticket = null;
+  }
+
+  /** Returns the function that ends the load. Null if it has to wait: the object is then resumed, or refused. */
+  beginLoad(): (() => void) | null {
+    const { memory, caller } = this.#object.host;
+    if (this.awaitsMemory) return null;
+    if (!this.#mayLoad && !memory.admits(1)) {
+      this.#awaitMemory();
+      return null;
+    }
+    const end = memory.beginLoad();
+    const timer = caller.driver.clock.setTimer(STALLED_MS, end);
+    return () => {
+      timer.cancel();
+      end();
+    };
+  }
+
+  #awaitMemory(): void {
+    const { memory, caller } = this.#object.host;
+    const leave = memory.wait(() => {
+      this.#stopWaiting!();
+      this.#mayLoad = true;
+      this.#object.resume();
+      this.#mayLoad = false;
+    });
+    const check = (): void => {
+      if (memory.isFull) this.#object.guard(() => this.#refuse());
+      else timer = caller.driver.clock.setTimer(MAX_WAIT_MS, check);
+    };
+    let timer = caller.driver.clock.setTimer(MAX_WAIT_MS, check);
+    this.#stopWaiting = () => {
+      this.#stopWaiting = null;
+      timer.cancel();
+      leave();
+    };
+  }
+
+  #refuse(): void {
+    const { host, name, queue } = this.#object;
+    this.#stopWaiting!();
+    // A refusal is definite for a caller only if each copy of its call has been answered (../SPEC.md, S6).
+    for (const task of queue.waiting)
+      if (task.kind === "call" && !task.hasRun)
+        for (; task.copies > 0; task.copies--) host.answer(task.from, task.request.number, AGAIN);
+    const problem = `The server ${host.server} cannot load ${JSON.stringify(name)}: its heap is full, and its other objects are in use.`;
+    const hint = "Start more servers, or raise --max-old-space-size.";
+    this.#object.refuseLoad(refusal(new KvorumError("overloaded", problem, hint)));
+  }
+
+  /** The object leaves, and waits for nothing more. */
+  close(): void {
+    this.#stopWaiting?.();
+    this.#ticket?.start();
+  }
+}
