@@ -18,7 +18,7 @@ import type { TimeSlices } from "../owner/time-slices.ts";
 const GUARANTEED_CALLS = 64;
 /** Commits and reads leave in batches at the end of a turn, and only then count towards the backlog. */
 const MAX_STARTS_PER_TURN = 128;
-/** Objects whose calls have been started, but that wait for the directory or for a time slice. */
+/** Objects whose calls have been started, but that wait for the directory, their load or a time slice. */
 const MAX_PENDING_OBJECTS = 256;
 /** What a waiting request counts besides its arguments. That bounds their number at 131,072. */
 const REQUEST_BYTES = 2048;
@@ -27,7 +27,7 @@ const POLL_MS = 2;
 interface AdmittingHost extends Backend {
   readonly slices: TimeSlices;
   readonly objects: ReadonlyMap<string, unknown>;
-  /** How many objects have tasks, and have yet to come to this server. */
+  /** How many objects have tasks, and have yet to come to this server or to begin their load. */
   readonly arriving: number;
   take(name: string, task: Task): void;
   answer(to: string, number: number, answer: Answer): void;
@@ -36,6 +36,8 @@ interface AdmittingHost extends Backend {
 interface Waiting extends Queued<Waiting> {
   request: Request;
   receivedAt: Millis;
+  /** The earlier copies whose place it has taken. */
+  copies: number;
 }
 
 interface Client {
@@ -90,9 +92,10 @@ export class CallAdmission {
     this.#backlogs.clear();
   }
 
-  #start(client: Client, request: Request, receivedAt: Millis): void {
+  #start(client: Client, request: Request, receivedAt: Millis, copies = 0): void {
     const task = callTask(client.address, request, receivedAt, this.#host.definition);
     task.client = client;
+    task.copies = copies;
     client.open++;
     this.#host.take(request.object, task);
   }
@@ -106,7 +109,7 @@ export class CallAdmission {
     if (this.#bytes > MAX_QUEUED_BYTES && backlog.bytes > MAX_QUEUED_BYTES / this.#backlogs.size) return;
     const known = backlog.byNumber.get(request.number);
     if (known === undefined) {
-      const waiting: Waiting = { request, receivedAt, before: null, behind: null };
+      const waiting: Waiting = { request, receivedAt, copies: 0, before: null, behind: null };
       const shard = caller.driver.groupOfKey(names.inside(servedKey(request.object)));
       if (!backlog.queues.has(shard)) backlog.queues.set(shard, new LinkedQueue());
       backlog.queues.get(shard)!.add(waiting);
@@ -115,6 +118,7 @@ export class CallAdmission {
       this.#count(backlog, -bytesOf(known.request));
       known.request = Object.assign(request, { args: request.args ?? known.request.args });
       known.receivedAt = receivedAt;
+      known.copies++;
     }
     this.#count(backlog, bytesOf(request));
     this.#defer();
@@ -143,7 +147,7 @@ export class CallAdmission {
       if (next === null) continue;
       this.#backlogs.delete(client);
       if (backlog.queues.size > 0) this.#backlogs.set(client, backlog);
-      if (!this.#isExpired(next)) this.#start(client, next.request, next.receivedAt);
+      if (!this.#isExpired(next)) this.#start(client, next.request, next.receivedAt, next.copies);
       if (++started === MAX_STARTS_PER_TURN || !slices.hasTime()) return this.#defer();
     }
     if (this.#backlogs.size > 0) this.#poll = caller.driver.clock.setTimer(POLL_MS, () => this.#defer());

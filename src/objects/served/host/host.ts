@@ -183,7 +183,7 @@ export class ServerHost implements HostServices {
     this.memory = ObjectMemory.of(driver);
     this.memory.open();
     // Timers that await have no slot, but their objects cannot be unloaded.
-    this.pacer = new WorkPacer(driver, () => !this.memory.isTight || this.running.size < SLOTS);
+    this.pacer = new WorkPacer(driver, this.slices, () => !this.memory.isTight || this.running.size < SLOTS);
     this.#dueSearches = (definition.has(ALARM) ? (["alarm", "wake"] as const) : (["wake"] as const)).map(
       (kind) => new DueSearch(this, kind, (error) => this.#reportOnce(error)),
     );
@@ -317,7 +317,8 @@ export class ServerHost implements HostServices {
   }
 
   get arriving(): number {
-    return this.#arriving.size;
+    // In a full heap, calls have to get as far as their refusal.
+    return this.#arriving.size + (this.memory.isFull ? 0 : this.memory.waiting);
   }
 
   abandonCalls(): void {

@@ -82,6 +82,10 @@ export class ObjectMemory {
     return this.#weight >= this.#ceiling;
   }
 
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
   add(resident: Resident): void {
     this.#byUse.add(resident);
   }

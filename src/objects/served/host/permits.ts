@@ -6,7 +6,7 @@ import type { Task } from "../owner/tasks.ts";
 import { type Lane, STALLED_MS, type Ticket } from "../schedule/pacer.ts";
 import type { ObjectMemory } from "./memory.ts";
 
-/** How long a load waits in a full heap. Callers repeat after 3.5 and 7.5 s, so no copy is on its way by then. */
+/** How long a load waits in a full heap. */
 const MAX_WAIT_MS = 5000;
 
 /** Null if somebody may await the task. */

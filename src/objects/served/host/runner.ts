@@ -165,6 +165,7 @@ export class TaskRunner {
     const until = run.startedAt + host.methodTimeout + OVERDUE_MS;
     if (loaded.schedule!.running?.until === until) return;
     loaded.schedule!.running = { timer: task.timer.name, server: host.server, until };
+    host.pacer.take(run.name);
     this.#end(scheduler.updateTask(nothing), loaded, AGAIN);
   }
 

@@ -72,7 +72,7 @@ export class TaskQueue {
     else {
       host.settle(task, null);
       const isResent = known.from === task.from && known.request.number === task.request.number;
-      known.copies = isResent ? known.copies + 1 : 0;
+      known.copies = task.copies + (isResent ? known.copies + 1 : 0);
       known.request = task.request;
       known.from = task.from;
       if (known.isRead && loaded !== null) this.#noteRead(known, loaded);

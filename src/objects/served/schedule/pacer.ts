@@ -10,9 +10,9 @@ export const SLOTS = 128;
 /** A distant cluster needs more slots for the same rate: so many for each millisecond of a round trip. */
 const SLOTS_PER_MS = 16;
 const MAX_SLOTS = 1024;
-/** While more channels than this await one class, new work gets only a few slots. */
+/** While more channels than this await one class, or methods await the processor, new work gets few slots. */
 const MAX_SENDING = 256;
-const SLOTS_WHILE_SENDING = 8;
+const FEW_SLOTS = 8;
 /** A load, a commit or a message that takes longer waits for something that has failed, and no longer counts. */
 export const STALLED_MS = 1000;
 
@@ -43,6 +43,7 @@ export interface Ticket extends Linked<Ticket> {
 
 export class WorkPacer {
   readonly #driver: ClientDriver;
+  readonly #slices: { readonly waiting: number };
   readonly #mayWake: () => boolean;
   /** The objects that have a slot, and since when. */
   readonly #slots = new Map<string, Millis>();
@@ -59,8 +60,9 @@ export class WorkPacer {
   #position = 0;
   #roundTrip: Millis | undefined;
 
-  constructor(driver: ClientDriver, mayWake: () => boolean) {
+  constructor(driver: ClientDriver, slices: { readonly waiting: number }, mayWake: () => boolean) {
     this.#driver = driver;
+    this.#slices = slices;
     this.#mayWake = mayWake;
   }
 
@@ -125,7 +127,8 @@ export class WorkPacer {
     const taken = this.#slots.size + this.#freed;
     if (taken >= Math.max(SLOTS, Math.min(MAX_SLOTS, SLOTS_PER_MS * (this.#roundTrip ?? 0)))) return false;
     if (lane === "wake" && !this.#mayWake()) return false;
-    if (lane === "finish" || taken < SLOTS_WHILE_SENDING) return true;
+    if (lane === "finish" || taken < FEW_SLOTS) return true;
+    if (this.#slices.waiting > FEW_SLOTS) return false;
     for (const open of this.#sending.values())
       if (open.size > MAX_SENDING && !this.#isStalled(open.values().next().value!.since)) return false;
     return true;
