@@ -8,6 +8,8 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { Redis } from "ioredis";
+import { servedKey } from "../dist/api/objects/served.js";
 import { connect, served, servedContext, table } from "../dist/entries/client.js";
 import { atExit } from "./lib/cleanup.mjs";
 import { Cluster, MAIN, sleep } from "./lib/cluster.mjs";
@@ -37,13 +39,19 @@ const cluster = new Cluster({ nodes: flags.nodes, port: flags.port });
 await cluster.start();
 const db = await connect(URL, { keyspaces: { tickets: served(Ticket) }, ensure: true, timeout: 60_000 });
 /** @param {number} number */
-const ticket = (number) => db.tickets.get(`t${number % TENANTS}/${number}`).call;
+const nameOf = (number) => `t${number % TENANTS}/${number}`;
+/** @param {number} number */
+const ticket = (number) => db.tickets.get(nameOf(number)).call;
+const redis = new Redis(flags.port, "127.0.0.1", { enableAutoPipelining: true });
 try {
   const directory = join(cluster.directory, "backups");
-  await db.tickets.serve({ idle: 2000 });
-  let next = 0;
+  await db.tickets.serve();
+  await ticket(0).open();
+  // Copying the first object is much quicker than calling each.
+  const first = await redis.hgetallBuffer(`tickets:${servedKey(nameOf(0))}`);
+  let next = 1;
   const fill = async () => {
-    while (next < flags.objects) await ticket(next++).open();
+    while (next < flags.objects) await redis.hset(`tickets:${servedKey(nameOf(next++))}`, first);
   };
   await Promise.all(Array.from({ length: CALLERS }, fill));
   await kvorum("backup", directory);
@@ -61,6 +69,7 @@ try {
       );
     }
 } finally {
+  redis.disconnect();
   db.close();
   await cluster.stop();
 }
