@@ -16,7 +16,7 @@ const LARGE = new WeakSet<object>();
  */
 export type FieldUsage = Readonly<Record<string, boolean | Difference>>;
 
-/** How a value differs from its first one. It holds no values, since those may be secrets. */
+/** How a value differs from its first one. It holds no strings, since those may be secrets. */
 export type Difference =
   | "replaced"
   | {
@@ -24,6 +24,8 @@ export type Difference =
       readonly members?: Readonly<Record<number, Difference>>;
       /** Of the size of a map or a set. */
       readonly growth?: number;
+      /** Set for a member under a new key. It has the value if that is a number or a boolean. */
+      readonly added?: readonly [value?: number | boolean];
     };
 
 export const differenceIn = (usage: FieldUsage, field: string): Difference | undefined =>
@@ -71,14 +73,15 @@ export class FieldWatch {
     return this.#first.has(name) && !isSame(this.#first.get(name)!, this.#sample(name));
   }
 
-  usage(): FieldUsage {
+  /** `isCommitted`: no later call has run, whose entries in a cache would not fit the state that followers have. */
+  usage(isCommitted = true): FieldUsage {
     for (const [name, isChanged] of this.#usage) this.#usage.set(name, isChanged || this.hasChanged(name));
     for (const [name, members] of this.#members)
       for (const [path, hasChanged] of this.#usage.get(name) ? members : [])
         if (!this.#usage.has(path) && hasChanged()) this.#usage.set(path, true);
     const usage = Object.fromEntries(this.#usage) as Record<string, boolean | Difference>;
     for (const [name, difference] of this.#differences)
-      if (this.#usage.get(name)) usage[`${String(name)}*`] = difference() ?? { members: {} };
+      if (isCommitted && this.#usage.get(name)) usage[`${String(name)}*`] = difference() ?? { members: {} };
     return usage;
   }
 }
@@ -109,14 +112,18 @@ function comparisonWith(
     if (held === null) return { growth };
     const members: Record<number, Difference> = {};
     for (const key of new Set([...known.keys(), ...held.keys()])) {
-      const difference = known.has(key) && held.has(key) ? known.get(key)!(held.get(key)) : "replaced";
+      const difference = held.has(key) ? (known.get(key) ?? added)(held.get(key)) : "replaced";
       if (difference === undefined) continue;
       const digest = digestOfKey(key);
-      members[digest] = digest in members ? "replaced" : difference;
+      members[digest] = digest in members ? added(undefined) : difference;
     }
     return Object.keys(members).length === 0 ? undefined : { members, growth };
   };
 }
+
+const added = (value: unknown): Difference => ({
+  added: typeof value === "boolean" || Number.isFinite(value) ? [value as number | boolean] : [],
+});
 
 const sizeOf = (value: object): number => (value instanceof Map || value instanceof Set ? value.size : 0);
 

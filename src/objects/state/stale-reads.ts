@@ -1,6 +1,6 @@
 /**
  * Finds out whether a view has read a part of a transient field that differs at the owner. The owner says which parts
- * do. A view that puts entries into the field uses it as a cache, in which a miss is harmless.
+ * do. A miss is harmless in a cache, so it counts only if the owner's answer gives the view another result.
  */
 import { type Difference, differenceIn, digestOfKey } from "../../core/algorithms/field-watch.ts";
 import { assumedDifference } from "../compat/state/old-usage.ts";
@@ -14,40 +14,55 @@ const WRITES: ReadonlySet<unknown> = new Set(["set", "delete", "clear"]);
 /** Observes one run of a view, through proxies around the values that differ. */
 class Probe {
   hasRead = false;
-  hasCounted = false;
+  /** For a size, or for a key that only the owner has. */
+  hasAsked = false;
+  /** The owner has not told what the view has asked for. */
+  lacksAnswer = false;
   hasFilled = false;
-  #showsOwnersSizes: boolean;
+  #answersAsOwner: boolean;
 
-  constructor(showsOwnersSizes: boolean) {
-    this.#showsOwnersSizes = showsOwnersSizes;
+  constructor(answersAsOwner: boolean) {
+    this.#answersAsOwner = answersAsOwner;
+  }
+
+  #answer<T>(own: T, owners: T): T {
+    this.hasAsked = true;
+    return this.#answersAsOwner ? owners : own;
   }
 
   watched(value: unknown, difference: Difference | undefined): unknown {
     if (difference === undefined) return value;
+    if (difference !== "replaced" && difference.added !== undefined) {
+      this.lacksAnswer ||= difference.added.length === 0;
+      return this.#answer(value, difference.added[0]);
+    }
     // The proxy of a frozen object may return nothing but its members.
     if (difference === "replaced" || !isObject(value) || Object.isFrozen(value)) {
       this.hasRead = true;
       return value;
     }
     const { members, growth = 0 } = difference;
-    const at = (key: unknown) => (members === undefined ? "replaced" : members[digestOfKey(key)]);
-    const tested = <T>(key: unknown, answer: T): T => {
-      this.hasRead ||= at(key) === "replaced";
-      return answer;
+    const at = (key: unknown): Difference | undefined => {
+      this.lacksAnswer ||= members === undefined;
+      return members?.[digestOfKey(key)];
+    };
+    const tested = <T>(key: unknown, answer: T, ifAdded: T): T => {
+      const member = at(key);
+      this.hasRead ||= member === "replaced";
+      return typeof member === "object" && member.added ? this.#answer(answer, ifAdded) : answer;
     };
     return new Proxy(value, {
       ownKeys: (target) => {
         this.hasRead = true;
         return Reflect.ownKeys(target);
       },
-      has: (target, key) => tested(key, Reflect.has(target, key)),
-      getOwnPropertyDescriptor: (target, key) => tested(key, Reflect.getOwnPropertyDescriptor(target, key)),
+      has: (target, key) => tested(key, Reflect.has(target, key), true),
+      getOwnPropertyDescriptor: (target, key) =>
+        tested(key, Reflect.getOwnPropertyDescriptor(target, key), { configurable: true }),
       set: (target, key, member) => Reflect.set(target, key, member),
       get: (target, key) => {
-        if (key === "size" && (target instanceof Map || target instanceof Set)) {
-          this.hasCounted = true;
-          return target.size + (this.#showsOwnersSizes ? growth : 0);
-        }
+        if (key === "size" && (target instanceof Map || target instanceof Set))
+          return this.#answer(target.size, target.size + growth);
         const member: unknown = Reflect.get(target, key);
         if (Array.isArray(target) && member !== undefined) this.hasRead = true;
         if (typeof member !== "function" || Object.hasOwn(target, key)) return this.watched(member, at(key));
@@ -55,10 +70,10 @@ class Probe {
         return (...args: unknown[]): unknown => {
           const result: unknown = Reflect.apply(member, target, args);
           if (key === "get") return this.watched(result, at(args[0]));
-          if (LOOKS_UP.has(key)) return tested(args[0], result);
+          if (LOOKS_UP.has(key)) return tested(args[0], result, true);
           this.hasFilled ||= key === "set";
           // A loop that evicts entries until the size is small enough has to end.
-          if (WRITES.has(key)) this.#showsOwnersSizes = false;
+          if (WRITES.has(key)) this.#answersAsOwner = false;
           else this.hasRead = true;
           return result;
         };
@@ -76,15 +91,15 @@ export function readsChange({ transient, links }: Graph, name: string, runAgain:
     transient!.set(name, probe.watched(value, difference));
     return probe.hasRead || runAgain();
   };
+  const [probe, asOwner] = [new Probe(false), new Probe(true)];
   try {
-    const probe = new Probe(false);
     differsUnder(probe);
     if (probe.hasFilled) return false;
     // A cache reads its size too, to bound itself, but the owner's size then gives the same result.
-    return probe.hasRead || (probe.hasCounted && differsUnder(new Probe(true)));
+    return probe.hasRead || (probe.hasAsked && differsUnder(asOwner) && !asOwner.lacksAnswer);
   } catch {
     // The view has just run without the proxy, so it has passed it to native code, such as `structuredClone`.
-    return true;
+    return !asOwner.lacksAnswer;
   } finally {
     transient!.set(name, value);
   }
