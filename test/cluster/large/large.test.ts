@@ -116,6 +116,7 @@ async function expectAsModel(cluster: TestCluster, model: Model): Promise<void> 
   cluster.start();
   await untilCaughtUp(cluster);
   for (const node of cluster.nodes) {
+    expect(await node.metric("snapshot_bytes_total"), "bytes of snapshots after a restart").toBe(0);
     const forwarded = await node.metric("requests_forwarded_total");
     expect((await model.wrongAt(node)).slice(0, 20), `wrong at ${node.name}`).toEqual([]);
     expect((await node.metric("requests_forwarded_total")) - forwarded, "reads of other replicas").toBe(0);
