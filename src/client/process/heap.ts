@@ -7,15 +7,23 @@ export interface Heap {
   readonly limit: number;
   /** Includes garbage, except just after a full collection. */
   used(): number;
-  /** What counts towards the limit: it also includes the gaps between values. */
+  /** The most that can count towards the limit: also the gaps between values, and new data that may survive. */
   reserved(): number;
   /** Calls back after each full garbage collection, until the returned function is called. */
   onCollected(listener: () => void): () => void;
 }
 
+interface Space {
+  readonly space_name: string;
+  readonly space_size: number;
+  readonly space_used_size: number;
+}
+
+const usedOf = (space: Space): number => space.space_used_size;
+
 interface V8 {
   getHeapStatistics(): { heap_size_limit: number };
-  getHeapSpaceStatistics(): { space_name: string; space_size: number; space_used_size: number }[];
+  getHeapSpaceStatistics(): Space[];
 }
 
 interface PerfHooks {
@@ -52,18 +60,18 @@ export function processHeap(): Heap | undefined {
   const v8 = builtin("node:v8") as V8;
   const { env, execArgv } = builtin("node:process") as { env: Record<string, string>; execArgv: string[] };
   const worker = builtin("node:worker_threads") as { resourceLimits?: { maxOldGenerationSizeMb?: number } };
-  const sumOf = (size: "space_size" | "space_used_size"): number =>
+  const sumOf = (ofOld: (space: Space) => number, ofYoung: (space: Space) => number): number =>
     v8
       .getHeapSpaceStatistics()
-      .reduce((sum, space) => sum + (space.space_name.startsWith("new_") ? 0 : space[size]), 0);
+      .reduce((sum, space) => sum + (space.space_name.startsWith("new_") ? ofYoung : ofOld)(space), 0);
   return (found = {
     limit: oldGenerationLimit(
       v8.getHeapStatistics().heap_size_limit,
       [env["NODE_OPTIONS"], ...execArgv].join(" "),
       worker.resourceLimits?.maxOldGenerationSizeMb,
     ),
-    used: () => sumOf("space_used_size"),
-    reserved: () => sumOf("space_size"),
+    used: () => sumOf(usedOf, () => 0),
+    reserved: () => sumOf((space) => space.space_size, usedOf),
     onCollected(listener) {
       const observer = new hooks.PerformanceObserver((list) => {
         if (list.getEntries().some(({ detail }) => detail.kind === hooks.constants.NODE_PERFORMANCE_GC_MAJOR))

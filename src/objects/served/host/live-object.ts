@@ -297,6 +297,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     active.add(this);
     this.guard(() => this.#advance());
     memory.touch(this, this.#permits?.awaitsMemory === true ? 0 : EMPTY_WEIGHT + (this.loaded?.size ?? 0));
+    // A load counts until its first method has begun, which may fill the object.
+    if (!this.#isLoading && this.#queue?.wait !== WAITS.slice) this.#permits?.endLoad?.();
     if (pacer.has(this.name) && !this.#needsSlot) pacer.free(this.name);
   }
 
@@ -474,8 +476,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
       this.queue.wait = WAITS.release;
       return;
     }
-    const endLoad = this.permits.beginLoad();
-    if (endLoad === null) {
+    if (!this.permits.beginLoad()) {
       this.queue.wait = WAITS.memory;
       return;
     }
@@ -509,7 +510,6 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     }
     this.#isLoading = false;
     this.resume();
-    endLoad();
   }
 
   refuseLoad(answer: Answer): void {

@@ -11,6 +11,7 @@ const HIGH = 0.75;
 const FULL = 0.85;
 /** Gaps between large values can exhaust the heap before that. It is then full when this share is reserved. */
 const FULLY_RESERVED = 0.88;
+const HIGH_IF_RESERVED = 0.7;
 /** The objects that one step of unloading looks at, so that it does not block the event loop. */
 const MAX_VISITS = 4096;
 const MIN_LOADS = 8;
@@ -47,8 +48,10 @@ export class ObjectMemory {
   /** The weight at which the heap has room again, and that at which loads wait. Infinite while it has room. */
   #target = Infinity;
   #ceiling = Infinity;
-  /** As of the last collection. Null if that found the heap too full, or if a load has since. */
-  #measured: { readonly share: number; readonly reserved: number; readonly weight: number } | null = null;
+  /** As of the last collection. */
+  #measured = { share: 0, weight: 0 };
+  /** The share of the heap that a unit of weight has taken between two collections. */
+  #cost = 0;
   #servers = 0;
   #stopWatching: (() => void) | undefined;
 
@@ -66,6 +69,7 @@ export class ObjectMemory {
   open(): void {
     if (this.#servers++ > 0) return;
     this.#floor = this.#share;
+    this.#measured = { share: this.#floor, weight: this.#weight };
     this.#stopWatching = this.#heap.onCollected(() => this.#onCollected());
   }
 
@@ -151,8 +155,11 @@ export class ObjectMemory {
   #onCollected(): void {
     const share = this.#share;
     this.#floor = Math.min(this.#floor, share);
-    this.#measured = share > HIGH ? null : { share, reserved: this.#reserved, weight: this.#weight };
-    if (share > HIGH && share > this.#floor + (1 - this.#floor) / 3) this.#halve(share);
+    const added = this.#weight - this.#measured.weight;
+    // A small change of the weight is lost among the heap's other changes.
+    if (Math.abs(added) > this.#weight / 10) this.#cost = Math.max(0, (share - this.#measured.share) / added);
+    this.#measured = { share, weight: this.#weight };
+    if (this.#exceeds(share, HIGH)) this.#halve(share);
     // Unloading in steps goes on below the mark, or the next collection would find the heap as full.
     else if (share <= HIGH && this.#excess <= 0) this.#onRoom();
     const isFull = this.isTight && (share > FULL || this.#reserved > FULLY_RESERVED);
@@ -162,14 +169,18 @@ export class ObjectMemory {
 
   /** The next collection comes too late if the objects since the last one have left large gaps. */
   #checkGrowth(): void {
-    const last = this.#measured;
-    const mayBeHigh = last !== null && last.share * this.#weight > HIGH * last.weight;
-    if (!(mayBeHigh || this.isTight) || this.#ceiling < Infinity) return;
-    if (this.#reserved <= Math.max(FULLY_RESERVED, last?.reserved ?? 0)) return;
-    this.#measured = null;
-    if (!this.isTight) this.#halve(HIGH);
+    const { share, weight } = this.#measured;
+    const expected = share + this.#cost * (this.#weight - weight);
+    const hasPassedMark = this.#exceeds(expected, HIGH_IF_RESERVED);
+    if (!(hasPassedMark || this.isTight) || this.#ceiling < Infinity || this.#reserved <= FULLY_RESERVED)
+      return;
+    if (!this.isTight) this.#halve(expected);
     if (this.isTight) this.#ceiling = this.#weight;
     this.tick();
+  }
+
+  #exceeds(share: number, mark: number): boolean {
+    return share > Math.max(mark, this.#floor + (1 - this.#floor) / 3);
   }
 
   #halve(share: number): void {
@@ -182,13 +193,13 @@ export class ObjectMemory {
     this.#excess = 0;
   }
 
-  /** The loads under way may take a quarter of the free heap, if each takes as much as the objects so far. */
+  /** The loads under way may take an eighth of the free heap, if each takes as much as the objects so far. */
   #hasRoomFor(count: number): boolean {
     const loads = this.#loads + count;
     if (this.isFull || loads > MAX_LOADS) return false;
     const loaded = Math.max(MIN_LOADS, this.#byUse.size - this.#waiting.size - this.#loads);
     if (loads <= (this.isTight ? 1 : MIN_LOADS)) return true;
-    return loads <= (loaded * (1 / (this.isTight ? this.#reserved : this.#share) - 1)) / 4;
+    return loads <= (loaded * (1 / (this.isTight ? this.#reserved : this.#share) - 1)) / 8;
   }
 
   #startLoads(): void {

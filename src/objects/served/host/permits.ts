@@ -30,6 +30,8 @@ export class Permits {
   /** Set while a load waits. */
   #stopWaiting: (() => void) | null = null;
   #mayLoad = false;
+  /** Set while a load counts as under way. */
+  endLoad: (() => void) | null = null;
 
   constructor(object: WaitingObject) {
     this.#object = object;
@@ -82,20 +84,23 @@ export class Permits {
     this.#ticket = null;
   }
 
-  /** Returns the function that ends the load. Null if it has to wait: the object is then resumed, or refused. */
-  beginLoad(): (() => void) | null {
+  /** False if the load has to wait: the object is then resumed, or refused. */
+  beginLoad(): boolean {
     const { memory, caller } = this.#object.host;
-    if (this.awaitsMemory) return null;
+    if (this.awaitsMemory) return false;
+    this.endLoad?.();
     if (!this.#mayLoad && !memory.admits(1)) {
       this.#awaitMemory();
-      return null;
+      return false;
     }
     const end = memory.beginLoad();
     const timer = caller.driver.clock.setTimer(STALLED_MS, end);
-    return () => {
+    this.endLoad = () => {
+      this.endLoad = null;
       timer.cancel();
       end();
     };
+    return true;
   }
 
   #awaitMemory(): void {
