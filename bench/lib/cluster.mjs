@@ -33,7 +33,7 @@ import { unlessSmoke } from "./smoke.mjs";
  */
 
 /** KVORUM_DIST names another build for the nodes. What launches them is always this one's. */
-export const DIST = process.env["KVORUM_DIST"] ?? fileURLToPath(new URL("../../dist", import.meta.url));
+const DIST = process.env["KVORUM_DIST"] ?? fileURLToPath(new URL("../../dist", import.meta.url));
 /** The command line of this build. */
 export const MAIN = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 /** Without what is meant for this process: a node takes variables of that prefix for its options. */

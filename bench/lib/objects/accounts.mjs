@@ -2,7 +2,8 @@
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { DIST } from "../cluster.mjs";
+
+const DIST = process.env["KVORUM_DIST"] ?? resolve(import.meta.dirname, "../../../dist");
 
 /** @type {typeof import("../../../dist/entries/client.js")} */
 const { connect, served, servedContext } = await import(

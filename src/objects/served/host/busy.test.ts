@@ -250,10 +250,10 @@ test.each([
 ])("timers of %s objects await side by side, but load and commit in turns", (_, idle) =>
   play(async ({ serve, setTimers, sleep, rung, counts }) => {
     await serve(undefined, idle);
-    await setTimers(namesOf(400), "_ringAfter", 2000);
+    await setTimers(namesOf(200), "_ringAfter", 2000);
     counts.peak = 0;
     await sleep(2500);
-    expect([rung.length, counts.underWay, counts.peak]).toEqual([400, 0, SLOTS]);
+    expect([rung.length, counts.underWay, counts.peak]).toEqual([200, 0, SLOTS]);
   })(),
 );
 
@@ -261,10 +261,10 @@ test(
   "a call passes the timers of other objects, but not its own",
   play(async ({ serve, setTimers, sleep, rung, user }) => {
     await serve();
-    await setTimers(namesOf(900));
+    await setTimers(namesOf(500));
     while (rung.length <= SLOTS) await sleep(1);
-    expect(await user(namesOf(900).findLast((name) => !rung.includes(name))!).add()).toBe(2);
-    expect(rung.length).toBeLessThan(900);
+    expect(await user(namesOf(500).findLast((name) => !rung.includes(name))!).add()).toBe(2);
+    expect(rung.length).toBeLessThan(500);
   }),
 );
 

@@ -6,7 +6,7 @@ import type { ClientDriver } from "../../../client/driver.ts";
 import { type Linked, LinkedList } from "../../../core/algorithms/linked-list.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 
-export const SLOTS = 128;
+export const SLOTS = 64;
 /** A distant cluster needs more slots for the same rate: so many for each millisecond of a round trip. */
 const SLOTS_PER_MS = 16;
 const MAX_SLOTS = 1024;
