@@ -1,7 +1,7 @@
 /** Real nodes whose data lies deep in LevelDB, which the simulator replaces and small tests never make compact. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { createWriteStream, readFileSync, rmSync } from "node:fs";
+import { createWriteStream, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
@@ -106,6 +106,12 @@ async function manifestIn(directory: string): Promise<Manifest> {
   return manifest;
 }
 
+/** The tables that compactions have replaced. They stay on the disk for as long as any reader is open. */
+async function replacedTablesIn(directory: string): Promise<number> {
+  const stored = readdirSync(join(directory, "state")).filter((name) => name.endsWith(".ldb"));
+  return stored.length - (await manifestIn(directory)).tables.size;
+}
+
 async function expectAsModel(cluster: TestCluster, model: Model): Promise<void> {
   // Empties the caches.
   await Promise.all(cluster.nodes.map((node) => node.signal("SIGTERM")));
@@ -189,6 +195,8 @@ test(`${SIZE_MIB} MiB stay as written and deleted`, { timeout: 10 * WAIT_MS }, a
 
   await expectAsModel(cluster, model);
   await verify(n1);
+  for (const { directory } of cluster.nodes)
+    await expect.poll(() => replacedTablesIn(directory), { timeout: WAIT_MS }).toBe(0);
   // A node that repairs itself gets a new id too.
   expect(await ids()).toEqual(REPLACES_AND_RESTORES ? firstIds.with(1, nodeId(4)) : firstIds);
   await Promise.all(cluster.nodes.map((node) => node.signal("SIGKILL")));

@@ -40,6 +40,8 @@ export class PeerSnapshots {
   readonly #readers = new Map<NodeId, SnapshotHandle>();
   /** The next piece of each peer, which is read while the peer stores the one before. */
   readonly #ahead = new Map<NodeId, Reading>();
+  /** For each peer, the request whose snapshot is being taken, which waits for a flush. */
+  readonly #awaited = new Map<NodeId, Done<LoadedPiece>>();
   #newest: SnapshotHandle | null = null;
 
   constructor(
@@ -73,7 +75,11 @@ export class PeerSnapshots {
       this.#send(peer, shared, cursor, done);
       return;
     }
+    this.#awaited.set(peer, done);
     this.#state.exportSnapshot(this.#group, (error, handle) => {
+      // The transfer has ended meanwhile. Nothing would release its snapshot, which keeps replaced data on the disk.
+      if (this.#awaited.get(peer) !== done) return handle?.release();
+      this.#awaited.delete(peer);
       if (error !== null || handle === undefined) {
         done(error);
         return;
@@ -85,6 +91,7 @@ export class PeerSnapshots {
 
   release(peer: NodeId): void {
     const handle = this.#readers.get(peer);
+    this.#awaited.delete(peer);
     this.#readers.delete(peer);
     this.#ahead.delete(peer);
     if (handle === undefined || [...this.#readers.values()].includes(handle)) return;
@@ -93,6 +100,7 @@ export class PeerSnapshots {
   }
 
   releaseAll(): void {
+    this.#awaited.clear();
     for (const peer of this.#readers.keys()) this.release(peer);
   }
 

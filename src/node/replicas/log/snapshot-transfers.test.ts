@@ -1,6 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { extent } from "../../../../test/extent.ts";
+import { nodeId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
+import { StoreSnapshotHandle } from "../../../io/storage/state/snapshot-export.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 import { PeerSnapshots } from "./peer-snapshots.ts";
 
@@ -30,3 +32,17 @@ test.each(PROTOCOLS)(
     expect(load.mock.calls.filter(([, snapshot]) => snapshot === null)).toHaveLength(1);
   },
 );
+
+test.each(["release", "releaseAll"] as const)("a snapshot that is ready only after %s is given up", (end) => {
+  const story = new Story({ nodes: 1 });
+  const { storage, context } = story.host("n1").node!.running!;
+  const release = vi.spyOn(StoreSnapshotHandle.prototype, "release");
+  onTestFinished(() => release.mockRestore());
+  const snapshots = new PeerSnapshots(SYSTEM_GROUP, storage.state, context.clock, 1000, () => 0);
+  const loaded = vi.fn<() => void>();
+  snapshots.load(nodeId(2), null, new Uint8Array(), loaded);
+  snapshots[end](nodeId(2));
+  story.pass(1000);
+  expect(release).toHaveBeenCalledOnce();
+  expect(loaded).not.toHaveBeenCalled();
+});
