@@ -635,6 +635,30 @@ describe("limits and failures", () => {
     expect(next.node!.metrics().counters["snapshot_bytes_total"]).toBe(0);
   });
 
+  test("a replica that restarts late with a whole log needs no snapshot, though the others have compacted", () => {
+    const story = new Story({ limits: { compactAtBytes: 8000 } });
+    const leader = story.leaderOf("{a}");
+    const late = story.othersThan(leader)[0]!;
+    const others = story.othersThan(late);
+    const write = (): void => {
+      for (let i = 0; i < 20; i++) story.do(leader.name, `set {a} ${"x".repeat(500)}`);
+    };
+    write();
+    story.pass(5000);
+    late.store.setFull(true);
+    write();
+    story.pass(50);
+    late.crash("process");
+    late.store.setFull(false);
+    story.pass(5000);
+    for (const host of others) host.crash("process");
+    for (const host of others) host.start();
+    story.pass(5000);
+    late.start();
+    story.pass(5000);
+    expect(others.map(({ node }) => node!.metrics().counters["snapshot_bytes_total"])).toEqual([0, 0]);
+  });
+
   test("a group deleted before a restart does not keep the log from being truncated", () => {
     const limits = { compactAtBytes: 2000, compactForcedAtBytes: 6000, logRetainBytes: 128 * 1024 };
     const story = new Story({ limits });

@@ -224,7 +224,10 @@ export function noteHeartbeatResponse(
   progress: PeerProgress,
   message: MessageOf<"heartbeat-response">,
 ): void {
-  if (message.durable > progress.match) acknowledge(r, lead, progress, message.durable);
+  // Until a probe reaches it, a peer vouches only for what it knows to be committed, which after a restart is little.
+  // Going on from there would take a snapshot, although its log may be complete.
+  const needsProbe = progress.state === "probe" && message.durable < r.log.startIndex;
+  if (message.durable > progress.match && !needsProbe) acknowledge(r, lead, progress, message.durable);
   if (progress.state === "replicate") {
     const check = progress.lossCheck;
     if (check !== null && message.round >= check.round) {
