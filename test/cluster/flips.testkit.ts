@@ -160,7 +160,8 @@ class FilledNode {
 
   /** The node does not run yet. */
   static async create(): Promise<FilledNode> {
-    const filled = new FilledNode(await TestCluster.create(1));
+    // Each start checksums the whole directory, which takes seconds of processor time without the optimising compiler.
+    const filled = new FilledNode(await TestCluster.create(1, { optimised: true }));
     onTestFinished(() => filled.#cluster.end());
     await fill(filled.#cluster);
     cpSync(filled.node.directory, filled.#whole, { recursive: true });
