@@ -10,7 +10,7 @@ export const SETTLED = "settled";
 /** The store as it would be if the noted writes had succeeded. A note is deleted with its call. */
 export function withNotes(store: CallStore): CallStore {
   function amended(call: StoredCall | undefined): StoredCall | undefined {
-    const note = call && store.noteOf(idOf(call));
+    const note = call && store.noteOf?.(idOf(call));
     if (!call || !note) return call;
     return note === SETTLED
       ? undefined
@@ -18,7 +18,7 @@ export function withNotes(store: CallStore): CallStore {
   }
   const write: CallStore["write"] = async (changes) => {
     const before = (await store.write(changes)).map(amended);
-    for (const [id, change] of changes) if (!change) store.setNote(id, undefined);
+    for (const [id, change] of changes) if (!change) store.setNote?.(id, undefined);
     return before;
   };
   return {

@@ -323,7 +323,7 @@ export class CallOutbox implements Keeper {
           ? entry.stamp
           : Math.max(ONLY_ASK, Math.floor(this.#connection.time - age));
       const id = this.#idOf(entry);
-      if (!this.#store.noteOf(id)) this.#store.setNote(id, String(stamp ?? safe));
+      if (!this.#store.noteOf?.(id)) this.#store.setNote?.(id, String(stamp ?? safe));
     }
   }
 
@@ -369,7 +369,7 @@ export class CallOutbox implements Keeper {
     if (!entry.stored || entry.stored.visitor) this.#ownerless.delete(entry);
     if (stamp !== undefined)
       entry.fields ??= {
-        stamp: isTaken ? Number(this.#store.noteOf(this.#idOf(entry))) || ONLY_ASK : (old?.stamp ?? stamp),
+        stamp: isTaken ? Number(this.#store.noteOf?.(this.#idOf(entry))) || ONLY_ASK : (old?.stamp ?? stamp),
         ...((restored || isTaken || old?.isShared) && { repeated: true }),
         // Other tabs may be sending it too, and need its outcome, so it acknowledges nothing.
         ...(restored && {
@@ -385,7 +385,7 @@ export class CallOutbox implements Keeper {
     this.#entries.delete(entry.call);
     if (entry.stored && !stays) {
       this.#undeleted.add(this.#idOf(entry));
-      this.#store.setNote(this.#idOf(entry), SETTLED);
+      this.#store.setNote?.(this.#idOf(entry), SETTLED);
     }
     if (!error) return;
     if (stays && entry.stored && (old || hasFailed))

@@ -67,10 +67,10 @@ export interface CallStore extends Records<StoredCall> {
   hold(session: string): () => void;
   /** The sessions that are alive. Undefined where the browser cannot tell. */
   held(): Promise<readonly string[] | undefined>;
-  /** What a page that could not write has noted about a call (`notes.ts`). */
-  noteOf(id: string): string | undefined;
+  /** What a page that could not write has noted about a call (`notes.ts`). Stores of 1.0.0 keep no notes. */
+  noteOf?(id: string): string | undefined;
   /** Undefined deletes the note. The browser may refuse, so only `noteOf` tells what is noted. */
-  setNote(id: string, note: string | undefined): void;
+  setNote?(id: string, note: string | undefined): void;
 }
 
 interface Request<T> {
