@@ -178,6 +178,7 @@ const CONTINUATIONS = [
   "presence",
   "second-deploy",
   "streams",
+  "tenants",
   "timers",
   "waiting-work",
 ];

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { WAIT_LIMIT_MS } from "../../../../../test/timeout.ts";
 import { createNode, type EmbeddedNode } from "../../../../entries/index.ts";
 import { fakeProcess } from "../../../shared/context.testkit.ts";
 import { PipelineSender } from "../link.ts";
@@ -43,6 +44,8 @@ function linesOf(object: string): string {
 beforeAll(async () => {
   writeFileSync(passwordFile, PASSWORD, { mode: 0o600 });
   await start();
+  // The node is ready before it has stored its first user, for which a login waits only two seconds.
+  await vi.waitFor(() => run("admin", "user list"), WAIT_LIMIT_MS);
   await run("admin", "keyspace create notes --shards 1 --replicas 1");
   for (const [user, grant] of Object.entries({
     writer: "write:notes",
