@@ -16,7 +16,7 @@ class Doc {
   memo = new Map<string, string>();
   units = { suffix: "!" };
   ready = new Set<string>();
-  crowd = new Set<number>();
+  visitors = new Set<number>();
   scores: Record<string, number> = {};
   slots: string[] = [];
   lock: object | null = {};
@@ -24,7 +24,7 @@ class Doc {
 
   join(): void {
     this.ready.add("ada").add("bob");
-    for (let id = 0; id < 1000; id++) this.crowd.add(id);
+    for (let id = 0; id < 1000; id++) this.visitors.add(id);
     this.scores["ada"] = 7;
     this.slots.push("ada");
     this.lock = null;
@@ -82,14 +82,14 @@ test.each<[string, "edit" | "ban" | "join", (doc: Doc) => unknown, string]>([
     "shows <p>a!",
   ],
   ["so does one of numbers", "join", (doc) => doc.scores["ada"] ?? doc.text.length + 6, "shows 7"],
-  ["a lookup in a large set is reported", "join", (doc) => doc.crowd.has(999), "changes to this.crowd"],
+  ["a lookup in a large set is reported", "join", (doc) => doc.visitors.has(999), "changes to this.visitors"],
   ["a lookup in a record fails", "join", (doc) => doc.scores["ada"] ?? 0, "cannot use this.scores"],
   ["a lookup with in fails", "join", (doc) => "ada" in doc.scores, "cannot use this.scores"],
   ["hasOwn fails", "join", (doc) => Object.hasOwn(doc.scores, "ada"), "cannot use this.scores"],
   ["a lookup in an array is reported", "join", (doc) => doc.slots[0] ?? "", "changes to this.slots"],
   ["a nested lookup fails", "join", (doc) => doc.rooms.get("hall")!.guests.has("ada"), "use this.rooms"],
   ["a test for a removed object fails", "join", (doc) => doc.lock === null, "cannot use this.lock"],
-  ["a wrong comparison of a size fails", "join", (doc) => doc.crowd.size === 1000, "use this.crowd"],
+  ["a wrong comparison of a size fails", "join", (doc) => doc.visitors.size === 1000, "use this.visitors"],
   ["a right one works", "join", (doc) => doc.ready.size > 2, "shows false"],
   ["a lookup of an unchanged key works", "join", (doc) => doc.ready.has("eve"), "shows false"],
   ["a nested constant works", "join", (doc) => doc.rooms.get("hall")!.name, "shows Hall"],
@@ -102,8 +102,8 @@ test.each<[string, "edit" | "ban" | "join", (doc: Doc) => unknown, string]>([
   [
     "a cache that evicts in a loop works",
     "join",
-    ({ crowd, text }) => {
-      while (crowd.size > 99) crowd.delete(crowd.values().next().value!);
+    ({ visitors, text }) => {
+      while (visitors.size > 99) visitors.delete(visitors.values().next().value!);
       return text;
     },
     "shows a",
