@@ -12,9 +12,8 @@ describe("a repeated flag", () => {
   it.each([
     ["export -", "match keyspace db kvorum-db"],
     ["import -", "match db"],
-    ["scan a", "prefix from to"],
+    ["scan a", "prefix"],
     ["object ls", "prefix"],
-    ["object rows a:b c", "by from to"],
     ["keyspace create a", "regions read-replicas"],
     ["keyspace promote a", "shard"],
     ["explain a", "key"],
@@ -25,9 +24,6 @@ describe("a repeated flag", () => {
     ["status", "shards node"],
     ["verify", "prefer"],
     ["lost", "data"],
-    ["bench", "workload keyspace"],
-    ["sim", "seeds workload swarm mix faults strikes migrate"],
-    ["chaos", "workload faults changes regions"],
   ])("is refused where it selects: %s with %s", async (line, names) => {
     for (const name of names.split(" ")) {
       const { run, err } = fakeProcess();
@@ -36,6 +32,14 @@ describe("a repeated flag", () => {
       expect(err()).toContain(`--${name} is given more than once: "1" and "2"`);
     }
   });
+
+  it.each(["scan a --from", "object rows a:b c --by", "dev --regions", "sim --seeds", "bench --workload"])(
+    "may override what a script has set: %s",
+    async (line) => {
+      const words = line.split(" ");
+      expect(await fakeProcess().run(...words, "1", words.at(-1)!, "2", "--help")).toBe(0);
+    },
+  );
 
   it("overrides a setting, and may select the same again", async () => {
     const [{ url }, unused] = [await cluster(), await resp()];

@@ -19,7 +19,7 @@ export function choice(flags: string, description: string, words: readonly strin
 }
 
 /**
- * An option that selects what a command works on. Whoever repeats it means both selections, so it refuses a second
+ * An option that selects data, nodes or roles. Whoever repeats it means both selections, so it refuses a second
  * one. Options that collect their values need no such check, and of a repeated setting the last one counts.
  */
 export function selector(

@@ -122,8 +122,8 @@ function listText(ranges: ListedRanges["ranges"], { style }: CliContext): string
 
 export function defineScan(scan: Command, context: CliContext): void {
   scan
-    .addOption(selector("--from <key>", "the lowest key, without the name of the keyspace"))
-    .addOption(selector("--to <key>", "only keys below it"))
+    .option("--from <key>", "the lowest key, without the name of the keyspace")
+    .option("--to <key>", "only keys below it")
     .addOption(selector("--prefix <text>", "only keys that begin with it"))
     .option("--reverse", "from the highest key downwards")
     .option("--values", "with the values of strings, after a tab")

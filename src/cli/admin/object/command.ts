@@ -91,11 +91,9 @@ export function defineObject(parent: Command, context: CliContext): void {
     },
   );
   subcommand("rows <object> <table> [key]", "List or find rows.")
-    .addOption(
-      selector("--by <field>", "use this index, whose keys are the field's values: JSON, text or dates"),
-    )
-    .addOption(selector("--from <key>", "the lowest"))
-    .addOption(selector("--to <key>", "the highest"))
+    .option("--by <field>", "use this index, whose keys are the field's values: JSON, text or dates")
+    .option("--from <key>", "the lowest")
+    .option("--to <key>", "the highest")
     .option("--reverse", "in descending order")
     .option("--limit <number>", `default: ${LISTED}`)
     .option("--cursor <cursor>", "go on where a page has ended, in either direction")

@@ -5,7 +5,7 @@ import { LOG_LEVELS } from "../../../server/diagnostics/log-levels.ts";
 import { ambiguity, parseNumber } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
-import { addHelp, choice, command, selector } from "../../shared/help.ts";
+import { addHelp, choice, command } from "../../shared/help.ts";
 import { ignoredVariables, nodeEnvironment } from "../../shared/launch/environment.ts";
 import { consolePort, MAX_NODES, portsFit } from "../../shared/launch/layout.ts";
 import { DELAY_OPTION, delayOf, regionOf, regionsOf } from "../../shared/launch/regions.ts";
@@ -56,7 +56,7 @@ export function defineDev(dev: Command, context: CliContext): void {
       "--default-shards <count>",
       "shards of the keyspace default, when the cluster is new (default: 1, which behaves as one Redis does)",
     )
-    .addOption(selector("--regions <names>", "deal the nodes to these regions in turn, such as eu,us,asia"))
+    .option("--regions <names>", "deal the nodes to these regions in turn, such as eu,us,asia")
     .option(...DELAY_OPTION)
     .option("--fresh", "delete the data of an earlier run first")
     .addOption(choice("--log-level <level>", "of the nodes' logs", LOG_LEVELS).default("info"))

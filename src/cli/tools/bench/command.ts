@@ -8,7 +8,7 @@ import { writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, messageOf, usage } from "../../shared/failure.ts";
-import { addHelp, selector, URL_OPTION } from "../../shared/help.ts";
+import { addHelp, URL_OPTION } from "../../shared/help.ts";
 import { readTextFile } from "../../shared/input/text-file.ts";
 import { nodeUrls } from "../../shared/remote/http-client.ts";
 import { namedCluster } from "../../shared/remote/target.ts";
@@ -42,9 +42,9 @@ export function defineBench(bench: Command, context: CliContext): void {
       "--resp <host:port>",
       "RESP ports to load, separated by commas, in place of all nodes that --url knows of; implies --protocol resp, and may be any Redis server",
     )
-    .addOption(selector("--workload <name>", "the same as the argument"))
+    .option("--workload <name>", "the same as the argument")
     .option("--read-ratio <share>", `share of reads in mixed, from 0 to 1 (default: ${usual.readRatio})`)
-    .addOption(selector("--keyspace <name>", `where the keys are (default: ${usual.keyspace})`))
+    .option("--keyspace <name>", `where the keys are (default: ${usual.keyspace})`)
     .option(
       "--consistency <name>",
       "of reads: linearizable, sequential or stale (default: what the keyspace gives)",

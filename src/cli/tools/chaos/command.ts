@@ -23,7 +23,7 @@ import { isWorkloadName, WORKLOAD_NAMES, WORKLOADS } from "../../../sim/workload
 import { isEmpty } from "../../run/dev/directory.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, messageOf, oneOf, usage } from "../../shared/failure.ts";
-import { addHelp, selector } from "../../shared/help.ts";
+import { addHelp } from "../../shared/help.ts";
 import { defined } from "../../shared/input/defined.ts";
 import {
   answerOption,
@@ -85,22 +85,17 @@ export function defineChaos(chaos: Command, context: CliContext): void {
       `time under faults, longer if one has not struck by then (default: ${DEFAULTS.seconds})`,
     )
     .option("--seed <number>", "repeats the plan of faults (default: a random one)")
-    .addOption(selector("--workload <name>", "what clients do").default("registers"))
+    .option("--workload <name>", "what clients do", "registers")
     .option("--replication <protocol>", `of the keyspace that they use: ${PROTOCOLS.join(", ")}`, "raft")
     .option(...answerOption("uniform"))
     .option(...ORDER_OPTION)
-    .addOption(
-      selector("--faults <names>", `of ${CHAOS_FAULT_NAMES.join(",")}; or all, or none`).default("all"),
+    .option("--faults <names>", `of ${CHAOS_FAULT_NAMES.join(",")}; or all, or none`, "all")
+    .option(
+      "--changes <names>",
+      `what an operator changes meanwhile: ${CHAOS_CHANGES.join(",")}; or all, or none`,
+      "none",
     )
-    .addOption(
-      selector(
-        "--changes <names>",
-        `what an operator changes meanwhile: ${CHAOS_CHANGES.join(",")}; or all, or none`,
-      ).default("none"),
-    )
-    .addOption(
-      selector("--regions <names>", "deal the nodes to three or more regions in turn, such as eu,us,asia"),
-    )
+    .option("--regions <names>", "deal the nodes to three or more regions in turn, such as eu,us,asia")
     .option(...DELAY_OPTION)
     .option("--clients <count>", `clients (default: ${DEFAULTS.clients})`)
     .option("--directory <path>", "for data, logs and the history; stays (default: a temporary one)")

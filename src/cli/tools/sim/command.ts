@@ -33,7 +33,7 @@ import { APPLICATION_NAMES, APPLICATIONS, isApplicationName } from "../../../sim
 import { isWorkloadName, WORKLOAD_NAMES, WORKLOADS } from "../../../sim/workloads/workloads.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, oneOf, usage } from "../../shared/failure.ts";
-import { addHelp, selector } from "../../shared/help.ts";
+import { addHelp } from "../../shared/help.ts";
 import { defined } from "../../shared/input/defined.ts";
 import {
   answerOption,
@@ -88,20 +88,18 @@ const DEFAULT_MINUTES = 2;
 export function defineSim(sim: Command, context: CliContext): void {
   sim
     .option("--seed <number>", "one seed, with a detailed report")
-    .addOption(selector("--seeds <from-to>", "these seeds"))
+    .option("--seeds <from-to>", "these seeds")
     .option(
       "--minutes <minutes>",
       `run for this long, starting at a random seed (default ${DEFAULT_MINUTES})`,
     )
-    .addOption(selector("--workload <name>", "what clients do (default: drawn from the seed)"))
-    .addOption(
-      selector(
-        "--swarm [names]",
-        "features and operators' actions together, such as locks,drop (default: drawn from the seed)",
-      ),
+    .option("--workload <name>", "what clients do (default: drawn from the seed)")
+    .option(
+      "--swarm [names]",
+      "features and operators' actions together, such as locks,drop (default: drawn from the seed)",
     )
-    .addOption(selector("--mix <name>", "which faults are injected (default: drawn from the seed)"))
-    .addOption(selector("--faults <names>", "only these faults, such as wipe,crash, otherwise as in the mix"))
+    .option("--mix <name>", "which faults are injected (default: drawn from the seed)")
+    .option("--faults <names>", "only these faults, such as wipe,crash, otherwise as in the mix")
     .option("--nodes <count>", "machines at the start (default: drawn from the seed)")
     .option("--clients <count>", "clients (default: drawn from the seed)")
     .option("--seconds <seconds>", "virtual time under faults (default: drawn from the seed)")
@@ -110,9 +108,7 @@ export function defineSim(sim: Command, context: CliContext): void {
       "--every <moment>",
       `a crash at every ${CRASH_MOMENTS.join(", ")} of one machine in a short run, in turn`,
     )
-    .addOption(
-      selector("--strikes <numbers>", "only these faults of the schedule, by number, such as 3,7; or none"),
-    )
+    .option("--strikes <numbers>", "only these faults of the schedule, by number, such as 3,7; or none")
     .option(
       "--replication <protocol>",
       `of the keyspace that clients use: ${REPLICATIONS.join(", ")}`,
@@ -131,11 +127,9 @@ export function defineSim(sim: Command, context: CliContext): void {
     .option("--placement <rule>", "range: its ranges split, merge and move all the time")
     .option("--count-from <number>", "its versions and fencing tokens begin at this number")
     .option("--reshard", "its number of shards changes all the time")
-    .addOption(
-      selector(
-        "--migrate <protocols>",
-        "it migrates all the time, among its own protocol and these, such as chain,active",
-      ),
+    .option(
+      "--migrate <protocols>",
+      "it migrates all the time, among its own protocol and these, such as chain,active",
     )
     .option("--readers <mode>", "fixed or changing: two of five nodes are distant, and hold read replicas")
     .option("--shards <count>", "of that keyspace (default: drawn from the seed)")
