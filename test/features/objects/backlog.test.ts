@@ -105,6 +105,15 @@ test("failing timers count once and keep their error when their retries are late
 
     const later = Date.now() + 15_000;
     for (const now of [Date.now(), later]) expect((await summaryOf(keys, now))?.objects).toBe(250);
+    const names: string[] = [];
+    for (let cursor: string | null | undefined; cursor !== null;) {
+      const page = await candidates(keys, later, 20, cursor);
+      for (const { name } of await waitingAmong(keys, page.names, later, page.precedesNotes))
+        names.push(name);
+      ({ cursor } = page);
+    }
+    expect(new Set(names).size).toBe(250);
+    expect(names.length).toBeLessThanOrEqual(250 + 3 * 20);
     const listed = await waitingAmong(keys, namesOf(30), later);
     expect(sumUp(listed.map((each) => ({ keyspace: "hooks", ...each })))).toMatchObject([
       { kind: "timer", method: "_fail", objects: 30, reasons: [{ reason: "gone", tasks: 30 }] },

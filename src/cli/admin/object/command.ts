@@ -9,6 +9,7 @@ import type { CliContext, Output } from "../../shared/context.ts";
 import { CliError } from "../../shared/failure.ts";
 import { type ReportFlags, selector, subcommands } from "../../shared/help.ts";
 import { count } from "../../shared/input/count.ts";
+import { withProgress } from "../../shared/progress/progress.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import {
   collect,
@@ -136,7 +137,10 @@ export function defineObject(parent: Command, context: CliContext): void {
     .option("--summary", "count all of it by keyspace, method and error")
     .action(async (target: string | undefined, flags: Flags & { readonly summary?: true }) => {
       const limit = count("--limit", flags.limit) ?? (flags.summary ? Infinity : LISTED);
-      const found = await listWaiting(await reachCurrent(flags.url, { env, stderr }), target, limit + 1);
+      const reached = await reachCurrent(flags.url, { env, stderr });
+      const found = await withProgress(context, (progress) =>
+        listWaiting(reached, target, limit + 1, progress),
+      );
       const shown = found.slice(0, limit);
       const sums = flags.summary && sumUp(shown);
       const text = (

@@ -5,6 +5,7 @@ import type { WaitingObject } from "../../../server/http/data/objects/waiting.ts
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, usage } from "../../shared/failure.ts";
 import type { ReportFlags } from "../../shared/help.ts";
+import { type Progress, withProgress } from "../../shared/progress/progress.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import { orderedKeyspaces, ownerOf, RemoteData, wholeKey } from "../../shared/remote/data.ts";
 import type { Reached } from "../../shared/remote/http-client.ts";
@@ -43,6 +44,7 @@ export async function listWaiting(
   reached: Reached,
   target: string | undefined,
   most: number,
+  progress?: Progress,
 ): Promise<Listed[]> {
   const { keyspaces, object } = scopeOf(reached, target);
   const all = new Map<string, Listed>();
@@ -51,6 +53,7 @@ export async function listWaiting(
     const [limit, enough] = [Math.min(most, OBJECTS_PER_PAGE), all.size + most];
     // Counted by name, since an object can be on two pages.
     for (let cursor: string | null | undefined; cursor !== null && all.size < enough;) {
+      progress?.update(`listing ${keyspace}`, { done: all.size, unit: "object" });
       const page = await data.get("/waiting-work", { object, cursor, limit });
       for (const each of page.objects) all.set(wholeKey(keyspace, each.name), { keyspace, ...each });
       ({ cursor } = page);
@@ -98,15 +101,18 @@ export async function act(
   action: Action,
   [target, ids]: readonly [string | undefined, readonly string[]],
   flags: ActionFlags,
-  { env, stdout, stderr }: CliContext,
+  context: CliContext,
 ): Promise<void> {
+  const { env, stdout, stderr } = context;
   if ((flags.all === true) === ids.length > 0)
     throw usage("name either an object and ids, or --all", `\`${LIST}\` lists the ids.`);
   const reached = await reachCurrent(flags.url, { env, stderr });
   const { keyspaces, object } = scopeOf(reached, target);
   if (object === undefined && !flags.all)
     throw usage("ids belong to one object", "Name it as KEYSPACE:NAME.");
-  const objects: Target[] = await listWaiting(reached, target, Infinity);
+  const objects: Target[] = await withProgress(context, (progress) =>
+    listWaiting(reached, target, Infinity, progress),
+  );
   if (object !== undefined && objects.length === 0) objects.push({ keyspace: keyspaces[0]!, name: object });
   if (action === "discard" && !flags.yes && objects.length > 0) {
     const what = flags.all
@@ -117,7 +123,7 @@ export async function act(
       `${schedulesText("would end", objects, ids)} Add --yes to do it.`.trim(),
     );
   }
-  let done = 0;
+  let [done, spared] = [0, 0];
   const failed = new Map<string, CliError>();
   const discarded: Target[] = [];
   async function actOn(each: Target): Promise<void> {
@@ -126,6 +132,9 @@ export async function act(
     try {
       const answer = await new RemoteData(reached.url, keyspace).post(`/waiting-work/${action}`, body, LIST);
       done += answer.done;
+      const listed = each.work ?? [];
+      const untried = listed.filter(({ id }) => id === null).length;
+      spared += Math.max(0, Math.min(untried, listed.length - answer.done));
       if (action === "discard" && answer.done > 0) discarded.push(each);
     } catch (error) {
       if (!(error instanceof CliError)) throw error;
@@ -138,11 +147,20 @@ export async function act(
     if (stuck) failed.set(`${each.keyspace}:${each.name}`, new CliError(stuck.reason, stuck.remedy));
     return stuck === undefined;
   });
-  const remaining = served.values();
-  const workers = Array.from({ length: OBJECTS_AT_ONCE }, async () => {
-    for (const each of remaining) await actOn(each);
-  });
-  await Promise.all(workers);
+  const remaining = served.entries();
+  async function actOnRest(progress: Progress): Promise<void> {
+    for (const [at, each] of remaining) {
+      progress.update(`${action}ing`, { done: at, total: served.length, unit: "object" });
+      await actOn(each);
+    }
+  }
+  await withProgress(context, (progress) =>
+    Promise.all(Array.from({ length: OBJECTS_AT_ONCE }, () => actOnRest(progress))),
+  );
+  if (action === "discard" && flags.all && spared > 0)
+    stderr.write(
+      `Not discarded: ${plural(spared, "late task")} that no server had tried yet. Such work still runs.\n`,
+    );
   const ended = schedulesText("has ended", discarded, ids).trim();
   if (ended !== "") stderr.write(`${ended}\n`);
   const verb = action === "retry" ? "retried" : "discarded";

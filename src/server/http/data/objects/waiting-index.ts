@@ -85,14 +85,14 @@ export async function pageOfPart(
 
 /**
  * Goes through the parts one after the other, since overdue work that fails moves to the last one. The first page also
- * has the oldest objects of the later parts.
+ * has the oldest objects of the later parts. `precedesNotes`: a later page has all of these objects that have notes.
  */
 export async function candidates(
   keys: Keys,
   now: number,
   limit: number,
   cursor?: string,
-): Promise<{ names: string[]; cursor: string | null }> {
+): Promise<{ names: string[]; cursor: string | null; precedesNotes: boolean }> {
   const [after, names] = [positionOf(cursor), new Set<string>()];
   let next: Position | null = null;
   for (const part of await partsOfIndex(keys, now)) {
@@ -101,5 +101,6 @@ export async function candidates(
     for (const name of page.names) names.add(name);
     next ??= page.next;
   }
-  return { names: [...names], cursor: next && cursorOf(next) };
+  const precedesNotes = after !== null && next !== null && next.score < INDEX_OFFSETS.waiting;
+  return { names: [...names], cursor: next && cursorOf(next), precedesNotes };
 }

@@ -63,8 +63,11 @@ export const waitingRoutes = [
       const { object, limit, cursor } = request.query;
       const [keys, now] = [keysOf(request), request.incoming.node.wall()];
       const page =
-        object === undefined ? await candidates(keys, now, limit, cursor) : { names: [object], cursor: null };
-      return { body: { objects: await waitingAmong(keys, page.names, now), cursor: page.cursor } };
+        object === undefined
+          ? await candidates(keys, now, limit, cursor)
+          : { names: [object], cursor: null, precedesNotes: false };
+      const objects = await waitingAmong(keys, page.names, now, page.precedesNotes);
+      return { body: { objects, cursor: page.cursor } };
     },
   }),
   actionRoute("retry", "Run the waiting work of an object now, with the code that serves it"),

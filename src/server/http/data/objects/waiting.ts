@@ -27,7 +27,7 @@ import { parsed } from "./owner.ts";
 import { type Keys, problemOf } from "./summaries.ts";
 
 const MAX_LISTED = 100;
-const OBJECTS_AT_ONCE = 25;
+const OBJECTS_AT_ONCE = 50;
 
 const note = z.object({
   id: z.string().nullable().describe("For a retry or a discard. Null if no server has taken the work up."),
@@ -118,7 +118,12 @@ async function runningTimer(keys: Keys, { running }: Progress, now: number): Pro
   return servers.some(({ name }) => name === running.server) ? running.timer : undefined;
 }
 
-async function readObject(keys: Keys, name: string, now: number): Promise<WaitingObject | null> {
+async function readObject(
+  keys: Keys,
+  name: string,
+  now: number,
+  skipsNoted: boolean,
+): Promise<WaitingObject | null> {
   const ask = keys(servedKey(name));
   const progress = await ask(servedProgress());
   if (progress === null || progress.isBlank) return null;
@@ -126,7 +131,7 @@ async function readObject(keys: Keys, name: string, now: number): Promise<Waitin
   const before = now - OVERDUE_MS;
   // An imported object has timers, but no wake yet.
   const mayBeOverdue = wake === undefined || Math.min(wake.at, alarm?.at ?? Infinity) <= before;
-  if (!mayBeOverdue && waiting === undefined) return null;
+  if (waiting === undefined ? !mayBeOverdue : skipsNoted) return null;
   const overdue = mayBeOverdue
     ? await overdueWork(keys, name, progress, before, await runningTimer(keys, progress, now))
     : [];
@@ -163,17 +168,18 @@ async function readObject(keys: Keys, name: string, now: number): Promise<Waitin
   });
 }
 
-/** Leaves out the objects in which nothing waits. */
+/** Leaves out the objects in which nothing waits, and with `skipsNoted` those that have notes. */
 export async function waitingAmong(
   keys: Keys,
   names: readonly string[],
   now: number,
+  skipsNoted = false,
 ): Promise<WaitingObject[]> {
   const found: WaitingObject[] = [];
   for (let at = 0; at < names.length; at += OBJECTS_AT_ONCE) {
     const some = names
       .slice(at, at + OBJECTS_AT_ONCE)
-      .map((name) => unlessMalformed(readObject(keys, name, now)));
+      .map((name) => unlessMalformed(readObject(keys, name, now, skipsNoted)));
     for (const object of await Promise.all(some)) if (object !== null) found.push(object);
   }
   return found.sort((a, b) => a.since - b.since);
