@@ -129,6 +129,8 @@ export interface Progress {
   readonly isKept?: true | undefined;
   /** No named timer is due before, and waiting messages are taken up by then. */
   readonly wake?: Wake | undefined;
+  /** The ids of its named timers, if they are few. Only a hint, by which a load avoids a scan of the hash. */
+  readonly timers?: readonly string[] | undefined;
   /** Present while it has notes on waiting work, with the time of the oldest. */
   readonly waiting?: Wake | undefined;
   /** A timer that is past its time because its method takes long, and by when that run has to be committed. */

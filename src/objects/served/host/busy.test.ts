@@ -5,7 +5,7 @@ import { Serving } from "../../../client/directory/serving.ts";
 import type { Heap } from "../../../client/process/heap.ts";
 import { ClientStory } from "../../../client/simulated.testkit.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
-import { served, servedContext } from "../../../entries/client.ts";
+import { served, servedContext, table } from "../../../entries/client.ts";
 import { ObjectStore } from "../owner/store.ts";
 import { SLOTS } from "../schedule/pacer.ts";
 import { LiveObject } from "./live-object.ts";
@@ -36,7 +36,7 @@ class CountedHeap implements Heap {
   }
 
   /** Without an object, the program allocates for itself. */
-  allocate(object?: LiveObject): void {
+  allocate(object?: object): void {
     if (object === undefined) this.#own++;
     else this.objects.add(object);
     this.peak = Math.max(this.peak, this.#own + this.objects.size);
@@ -95,8 +95,23 @@ function measure() {
 
 async function stage(story: ClientStory) {
   const rung: string[] = [];
+  const hooks: { heap?: CountedHeap } = {};
   class User {
     count = 0;
+    orders = table<number>();
+    order(): void {
+      this.orders.add(1);
+    }
+    async _sum(): Promise<void> {
+      await this.orders.first(10);
+      this._ring();
+    }
+    async _holdUntil(time: number): Promise<void> {
+      const data = {};
+      hooks.heap!.allocate(data);
+      await this._ringAfter(time);
+      hooks.heap!.objects.delete(data);
+    }
     add(): number {
       return ++this.count;
     }
@@ -137,6 +152,7 @@ async function stage(story: ClientStory) {
     db,
     user,
     rung,
+    hooks,
     now,
     open,
     clients,
@@ -255,6 +271,65 @@ test.each([
     await sleep(2500);
     expect([rung.length, counts.underWay, counts.peak]).toEqual([200, 0, SLOTS]);
   })(),
+);
+
+test(
+  "timers read their tables in turns",
+  play(async ({ serve, setTimers, sleep, rung, user }) => {
+    await serve();
+    await Promise.all(namesOf(300).map((name) => user(name).order()));
+    await setTimers(namesOf(300), "_sum");
+    const { read } = ObjectStore.prototype;
+    const reads = vi.spyOn(ObjectStore.prototype, "read").mockImplementation(function (
+      this: ObjectStore,
+      call,
+    ) {
+      return sleep(400).then(() => read.call(this, call));
+    });
+    await sleep(300);
+    expect(reads).toHaveBeenCalledTimes(SLOTS);
+    await sleep(3000);
+    expect(rung).toHaveLength(300);
+  }),
+);
+
+test(
+  "timers that hold memory while they await leave room for callers",
+  play(async ({ serve, setTimers, sleep, rung, hooks }) => {
+    const heap = (hooks.heap = new CountedHeap(700));
+    await serve(heap);
+    await setTimers(namesOf(350), "_holdUntil", 2000);
+    await sleep(1500);
+    expect(heap.peak).toBeGreaterThan(350 + 2 * SLOTS);
+    expect(heap.peak).toBeLessThan(0.75 * heap.limit);
+    await sleep(1500);
+    expect(rung).toHaveLength(350);
+  }),
+);
+
+test(
+  "a slow cluster is given no more work than a fast one",
+  play(async ({ open, setTimers, sleep, rung, counts }) => {
+    const { db, transport } = await open();
+    await db.users.serve({ idle: 200 });
+    await setTimers(namesOf(250));
+    const send = transport.send.bind(transport);
+    vi.spyOn(transport, "send").mockImplementation((...args) => void sleep(500).then(() => send(...args)));
+    counts.peak = 0;
+    await sleep(15_000);
+    expect([rung.length, counts.peak]).toEqual([250, SLOTS]);
+  }),
+);
+
+test(
+  "a sleeping object's timer is read without a scan",
+  play(async ({ serve, setTimers, sleep, rung }) => {
+    await serve(undefined, 200);
+    await setTimers(["u"]);
+    const reads = vi.spyOn(ObjectStore.prototype, "read");
+    await sleep(1000);
+    expect([rung, reads.mock.calls.map(([{ name }]) => name)]).toEqual([["u"], ["hmget"]]);
+  }),
 );
 
 test(

@@ -60,8 +60,7 @@ export class DueSearch {
       const began = clock.now();
       this.#ticksUntilRead = TICKS_PER_READ;
       this.#earliest = await host.dueIndex.earliest(this.#kind);
-      // A server that starts into a backlog would take its delays for distance.
-      if (this.#earliest > host.time()) host.pacer.onRoundTrip(clock.now() - began);
+      host.pacer.onRoundTrip(clock.now() - began, this.#earliest > host.time());
     }
     const [from, time] = [this.#from, Math.floor(host.time()) - GRACE_MS];
     if (time < this.#earliest - NEAR_MS && time > host.lostAt + NEAR_MS) return;

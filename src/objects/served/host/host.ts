@@ -37,7 +37,7 @@ import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
 import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
-import { WorkPacer, SLOTS } from "../schedule/pacer.ts";
+import { WorkPacer } from "../schedule/pacer.ts";
 import { ALARM } from "../timers/table.ts";
 import { ObjectMemory } from "./memory.ts";
 import { DueSearch } from "./due-search.ts";
@@ -182,8 +182,7 @@ export class ServerHost implements HostServices {
     this.commits = new Commits(caller, names.keyspace, this.dueIndex);
     this.memory = ObjectMemory.of(driver);
     this.memory.open();
-    // Timers that await have no slot, but their objects cannot be unloaded.
-    this.pacer = new WorkPacer(driver, this.slices, () => !this.memory.isTight || this.running.size < SLOTS);
+    this.pacer = new WorkPacer(driver, this.slices, this.memory);
     this.#dueSearches = (definition.has(ALARM) ? (["alarm", "wake"] as const) : (["wake"] as const)).map(
       (kind) => new DueSearch(this, kind, (error) => this.#reportOnce(error)),
     );

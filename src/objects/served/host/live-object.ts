@@ -237,6 +237,18 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     this.guard(() => this.runner.keepTime(run));
   }
 
+  /** Reading rows is part of loading, so a timer holds a slot meanwhile. */
+  paceRead<R>(read: Promise<R>): Promise<R> {
+    if (this.#runner?.running?.task.kind !== "timer") return read;
+    const { permits, host, name } = this;
+    host.pacer.take(name);
+    permits.reads++;
+    return read.finally(() => {
+      permits.reads--;
+      if (!this.#needsSlot) host.pacer.free(name);
+    });
+  }
+
   /** A timer has ended that gave up its slot while it awaited. Generators and background work share its commit. */
   paceCommit(): void {
     if ((this.#onGone ?? this.generators ?? this.runner.background) === null) this.permits.delayCommit();
@@ -304,7 +316,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** A method that awaits needs no slot. A timer that is due keeps the one with which its object was loaded. */
   get #needsSlot(): boolean {
-    if (this.#isBusy) return true;
+    if (this.#isBusy || this.#permits?.reads) return true;
     return this.runner.running === null && (this.queue.waiting.length > 0 || this.#scheduler?.isDue === true);
   }
 
@@ -409,7 +421,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   // Commits
 
   onCommitted(committed: readonly Ended[]): void {
-    if (this.commitQueue.isEmpty) this.host.pacer.free(this.name);
+    if (this.commitQueue.isEmpty && !this.#permits?.reads) this.host.pacer.free(this.name);
     this.tables?.revisions.onCommitted();
     if (this.loaded?.isBlank === false) this.host.deploys.onStored(this.name);
     for (const { task, answer, progress } of committed) {

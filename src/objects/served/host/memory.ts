@@ -12,6 +12,8 @@ const FULL = 0.85;
 /** Gaps between large values can exhaust the heap before that. It is then full when this share is reserved. */
 const FULLY_RESERVED = 0.88;
 const HIGH_IF_RESERVED = 0.7;
+/** Timers that run side by side leave the heap above this share to callers. */
+const HIGH_FOR_TIMERS = 0.6;
 /** The objects that one step of unloading looks at, so that it does not block the event loop. */
 const MAX_VISITS = 4096;
 const MIN_LOADS = 8;
@@ -88,6 +90,12 @@ export class ObjectMemory {
 
   get waiting(): number {
     return this.#waiting.size;
+  }
+
+  /** Returns a test of whether the heap is past the mark for timers, and has lost a third of its present room. */
+  allowance(): () => boolean {
+    const floor = this.#share;
+    return () => this.#exceeds(this.#share, HIGH_FOR_TIMERS, floor);
   }
 
   add(resident: Resident): void {
@@ -179,8 +187,8 @@ export class ObjectMemory {
     this.tick();
   }
 
-  #exceeds(share: number, mark: number): boolean {
-    return share > Math.max(mark, this.#floor + (1 - this.#floor) / 3);
+  #exceeds(share: number, mark: number, floor = this.#floor): boolean {
+    return share > Math.max(mark, floor + (1 - floor) / 3);
   }
 
   #halve(share: number): void {

@@ -3,7 +3,7 @@ import { AGAIN, type Answer, refusal } from "../../../api/objects/messages.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { Task } from "../owner/tasks.ts";
-import { type Lane, STALLED_MS, type Ticket } from "../schedule/pacer.ts";
+import type { Lane, Ticket } from "../schedule/pacer.ts";
 import type { ObjectMemory } from "./memory.ts";
 
 /** How long a load waits in a full heap. */
@@ -32,6 +32,8 @@ export class Permits {
   #mayLoad = false;
   /** Set while a load counts as under way. */
   endLoad: (() => void) | null = null;
+  /** The reads of rows that its timer awaits. */
+  reads = 0;
 
   constructor(object: WaitingObject) {
     this.#object = object;
@@ -86,7 +88,7 @@ export class Permits {
 
   /** False if the load has to wait: the object is then resumed, or refused. */
   beginLoad(): boolean {
-    const { memory, caller } = this.#object.host;
+    const { memory, caller, pacer } = this.#object.host;
     if (this.awaitsMemory) return false;
     this.endLoad?.();
     if (!this.#mayLoad && !memory.admits(1)) {
@@ -94,7 +96,7 @@ export class Permits {
       return false;
     }
     const end = memory.beginLoad();
-    const timer = caller.driver.clock.setTimer(STALLED_MS, end);
+    const timer = caller.driver.clock.setTimer(pacer.stalledAfter, end);
     this.endLoad = () => {
       this.endLoad = null;
       timer.cancel();

@@ -10,6 +10,7 @@ import {
   progressOf,
   SERVED_FORMAT,
   servedKey,
+  TIMER_PREFIX,
   USUAL_FIELDS,
 } from "../../../api/objects/served.ts";
 import {
@@ -150,9 +151,7 @@ export class ObjectStore {
     const found = await first;
     if (found.closed !== null) throw found.closed;
     const usual = found.usual ?? (await this.#readUsual());
-    const [version, stored] = usual.isWhole
-      ? [usual.version, usual.fields]
-      : await this.#readAll(usual.fields);
+    const [version, stored] = usual.others === 0 ? [usual.version, usual.fields] : await this.#readAll(usual);
     const claim = storedClaim(stored);
     if (token === UNOWNED || (claim !== null && claim.token > token)) {
       // If the directory confirms the lower token, the hash was copied from another cluster.
@@ -235,9 +234,19 @@ export class ObjectStore {
     return usualFields(version, size === 0 || version === versionOfSize ? size : Infinity, values);
   }
 
-  async #readAll(usual: StoredFields): Promise<readonly [version: number, StoredFields]> {
-    if (usual.has(PROGRESS_FIELD) && progressOf(usual.get(PROGRESS_FIELD)!).tables !== undefined)
-      return this.#readSpans([BEFORE_TABLES]);
+  async #readAll({
+    version,
+    fields,
+    others,
+  }: UsualFields): Promise<readonly [version: number, StoredFields]> {
+    const progress = fields.has(PROGRESS_FIELD) ? progressOf(fields.get(PROGRESS_FIELD)!) : null;
+    if (progress?.tables !== undefined) return this.#readSpans([BEFORE_TABLES]);
+    if (progress?.timers?.length === others) {
+      const names = progress.timers.map((id) => TIMER_PREFIX + id);
+      const [versionOfTimers, values] = await this.read(hashCalls.getMany(names));
+      if (versionOfTimers === version && values.every((value) => value instanceof Uint8Array))
+        return [version, new Map([...fields, ...names.map((name, at) => [name, values[at]!] as const)])];
+    }
     const [versionOfAll, all] = await this.read(hashCalls.getAll());
     return [versionOfAll, new Map(all.map(([field, value]) => [textOf(field), value]))];
   }

@@ -14,7 +14,10 @@ const MAX_SLOTS = 1024;
 const MAX_SENDING = 256;
 const FEW_SLOTS = 8;
 /** A load, a commit or a message that takes longer waits for something that has failed, and no longer counts. */
-export const STALLED_MS = 1000;
+const STALLED_MS = 1000;
+/** A cluster that is merely slow must not be given more work, so that time grows with its round trips. */
+const STALLED_ROUND_TRIPS = 16;
+const MAX_STALLED_MS = 10_000;
 
 /**
  * `finish`: the commit of a timer that has awaited, or a step of a channel. `timer`: that of a loaded object.
@@ -41,10 +44,21 @@ export interface Ticket extends Linked<Ticket> {
   readonly start: () => void;
 }
 
+interface Memory {
+  readonly isTight: boolean;
+  /** Returns a test of whether work that begins now has taken its part of the heap. */
+  allowance(): () => boolean;
+}
+
 export class WorkPacer {
+  /** The timers that have begun and not ended. They have no slot while they await, but they hold memory. */
+  runningTimers = 0;
+  stalledAfter: Millis = STALLED_MS;
   readonly #driver: ClientDriver;
   readonly #slices: { readonly waiting: number };
-  readonly #mayWake: () => boolean;
+  readonly #memory: Memory;
+  /** Set while many timers are running. `most` of them have fitted into the heap. */
+  #burst: { readonly isSpent: () => boolean; most: number } | null = null;
   /** The objects that have a slot, and since when. */
   readonly #slots = new Map<string, Millis>();
   readonly #lanes: Record<Lane, LinkedList<Ticket>> = {
@@ -60,10 +74,10 @@ export class WorkPacer {
   #position = 0;
   #roundTrip: Millis | undefined;
 
-  constructor(driver: ClientDriver, slices: { readonly waiting: number }, mayWake: () => boolean) {
+  constructor(driver: ClientDriver, slices: { readonly waiting: number }, memory: Memory) {
     this.#driver = driver;
     this.#slices = slices;
-    this.#mayWake = mayWake;
+    this.#memory = memory;
   }
 
   has(object: string): boolean {
@@ -108,9 +122,11 @@ export class WorkPacer {
     return request.finally(() => open.delete(entry));
   }
 
-  /** The shortest round trip tells the distance to the cluster, and the others mostly its load. */
-  onRoundTrip(duration: Millis): void {
-    this.#roundTrip = Math.min(duration, this.#roundTrip ?? duration);
+  /** The shortest round trip tells the distance to the cluster, unless all were measured in a backlog. */
+  onRoundTrip(duration: Millis, isIdle: boolean): void {
+    if (isIdle) this.#roundTrip = Math.min(duration, this.#roundTrip ?? duration);
+    const expected = Math.max(STALLED_MS, STALLED_ROUND_TRIPS * duration, this.stalledAfter / 2);
+    this.stalledAfter = Math.min(MAX_STALLED_MS, expected);
   }
 
   /** Called four times a second. */
@@ -120,18 +136,29 @@ export class WorkPacer {
   }
 
   #isStalled(since: Millis): boolean {
-    return this.#driver.clock.now() - since >= STALLED_MS;
+    return this.#driver.clock.now() - since >= this.stalledAfter;
   }
 
   #admits(lane: Lane): boolean {
     const taken = this.#slots.size + this.#freed;
     if (taken >= Math.max(SLOTS, Math.min(MAX_SLOTS, SLOTS_PER_MS * (this.#roundTrip ?? 0)))) return false;
-    if (lane === "wake" && !this.#mayWake()) return false;
+    if ((lane === "wake" || lane === "timer") && !this.#hasMemoryForTimer()) return false;
     if (lane === "finish" || taken < FEW_SLOTS) return true;
     if (this.#slices.waiting > FEW_SLOTS) return false;
     for (const open of this.#sending.values())
       if (open.size > MAX_SENDING && !this.#isStalled(open.values().next().value!.since)) return false;
     return true;
+  }
+
+  #hasMemoryForTimer(): boolean {
+    if (this.runningTimers < SLOTS) {
+      this.#burst = null;
+      return true;
+    }
+    if (this.#memory.isTight) return false;
+    const burst = (this.#burst ??= { isSpent: this.#memory.allowance(), most: 0 });
+    if (this.runningTimers >= burst.most && !burst.isSpent()) burst.most = this.runningTimers + 1;
+    return this.runningTimers < burst.most;
   }
 
   #advance(): void {

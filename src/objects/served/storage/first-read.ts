@@ -12,8 +12,8 @@ import type { BatchedReads } from "./batched-reads.ts";
 export interface UsualFields {
   readonly version: number;
   readonly fields: StoredFields;
-  /** The hash has no others. */
-  readonly isWhole: boolean;
+  /** The number of other fields in the hash. */
+  readonly others: number;
 }
 
 export interface FirstRead {
@@ -28,7 +28,7 @@ export interface FirstRead {
 export function usualFields(version: number, size: number, values: readonly Reply[]): UsualFields {
   const fields = new Map<string, Uint8Array>();
   values.forEach((value, at) => value instanceof Uint8Array && fields.set(USUAL_FIELDS[at]!, value));
-  return { version, fields, isWhole: fields.size === size };
+  return { version, fields, others: size - fields.size };
 }
 
 /** Never rejects, since nobody may come to wait for it. After an error, the reads that follow meet it again. */

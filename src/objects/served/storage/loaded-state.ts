@@ -170,6 +170,7 @@ export class LoadedState {
       isBlank: this.isBlank && !isKept,
       isKept,
       wake: schedule?.wake ?? undefined,
+      timers: schedule?.timers.fewIds,
       waiting: schedule?.waiting.entry,
       running: schedule?.running,
       tables: this.tables,

@@ -348,9 +348,11 @@ export class Revisions {
   }
 
   #ask<R>(call: Call<R>, confirms: boolean): Promise<R> {
-    return confirms
-      ? readConfirmed(this.#owner, this.#loaded, call)
-      : this.#owner.store.read(call).then(([, result]) => result);
+    return this.#owner.paceRead(
+      confirms
+        ? readConfirmed(this.#owner, this.#loaded, call)
+        : this.#owner.store.read(call).then(([, result]) => result),
+    );
   }
 
   /** The calls that end in one turn of the event loop share their requests for the rows that they replace. */

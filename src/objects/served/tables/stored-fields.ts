@@ -23,6 +23,7 @@ export interface TableOwner {
     read<R>(call: Call<R>): Promise<readonly [version: number, R]>;
   };
   readonly loaded: LoadedTables | null;
+  paceRead<R>(read: Promise<R>): Promise<R>;
   committed(): Promise<boolean>;
   confirm(loaded: LoadedTables): Promise<boolean>;
 }

@@ -7,6 +7,7 @@ import type { Recurrence } from "./due-times.ts";
 /** The name and the method of the timer that `setAlarm` sets. It is stored in the progress. */
 export const ALARM = "onAlarm";
 export const NO_ARGUMENTS = "[]";
+const FEW = 4;
 
 export interface Timer extends Alarm {
   readonly name: string;
@@ -47,6 +48,12 @@ export class TimerTable {
     let next: Timer | null = null;
     for (const timer of this.#timers.values()) if (timer.name !== ALARM) next = earlier(next, timer);
     return (this.#nextNamed = next);
+  }
+
+  /** The ids of the named timers. Undefined if there are none, or too many to write with each commit. */
+  get fewIds(): string[] | undefined {
+    if (this.#timers.size > FEW || this.nextNamed === null) return undefined;
+    return [...this.#timers.values()].filter(({ name }) => name !== ALARM).map(({ id }) => id);
   }
 
   get next(): Timer | null {
