@@ -38,6 +38,7 @@ export function* migrate(
   const context = timelessContext(name);
   const data = yield* dataOf(old.root);
   for (const [field, table] of tables) if (!old.root.has(field)) Reflect.set(data as object, field, table);
+  const stored = Object.entries(data as object);
   const [first, ...later] = steps;
   let fields = first === undefined ? fieldsOf(data) : runStep(recipe, context, first, data);
   const initial = construct(recipe, context);
@@ -46,12 +47,24 @@ export function* migrate(
   // A table that a step leaves out lives on if that version's class still had it, which is no longer known. So later
   // steps inherit it: they find it by its name, but do not pass it on with `...others`.
   let leftOut = without([...tables], fields);
+  let dropped = without(stored.filter(mayBeRows), fields);
   for (const step of later) {
+    const before = fields;
     const given = yield* copyOf(recipe, fields);
     const held = [...leftOut, ...Object.entries(given).filter(isForTable)];
     if (leftOut.length > 0) Reflect.setPrototypeOf(given, Object.fromEntries(leftOut));
     fields = runStep(recipe, context, step, given);
     leftOut = without(held, fields);
+    // Whether a collection had become a table before a step left it out is not known either. If a table comes out
+    // undefined, a trial with those collections shows whether the step was looking for one.
+    const unfilled = [...fields].filter(([field, value]) => value === undefined && isDeclared(field));
+    if (unfilled.length > 0 && dropped.length > 0) {
+      const whole = { ...Object.fromEntries([...dropped, ...held]), ...(yield* copyOf(recipe, before)) };
+      const trial = runStep(recipe, context, step, whole);
+      const lost = dropped.find(([, rows]) => unfilled.some(([field]) => trial.get(field) === rows));
+      if (lost !== undefined) throw lostRows(step, lost[0]);
+    }
+    dropped = without([...dropped, ...[...before].filter(mayBeRows)], fields);
   }
   for (const [field, value] of leftOut) if (isDeclared(field)) fields.set(field, value);
   tables.clear();
@@ -66,6 +79,18 @@ export function* migrate(
     : yield* graphInSteps(recipe, initial, fields, digestOf(old.digest));
   return { graph, initial };
 }
+
+const mayBeRows = ([, value]: [string, unknown]): boolean =>
+  typeof value === "object" && value !== null && !isTable(value);
+
+const lostRows = ({ name }: Step, field: string): KvorumError =>
+  refusal(
+    new KvorumError(
+      "bad-request",
+      `${name} needs ${field} for a table, but an earlier step has left it out, so the object stays as stored.`,
+      `Have the earlier steps return ${field} too.`,
+    ),
+  );
 
 function runStep(recipe: Recipe, context: CallContext, { name, run }: Step, old: object): Fields {
   const refuse = (problem: string): KvorumError =>

@@ -2,6 +2,7 @@
 import { isPlain } from "../../client/schema/canonical-json.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { refusal } from "./errors.ts";
+import { checkedResult } from "./step-result.ts";
 
 type Convert = (old: unknown, from: number) => unknown;
 
@@ -113,8 +114,10 @@ export function stepsFor(
   const steps: Step[] = [];
   for (let to = from + 1; to <= version; to++) {
     const convert = migration.get(to);
+    const name = `Step ${to} of migrations`;
     // With `from`, a former `migrate` works as a step.
-    if (convert) steps.push({ name: `Step ${to} of migrations`, run: (old) => convert(old, to - 1) });
+    if (convert)
+      steps.push({ name, run: (old) => checkedResult(name, (data) => convert(data, to - 1), old) });
   }
   return steps;
 }

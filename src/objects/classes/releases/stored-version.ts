@@ -32,7 +32,9 @@ export async function setStoredVersion(keyspace: Keyspace, stored: StoredVersion
 /** What to do about objects of a version that no server has. */
 export const remedyFor = (version: number): string =>
   `A raised version cannot be rolled back: run version ${version} again, ` +
-  `or the earlier code as version ${version + 1} with a step in migrations that converts back.` +
+  `or the earlier code as version ${version + 1} with a step in migrations that converts back. ` +
+  `If a step has lost data, stop all servers of version ${version}, and then restore the objects from a backup. ` +
+  "kvorum object ls shows the version of each object." +
   (isDevelopment()
     ? " In development, you can delete the data instead, as the starter's npm run reset does."
     : "");

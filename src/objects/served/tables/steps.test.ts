@@ -64,6 +64,8 @@ test.each<[RegExp, Steps | null, Steps]>([
   [/object "blog" has version 1.* lack step 2\. Add/, { 3: note }, { 3: text }],
   [/object "blog" has version 1.* lack steps 2 to 3/, {}, {}],
   [/table posts of "blog" has version 1.* lack step 2/, null, { 3: text }],
+  [/Step 2 .* single value/, { 2: (old) => (old.options = { a: 1 }), 3: null }, { 2: text, 3: text }],
+  [/Step 3 .* NaN in cents/, { 2: null, 3: ({ rate }) => ({ cents: rate * 100 }) }, { 2: text, 3: text }],
   [/Step 3 .* cannot await/, { 2: note, 3: () => Promise.resolve() }, { 2: text, 3: text }],
 ])("a refused object stays as stored, with its timer: %s", (problem, migrations, ofTable) =>
   play(async ({ write, read, deploy, until }) => {
@@ -75,6 +77,22 @@ test.each<[RegExp, Steps | null, Steps]>([
     await sleep(10_000);
     await deploy(blogWith(indexed));
     await until("the timer has run", async () => (await write(both)).join() === "rang,0");
+  })(),
+);
+
+test.each<[string, NonNullable<TableOptions<Post>["migrations"]>[number]]>([
+  ["single value", (old) => (old.tags = [])],
+  ["single value", (old) => delete old.absent],
+  ["single value", (old) => (old.options ??= {})],
+  ["NaN in cents", (old) => void (old.cents = [old.rate * 100])],
+])("a row outlasts a faulty step: %s, %s", (problem, step) =>
+  play(async ({ write, deploy }) => {
+    await write(fill(1));
+    await deploy(blogOf({ migrations: { 2: step } }), { version: 2 });
+    await expect(write(both)).rejects.toThrow(problem);
+    await sleep(1_000);
+    await deploy(blogOf({ migrations: { 2: text } }), { version: 2 });
+    expect(await write(both)).toEqual(["", "01"]);
   })(),
 );
 
@@ -97,6 +115,20 @@ test.each<[string, Steps, () => unknown]>([
     await deploy(Renamed, { version: 4, migrations });
     expect(await write((drafts) => drafts.count())).toBe(2);
   }, posts)(),
+);
+
+test(
+  "an array that was left out and then renamed as a table is refused until it is passed on",
+  play(
+    async ({ write, deploy }) => {
+      await write((_, self) => void (self.note = "stored"));
+      await deploy(Renamed, { version: 4, migrations: { 2: null, 3: leaveOut, 4: rename } });
+      await expect(write((drafts) => drafts.count())).rejects.toThrow(/Step 4 .* needs posts/);
+      await deploy(Renamed, { version: 4, migrations: { 2: null, 3: note, 4: rename } });
+      expect(await write((drafts) => drafts.count())).toBe(2);
+    },
+    () => [{}, {}],
+  ),
 );
 
 test(

@@ -1,0 +1,54 @@
+/** Refuses the results by which a step of `migrations` would destroy data without an error. */
+import { isThenable } from "../../client/user-code.ts";
+import { KvorumError } from "../../core/errors.ts";
+import { refusal } from "./errors.ts";
+import { isTable } from "./values/table-field.ts";
+
+const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
+const kindOf = (value: unknown): string => Object.prototype.toString.call(value);
+
+/** The objects in a value, and for each NaN the nearest field that holds it. */
+function contentsOf(root: unknown): { objects: ReadonlyMap<unknown, string>; nans: string[] } {
+  const objects = new Map<object, string>();
+  const nans: string[] = [];
+  const visit = (value: unknown, field: string): void => {
+    if (Number.isNaN(value)) nans.push(field);
+    else if (isObject(value)) objects.set(value, field);
+  };
+  visit(root, "the row");
+  for (const [object, field] of objects) {
+    if (Array.isArray(object) || object instanceof Map || object instanceof Set)
+      for (const value of object.values()) visit(value, field);
+    else if (!isTable(object) && !ArrayBuffer.isView(object))
+      for (const key of Object.keys(object)) visit(Reflect.get(object, key), key);
+  }
+  return { objects, nans };
+}
+
+/** Returns the data after the step, or the step's promise, which the caller refuses. */
+export function checkedResult(name: string, step: (old: unknown) => unknown, old: unknown): unknown {
+  const refuse = (problem: string, remedy: string): KvorumError =>
+    refusal(new KvorumError("bad-request", `${name} ${problem}, so the data stays as stored.`, remedy));
+  const before = contentsOf(old);
+  const returned = step(old);
+  if (isThenable(returned)) return returned;
+  const result = returned === undefined ? old : returned;
+  // An expression that changes `old`, such as an assignment or pop(), yields a part of it or another kind of value.
+  if (isObject(old) && result !== old) {
+    const isOtherKind = kindOf(result) !== "[object Object]" && kindOf(result) !== kindOf(old);
+    if (isOtherKind || before.objects.has(result) || contentsOf(old).objects.has(result))
+      throw refuse(
+        "returned a single value instead of an object with all fields",
+        "To change the argument, use braces: (old) => { old.tags = []; }. To keep only a part, copy it: ({ ...old.part }).",
+      );
+  }
+  const { nans } = contentsOf(result);
+  if (nans.length > before.nans.length) {
+    const known = new Set(before.nans);
+    throw refuse(
+      `produced NaN in ${nans.find((field) => !known.has(field)) ?? nans[0]}`,
+      "If it reads a field that older data lacks, give that field a default in the step: ({ rate = 5, ...others }) => …",
+    );
+  }
+  return result;
+}
