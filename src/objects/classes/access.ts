@@ -32,6 +32,8 @@ export interface ObjectAccess {
   /** Null for a served keyspace that was declared without its class. */
   readonly definition: Definition | null;
   exists(name: string): Promise<boolean>;
+  /** Rejects unless this program can load the object's latest state. Only replicated classes have it. */
+  load?(name: string): Promise<void>;
   /**
    * Follows the committed state until `close`, through all failures. It creates no object: one that does not
    * exist has its initial state. `onChange` is called, never from within `follow`, after any property of the

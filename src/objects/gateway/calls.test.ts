@@ -228,6 +228,47 @@ test("a gateway whose class is outdated disconnects the page, which repeats its 
     expect(await board.read()).toMatchObject({ lines: ["ada: old", "bob: new", "ada: moved"] });
   }));
 
+test("after a canary of a replicated class is withdrawn, only the objects that it has migrated fail", () =>
+  scene({}, async ({ sim }) => {
+    const objects = { replicated: { expose: ["say"], allow: () => true, view: "view" } } as const;
+    const statuses: (() => object)[] = [];
+    const start = (version: number) =>
+      sim.spawn(
+        `version ${version}`,
+        (db) => {
+          const app = gateway(db, { authenticate: ({ token }) => ({ id: token }), objects, onError() {} });
+          statuses[version] = () => app.status;
+          return app;
+        },
+        { keyspaces: { replicated: replicated(Board, { version, schemas }) } },
+      );
+    const [old, canary] = [start(1), start(2)];
+    await Promise.all([old.ready(), canary.ready()]);
+    await sim.visit("bob", canary, { token: "bob" }).page.replicated.get("b").call.say("new");
+    const { page } = sim.visit("ada", old, { token: "ada" });
+    const [migrated, other] = [page.replicated.get("b"), page.replicated.get("c")];
+    const seen = new Set<string>();
+    migrated.subscribe(() => undefined);
+    other.subscribe(({ status }) => void seen.add(status));
+    await sim.sleep(12_000);
+    expect(statuses[1]!()).not.toHaveProperty("reason");
+    canary.kill();
+    await sim.sleep(25_000);
+    seen.clear();
+    await expect(migrated.call.say("old")).rejects.toMatchObject({ code: "outdated" });
+    expect(await other.call.say("old")).toBe(1);
+    await sim.sleep(15_000);
+    expect([...seen]).toEqual(["live"]);
+    expect(statuses[1]!()).toMatchObject({
+      state: "serving",
+      reason: expect.stringMatching(/have version 2.*restore.*object ls/),
+    });
+    await sim.db.replicated.delete("b");
+    await sim.sleep(6_000);
+    expect(statuses[1]!()).not.toHaveProperty("reason");
+    expect(await migrated.call.say("again")).toBe(1);
+  }));
+
 test("calls that wait for a join while no server is up time out without running, and their queue is bounded", () =>
   scene(
     {

@@ -415,15 +415,19 @@ export class IncomingCalls {
     } catch (error) {
       if (stream?.controller.signal.aborted === true) return;
       stream?.controller.abort();
-      this.#settle(call, this.#failed(request, this.#forPage(exposed, call, error), mayHaveRun));
+      const failsEverywhere =
+        !exposed.definition.isReplicated ||
+        (hasCode(error, "outdated") &&
+          (await this.#session.core.failsEverywhere(exposed, request.name, error)));
+      this.#settle(call, this.#failed(request, this.#forPage(call, error, failsEverywhere), mayHaveRun));
     }
   }
 
-  /** Turns what an owner refuses because of a deploy into a `Refusal`, since any other gateway would hear the same. */
-  #forPage({ definition }: Exposed, { request, invalid }: OpenCall, thrown: unknown): unknown {
+  /** Turns what is refused because of a deploy into a `Refusal`, if any other gateway would hear the same. */
+  #forPage({ request, invalid }: OpenCall, thrown: unknown, failsEverywhere: boolean): unknown {
     if (invalid !== undefined && hasCode(thrown, "invalid-value", "incompatible")) return invalid;
     const error = thrown instanceof RefusedCopy ? thrown.refusal : thrown;
-    if (definition.isReplicated || !hasCode(error, "outdated")) return thrown;
+    if (!failsEverywhere || !hasCode(error, "outdated")) return thrown;
     this.#session.core.report(`The call ${request.method}() of ${describeObject(request)}`, error);
     return outdated();
   }

@@ -18,6 +18,7 @@ import { OpenObject, type Viewer } from "./open-object.ts";
 import type { Presence } from "./presence/contract.ts";
 import { openPresence } from "./presence/presence.ts";
 import { TokenBucket, Quotas } from "./quota.ts";
+import { LaterObjects } from "./later-objects.ts";
 import { Revocations } from "./revocations.ts";
 import { type AnyOptions, refuseOption, type Settings, settingsOf } from "./settings.ts";
 import { checkVersions, type VersionCheck } from "./version-check.ts";
@@ -82,7 +83,8 @@ export class GatewayCore {
   readonly #exposed = new Map<string, Exposed>();
   readonly #presences = new Map<Exposed, Presence>();
   readonly #objects = new Map<string, OpenObject>();
-  readonly #versionChecks: readonly VersionCheck[];
+  readonly #laterObjects = new Map<Exposed, LaterObjects>();
+  readonly #versionChecks: readonly (VersionCheck | LaterObjects)[];
   readonly #reports = new TokenBucket(REPORTS_PER_SECOND);
   /** When the first of the reads began that have failed since the cluster last answered. */
   #failingSince: Millis = Infinity;
@@ -107,7 +109,10 @@ export class GatewayCore {
     this.quotas = new Quotas(this.settings.limits);
     this.localQuotas = new Quotas({ ...this.settings.limits, ...NO_TRAFFIC_LIMITS });
     this.revocations = new Revocations(this.keyspaces, onRevoked);
+    const reportHealth = (error: unknown): void => this.report("The health check", error);
     for (const [name, exposed] of this.#exposed) {
+      if (exposed.definition.isReplicated)
+        this.#laterObjects.set(exposed, new LaterObjects(exposed, this.clusterClock.now, reportHealth));
       const report = (error: unknown): void => this.report(`Presence in ${name}`, error);
       this.#presences.set(
         exposed,
@@ -117,7 +122,7 @@ export class GatewayCore {
         this.report(`Publishing the methods of ${name}`, error),
       );
     }
-    this.#versionChecks = checkVersions(this.keyspaces, (error) => this.report("The health check", error));
+    this.#versionChecks = [...checkVersions(this.keyspaces, reportHealth), ...this.#laterObjects.values()];
   }
 
   get openObjects(): number {
@@ -125,9 +130,14 @@ export class GatewayCore {
   }
 
   /** A check that has found objects which no server can load. One that makes the gateway outdated comes first. */
-  get failedVersionCheck(): VersionCheck | undefined {
+  get failedVersionCheck(): VersionCheck | LaterObjects | undefined {
     const failed = this.#versionChecks.filter(({ problem }) => problem !== undefined);
     return failed.find(({ isOutdated }) => isOutdated) ?? failed[0];
+  }
+
+  /** Whether `error` says that a replicated object has a version which no gateway can load. */
+  async failsEverywhere(exposed: Exposed, name: string, error: unknown): Promise<boolean> {
+    return this.#laterObjects.get(exposed)?.failsEverywhere(name, error) ?? false;
   }
 
   /** Whether the last read from the cluster has failed. */

@@ -29,7 +29,7 @@ import { sharedRead } from "../views/shared-read.ts";
 
 /** A gateway with a `release` announces it and what it exposes so often, and it counts as running for so long. */
 const ANNOUNCE_EVERY_MS = 3_000;
-const RUNNING_MS = 8_000;
+export const RUNNING_MS = 8_000;
 
 /** Has no space, so that it is taken for no method's entry. */
 const entryOf = (release: string): string => RELEASE + release.replaceAll(" ", "%20");
@@ -86,14 +86,19 @@ export class Releases {
     else entries.push(pagesEntryOf(this.#definition.release, release));
     this.#publisher = new Publisher(this.#access, entries, time, report);
     void this.#publisher.publish();
-    if (release === undefined) return;
-    const offers = [
-      entryOf(release),
-      versionsOf(release) + this.#definition.version,
-      ...this.#exposed,
-      ...keyspaces.map(keyspaceEntryOf),
-      ...Array.from(this.#views, ([view, { digest }]) => schemasOf(release, view) + digest),
-    ];
+    const { isReplicated, version } = this.#definition;
+    // Without a release, only gateways with an earlier version of a replicated class need to know of this one.
+    if (release === undefined && !(isReplicated && version > 1)) return;
+    const offers =
+      release === undefined
+        ? [versionsOf("") + version]
+        : [
+            entryOf(release),
+            versionsOf(release) + version,
+            ...this.#exposed,
+            ...keyspaces.map(keyspaceEntryOf),
+            ...Array.from(this.#views, ([view, { digest }]) => schemasOf(release, view) + digest),
+          ];
     this.#announcer = new Publisher(this.#access, offers, time, report, ANNOUNCE_EVERY_MS);
     void this.#announcer.publish();
   }
@@ -114,6 +119,13 @@ export class Releases {
     const prefix = versionsOf(this.#release!);
     return announced(await this.#published(), prefix, now).some(
       ({ entry }) => entry !== prefix + this.#definition.version,
+    );
+  }
+
+  /** Whether a gateway of any release runs with this version of a replicated class, or a later one. */
+  async runsVersionFrom(version: number, now: number): Promise<boolean> {
+    return announced(await this.#published(), versionsOf("").trimEnd(), now).some(
+      ({ entry }) => Number(entry.split(" ").at(-1)) >= version,
     );
   }
 

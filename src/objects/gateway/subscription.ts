@@ -507,9 +507,10 @@ export class ViewSubscription implements Viewer {
     session.core.report(`${what} ${describeObject(this.request)}`, thrown);
     const isOwnersRefusal = this.#args !== undefined;
     const stays =
-      isOwnersRefusal &&
-      session.hasRelease &&
-      !(await this.#exposed.releases.runsOtherVersion(session.core.clusterClock.now()));
+      (await session.core.failsEverywhere(this.#exposed, this.request.name, thrown)) ||
+      (isOwnersRefusal &&
+        session.hasRelease &&
+        !(await this.#exposed.releases.runsOtherVersion(session.core.clusterClock.now())));
     session.closeOutdated(this.request.id, !stays);
   }
 }

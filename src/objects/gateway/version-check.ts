@@ -9,9 +9,14 @@ import { remedyFor, storedVersion } from "../classes/releases/stored-version.ts"
 import { Inventory } from "../served/caller/inventory.ts";
 import { directoryOf } from "../served/caller/requests.ts";
 
-const CHECK_EVERY_MS = 5_000;
+export const CHECK_EVERY_MS = 5_000;
 /** While objects have a later version than this gateway, their last server may go at any moment. */
 const CHECK_DURING_DEPLOY_MS = 1_000;
+
+/** A health check may be public, so the text does not name the object. */
+export const problemText = (keyspace: string, version: number, own: number): string =>
+  `Objects of "${keyspace}" have version ${version}, which no running server can load. ` +
+  `This program has version ${own}. ${remedyFor(version)}`;
 
 /** Checks the exposed classes, and those that the gateway's client serves, now or later. It may have no right to others. */
 export function checkVersions(
@@ -86,15 +91,11 @@ export class VersionCheck {
     return version > own ? version : undefined;
   }
 
-  /** A health check may be public, so the text does not name the object. */
   async #problemOf(version: number): Promise<string | undefined> {
     const { caller, names } = this.#served;
     const { servers } = await directoryOf(caller, names).ask(directoryCalls.info());
     const versions = servers.flatMap(({ name, status }) => (status === "up" ? versionOf(name) : []));
     if (versions.some((each) => each >= version)) return undefined;
-    return (
-      `Objects of "${names.keyspace}" have version ${version}, which no running server can load. ` +
-      `This program has version ${this.#served.version}. ${remedyFor(version)}`
-    );
+    return problemText(names.keyspace, version, this.#served.version);
   }
 }

@@ -73,6 +73,15 @@ export class ReplicatedAccess<T extends object> implements ObjectAccess, Receive
     return new Following(this.caller, () => this.#copies.acquire(name), onChange);
   }
 
+  async load(name: string): Promise<void> {
+    const lease = this.#copies.acquire(name);
+    try {
+      await (await lease.opened).syncState();
+    } finally {
+      lease.release();
+    }
+  }
+
   async call(call: AccessCall): Promise<CallOutcome> {
     const { name, method, args, caller, allow, id, idempotencyKey: key, timeout, signal } = call;
     if (signal?.aborted === true) throw abortError(signal);

@@ -39,8 +39,15 @@ export const overwritten = (name: string): KvorumError =>
     "That is expected after a repair. If the copy has stopped, open the object again.",
   );
 
+/** A gateway needs `storedVersion` to tell whether another gateway can load the object. */
 export const outdated = (name: string, version: number, own: number): KvorumError =>
-  new KvorumError("outdated", `"${name}" has version ${version} of its class, and this program has ${own}.`);
+  Object.assign(
+    new KvorumError(
+      "outdated",
+      `"${name}" has version ${version} of its class, and this program has ${own}.`,
+    ),
+    { storedVersion: version },
+  );
 
 export const deleted = (name: string): KvorumError => new KvorumError("deleted", `"${name}" was deleted.`);
 
