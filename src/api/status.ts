@@ -246,6 +246,8 @@ export interface NodeStatus {
   readonly recentCommands?: readonly RecentCommands[];
   /** The keyspaces in which a restore has closed keys; absent if there are none. */
   readonly restoring?: readonly string[];
+  /** The patterns of `restore --match`, for the keyspaces in which no other keys are closed. */
+  readonly restoringPatterns?: readonly { readonly keyspace: string; readonly pattern: string }[];
   /** Rises with every change of the catalog that this node applies. Absent in older versions. */
   readonly catalogVersion?: number;
   /** Absent before 0.4.0, and until the node has a catalog. */

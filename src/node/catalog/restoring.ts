@@ -8,7 +8,8 @@
  *   work only with another keyspace's prefix.
  * - A replica that is cut off serves what it had before, where its protocol allows that.
  */
-import { binaryString } from "../../core/bytes.ts";
+import type { NodeStatus } from "../../api/status.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { closedKeysText } from "../../core/compat/reasons.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
@@ -130,10 +131,19 @@ interface Closure extends ClosedKeys {
 
 export class ClosedShards {
   readonly keyspaces: readonly string[];
+  readonly patterns: NonNullable<NodeStatus["restoringPatterns"]>;
   readonly #byGroup = new Map<GroupId, Closure[]>();
 
   constructor(catalog: Catalog, restoring: readonly ClosedKeys[]) {
     this.keyspaces = [...new Set(restoring.map(({ keyspace }) => keyspace))];
+    const byPrefix = new Set(
+      restoring.flatMap(({ keyspace, match }) => (match === undefined ? keyspace : [])),
+    );
+    this.patterns = restoring
+      .filter(({ keyspace }) => !byPrefix.has(keyspace))
+      .flatMap(({ keyspace, match = [] }) =>
+        match.map((each) => ({ keyspace, pattern: new TextDecoder().decode(binaryBytes(each)) })),
+      );
     for (const closed of restoring) {
       if (closed.inUse) continue;
       const { keyspace, prefix, match } = closed;

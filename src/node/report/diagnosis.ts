@@ -281,10 +281,17 @@ const heldWrites = ({ quarantine, shards }: ClusterView): Problem[] =>
   );
 
 function unfinishedRestores(statuses: readonly NodeStatus[]): Problem[] {
+  const all = statuses.flatMap(({ restoringPatterns = [] }) => restoringPatterns);
+  const matching = (name: string): string => {
+    const patterns = new Set(
+      all.flatMap(({ keyspace, pattern }) => (keyspace === name ? `'${pattern}'` : [])),
+    );
+    return patterns.size === 0 ? "" : ` that match ${[...patterns].join(" or ")}`;
+  };
   return [...new Set(statuses.flatMap(({ restoring = [] }) => restoring))].map((name) =>
     warning(
       "restoring",
-      `Keys of ${name} are closed until their restore is complete`,
+      `Keys of ${name}${matching(name)} are closed until their restore is complete`,
       `If it was interrupted, repeat its command. To give it up and use what has arrived: kvorum keyspace reopen ${name}`,
     ),
   );

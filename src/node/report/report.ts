@@ -192,6 +192,7 @@ export class Report {
       ...(recentCommands.length > 0 && { recentCommands }),
       ...(table.closed !== null && {
         restoring: table.closed.keyspaces,
+        restoringPatterns: table.closed.patterns,
       }),
       catalogVersion: table.catalog.version,
       ...(table.catalog.version > 0 && { upgrade: running.administration.upgrades.status() }),

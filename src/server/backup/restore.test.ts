@@ -334,6 +334,15 @@ describe("a restore that replaces", () => {
     expect(story.do("n1", `exists ${keys.join(" ")}`)).toBe(0);
   });
 
+  test("is named with its pattern while it is unfinished", async () => {
+    const story = await changed("raft", 1);
+    await expect(story.restore({ replaces, match: "p:k*" }, "clear")).rejects.toThrow("killed");
+    const { problems } = diagnose(healthReports(story.cluster)[0]!.view);
+    expect(problems.find(({ code }) => code === "restoring")?.text).toContain(
+      "Keys of p that match 'p:k*' are closed",
+    );
+  });
+
   test("ignores a delayed removal command", async () => {
     const story = await changed("raft", 1);
     const remove = (version: number) => onShard(story, ".restore-clear", String(version), "p:k");

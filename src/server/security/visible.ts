@@ -20,6 +20,9 @@ export function visibleStatus(status: NodeStatus, access: Access): NodeStatus {
     ...status,
     ...(status.quarantine && { quarantine: visibleQuarantine(status.quarantine, access) }),
     ...(status.restoring && { restoring: status.restoring.filter((name) => access.sees(name)) }),
+    ...(status.restoringPatterns && {
+      restoringPatterns: status.restoringPatterns.filter(({ keyspace }) => access.in(keyspace, "read")),
+    }),
     ...(status.backups && { backups: visibleScopes(status.backups, access) }),
     ...(status.backupFailures && { backupFailures: visibleFailures(status.backupFailures, access) }),
     ...(status.handovers && { handovers: status.handovers.filter(({ keyspace }) => access.sees(keyspace)) }),

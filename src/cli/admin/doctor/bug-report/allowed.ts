@@ -188,6 +188,7 @@ export const allowedStatus = fields<NodeStatus>({
   waitingWorkUnknown: count,
   recentCommands: count,
   restoring: count,
+  restoringPatterns: count,
   placement: fields({
     moving: list(move),
     waiting: number,
