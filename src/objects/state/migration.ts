@@ -87,8 +87,8 @@ const lostRows = ({ name }: Step, field: string): KvorumError =>
   refusal(
     new KvorumError(
       "bad-request",
-      `${name} needs ${field} for a table, but an earlier step has left it out, so the object stays as stored.`,
-      `Have the earlier steps return ${field} too.`,
+      `${name} needs ${field} for a table, but an earlier step has left it out, so the object stays as stored. ` +
+        `Have the earlier steps return ${field} too.`,
     ),
   );
 

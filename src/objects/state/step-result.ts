@@ -27,8 +27,9 @@ function contentsOf(root: unknown): { objects: ReadonlyMap<unknown, string>; nan
 
 /** Returns the data after the step, or the step's promise, which the caller refuses. */
 export function checkedResult(name: string, step: (old: unknown) => unknown, old: unknown): unknown {
+  // The remedy is part of the message, since a hint does not reach the caller of a served object.
   const refuse = (problem: string, remedy: string): KvorumError =>
-    refusal(new KvorumError("bad-request", `${name} ${problem}, so the data stays as stored.`, remedy));
+    refusal(new KvorumError("bad-request", `${name} ${problem}, so the data stays as stored. ${remedy}`));
   const before = contentsOf(old);
   const returned = step(old);
   if (isThenable(returned)) return returned;

@@ -65,7 +65,11 @@ test.each<[RegExp, Steps | null, Steps]>([
   [/object "blog" has version 1.* lack steps 2 to 3/, {}, {}],
   [/table posts of "blog" has version 1.* lack step 2/, null, { 3: text }],
   [/Step 2 .* single value/, { 2: (old) => (old.options = { a: 1 }), 3: null }, { 2: text, 3: text }],
-  [/Step 3 .* NaN in cents/, { 2: null, 3: ({ rate }) => ({ cents: rate * 100 }) }, { 2: text, 3: text }],
+  [
+    /Step 3 .* NaN in cents.* a default/,
+    { 2: null, 3: ({ rate }) => ({ cents: rate * 100 }) },
+    { 2: text, 3: text },
+  ],
   [/Step 3 .* cannot await/, { 2: note, 3: () => Promise.resolve() }, { 2: text, 3: text }],
 ])("a refused object stays as stored, with its timer: %s", (problem, migrations, ofTable) =>
   play(async ({ write, read, deploy, until }) => {
