@@ -71,9 +71,9 @@ matters only in names and paths. An ambiguous value is refused, with a message t
 
 ## Repeated flags
 
-If you repeat a flag that is a setting, such as \`--url\` or \`--timeout\`, the last value counts. A flag that selects what
-a command works on never loses a value. Either the command uses all of them, as with \`kvorum backup --keyspace\`, or it
-does nothing and exits with 2, as with \`kvorum export --match\`.
+If you repeat a setting, such as \`--url\`, the bound of a range or the workload of a test, the last value counts. A flag
+that selects data, nodes or roles never loses a value. Either the command uses all of them, as with
+\`kvorum backup --keyspace\`, or it does nothing and exits with 2, as with \`kvorum export --match\`.
 
 ## Which cluster a command talks to
 
