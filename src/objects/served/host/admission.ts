@@ -13,12 +13,13 @@ import type { Backend } from "../base/backend.ts";
 import { MAX_QUEUED_BYTES } from "../options.ts";
 import { callTask, type Task } from "../owner/tasks.ts";
 import type { TimeSlices } from "../owner/time-slices.ts";
+import type { ObjectMemory } from "./memory.ts";
 
 /** A client may have so many calls under way, however busy the server is. */
 const GUARANTEED_CALLS = 64;
 /** Commits and reads leave in batches at the end of a turn, and only then count towards the backlog. */
 const MAX_STARTS_PER_TURN = 128;
-/** Objects whose calls have been started, but that wait for the directory, their load or a time slice. */
+/** Objects whose calls have been started, but that wait for the directory or a time slice. */
 const MAX_PENDING_OBJECTS = 256;
 /** What a waiting request counts besides its arguments. That bounds their number at 131,072. */
 const REQUEST_BYTES = 2048;
@@ -26,8 +27,9 @@ const POLL_MS = 2;
 
 interface AdmittingHost extends Backend {
   readonly slices: TimeSlices;
+  readonly memory: ObjectMemory;
   readonly objects: ReadonlyMap<string, unknown>;
-  /** How many objects have tasks, and have yet to come to this server or to begin their load. */
+  /** How many objects have tasks, and have yet to come to this server. */
   readonly arriving: number;
   take(name: string, task: Task): void;
   answer(to: string, number: number, answer: Answer): void;
@@ -171,8 +173,11 @@ export class CallAdmission {
 
   /** Methods that await something else do not count, so they run side by side, and may call each other. */
   #hasRoom(shard: GroupId | null, { request }: Waiting): boolean {
-    const { caller, objects, arriving, slices } = this.#host;
-    const pending = slices.waiting + (objects.has(request.object) ? 0 : arriving);
+    const { caller, objects, arriving, slices, memory } = this.#host;
+    const isHere = objects.has(request.object);
+    // Clients take no turns in the queue for memory. In a full heap, calls have to get as far as their refusal.
+    if (!isHere && !memory.isFull && !memory.admits(arriving + 1)) return false;
+    const pending = slices.waiting + (isHere ? 0 : arriving);
     return pending < MAX_PENDING_OBJECTS && (shard === null || !caller.driver.isBacklogged(shard));
   }
 

@@ -11,6 +11,8 @@ import { SLOTS } from "../schedule/pacer.ts";
 import { LiveObject } from "./live-object.ts";
 import { ObjectMemory } from "./memory.ts";
 
+const UNIT = 400 * 1024;
+
 /** Each loaded object takes one unit. Like V8, it collects when half of the room since the last time is used up. */
 class CountedHeap implements Heap {
   readonly limit: number;
@@ -23,12 +25,12 @@ class CountedHeap implements Heap {
   #collectsAt = 0;
   #listener = (): void => undefined;
 
-  constructor(limit: number) {
-    this.limit = limit;
+  constructor(units: number) {
+    this.limit = units * UNIT;
   }
 
-  used = (): number => this.#used;
-  reserved = (): number => this.#used / this.density;
+  used = (): number => this.#used * UNIT;
+  reserved = (): number => this.used() / this.density;
 
   onCollected(listener: () => void): () => void {
     this.#listener = listener;
@@ -45,7 +47,7 @@ class CountedHeap implements Heap {
 
   collect(): void {
     this.#used = this.#own + this.objects.size;
-    this.#collectsAt = (this.#used + this.limit) / 2;
+    this.#collectsAt = (this.#used + this.limit / UNIT) / 2;
     queueMicrotask(this.#listener);
   }
 }
@@ -131,6 +133,10 @@ async function stage(story: ClientStory) {
     async _ringAfter(time: number): Promise<void> {
       await story.sleep(Math.max(1, time - now()));
       this._ring();
+    }
+    async _fetchUntil(time: number): Promise<void> {
+      await story.sleep(1000);
+      await this._holdUntil(time);
     }
     _report(): void {
       const context = servedContext();
@@ -301,9 +307,20 @@ test(
     await setTimers(namesOf(350), "_holdUntil", 2000);
     await sleep(1500);
     expect(heap.peak).toBeGreaterThan(350 + 2 * SLOTS);
-    expect(heap.peak).toBeLessThan(0.75 * heap.limit);
+    expect(heap.peak).toBeLessThan(0.75 * 700);
     await sleep(1500);
     expect(rung).toHaveLength(350);
+  }),
+);
+
+test(
+  "timers that take memory only after they have awaited stay within the heap",
+  play(async ({ serve, setTimers, sleep, rung, hooks }) => {
+    const heap = (hooks.heap = new CountedHeap(400));
+    await serve(heap);
+    await setTimers(namesOf(220), "_fetchUntil", 2000);
+    await sleep(6000);
+    expect([rung.length, heap.peak < 400]).toEqual([220, true]);
   }),
 );
 

@@ -316,8 +316,7 @@ export class ServerHost implements HostServices {
   }
 
   get arriving(): number {
-    // In a full heap, calls have to get as far as their refusal.
-    return this.#arriving.size + (this.memory.isFull ? 0 : this.memory.waiting);
+    return this.#arriving.size;
   }
 
   abandonCalls(): void {

@@ -88,8 +88,8 @@ export class ObjectMemory {
     return this.#weight >= this.#ceiling;
   }
 
-  get waiting(): number {
-    return this.#waiting.size;
+  get freeBytes(): number {
+    return this.#heap.limit - this.#heap.used();
   }
 
   /** Returns a test of whether the heap is past the mark for timers, and has lost a third of its present room. */

@@ -81,7 +81,7 @@ export class TaskRunner {
       run.hasEnded = true;
       this.running = null;
       const hasAwaited = host.running.delete(this.#object);
-      if (hasAwaited && task.kind === "timer") host.pacer.runningTimers--;
+      if (hasAwaited && task.kind === "timer") host.pacer.timers.onEnded();
       if (!running.isStale) {
         if (!outcome.ok && task.measurement !== undefined) task.measurement.error = outcome.error;
         host.recentCalls.add(run, plan.method, startedAt, outcome);
@@ -105,7 +105,7 @@ export class TaskRunner {
     );
     if (this.running !== running) return;
     host.running.set(this.#object, startedAt);
-    if (task.kind === "timer") host.pacer.runningTimers++;
+    if (task.kind === "timer") host.pacer.timers.onBegun();
     host.awaitingMethods.add(methodOf(task));
     if (generators?.delayMethods !== true) return this.background?.share(loaded, run);
     // It is not declared `async`, and so was taken to end at once. A generator must not see its unfinished changes.

@@ -5,6 +5,7 @@
 import type { ClientDriver } from "../../../client/driver.ts";
 import { type Linked, LinkedList } from "../../../core/algorithms/linked-list.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
+import { RunningTimers, type TimersMemory } from "./running-timers.ts";
 
 export const SLOTS = 64;
 /** A distant cluster needs more slots for the same rate: so many for each millisecond of a round trip. */
@@ -44,21 +45,11 @@ export interface Ticket extends Linked<Ticket> {
   readonly start: () => void;
 }
 
-interface Memory {
-  readonly isTight: boolean;
-  /** Returns a test of whether work that begins now has taken its part of the heap. */
-  allowance(): () => boolean;
-}
-
 export class WorkPacer {
-  /** The timers that have begun and not ended. They have no slot while they await, but they hold memory. */
-  runningTimers = 0;
+  readonly timers: RunningTimers;
   stalledAfter: Millis = STALLED_MS;
   readonly #driver: ClientDriver;
   readonly #slices: { readonly waiting: number };
-  readonly #memory: Memory;
-  /** Set while many timers are running. `most` of them have fitted into the heap. */
-  #burst: { readonly isSpent: () => boolean; most: number } | null = null;
   /** The objects that have a slot, and since when. */
   readonly #slots = new Map<string, Millis>();
   readonly #lanes: Record<Lane, LinkedList<Ticket>> = {
@@ -74,10 +65,10 @@ export class WorkPacer {
   #position = 0;
   #roundTrip: Millis | undefined;
 
-  constructor(driver: ClientDriver, slices: { readonly waiting: number }, memory: Memory) {
+  constructor(driver: ClientDriver, slices: { readonly waiting: number }, memory: TimersMemory) {
     this.#driver = driver;
     this.#slices = slices;
-    this.#memory = memory;
+    this.timers = new RunningTimers(memory);
   }
 
   has(object: string): boolean {
@@ -131,6 +122,7 @@ export class WorkPacer {
 
   /** Called four times a second. */
   tick(): void {
+    if (this.#lanes.timer.size + this.#lanes.wake.size === 0) this.timers.onCaughtUp();
     for (const [object, since] of this.#slots) if (this.#isStalled(since)) this.#slots.delete(object);
     this.#advance();
   }
@@ -142,23 +134,12 @@ export class WorkPacer {
   #admits(lane: Lane): boolean {
     const taken = this.#slots.size + this.#freed;
     if (taken >= Math.max(SLOTS, Math.min(MAX_SLOTS, SLOTS_PER_MS * (this.#roundTrip ?? 0)))) return false;
-    if ((lane === "wake" || lane === "timer") && !this.#hasMemoryForTimer()) return false;
+    if ((lane === "wake" || lane === "timer") && !this.timers.admitsAnother) return false;
     if (lane === "finish" || taken < FEW_SLOTS) return true;
     if (this.#slices.waiting > FEW_SLOTS) return false;
     for (const open of this.#sending.values())
       if (open.size > MAX_SENDING && !this.#isStalled(open.values().next().value!.since)) return false;
     return true;
-  }
-
-  #hasMemoryForTimer(): boolean {
-    if (this.runningTimers < SLOTS) {
-      this.#burst = null;
-      return true;
-    }
-    if (this.#memory.isTight) return false;
-    const burst = (this.#burst ??= { isSpent: this.#memory.allowance(), most: 0 });
-    if (this.runningTimers >= burst.most && !burst.isSpent()) burst.most = this.runningTimers + 1;
-    return this.runningTimers < burst.most;
   }
 
   #advance(): void {
