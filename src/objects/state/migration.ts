@@ -67,6 +67,7 @@ export function* migrate(
     dropped = without([...dropped, ...[...before].filter(mayBeRows)], fields);
   }
   for (const [field, value] of leftOut) if (isDeclared(field)) fields.set(field, value);
+  if (first?.isChecked) checkDefined(stored, fields, initial);
   tables.clear();
   for (const [field, value] of fields)
     if (isForTable([field, value])) {
@@ -78,6 +79,25 @@ export function* migrate(
     ? graphOf(recipe, initial, fields)
     : yield* graphInSteps(recipe, initial, fields, digestOf(old.digest));
   return { graph, initial };
+}
+
+/** A step that renames a field which the object never got would store `undefined` in place of the initial value. */
+function checkDefined(stored: readonly [string, unknown][], fields: Fields, initial: Initial): void {
+  const wereUndefined = stored.flatMap(([field, value]) => (value === undefined ? field : []));
+  const emptied = [...initial.fields].flatMap(([field, value]) =>
+    value !== undefined &&
+    fields.has(field) &&
+    fields.get(field) === undefined &&
+    !wereUndefined.includes(field)
+      ? field
+      : [],
+  );
+  // A field that was stored as undefined may have been renamed.
+  if (emptied.length <= wereUndefined.filter((field) => !fields.has(field)).length) return;
+  const problem =
+    `The migrations leave ${emptied.join(", ")} undefined, so the object stays as stored. ` +
+    "If a step reads a field that older objects lack, give it a default. To empty a field, use null.";
+  throw refusal(new KvorumError("bad-request", problem));
 }
 
 const mayBeRows = ([, value]: [string, unknown]): boolean =>

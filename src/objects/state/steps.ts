@@ -13,6 +13,8 @@ export interface Step {
   /** For messages. */
   readonly name: string;
   readonly run: (old: unknown) => unknown;
+  /** Absent for `migrate`, whose results are stored as they are. */
+  readonly isChecked?: true;
 }
 
 /** Stored data needs a migration that the program no longer has. */
@@ -117,7 +119,11 @@ export function stepsFor(
     const name = `Step ${to} of migrations`;
     // With `from`, a former `migrate` works as a step.
     if (convert)
-      steps.push({ name, run: (old) => checkedResult(name, (data) => convert(data, to - 1), old) });
+      steps.push({
+        name,
+        isChecked: true,
+        run: (old) => checkedResult(name, (data) => convert(data, to - 1), old),
+      });
   }
   return steps;
 }

@@ -210,6 +210,14 @@ test(
   ),
 );
 
+test("the version of a withdrawn canary is refused", () =>
+  simulateTransfers({ keyspaces: keyspacesOf({}), seed: 1, nodes: 1, faults: [] }, async (sim) => {
+    await sim.db.customers.serve();
+    const { customers } = await sim.connect({ keyspaces: keyspacesOf({ version: 2 }) });
+    await (await customers.serve()).drain();
+    expect(await sim.imported(line({ version: 2, fields: {} }))).toMatch(/^refused .*the servers have 1/s);
+  }));
+
 test("an object or a row whose step is missing replaces nothing", () => {
   const migrations = { 3: (old: { creditCents: number }) => void old.creditCents++ };
   class Later extends Customer {

@@ -7,10 +7,10 @@ import {
   publishedOf,
   SERVES,
 } from "../../../../api/objects/published.ts";
-import { SIGNATURES_KEY } from "../../../../api/objects/served.ts";
+import { SERVERS_KEY, SIGNATURES_KEY, versionOf } from "../../../../api/objects/served.ts";
 import { check } from "../../../../data/commands/rdb/input.ts";
 import { parseOutline } from "../../../../objects/classes/outline.ts";
-import { listOf, pairsOf, type PipelineSender, textOf } from "../link.ts";
+import { fieldsOf, listOf, pairsOf, type PipelineSender, textOf } from "../link.ts";
 import type { Address } from "./address.ts";
 import type { IncomingObject } from "./incoming.ts";
 
@@ -19,6 +19,15 @@ export interface Servers {
   readonly since: number;
   /** Those of the highest version that ran last, the newest first. */
   readonly classes: readonly ClassOutline[];
+}
+
+/** Infinite if no server is up. */
+async function highestRunningVersion(link: PipelineSender, prefix: string): Promise<number> {
+  const key = prefix + SERVERS_KEY;
+  if (textOf(await link.attempt("TYPE", key)) !== "directory") return Infinity;
+  const servers = listOf(fieldsOf(await link.call("DIRECTORY.INFO", key)).get("servers")!).map(fieldsOf);
+  const up = servers.filter((server) => textOf(server.get("status")!) === "up");
+  return Math.max(0, ...up.map((server) => versionOf(textOf(server.get("name")!)))) || Infinity;
 }
 
 export async function serversOf(link: PipelineSender, prefix: string): Promise<Servers> {
@@ -30,10 +39,13 @@ export async function serversOf(link: PipelineSender, prefix: string): Promise<S
   const latest = Math.max(...releases.map(({ last }) => last));
   const methodsAt = (time: number): string[] =>
     all.flatMap((each) => (isRunning(each, time) && /^([^= ]+) \[/.exec(each.entry)?.[1]) || []);
+  // What a withdrawn canary has published stays for some minutes.
+  const running = all.length === 0 ? Infinity : await highestRunningVersion(link, prefix);
   const classes = all
     .filter((each) => each.entry.startsWith(OUTLINE) && isRecent(each, latest))
     .sort((a, b) => Number(isRunning(b, latest)) - Number(isRunning(a, latest)) || b.first - a.first)
-    .map(({ entry, last }) => parseOutline(entry.slice(OUTLINE.length), methodsAt(last)));
+    .map(({ entry, last }) => parseOutline(entry.slice(OUTLINE.length), methodsAt(last)))
+    .filter(({ version }) => version <= running);
   return {
     since: Math.min(...releases.map(({ first }) => first)),
     classes: classes.filter(({ version }) => classes.every((other) => other.version <= version)),
