@@ -8,6 +8,7 @@ import { PEER_VERSION } from "../../../core/world.ts";
 import { served, servedContext, table } from "../../../entries/client.ts";
 import { ObjectStore } from "../owner/store.ts";
 import { SLOTS } from "../schedule/pacer.ts";
+import { RunningTimers } from "../schedule/running-timers.ts";
 import { LiveObject } from "./live-object.ts";
 import { ObjectMemory } from "./memory.ts";
 
@@ -137,6 +138,14 @@ async function stage(story: ClientStory) {
     async _fetchUntil(time: number): Promise<void> {
       await story.sleep(1000);
       await this._holdUntil(time);
+    }
+    tellAll(count: number, duration: number): void {
+      const context = servedContext();
+      for (const name of namesOf(count)) context.send(context.db.teams, name).hear(duration);
+    }
+    async hear(duration: number): Promise<void> {
+      this._ring();
+      await story.sleep(duration);
     }
     _report(): void {
       const context = servedContext();
@@ -306,7 +315,7 @@ test(
     await serve(heap);
     await setTimers(namesOf(350), "_holdUntil", 2000);
     await sleep(1500);
-    expect(heap.peak).toBeGreaterThan(350 + 2 * SLOTS);
+    expect(heap.peak).toBeGreaterThan(350 + 1.5 * SLOTS);
     expect(heap.peak).toBeLessThan(0.75 * 700);
     await sleep(1500);
     expect(rung).toHaveLength(350);
@@ -321,6 +330,31 @@ test(
     await setTimers(namesOf(220), "_fetchUntil", 2000);
     await sleep(6000);
     expect([rung.length, heap.peak < 400]).toEqual([220, true]);
+  }),
+);
+
+test(
+  "slow timers of loaded objects leave most of a full heap's objects free to be unloaded",
+  play(async ({ serve, setTimers, sleep }) => {
+    await serve(new CountedHeap(350));
+    await setTimers(namesOf(225), "_ringAfter", 2000);
+    const begun = vi.spyOn(RunningTimers.prototype, "onBegun");
+    await sleep(1000);
+    expect(begun).toHaveBeenCalledTimes(75);
+  }),
+);
+
+test(
+  "messages to many receivers take turns, and slow receivers hold up no others for long",
+  play(async ({ db, serve, sleep, rung, user }) => {
+    await Promise.all([serve(), db.teams.serve()]);
+    await user("hub").tellAll(300, 5000);
+    await sleep(900);
+    expect(rung).toHaveLength(256);
+    await sleep(900);
+    expect(rung).toHaveLength(300);
+    await sleep(7000);
+    expect(rung).toHaveLength(300);
   }),
 );
 

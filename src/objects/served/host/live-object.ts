@@ -143,6 +143,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** Work that only waits for a slot is stored, and the index brings the object back for it. */
   evict(): boolean {
+    if (this.#scheduler?.isFanningOut === true) return false;
     const hasTasks = this.#queue?.isIdle === false && this.#permits?.awaitsSlot !== true;
     return !hasTasks && !this.#isBusy && !this.host.pacer.has(this.name) && this.host.evict(this);
   }

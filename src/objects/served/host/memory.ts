@@ -13,7 +13,7 @@ const FULL = 0.85;
 const FULLY_RESERVED = 0.88;
 const HIGH_IF_RESERVED = 0.7;
 /** Timers that run side by side leave the heap above this share to callers. */
-const HIGH_FOR_TIMERS = 0.6;
+const HIGH_FOR_TIMERS = 0.5;
 /** The objects that one step of unloading looks at, so that it does not block the event loop. */
 const MAX_VISITS = 4096;
 const MIN_LOADS = 8;
@@ -92,10 +92,14 @@ export class ObjectMemory {
     return this.#heap.limit - this.#heap.used();
   }
 
-  /** Returns a test of whether the heap is past the mark for timers, and has lost a third of its present room. */
-  allowance(): () => boolean {
+  /**
+   * Returns a test of whether the heap is past the mark for timers, and has lost a third of its present room, or so many
+   * running timers keep a third of the objects from being unloaded.
+   */
+  allowance(): (running: number) => boolean {
     const floor = this.#share;
-    return () => this.#exceeds(this.#share, HIGH_FOR_TIMERS, floor);
+    return (running) =>
+      this.#exceeds(this.#share, HIGH_FOR_TIMERS, running < this.#byUse.size / 3 ? floor : 0);
   }
 
   add(resident: Resident): void {

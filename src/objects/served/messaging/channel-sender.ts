@@ -17,6 +17,7 @@ import { releaseIn, withRelease } from "../../compat/classes/signature.ts";
 import { type ErrorRecord, recordOf } from "../../state/errors.ts";
 import type { Backend } from "../base/backend.ts";
 import { receiverOf } from "./draft.ts";
+import type { SendWindow } from "./send-window.ts";
 import type { Channel, Message, Refused, SentMessages } from "./sent.ts";
 
 /** The messages that are on their way at once. */
@@ -38,6 +39,8 @@ export interface SendingObject {
   update(change: () => void): Promise<void>;
   /** Tells the server of a request, so that it starts timers no faster than their messages are taken. */
   sending<R>(channel: Channel, request: Promise<R>): Promise<R>;
+  /** Null while the object has few channels. */
+  sendWindow(channel: Channel): SendWindow | null;
   onDelayed(channel: Channel, error: ErrorRecord): void;
   onRefused(refused: Refused): void;
   onReleased(channel: Channel): void;
@@ -85,8 +88,8 @@ export class ChannelSender {
     const { driver } = this.#object.host.caller;
     while (!this.#isStopped && !driver.closed) {
       try {
-        if (this.#channel.isClosed) await this.#release();
-        else if (this.#channel.waiting.length > 0) await this.#deliver();
+        if (this.#channel.isClosed) await this.#inTurn(() => this.#release());
+        else if (this.#channel.waiting.length > 0) await this.#inTurn(() => this.#deliver());
         else await this.#linger();
         this.#failures = 0;
       } catch (error) {
@@ -95,6 +98,11 @@ export class ChannelSender {
         await this.#pause(pauseAfter(++this.#failures, RETRIES, driver.random.next()));
       }
     }
+  }
+
+  #inTurn(step: () => Promise<void>): Promise<void> {
+    const window = this.#object.sendWindow(this.#channel);
+    return window?.run(async () => (this.#isStopped ? undefined : step()), this.#channel.isClosed) ?? step();
   }
 
   async #deliver(): Promise<void> {

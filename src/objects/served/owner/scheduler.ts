@@ -7,6 +7,7 @@ import type { TimerHandle } from "../../../core/world.ts";
 import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
+import { CHANNELS_AT_ONCE, SendWindow } from "../messaging/send-window.ts";
 import type { Channel, Refused, Unsent } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
 import { Run, type RunHost } from "./run.ts";
@@ -36,6 +37,8 @@ export class ObjectScheduler implements SendingObject {
   #schedule: Schedule | null = null;
   #armed: { readonly id: string; readonly at: number; readonly handle: TimerHandle } | null = null;
   #senders: Map<Channel, ChannelSender> | null = null;
+  /** By the receivers' keyspace. */
+  #windows: Map<string, SendWindow> | null = null;
   /** The timers that are due, but wait for the crash guard or an index. */
   #paused: readonly Timer[] = NONE;
   #surveyAt = 0;
@@ -58,6 +61,11 @@ export class ObjectScheduler implements SendingObject {
   /** Whether the time has come for its next timer or its wake. */
   get isDue(): boolean {
     return this.#armed !== null && this.#armed.at <= this.host.time();
+  }
+
+  /** Whether channels wait for their turn. Loading so many again would cost more than unloading them frees. */
+  get isFanningOut(): boolean {
+    return this.#windows !== null && [...this.#windows.values()].some(({ isFull }) => isFull);
   }
 
   // The steps of a task
@@ -157,7 +165,7 @@ export class ObjectScheduler implements SendingObject {
   onUnloaded(): void {
     this.#disarm();
     for (const sender of this.#senders?.values() ?? []) sender.withdraw();
-    this.#schedule = this.#senders = null;
+    this.#schedule = this.#senders = this.#windows = null;
     this.#paused = NONE;
   }
 
@@ -240,6 +248,13 @@ export class ObjectScheduler implements SendingObject {
 
   sending<R>({ keyspace }: Channel, request: Promise<R>): Promise<R> {
     return this.host.pacer.sending(keyspace, request);
+  }
+
+  sendWindow({ keyspace }: Channel): SendWindow | null {
+    if (this.#senders!.size <= CHANNELS_AT_ONCE) return null;
+    const windows = (this.#windows ??= new Map<string, SendWindow>());
+    if (!windows.has(keyspace)) windows.set(keyspace, new SendWindow(this.host));
+    return windows.get(keyspace)!;
   }
 
   onDelayed(channel: Channel, error: ErrorRecord): void {

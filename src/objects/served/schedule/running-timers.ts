@@ -9,11 +9,11 @@ export interface TimersMemory {
   readonly isTight: boolean;
   readonly freeBytes: number;
   /** Returns a test of whether work that begins now has taken its part of the heap. */
-  allowance(): () => boolean;
+  allowance(): (running: number) => boolean;
 }
 
 interface Burst {
-  readonly isSpent: () => boolean;
+  readonly isSpent: (running: number) => boolean;
   /** How many have run at once before the allowance was spent. */
   reached: number;
   /** Grows with each timer that ends before that. */
@@ -39,7 +39,7 @@ export class RunningTimers {
       limit: Math.max(FEW, memory.freeBytes / RESERVED_BYTES),
     });
     if (this.#count < burst.reached) return true;
-    if (this.#count >= burst.limit || burst.isSpent()) return false;
+    if (this.#count >= burst.limit || burst.isSpent(this.#count)) return false;
     burst.reached = this.#count + 1;
     return true;
   }
@@ -51,7 +51,7 @@ export class RunningTimers {
   /** The limit grows by only half, since the next timers may all take their memory at the same time. */
   onEnded(): void {
     this.#count--;
-    if (this.#burst?.isSpent() === false) this.#burst.limit += 0.5;
+    if (this.#burst?.isSpent(this.#count) === false) this.#burst.limit += 0.5;
   }
 
   /** No timer waits for its start. */
