@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { z } from "zod";
 import { expectOutput } from "../../../test/output.ts";
 import { extent } from "../../../test/extent.ts";
-import { replicated } from "../../entries/client.ts";
+import { replicated, served } from "../../entries/client.ts";
 import { gateway } from "../../entries/gateway.ts";
 import { STREAM_WINDOW } from "./protocol/messages.ts";
 import { Board, KINDS, progress, scene, schemas } from "./scene.testkit.ts";
@@ -267,6 +267,37 @@ test("after a canary of a replicated class is withdrawn, only the objects that i
     await sim.sleep(6_000);
     expect(statuses[1]!()).not.toHaveProperty("reason");
     expect(await migrated.call.say("again")).toBe(1);
+  }));
+
+test("after a canary of a served class is withdrawn, a page keeps its other views", () =>
+  scene({}, async ({ sim }) => {
+    const declared = (version: number) => ({
+      keyspaces: { halls: served(Board, { version, schemas, shards: 1 }) },
+      ensure: true,
+    });
+    const objects = { halls: { expose: ["say"], allow: () => true, view: "view" } } as const;
+    const start = (version: number) =>
+      sim.spawn(
+        `version ${version}`,
+        async (db) => {
+          await db.halls.serve({ onError() {} });
+          return gateway(db, { authenticate: ({ token }) => ({ id: token }), objects, onError() {} });
+        },
+        declared(version),
+      );
+    const canary = start(2);
+    await canary.ready();
+    await sim.visit("bob", canary, { token: "bob" }).page.halls.get("b").call.say("new");
+    await sim.sleep(1_000);
+    canary.kill();
+    const old = start(1);
+    await sim.sleep(15_000);
+    const { page } = sim.visit("ada", old, { token: "ada" });
+    const [other, seen] = [page.halls.get("c"), new Set<string>()];
+    page.halls.get("b").subscribe(() => undefined);
+    other.subscribe(({ status }) => void seen.add(status));
+    await sim.sleep(15_000);
+    expect([other.status, seen.has("offline")]).toEqual(["live", false]);
   }));
 
 test("calls that wait for a join while no server is up time out without running, and their queue is bounded", () =>

@@ -135,9 +135,15 @@ export class GatewayCore {
     return failed.find(({ isOutdated }) => isOutdated) ?? failed[0];
   }
 
-  /** Whether `error` says that a replicated object has a version which no gateway can load. */
+  /** Whether `error` says that an object has a version which no running program can load. */
   async failsEverywhere(exposed: Exposed, name: string, error: unknown): Promise<boolean> {
-    return this.#laterObjects.get(exposed)?.failsEverywhere(name, error) ?? false;
+    const { keyspace } = exposed.access.names;
+    return (
+      this.#laterObjects.get(exposed)?.failsEverywhere(name, error) ??
+      this.#versionChecks.some(
+        (check) => "keyspace" in check && check.keyspace === keyspace && check.problem !== undefined,
+      )
+    );
   }
 
   /** Whether the last read from the cluster has failed. */

@@ -53,6 +53,10 @@ export class VersionCheck {
     else void served.whenServed.then(() => (this.#isStopped ? undefined : this.#check()));
   }
 
+  get keyspace(): string {
+    return this.#served.names.keyspace;
+  }
+
   get isOutdated(): boolean {
     return this.problem !== undefined && !this.#wasCurrent;
   }
