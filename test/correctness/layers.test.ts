@@ -94,9 +94,9 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "src/objects/state": [
     ["errors.ts", "slices.ts"],
-    ["values", "steps.ts"],
-    ["parts"],
-    ["calls"],
+    ["values"],
+    ["parts", "step-result.ts"],
+    ["calls", "steps.ts"],
     ["proxies", "determinism"],
     ["patches"],
     ["originals"],
