@@ -12,6 +12,7 @@ import { WAIT_LIMIT_MS } from "../../timeout.ts";
 import { launchChromium, watch } from "../console/chromium.testkit.ts";
 import { blocksOf, ROOT } from "../scripts/readme.testkit.ts";
 import { editsOf, Project } from "./project.testkit.ts";
+import { openTab } from "./webdriver.testkit.ts";
 
 const TUTORIAL = readFileSync(join(ROOT, "docs/start/tutorial.md"), "utf8");
 const EDITS = editsOf(TUTORIAL);
@@ -43,21 +44,27 @@ async function start(cwd: string, program: string, variables: NodeJS.ProcessEnv)
   return run;
 }
 
+const INSTALL = ["install", "--no-audit", "--no-fund", "--prefer-offline"];
+
+async function installStarter() {
+  const project = new Project();
+  onTestFinished(() => project.remove());
+  const folder = join(project.folder, "my-app");
+  const npm = (...args: string[]) => project.run("npm", ["--prefix", folder, ...args]);
+  const tarball = await project.pack();
+  await project.run("npm", [...INSTALL, tarball]);
+  await project.run("node_modules/.bin/kvorum", ["init", "my-app"]);
+  for (const path of [tarball, join(project.folder, "node_modules")]) rmSync(path, { recursive: true });
+  await npm(...INSTALL);
+  return { project, folder, npm };
+}
+
 test.skipIf(lacks("chromium")).each(extent<string[]>({ gate: [], soak: ["a tarball"] }))(
   "a project from %s runs, reloads, resets, passes its test, and goes to a cluster",
   async () => {
-    const project = new Project();
-    onTestFinished(() => project.remove());
-    const folder = join(project.folder, "my-app");
-    const npm = (...args: string[]) => project.run("npm", ["--prefix", folder, ...args]);
+    const { project, folder, npm } = await installStarter();
     const edit = ({ file, before, after }: (typeof EDITS)[number]): void =>
       writeFileSync(join(folder, file), readFileSync(join(folder, file), "utf8").replace(before, after));
-    const install = ["install", "--no-audit", "--no-fund", "--prefer-offline"];
-    const tarball = await project.pack();
-    await project.run("npm", [...install, tarball]);
-    await project.run("node_modules/.bin/kvorum", ["init", "my-app"]);
-    for (const path of [tarball, join(project.folder, "node_modules")]) rmSync(path, { recursive: true });
-    await npm(...install);
 
     const PORT = String((await freePorts(1))[0]);
     const dev = await start(folder, "dev.mjs", { PORT });
@@ -108,10 +115,48 @@ test.skipIf(lacks("chromium")).each(extent<string[]>({ gate: [], soak: ["a tarba
     await second.stop();
     edit({ file: "release.ts", before: '"1"', after: '"2"' });
     await npm("run", "build");
-    await npm("ci", "--omit=dev", ...install.slice(1));
+    await npm("ci", "--omit=dev", ...INSTALL.slice(1));
     await expect(npm("start")).rejects.toThrow("Error: Set KVORUM_URL");
     await Promise.all([ada.waitForEvent("load"), produce()]);
     await button(ada, "Tacos 1").waitFor();
     expect(faults.flat().filter((fault) => !fault.startsWith("foreign request: blob:"))).toEqual([]);
   },
 );
+
+// CI does not install these browsers, so only the soak may ask for them.
+for (const page of extent({ gate: [], soak: ["the starter's page"] }))
+  test.skipIf(lacks("firefox", "geckodriver", "WebKitWebDriver", "xvfb-run"))(
+    `in Firefox and WebKit, ${page} is live, outlasts an outage, and sends the calls of an earlier one`,
+    async () => {
+      const { project, folder, npm } = await installStarter();
+      await npm("run", "build");
+      const tabs = [
+        await openTab("Firefox", join(project.folder, "firefox")),
+        await openTab("WebKit", join(project.folder, "webkit")),
+      ];
+      const PORT = String((await freePorts(1))[0]);
+      const url = `http://127.0.0.1:${PORT}`;
+      const serve = () => start(folder, "dist/server/main.js", { PORT });
+      const bothShow = (text: string) =>
+        Promise.all(tabs.map((tab) => expect.poll(() => tab.text()).toContain(text)));
+      let server = await serve();
+      for (const tab of tabs) await tab.goto(url);
+      await bothShow("2 here now");
+      for (const tab of tabs) await tab.click("Ramen");
+      await bothShow("Ramen 2");
+
+      for (const [option, leaves] of [
+        ["Tacos", false],
+        ["Ramen", true],
+      ] as const) {
+        expect(await server.stop()).toBe(0);
+        await bothShow("Offline, with 0 waiting");
+        for (const tab of tabs) await tab.click(option);
+        await bothShow("Offline, with 1 waiting");
+        if (leaves) for (const tab of tabs) await tab.leave();
+        server = await serve();
+        if (leaves) for (const tab of tabs) await tab.goto(url);
+        await bothShow(`${option} 2`);
+      }
+    },
+  );
