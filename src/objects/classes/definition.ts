@@ -64,8 +64,10 @@ export interface ClassOptions<T> {
    * it lacks, and is refused if one is missing. Fields that it lacks after the last step get their initial values.
    * Keep the steps for as long as backups hold their versions. Default: keeps all fields.
    */
-  // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
-  readonly migrations?: { readonly [version: number]: ((old: any, from: number) => object | void) | null };
+  readonly migrations?: {
+    // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
+    readonly [version: number]: ((old: any, from: number) => StepResult | void) | null;
+  };
   /** Prefer `migrations`. This one function runs whenever `version` rises, so it must handle every version `from`. */
   // oxlint-disable-next-line typescript/no-explicit-any -- The types of earlier versions no longer exist.
   readonly migrate?: (old: any, from: number) => Partial<T> | void;
@@ -84,6 +86,9 @@ export interface ClassOptions<T> {
    */
   readonly guard?: boolean;
 }
+
+/** Any fields, but no promise, since a step cannot await. */
+type StepResult = object & { readonly [Symbol.toStringTag]?: never };
 
 /** For `checkDeclared`. */
 export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {

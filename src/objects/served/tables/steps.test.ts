@@ -71,6 +71,7 @@ test.each<[RegExp, Steps | null, Steps]>([
     { 2: text, 3: text },
   ],
   [/leave note undefined/, { 2: null, 3: ({ memo }) => ({ note: memo }) }, { 2: text, 3: text }],
+  // @ts-expect-error -- The types refuse this step too.
   [/Step 3 .* cannot await/, { 2: note, 3: () => Promise.resolve() }, { 2: text, 3: text }],
 ])("a refused object stays as stored, with its timer: %s", (problem, migrations, ofTable) =>
   play(async ({ write, read, deploy, until }) => {
