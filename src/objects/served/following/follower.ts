@@ -10,6 +10,7 @@ import type { Definition } from "../../classes/definition.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { signatureOfVersion } from "../../compat/classes/signature.ts";
 import { followUsage } from "../../state/view-run.ts";
+import { EMPTY_WEIGHT, ObjectMemory, type Resident } from "../base/memory.ts";
 import type { RequestSender } from "../caller/requests.ts";
 import { DEFAULT_CALL_TIMEOUT_MS } from "../options.ts";
 import {
@@ -44,6 +45,8 @@ export class ServedFollower implements ObjectFollower {
   error: Error | null = null;
   readonly #followed: Followed;
   readonly #onChange: () => void;
+  readonly #memory: ObjectMemory;
+  readonly #resident: Resident = { weight: 0, previous: null, next: null, evict: () => false };
   readonly #closing = new AbortController();
   readonly #lastCalls = new RecentMap<string, number>(MAX_CALLERS);
   /** As the owner has it, whose class may be older. */
@@ -55,6 +58,7 @@ export class ServedFollower implements ObjectFollower {
 
   constructor(followed: Followed, onChange: () => void) {
     this.#followed = followed;
+    this.#memory = ObjectMemory.of(followed.driver);
     this.#onChange = () => (this.#closing.signal.aborted ? undefined : onChange());
     this.#follow().catch((error: unknown) => this.#fail(error));
   }
@@ -69,6 +73,7 @@ export class ServedFollower implements ObjectFollower {
 
   close(): void {
     this.#closing.abort();
+    this.#memory.remove(this.#resident);
     this.#silence?.cancel();
   }
 
@@ -77,6 +82,10 @@ export class ServedFollower implements ObjectFollower {
     const signature = signatureOfVersion(definition.version);
     const { signal } = this.#closing;
     while (!signal.aborted) {
+      if (this.#copy === null && this.#memory.isFull && !driver.closed) {
+        await driver.sleep(RETRY_MS);
+        continue;
+      }
       const asked = this.#place;
       // A copy that has to be migrated applies its updates in slices, and so takes one at a time.
       const args = cursorBytes(asked, this.#copy?.isCurrent === true);
@@ -107,7 +116,25 @@ export class ServedFollower implements ObjectFollower {
       }
       const update = updateOf(answer);
       // Otherwise an update was lost, or this one answers an earlier copy of the request.
-      if ((update.from ?? asked) === this.#place) await this.#apply(update);
+      if ((update.from ?? asked) === this.#place)
+        await (this.#copy === null ? this.#load(update) : this.#apply(update));
+    }
+  }
+
+  /** The copy shares the heap with the objects of this process's servers. In a full heap, it is asked for again. */
+  async #load(update: Update): Promise<void> {
+    const [memory, weight] = [this.#memory, EMPTY_WEIGHT + update.snapshot.length];
+    const leave = await memory.decoding.enter(weight);
+    if (memory.isFull || this.#closing.signal.aborted) return leave();
+    const end = memory.beginLoad();
+    memory.add(this.#resident);
+    memory.touch(this.#resident, weight);
+    try {
+      await this.#apply(update);
+    } finally {
+      end();
+      // Collections are reported only between turns of the event loop.
+      this.#followed.driver.defer(leave);
     }
   }
 

@@ -13,7 +13,7 @@ import type { Backend } from "../base/backend.ts";
 import { MAX_QUEUED_BYTES } from "../options.ts";
 import { callTask, type Task } from "../owner/tasks.ts";
 import type { TimeSlices } from "../owner/time-slices.ts";
-import type { ObjectMemory } from "./memory.ts";
+import type { ObjectMemory } from "../base/memory.ts";
 
 /** A client may have so many calls under way, however busy the server is. */
 const GUARANTEED_CALLS = 64;

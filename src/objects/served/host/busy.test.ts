@@ -6,21 +6,24 @@ import type { Heap } from "../../../client/process/heap.ts";
 import { ClientStory } from "../../../client/simulated.testkit.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { served, servedContext, table } from "../../../entries/client.ts";
+import { ACCESS, type ObjectFollower } from "../../classes/access.ts";
 import { ObjectStore } from "../owner/store.ts";
 import { SLOTS } from "../schedule/pacer.ts";
 import { RunningTimers } from "../schedule/running-timers.ts";
 import { LiveObject } from "./live-object.ts";
-import { ObjectMemory } from "./memory.ts";
+import { ObjectMemory } from "../base/memory.ts";
 
 const UNIT = 400 * 1024;
+const LARGE = { storedBytes: 600_000, units: 24 };
 
-/** Each loaded object takes one unit. Like V8, it collects when half of the room since the last time is used up. */
+/** Counts in units. Like V8, it collects when half of the room since the last time is used up. */
 class CountedHeap implements Heap {
   readonly limit: number;
-  readonly objects = new Set<unknown>();
+  readonly objects = new Map<unknown, number>();
   peak = 0;
   /** The share of its reserved memory that is not gaps. */
   density = 1;
+  smallUnits = 1;
   #own = 10;
   #used = 10;
   #collectsAt = 0;
@@ -39,15 +42,19 @@ class CountedHeap implements Heap {
   }
 
   /** Without an object, the program allocates for itself. */
-  allocate(object?: object): void {
+  allocate(object?: object, units = 1): void {
     if (object === undefined) this.#own++;
-    else this.objects.add(object);
-    this.peak = Math.max(this.peak, this.#own + this.objects.size);
-    if (++this.#used >= this.#collectsAt) this.collect();
+    else this.objects.set(object, units);
+    this.peak = Math.max(this.peak, this.#live);
+    if ((this.#used += units) >= this.#collectsAt) this.collect();
+  }
+
+  get #live(): number {
+    return [...this.objects.values()].reduce((sum, units) => sum + units, this.#own);
   }
 
   collect(): void {
-    this.#used = this.#own + this.objects.size;
+    this.#used = this.#live;
     this.#collectsAt = (this.#used + this.limit / UNIT) / 2;
     queueMicrotask(this.#listener);
   }
@@ -87,10 +94,14 @@ function measure() {
   });
   vi.spyOn(LiveObject.prototype, "resume").mockImplementation(function (this: LiveObject) {
     resume.call(this);
-    if (this.loaded !== null && heapOf(this)?.objects.has(this) === false) heapOf(this)!.allocate(this);
+    if (this.loaded !== null && heapOf(this)?.objects.has(this) === false)
+      heapOf(this)!.allocate(
+        this,
+        this.loaded.size > LARGE.storedBytes ? LARGE.units : heapOf(this)!.smallUnits,
+      );
   });
   vi.spyOn(ObjectMemory.prototype, "remove").mockImplementation(function (this: ObjectMemory, object) {
-    heapOf(object as LiveObject)?.objects.delete(object);
+    if (object instanceof LiveObject) heapOf(object)?.objects.delete(object);
     remove.call(this, object);
   });
   return counts;
@@ -98,10 +109,15 @@ function measure() {
 
 async function stage(story: ClientStory) {
   const rung: string[] = [];
+  const errors: unknown[] = [];
   const hooks: { heap?: CountedHeap } = {};
   class User {
     count = 0;
+    text = "";
     orders = table<number>();
+    grow(): void {
+      this.text = "x".repeat(LARGE.storedBytes);
+    }
     order(): void {
       this.orders.add(1);
     }
@@ -167,6 +183,7 @@ async function stage(story: ClientStory) {
     db,
     user,
     rung,
+    errors,
     hooks,
     now,
     open,
@@ -174,7 +191,7 @@ async function stage(story: ClientStory) {
     counts: measure(),
     sleep: (duration: number) => story.sleep(duration),
     serve: async (heap?: Heap, idle = 60_000) =>
-      (await open(heap)).db.users.serve({ idle, onError: () => undefined }),
+      (await open(heap)).db.users.serve({ idle, onError: (error) => errors.push(error) }),
     /** Resolves shortly before the timers are due. */
     async setTimers(names: string[], method = "_ring", awaits = 0): Promise<void> {
       const at = now() + 9000;
@@ -231,6 +248,45 @@ test(
 );
 
 test(
+  "large objects that follow many small ones stay within the heap",
+  play(async ({ serve, user }) => {
+    const [heap, large] = [new CountedHeap(400), namesOf(24, "large")];
+    const first = await serve();
+    for (const name of large) await user(name).grow();
+    await first.drain();
+    await serve(heap);
+    await Promise.all(namesOf(60).map((name) => user(name).add()));
+    await Promise.all(large.map((name) => user(name).wait(1000)));
+    expect(heap.peak).toBeLessThan(400);
+  }),
+);
+
+test(
+  "copies of another server's objects wait for room in the heap",
+  play(async ({ open, serve, sleep }) => {
+    const heap = new CountedHeap(100);
+    const { db } = await open(heap);
+    await Promise.all([serve(), db.teams.serve()]);
+    const copies: ObjectFollower[] = [];
+    for (const name of namesOf(100)) {
+      const copy: ObjectFollower = db.users[ACCESS]().follow(
+        name,
+        () => heap.objects.has(copy) || heap.allocate(copy),
+      );
+      copies.push(copy);
+      await sleep(20);
+    }
+    expect(heap.peak).toBeLessThan(100);
+    for (const copy of copies.splice(0, 30)) {
+      copy.close();
+      heap.objects.delete(copy);
+    }
+    await sleep(2000);
+    expect(copies.filter(({ isCurrent }) => isCurrent)).toHaveLength(70);
+  }),
+);
+
+test(
   "objects that leave gaps are unloaded before the next collection",
   play(async ({ serve, user }) => {
     const heap = Object.assign(new CountedHeap(100), { density: 0.78 });
@@ -256,7 +312,7 @@ test(
 
 test(
   "while all objects are in use, loads wait, and are then refused as overloaded",
-  play(async ({ serve, user, sleep }) => {
+  play(async ({ serve, user, sleep, errors }) => {
     const heap = new CountedHeap(100);
     const server = await serve(heap);
     const outcomes = namesOf(150).map((name) =>
@@ -272,6 +328,7 @@ test(
     expect(new Set(await Promise.all(outcomes))).toEqual(new Set(["ran", "overloaded"]));
     expect(heap.peak).toBeLessThan(100);
     expect(server.metrics()).toMatch(/^kvorum_object_loads_refused_total\{.*\} [67]\d$/m);
+    expect(errors).toMatchObject([{ code: "overloaded" }]);
   }),
 );
 
@@ -325,11 +382,12 @@ test(
 test(
   "timers that take memory only after they have awaited stay within the heap",
   play(async ({ serve, setTimers, sleep, rung, hooks }) => {
-    const heap = (hooks.heap = new CountedHeap(400));
+    const heap = (hooks.heap = new CountedHeap(200));
+    heap.smallUnits = 0.01;
     await serve(heap);
     await setTimers(namesOf(220), "_fetchUntil", 2000);
     await sleep(6000);
-    expect([rung.length, heap.peak < 400]).toEqual([220, true]);
+    expect([rung.length, heap.peak < 200]).toEqual([220, true]);
   }),
 );
 

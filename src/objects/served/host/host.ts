@@ -39,7 +39,8 @@ import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
 import { WorkPacer } from "../schedule/pacer.ts";
 import { ALARM } from "../timers/table.ts";
-import { ObjectMemory } from "./memory.ts";
+import { ObjectMemory } from "../base/memory.ts";
+import { FULL_HEAP_HINT } from "./permits.ts";
 import { DueSearch } from "./due-search.ts";
 import { CLOSE } from "../owner/socket-connection.ts";
 import { SocketIndex } from "../sockets/socket-index.ts";
@@ -293,13 +294,16 @@ export class ServerHost implements HostServices {
 
   evict(live: LiveObject): boolean {
     if (this.#pins.has(live.name)) return false;
-    this.shortage.evicted++;
+    if (live.loaded !== null) this.shortage.evicted++;
     this.#giveUp(live);
     return true;
   }
 
   onLoadRefused(live: LiveObject): void {
     this.shortage.refused++;
+    // Pages and timers try again by themselves, so nobody else may learn the cause.
+    const problem = `Objects of "${this.names.keyspace}" cannot be loaded: the heap is full of objects in use.`;
+    this.#reportOnce(new KvorumError("overloaded", problem, FULL_HEAP_HINT));
     this.#giveUp(live);
   }
 

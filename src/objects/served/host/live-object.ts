@@ -39,7 +39,7 @@ import { TriggerRunner } from "../triggers/runner.ts";
 import type { Feeds } from "../views/feeds.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { Permits, laneOf } from "./permits.ts";
-import type { ObjectMemory, Resident } from "./memory.ts";
+import { EMPTY_WEIGHT, type ObjectMemory, type Resident } from "../base/memory.ts";
 import { serveReads } from "./reads.ts";
 import type { Run } from "../owner/run.ts";
 import { TaskRunner } from "./runner.ts";
@@ -51,8 +51,6 @@ import { TasksAside, type Wait, WAITS } from "../owner/waits.ts";
 const RELOAD_PAUSE_MS = 10_000;
 /** The same for one that a restore has closed. Its timers are late by at most this much afterwards. */
 const CLOSED_PAUSE_MS = 3000;
-/** An empty object takes about as much memory as a state of so many stored bytes. */
-const EMPTY_WEIGHT = 512;
 const HAS_LEFT = "its object has left the server";
 
 const nothing = (): void => undefined;
@@ -506,6 +504,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
           wasAsleep,
           onlyReads: waiting.every(needsNoClaim),
           willCommit: !waiting.every(isRead),
+          beforeDecoding: (stored) => this.permits.awaitDecoding(stored),
         },
         (blank) => this.queue.dueDeletion(blank),
         this.crashes.beforeLoad(this.#token !== UNOWNED, first, wasAsleep),

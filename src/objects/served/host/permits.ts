@@ -1,13 +1,18 @@
 /** What one object waits for at a busy server: a slot for work that no caller awaits, and memory to load (SPEC.md). */
 import { AGAIN, type Answer, refusal } from "../../../api/objects/messages.ts";
 import { KvorumError } from "../../../core/errors.ts";
+import type { StoredFields } from "../base/fields.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { Task } from "../owner/tasks.ts";
 import type { Lane, Ticket } from "../schedule/pacer.ts";
-import type { ObjectMemory } from "./memory.ts";
+import type { ObjectMemory } from "../base/memory.ts";
 
 /** How long a load waits in a full heap. */
 const MAX_WAIT_MS = 5000;
+/** For states up to this size, the limit on the number of loads is enough. */
+const SMALL_STATE_BYTES = 2048;
+
+export const FULL_HEAP_HINT = "Start more servers, or raise --max-old-space-size.";
 
 /** Null if somebody may await the task. */
 export function laneOf(task: Task): Lane | null {
@@ -88,21 +93,40 @@ export class Permits {
 
   /** False if the load has to wait: the object is then resumed, or refused. */
   beginLoad(): boolean {
-    const { memory, caller, pacer } = this.#object.host;
+    const { memory } = this.#object.host;
     if (this.awaitsMemory) return false;
     this.endLoad?.();
     if (!this.#mayLoad && !memory.admits(1)) {
       this.#awaitMemory();
       return false;
     }
-    const end = memory.beginLoad();
+    this.#holdWhileLoading(memory.beginLoad());
+    return true;
+  }
+
+  /** Throws `overloaded` if the heap has filled since the load began, which then has to begin again. */
+  async awaitDecoding(stored: StoredFields): Promise<void> {
+    const { memory } = this.#object.host;
+    let bytes = 0;
+    for (const { length } of stored.values()) bytes += length;
+    if (bytes <= SMALL_STATE_BYTES) return;
+    this.#holdWhileLoading(await memory.decoding.enter(bytes));
+    if (!memory.isFull) return;
+    this.endLoad!();
+    throw new KvorumError("overloaded");
+  }
+
+  /** Calls `end` when the load ends or stalls. */
+  #holdWhileLoading(end: () => void): void {
+    const { caller, pacer } = this.#object.host;
+    const endEarlier = this.endLoad;
     const timer = caller.driver.clock.setTimer(pacer.stalledAfter, end);
     this.endLoad = () => {
       this.endLoad = null;
       timer.cancel();
+      endEarlier?.();
       end();
     };
-    return true;
   }
 
   #awaitMemory(): void {
@@ -133,8 +157,7 @@ export class Permits {
       if (task.kind === "call" && !task.hasRun)
         for (; task.copies > 0; task.copies--) host.answer(task.from, task.request.number, AGAIN);
     const problem = `The server ${host.server} cannot load ${JSON.stringify(name)}: its heap is full, and its other objects are in use.`;
-    const hint = "Start more servers, or raise --max-old-space-size.";
-    this.#object.refuseLoad(refusal(new KvorumError("overloaded", problem, hint)));
+    this.#object.refuseLoad(refusal(new KvorumError("overloaded", problem, FULL_HEAP_HINT)));
   }
 
   /** The object leaves, and waits for nothing more. */

@@ -62,6 +62,7 @@ interface Loading {
   /** All its tasks are reads, or one of them is going to commit. Followers are neither. */
   readonly onlyReads: boolean;
   readonly willCommit: boolean;
+  readonly beforeDecoding: (stored: StoredFields) => Promise<void>;
 }
 
 /** The stored state belongs to a later version of the class. */
@@ -143,7 +144,7 @@ export class ObjectStore {
    * If its state cannot, the `delete` that `deletionOf` finds commits with the claim. `guarded` runs the class's code.
    */
   async load(
-    { token, first, wasAsleep, onlyReads, willCommit }: Loading,
+    { token, first, wasAsleep, onlyReads, willCommit, beforeDecoding }: Loading,
     deletionOf: (loaded: LoadedState) => CallTask | undefined,
     guarded: (load: () => Promise<LoadedState>) => Promise<LoadedState>,
   ): Promise<{ readonly loaded: LoadedState; readonly version: number; readonly isDeleted: boolean }> {
@@ -160,6 +161,7 @@ export class ObjectStore {
     }
     if (claim !== null && claim.version > definition.version)
       throw new OutdatedError(claim.version, definition.version);
+    await beforeDecoding(stored);
     let loaded: LoadedState;
     let deletion: CallTask | undefined;
     try {

@@ -1,10 +1,11 @@
 /**
- * Keeps the objects of all servers in a process within its heap (SPEC.md, "Memory"). Only a full garbage collection
+ * Keeps the objects of all servers in a process within its heap (../host/SPEC.md, "Memory"). Only a full garbage collection
  * tells how much of the heap is in use, and nothing tells how much of that belongs to objects.
  */
 import type { ClientDriver } from "../../../client/driver.ts";
 import type { Heap } from "../../../client/process/heap.ts";
 import { type Linked, LinkedList } from "../../../core/algorithms/linked-list.ts";
+import { DecodeQueue } from "./decode-queue.ts";
 
 /** The shares of the heap above which objects are unloaded, and above which no more are loaded if that fails. */
 const HIGH = 0.75;
@@ -16,6 +17,8 @@ const HIGH_IF_RESERVED = 0.7;
 const HIGH_FOR_TIMERS = 0.5;
 /** The objects that one step of unloading looks at, so that it does not block the event loop. */
 const MAX_VISITS = 4096;
+/** An empty object takes about as much memory as a state of so many stored bytes. */
+export const EMPTY_WEIGHT = 512;
 const MIN_LOADS = 8;
 const MAX_LOADS = 1024;
 
@@ -37,6 +40,7 @@ export interface Resident extends Linked<Resident> {
 const memories = /* @__PURE__ */ new WeakMap<object, ObjectMemory>();
 
 export class ObjectMemory {
+  readonly decoding: DecodeQueue;
   readonly #heap: Heap;
   readonly #byUse = new LinkedList<Resident>();
   /** The functions that start the waiting loads, oldest first. */
@@ -65,6 +69,7 @@ export class ObjectMemory {
 
   private constructor(heap: Heap) {
     this.#heap = heap;
+    this.decoding = new DecodeQueue(heap.limit);
   }
 
   /** A server has started. The heap is watched until each has called `close`. */
@@ -76,7 +81,10 @@ export class ObjectMemory {
   }
 
   close(): void {
-    if (--this.#servers === 0) this.#stopWatching!();
+    if (--this.#servers > 0) return;
+    this.#stopWatching!();
+    this.#cost = this.#measured.share = 0;
+    this.#onRoom();
   }
 
   /** The heap is nearly full, and too many objects are in use to make room. */
@@ -207,9 +215,11 @@ export class ObjectMemory {
 
   /** The loads under way may take an eighth of the free heap, if each takes as much as the objects so far. */
   #hasRoomFor(count: number): boolean {
-    const loads = this.#loads + count;
+    // A load that waits to be decoded has not stalled, however long that takes.
+    const underWay = Math.max(this.#loads, this.decoding.size);
+    const loads = underWay + count;
     if (this.isFull || loads > MAX_LOADS) return false;
-    const loaded = Math.max(MIN_LOADS, this.#byUse.size - this.#waiting.size - this.#loads);
+    const loaded = Math.max(MIN_LOADS, this.#byUse.size - this.#waiting.size - underWay);
     if (loads <= (this.isTight ? 1 : MIN_LOADS)) return true;
     return loads <= (loaded * (1 / (this.isTight ? this.#reserved : this.#share) - 1)) / 8;
   }
