@@ -1,125 +1,85 @@
 /**
- * How long backup and restore take, what a second run stores, what following costs, and how long a writer waits
- * meanwhile.
+ * How long backup and restore take, what a second backup stores, and how long a writer waits meanwhile.
  *
- *   npm run build && node bench/backup.mjs [--keys 100000] [--nodes 3] [--shards 8] [--hashes]
- *                                          [--seconds 5] [--port 23710]
+ *   node bench/backup.mjs [--keys 100000] [--nodes 3] [--rounds 3] [--port 23710]
+ *
+ * A round that does not count warms the nodes. `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
-import { execFile, spawn } from "node:child_process";
-import { randomBytes } from "node:crypto";
-import { once } from "node:events";
+import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
 import { atExit } from "./lib/cleanup.mjs";
 import { Cluster, MAIN, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
+import { generate } from "./lib/generator.mjs";
+import { untilQuiet } from "./lib/machine.mjs";
+import { IS_SMOKE } from "./lib/smoke.mjs";
+import { figure, markdown, spreadOf, whole } from "./lib/table.mjs";
 
-const flags = readFlags({ keys: 100_000, nodes: 3, shards: 8, seconds: 5, port: 23710, hashes: false });
-const PORT = flags.port;
-const SECONDS = flags.seconds;
-const BATCH = 1000;
+/** @import { Rounds } from "./lib/table.mjs" */
 
-const cluster = new Cluster({
-  nodes: flags.nodes,
-  port: PORT,
-  flags: [`--default-shards=${flags.shards}`],
-});
-await cluster.start();
-const redis = new Redis(PORT, "127.0.0.1");
-try {
-  const directory = join(cluster.directory, "backups");
-  await fill("key", flags.keys);
-  await measure("first backup", "backup", directory);
-  await fill("later", flags.keys / 100);
-  await measure("after 1% more keys", "backup", directory);
-  await measure("restore", "restore", directory, "--as", "copy");
-  await write("warming up");
-  await write("writes");
-  const follower = spawn(
-    process.execPath,
-    [
-      MAIN,
-      "backup",
-      `${directory}-followed`,
-      "--keyspace",
-      "default",
-      "--follow",
-      "--url",
-      `127.0.0.1:${PORT}`,
-    ],
-    { stdio: ["ignore", "pipe", "inherit"] },
-  );
-  atExit(() => follower.kill("SIGKILL"));
-  const exit = once(follower, "exit");
-  await Promise.race([once(follower.stdout, "data"), exit]);
-  await write("writes while followed").finally(() => follower.kill());
-  await exit;
-  await measure(
-    "rebuilding the last moment",
-    "restore",
-    `${directory}-followed`,
-    "--as",
-    "moment",
-    "--dry-run",
-  );
-} finally {
-  redis.disconnect();
-  await cluster.stop();
-}
+const flags = readFlags({ keys: 100_000, nodes: 3, rounds: 3, port: 23710 });
+const WRITE_PAUSE_MS = 20;
 
-/**
- * Values of 100 bytes that compress to half.
- * @type {(prefix: string, count: number) => Promise<void>}
- */
-async function fill(prefix, count) {
-  for (let first = 0; first < count; first += BATCH) {
-    const text = randomBytes(50 * BATCH).toString("hex");
-    const pairs = Array.from({ length: BATCH }, (_, i) => [
-      `${prefix}:{${first}}:${i}`,
-      text.slice(100 * i, 100 * i + 100),
-    ]);
-    if (flags.hashes) await Promise.all(pairs.map(([key, value]) => redis.hset(key, "a", value, "b", 1)));
-    else await redis.mset(pairs.flat());
-  }
-}
+/** @type {(keys: number) => Promise<unknown>} */
+const write = (keys) =>
+  generate({
+    ports: cluster.ports,
+    kind: "fill",
+    clients: 8,
+    pipeline: 100,
+    valueBytes: 100,
+    keys,
+    seconds: Infinity,
+  });
 
-/**
- * Fifty writers for `--seconds`.
- * @param {string} title
- */
-async function write(title) {
-  /** @type {number[]} */
-  const times = [];
-  const end = performance.now() + 1000 * SECONDS;
-  const writer = async () => {
-    for (let sent = performance.now(); sent < end; sent = performance.now()) {
-      await redis.set(`hot:${Math.floor(Math.random() * 100_000)}`, String(sent).padEnd(100));
-      times.push(performance.now() - sent);
-    }
-  };
-  await Promise.all(Array.from({ length: 50 }, writer));
-  times.sort((a, b) => a - b);
-  /** @param {number} share */
-  const at = (share) => times[Math.floor(share * (times.length - 1))].toFixed(1);
-  console.log(
-    `${title}: ${Math.round(times.length / SECONDS)}/s, p50 ${at(0.5)} ms, p99 ${at(0.99)} ms, slowest ${at(1)} ms\n`,
-  );
-}
-
-/** @type {(title: string, ...args: string[]) => Promise<void>} */
-async function measure(title, ...args) {
+/** @param {string[]} args */
+async function measure(...args) {
+  await untilQuiet();
   const start = performance.now();
-  const run = promisify(execFile)(process.execPath, [MAIN, ...args, "--url", `127.0.0.1:${PORT}`]);
+  const run = promisify(execFile)(process.execPath, [
+    MAIN,
+    ...args,
+    "--json",
+    "--url",
+    `127.0.0.1:${flags.port}`,
+  ]);
   atExit(() => run.child.kill("SIGKILL"));
   let longest = 0;
-  while ((await Promise.race([run, sleep(5)])) === undefined) {
+  while ((await Promise.race([run, sleep(WRITE_PAUSE_MS)])) === undefined) {
     const sent = performance.now();
     await redis.incr("writer");
     longest = Math.max(longest, performance.now() - sent);
   }
-  const { stdout, stderr } = await run;
-  console.log(
-    `${title}: ${((performance.now() - start) / 1000).toFixed(1)} s, slowest write ${longest.toFixed(0)} ms\n${stderr}${stdout}`,
-  );
+  const { addedBytes = 0 } = JSON.parse((await run).stdout);
+  return { seconds: (performance.now() - start) / 1000, longest, stored: addedBytes / 2 ** 20 };
 }
+
+/** @param {string} name */
+async function round(name) {
+  const directory = join(cluster.directory, name);
+  const first = await measure("backup", directory);
+  await write(Math.ceil(flags.keys / 100));
+  const second = await measure("backup", directory);
+  const restore = await measure("restore", directory, "--as", name);
+  await cluster.admin({ type: "keyspace-drop", name });
+  return [first, second, restore];
+}
+
+const cluster = new Cluster({ nodes: flags.nodes, port: flags.port });
+await cluster.start();
+const redis = new Redis(flags.port, "127.0.0.1");
+await write(flags.keys);
+if (!IS_SMOKE) await round("warm-up");
+/** @type {Rounds[]} */
+const results = [];
+while (results.length < flags.rounds) results.push(await round(`copy-${results.length}`));
+const rows = ["first backup", "next backup", "restore"].map((step, i) => {
+  const rounds = results.map((steps) => steps[i]);
+  const stored = step === "restore" ? "" : spreadOf(rounds, "stored", figure);
+  return [step, spreadOf(rounds, "seconds", figure), spreadOf(rounds, "longest"), stored];
+});
+console.log(markdown([`${whole(flags.keys)} keys`, "seconds", "slowest write, ms", "MiB stored"], rows));
+redis.disconnect();
+await cluster.stop();

@@ -2,7 +2,7 @@
  * With an object for each user, most calls meet one that is new or unloaded. This compares such calls with what a team
  * would do instead. Kvorum has three nodes, and this process is caller and server. Each result is checked.
  *
- *   node bench/cold-objects.mjs [--only loaded,plain,key,cold,postgres] [--rounds 3] [--seconds 10] [--callers 64]
+ *   node bench/cold-objects.mjs [--only loaded,plain,key,cold,postgres] [--rounds 3] [--seconds 5] [--callers 64]
  *     [--port 24500] [--profile FOLDER]
  *
  *   loaded     a call of one of 1,000 objects in memory
@@ -20,19 +20,18 @@ import { Cluster, profileFlags } from "./lib/cluster.mjs";
 import { chosenNames, readFlags } from "./lib/flags.mjs";
 import { forEachBelow, randomBelow, repeatFor, TEXT, untilUnloaded } from "./lib/objects/load.mjs";
 import { startPostgres } from "./lib/postgres.mjs";
+import { inTurns } from "./lib/rounds.mjs";
 import { IS_SMOKE, unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
-import { comparisonTable } from "./lib/table.mjs";
+import { figure, markdown, milliseconds, ratioOf, spreadOf } from "./lib/table.mjs";
 import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 
 /**
- * @import { Rounds } from "./lib/table.mjs"
  * @typedef {object} Load
  * @property {string} name
  * @property {() => Promise<unknown>} call
  * @property {() => Promise<number>} [cpu] That of its store, unless that is Kvorum.
  * @property {() => number} [maxCalls] The calls that one turn can make without meeting a loaded object.
- * @property {boolean} [isReference]
  * @typedef {(id: number) => Promise<number>} Increment Returns the new total.
  */
 
@@ -99,25 +98,23 @@ const peerStops = [];
 const LOADS = {
   loaded() {
     const counters = new Counters(LOADED_OBJECTS, (id) => db.loaded.get(`user:${id}`).call.increment());
-    return [{ name: "a loaded object", call: counters.callNext }];
+    return [{ name: "call a loaded object", call: counters.callNext }];
   },
-  plain: () => [
-    { name: "write a key", call: () => db.plain.set(`text:${randomBelow(KEYS)}`, TEXT), isReference: true },
-  ],
+  plain: () => [{ name: "write a key", call: () => db.plain.set(`text:${randomBelow(KEYS)}`, TEXT) }],
   key() {
     const counters = new Counters(KEYS, async (id) => {
       const total = Number((await db.plain.get(`user:${id}`)) ?? 0) + 1;
       await db.plain.set(`user:${id}`, total);
       return total;
     });
-    return [{ name: "read and write a key", call: counters.callNext, isReference: true }];
+    return [{ name: "read and write a key", call: counters.callNext }];
   },
   async cold() {
     const counters = new Counters(0, (id) => db.cold.get(`user:${id}`).call.increment());
     await forEachBelow(flags.callers, flags.callers, counters.callNew);
     return [
-      { name: "a new object", call: counters.callNew },
-      { name: "an unloaded object", call: counters.callNext, maxCalls: () => counters.totals.length },
+      { name: "call a new object", call: counters.callNew },
+      { name: "call an unloaded object", call: counters.callNext, maxCalls: () => counters.totals.length },
     ];
   },
   async postgres() {
@@ -134,7 +131,7 @@ const LOADS = {
       return (await pool.query({ name: "update", text: update, values: [id, total, total + 1] })).rows[0]
         .total;
     });
-    return [{ name: `a row in PostgreSQL ${version}`, call: counters.callNext, cpu, isReference: true }];
+    return [{ name: `read and update a row in PostgreSQL ${version}`, call: counters.callNext, cpu }];
   },
 };
 
@@ -172,32 +169,28 @@ const [serving, db] = [await open(), await open()];
 const loadedServer = await serving.loaded.serve({ idle: 3_600_000 });
 const coldServer = await serving.cold.serve({ idle: IDLE_MS });
 
-/** @type {(Load & { rounds: Rounds })[]} */
+/** @type {Load[]} */
 const loads = [];
 for (const name of chosen)
   for (const load of await LOADS[name]()) {
-    loads.push({ ...load, rounds: [] });
+    loads.push(load);
     await untilUnloaded(coldServer);
     await warmUp(load.name, async (slice) => {
       const { calls, seconds } = await repeatFor(slice, flags.callers, load.call);
       return calls / seconds;
     });
   }
-for (let round = 0; round < flags.rounds; round++)
-  for (const load of loads) load.rounds.push(await measure(load));
-
-const references = loads.filter(({ isReference }) => isReference);
-for (const reference of references.length > 0 ? references : loads.slice(0, 1)) {
-  const rows = [reference, ...loads.filter((load) => load !== reference && !load.isReference)];
-  const measures = { "per second": "rate", "CPU µs": "cpu", "p50 µs": "p50" };
-  console.log(
-    `\n${comparisonTable(
-      `${flags.callers} callers`,
-      measures,
-      rows.map(({ name, rounds }) => [name, rounds]),
-    )}`,
-  );
-}
+const results = await inTurns(flags.rounds, loads, measure);
+const last = results[results.length - 1];
+const rows = results.map((rounds, i) => [
+  loads[i].name,
+  spreadOf(rounds, "rate", figure),
+  rounds === last ? "" : ratioOf(rounds, last, "rate"),
+  spreadOf(rounds, "cpu", figure),
+  spreadOf(rounds, "p50", milliseconds),
+]);
+const header = ["operation", "per second", "relative to the last row", "CPU, µs", "p50 of a lone caller, ms"];
+console.log(markdown(header, rows));
 await Promise.all([loadedServer.close(), coldServer.close(), ...peerStops.map((stop) => stop())]);
 for (const client of [db, serving]) client.close();
 await cluster.stop();

@@ -2,25 +2,33 @@
  * How long a shard takes no writes after a node was killed with -9, or stopped in an orderly way, and whether
  * anything acknowledged is lost.
  *
- *   npm run build && node bench/failover.mjs [kills=5] [secondsBetween=12] [--replication raft,primary,chain,paxos] [--signal SIGTERM] [--shards 8]
+ *   node bench/failover.mjs [kills=5] [secondsBetween=12] [--replication raft,paxos,…] [--signal SIGTERM] [--shards 3]
+ *     [--pause 50]
  *
  * Each protocol gets a keyspace, and each of its shards a writer, which writes through all nodes in turn. Every
  * `secondsBetween` the node that leads most shards gets the signal, and is started again. For each shard: the longest
- * time without an acknowledged write from then on.
+ * time without an acknowledged write from then on. Writers wait `--pause` ms between writes, and with 0 they
+ * saturate the cores.
  */
 import { Redis } from "ioredis";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
-import { promisesOf } from "../dist/core/replication/replications.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags, replicationOf } from "./lib/flags.mjs";
-import { spread } from "./lib/table.mjs";
+import { figure, markdown, spread } from "./lib/table.mjs";
 
 /**
  * @typedef {{ replication: string, keyspace: string, shard: number } & Record<"acks" | "led" | "followed", number[]>}
  *   Shard
  */
 
-const flags = readFlags({ replication: "raft", signal: "SIGKILL", shards: 8, port: 17420, positionals: [] });
+const flags = readFlags({
+  replication: "raft,primary,chain,active,paxos",
+  signal: "SIGKILL",
+  shards: 3,
+  pause: 50,
+  port: 17420,
+  positionals: [],
+});
 const KILLS = Number(flags.positionals[0] ?? 5);
 const HALF_MS = (Number(flags.positionals[1] ?? 12) * 1000) / 2;
 const SHARDS = flags.shards;
@@ -63,6 +71,7 @@ async function write({ keyspace, shard, acks }) {
       await client.set(key, n);
       acknowledged.push([key, String(n)]);
       acks.push(performance.now());
+      if (flags.pause > 0) await sleep(flags.pause);
     } catch {
       // Lost with the node or indefinite: not acknowledged, so nothing is promised about it.
       await sleep(1);
@@ -90,10 +99,7 @@ function longestPause(times, from) {
 }
 
 /** @param {number[]} pauses */
-const describe = (pauses) =>
-  pauses.length === 0
-    ? "none"
-    : `${spread(pauses, (pause) => `${pause} ms`)}, the median of ${pauses.length}`;
+const describe = (pauses) => (pauses.length === 0 ? "" : spread(pauses, figure));
 
 const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
@@ -154,14 +160,14 @@ for (let at = 0; at < acknowledged.length; at += 500) {
 }
 reader.disconnect();
 console.log(`${acknowledged.length} writes acknowledged, ${lost} lost`);
-for (const protocol of protocols) {
+const rows = protocols.map((protocol) => {
   const own = shards.filter(({ replication }) => replication === protocol);
-  const others = describe(own.flatMap(({ followed }) => followed));
-  console.log(
-    promisesOf(protocol).leader
-      ? `${protocol}: shards that it led ${describe(own.flatMap(({ led }) => led))}; others ${others}`
-      : `${protocol}: all shards ${others}`,
-  );
-}
+  return [
+    `\`${protocol}\``,
+    describe(own.flatMap(({ led }) => led)),
+    describe(own.flatMap(({ followed }) => followed)),
+  ];
+});
+console.log(markdown(["pause, ms", "shards that the node led", "other shards"], rows));
 await cluster.stop();
 process.exitCode = lost > 0 ? 1 : 0;

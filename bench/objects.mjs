@@ -2,7 +2,7 @@
  * Replicated and served objects on three nodes, beside plain writes of the same processes in the same run.
  * Every copy, server and caller is a process of its own. A run fails if a call is lost or done twice.
  *
- *   node bench/objects.mjs [--only rate,seen,open,passive,failover] [--peers] [--rounds 1] [--seconds 10]
+ *   node bench/objects.mjs [--only rate,seen,open,passive,failover] [--peers] [--rounds 1] [--seconds 5]
  *     [--callers 64] [--history 20000] [--objects 10000] [--servers 2] [--suspect MS] [--shards 1]
  *     [--port 24300] [--profile FOLDER]
  *
@@ -30,7 +30,7 @@ import { now, Remote } from "./lib/objects/remote.mjs";
 import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
-import { mib, ratioOf, spread, spreadOf, table, whole } from "./lib/table.mjs";
+import { markdown, mib, milliseconds, ratioOf, spread, spreadOf, table, whole } from "./lib/table.mjs";
 import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 
 /** @import { Rounds } from "./lib/table.mjs" */
@@ -362,10 +362,8 @@ async function failover() {
     silences.push(...(await killOwner(service)));
   }
   await caller.ask("stopProbes");
-  console.log(
-    `\nafter kill -9 of an owner, ${silences.length} objects answered again: ` +
-      `median ${spread(silences, (time) => `${ms(time)} ms`)}`,
-  );
+  const row = ["served objects", spread(silences, milliseconds)];
+  console.log(`\n${markdown(["after `kill -9` of their server", "pause, ms"], [row])}`);
 }
 
 /**

@@ -3,14 +3,11 @@
  * Every point is measured right after the default point (3 nodes, 64 connections, 100 bytes, 8 shards, writes only),
  * and what is printed beside it is the ratio of the two: figures drift with the machine, ratios much less.
  *
- *   npm run build && node bench/system.mjs [--quick] [--only nodes,connections,value,shards,reads] [--seconds 10]
+ *   npm run build && node bench/system.mjs [--quick] [--only nodes,connections,value,shards,reads] [--seconds 5]
  *                                          [--rounds 2] [--port 7900] [--json]
  *
  * A small closed-loop client in a process of its own asks one node, as a plain Redis client does. CPU is what the
  * kernel counted for all nodes together (/proc/PID/stat), for each operation.
- *
- * `--sizing 3,6,9` and `--simulated 3,9,100` take the place of those dimensions. They show what a write costs the
- * busiest of so many nodes: CPU on real ones, messages in the simulator (lib/sizing.mjs).
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
@@ -19,9 +16,8 @@ import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags, say } from "./lib/flags.mjs";
 import { generate } from "./lib/generator.mjs";
 import { present } from "./lib/present.mjs";
-import { countSimulated, measureNodes } from "./lib/sizing.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { ratioOf, spreadOf, table, whole } from "./lib/table.mjs";
+import { ratioOf, spreadOf, table } from "./lib/table.mjs";
 import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 
 /** @import { Rounds } from "./lib/table.mjs" */
@@ -33,8 +29,6 @@ const flags = readFlags({
   only: undefined,
   seconds: undefined,
   rounds: undefined,
-  sizing: "",
-  simulated: "",
   port: 7900,
   json: false,
 });
@@ -152,32 +146,11 @@ async function compared(point) {
 /** @type {Record<string, (n: number) => string>} */
 const show = { value: (n) => (n < 1024 ? `${n} B` : `${n / 1024} KiB`), reads: (n) => `${n * 100}%` };
 
-/** @param {string} list */
-const numbersIn = (list) => list.split(",").filter(Boolean).map(Number);
 const results = [];
-for (const nodes of numbersIn(flags.sizing)) {
-  const rounds = await measureNodes({ nodes, port: flags.port, seconds: SECONDS, rounds: ROUNDS });
-  results.push({ dimension: "sizing", value: nodes, rounds });
-  /** @param {keyof (typeof rounds)[number]} name */
-  const each = (name) => rounds.map((round) => whole(round[name])).join(" ");
-  say(
-    `${nodes} nodes, CPU us/write: busiest ${each("busiest")}; all ${each("all")}; writes/s ${each("perSecond")}`,
-  );
-}
-for (const nodes of numbersIn(flags.simulated)) {
-  const counts = countSimulated(nodes);
-  results.push({ dimension: "simulated", value: nodes, ...counts });
-  say(
-    `${nodes} simulated nodes, per write: busiest ${counts.messages.toFixed(2)} messages, ` +
-      `${whole(counts.bytes)} bytes; all ${counts.allMessages.toFixed(1)} messages`,
-  );
-}
-
-const wanted = flags.only?.split(",") ?? (results.length === 0 ? Object.keys(SWEEPS) : []);
-if (wanted.length > 0)
-  say(
-    `${availableParallelism()} processors; default: 3 nodes, 64 connections, 100 B, 8 shards, no reads; ${SECONDS} s each`,
-  );
+const wanted = flags.only?.split(",") ?? Object.keys(SWEEPS);
+say(
+  `${availableParallelism()} processors; default: 3 nodes, 64 connections, 100 B, 8 shards, no reads; ${SECONDS} s each`,
+);
 for (const dimension of wanted) {
   const rows = [];
   for (const value of SWEEPS[dimension]) {

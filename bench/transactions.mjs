@@ -3,7 +3,7 @@
  * transfer changes two of 16,000 counters. Messages (between nodes), log entries and CPU (all nodes + client) are per
  * operation; figures are medians of the rounds.
  *
- *   npm run build && node bench/transactions.mjs [--callers 1,64] [--only 100%,hot] [--rounds 3] [--seconds 10]
+ *   npm run build && node bench/transactions.mjs [--callers 1,64] [--only 100%,hot] [--rounds 3] [--seconds 5]
  *     [--port 24300] [--profile FOLDER]
  */
 import { once } from "node:events";

@@ -2,12 +2,13 @@
  * Three nodes with default options, each in a region of its own: what a request costs, and how long the loss of a
  * region does.
  *
- *   npm run build && node bench/wide-area.mjs [--delay 40,150] [--replication raft,primary,chain,active,paxos] [--seconds 5] [--signals SIGKILL,SIGSTOP]
+ *   node bench/wide-area.mjs [--delay 40,150] [--replication raft,paxos,…] [--seconds 10] [--rounds 2]
+ *     [--signals SIGKILL,SIGSTOP]
  *
  * `--delay` is one way, in milliseconds. Nodes reach each other through relays at 127.0.0.2, which needs Linux. A
  * client at each node increments a key of its own in each keyspace, and reads it. Then the leader of the system
  * group, which is made the leader of all keyspaces first, is killed (SIGKILL) or falls silent (SIGSTOP). The figure
- * is the time until a write that begins then is acknowledged, at the quicker and at the slower of the other nodes.
+ * is the time until a write that begins then is acknowledged, at each of the other nodes.
  */
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
@@ -17,8 +18,7 @@ import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags, replicationOf } from "./lib/flags.mjs";
 import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { median } from "./lib/statistics.mjs";
-import { table, whole } from "./lib/table.mjs";
+import { figure, markdown, spread } from "./lib/table.mjs";
 
 /**
  * @import { KeyspaceInfo } from "../dist/api/keyspaces.js"
@@ -26,15 +26,17 @@ import { table, whole } from "./lib/table.mjs";
  */
 
 const flags = readFlags({
-  delay: "40,150",
+  delay: "150",
   replication: "raft,primary,chain,active,paxos",
-  seconds: 5,
+  seconds: 10,
+  rounds: 2,
   signals: "SIGKILL,SIGSTOP",
   port: 17520,
 });
 const PROTOCOLS = flags.replication.split(",").map(replicationOf);
 const SIGNALS = /** @type {NodeJS.Signals[]} */ (flags.signals.split(","));
 const RELAY_HOST = "127.0.0.2";
+const MAX_TRANSFERS = 3;
 const PAUSE_MS = 50;
 const MAX_WAIT_MS = 30_000;
 
@@ -134,20 +136,26 @@ async function underLoad(cluster, during) {
 }
 
 /**
- * By keyspace: the times until the other nodes acknowledge a write, sorted.
+ * By keyspace: the times until the other nodes acknowledge a write.
  * @param {Cluster} cluster
  * @param {NodeJS.Signals} signal
  * @param {Client[]} clients
  */
 async function loseLeader(cluster, signal, clients) {
-  const leaders = await leadersOf(cluster);
-  const victim = present(leaders.get("system")).node;
-  const moved = PROTOCOLS.flatMap((keyspace) => leaders.get(keyspace) ?? []);
-  await Promise.all(
-    moved.map(({ group }) => cluster.admin({ type: "transfer-leader", group, to: victim.name })),
-  );
-  // Long enough for the new leaders to serve, and too short for the preferred ones to take over again.
-  await sleep(1000);
+  const victim = present((await leadersOf(cluster)).get("system")).node;
+  // The cluster may move a leadership back to its preferred node meanwhile.
+  for (let attempt = 0; attempt < MAX_TRANSFERS; attempt++) {
+    const leaders = await leadersOf(cluster);
+    const elsewhere = PROTOCOLS.flatMap((keyspace) => leaders.get(keyspace) ?? []).filter(
+      ({ node }) => node !== victim,
+    );
+    if (attempt > 0 && elsewhere.length === 0) break;
+    await Promise.all(
+      elsewhere.map(({ group }) => cluster.admin({ type: "transfer-leader", group, to: victim.name })),
+    );
+    // Long enough for the new leaders to serve.
+    await sleep(1000);
+  }
   const probes = clients
     .filter(({ node }) => node !== victim)
     .map(({ node, keyspace }) => new Client(node, keyspace));
@@ -157,7 +165,7 @@ async function loseLeader(cluster, signal, clients) {
   await cluster.stopNode(victim, "SIGKILL");
   for (const { redis } of probes) redis.disconnect();
   /** @param {string} keyspace */
-  const of = (keyspace) => times.filter((_, at) => probes[at].keyspace === keyspace).sort((a, b) => a - b);
+  const of = (keyspace) => times.filter((_, at) => probes[at].keyspace === keyspace);
   return { victim, probes, times: new Map(PROTOCOLS.map((keyspace) => [keyspace, of(keyspace)])) };
 }
 
@@ -194,13 +202,15 @@ async function measure(delay) {
   await Promise.all(PROTOCOLS.map((name) => cluster.createKeyspace({ name, replication: name, shards: 1 })));
   await untilInSync(cluster);
 
+  // The first requests warm the nodes, and are not timed.
+  const all = await underLoad(cluster, () => sleep(unlessSmoke(5000, 0)));
   const before = await leadersOf(cluster);
   const steady = await underLoad(cluster, () => sleep(flags.seconds * 1000));
   const after = await leadersOf(cluster);
-  const all = [...steady];
+  all.push(...steady);
   /** @type {Awaited<ReturnType<typeof loseLeader>>[]} */
   const losses = [];
-  for (const signal of SIGNALS) {
+  for (const signal of Array.from({ length: flags.rounds }, () => SIGNALS).flat()) {
     all.push(
       ...(await underLoad(cluster, async (clients) =>
         losses.push(await loseLeader(cluster, signal, clients)),
@@ -220,19 +230,24 @@ async function measure(delay) {
       own.find(({ node }) => node === leader),
       own.find(({ node }) => node !== leader),
     ].map(present);
+    if (before.get(keyspace)?.term !== after.get(keyspace)?.term)
+      console.error(`${keyspace}: the leader changed without a fault`);
+    if (own.some(({ errors }) => errors > 0)) console.error(`${keyspace}: requests failed without a fault`);
+    const pauses = losses.flatMap(({ times }) => present(times.get(keyspace)));
     return [
-      keyspace,
-      ...[near.writes, near.reads, far.writes, far.reads].map((times) => median(times).toFixed(1)),
-      own.reduce((sum, { errors }) => sum + errors, 0),
-      before.get(keyspace)?.term === after.get(keyspace)?.term ? "no" : "yes",
-      ...losses.map(({ times }) => present(times.get(keyspace)).map(whole).join(" / ")),
+      `\`${keyspace}\``,
+      ...[near.writes, near.reads, far.writes, far.reads, pauses].map((times) => spread(times, figure)),
     ];
   });
-  const header = ["write at leader", "read", "write elsewhere", "read", "errors", "leader changed"];
-  console.log(table([`${delay} ms one way`, ...header, ...SIGNALS], rows));
-  console.log(
-    `1 s and six round trips are ${whole(1000 + 12 * delay)} ms; ${lost} acknowledged writes lost\n`,
-  );
+  const header = [
+    "write at the leader",
+    "read at the leader",
+    "write elsewhere",
+    "read elsewhere",
+    "failover",
+  ];
+  console.log(markdown([`ms, with round trips of ${2 * delay} ms`, ...header], rows));
+  console.log(`${lost} acknowledged writes lost\n`);
   if (lost > 0) process.exitCode = 1;
   await cluster.stop();
   for (const relay of relays) relay.close();

@@ -90,8 +90,7 @@ function page(measured: readonly Measured[]): string {
   return `# Tail latency with one slow replica
 
 This experiment compares the latency of writes under \`raft\` and \`active\` while one replica is slow.
-\`npm run experiments tails\` regenerates this page. \`node bench/tails.mjs\` makes the same comparison with
-real processes.
+\`npm run experiments tails\` regenerates this page.
 
 ## What is measured
 

@@ -8,13 +8,14 @@
 #   postgresql                  kvorum/postgres and the shop example
 #   etcd-server                 keyspaces in etcd
 #   chromium                    the console and the playground
-#   nginx-light, wrk, procps    the runs of the benchmarks
+#   nginx-light                 a gateway behind a proxy
+#   procps                      the runs of the benchmarks
 #   iproute2                    partitions between network namespaces
 #   e2fsprogs                   file systems whose power is cut
 #   spin, gcc, libc6-dev        the models of views, migration and ranges
 #   firefox-esr, webkit2gtk-driver, xvfb, xauth   the starter in other browsers, which --ci leaves out
 set -eu
-packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus nginx-light wrk procps iproute2 e2fsprogs
+packages=(redis-server redis-tools lua5.1 postgresql etcd-server chromium prometheus nginx-light procps iproute2 e2fsprogs
   spin gcc libc6-dev)
 case "${1:-}" in
   --ci) ;;

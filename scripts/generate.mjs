@@ -15,6 +15,7 @@ for (const [file, source, make] of [
   ["docs/reference/problems.md", "problems", "problemPage"],
   ["docs/reference/configuration.md", "configuration", "configurationPage"],
   ["docs/reference/performance.svg", "performance", "comparisonPlot"],
+  ["README.md", "performance", "readmeWithFigures"],
   ["src/server/embedded/settings.ts", "settings", "settingsSource"],
 ]) {
   writeFileSync(join(ROOT, file), await (await loadSource(`scripts/pages/${source}.ts`))[make]());

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs what bench/{peers,objects,cold-objects,gateway}.mjs run beside Kvorum. Nothing is started, and the benchmarks
-# skip what is missing. Packages of npm go to ~/.cache/kvorum/peers, or to KVORUM_PEERS.
+# Installs the systems that the benchmarks run beside Kvorum, without starting them.
+# Packages of npm go to ~/.cache/kvorum/peers, or to KVORUM_PEERS.
 set -eu
 "$(dirname "$0")/debian-packages.sh" etcd-server redis-server nats-server zookeeper default-jre-headless \
   python3-pysyncobj postgresql

@@ -43,7 +43,6 @@ const PROGRAMS = {
   prometheus: () => onPath("prometheus"),
   promtool: () => onPath("promtool"),
   nginx: () => onPath("nginx"),
-  wrk: () => onPath("wrk"),
   spin: () => onPath("spin"),
   gcc: () => onPath("gcc"),
   node22: () => runtime("node22", "node"),

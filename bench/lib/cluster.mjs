@@ -43,6 +43,7 @@ const ENVIRONMENT = Object.fromEntries(
 /** Clock ticks of /proc/PID/stat: 100 a second on every Linux that Node runs on. */
 const TICK_MICROSECONDS = 10_000;
 const KIB = 1024;
+const ELECTION_TIMEOUT_MS = 60_000;
 
 /** @type {(milliseconds: number) => Promise<void>} */
 export const sleep = (milliseconds) => new Promise((done) => setTimeout(done, milliseconds));
@@ -115,9 +116,15 @@ export class Cluster {
     return /** @type {NodeStatus} */ (await (await fetch(`http://127.0.0.1:${node.http}/v1/status`)).json());
   }
 
-  /** @param {string} name */
-  async keyspace(name) {
-    return present((await this.status()).keyspaces.find((keyspace) => keyspace.name === name));
+  /** The node that leads the keyspace `default`. Requests to other nodes cost more, as they are forwarded. */
+  async leader() {
+    for (const end = performance.now() + ELECTION_TIMEOUT_MS; performance.now() < end; await sleep(100)) {
+      const at = (await this.statuses()).findIndex(({ replicas }) =>
+        replicas.some(({ keyspace, role }) => keyspace === "default" && role === "leader"),
+      );
+      if (at >= 0) return this.nodes[at];
+    }
+    throw new Error("the keyspace default has no leader");
   }
 
   /** @param {BenchNode} node */
@@ -156,16 +163,6 @@ export class Cluster {
       if (performance.now() - from > seconds * 1000) throw new Error(`${awake} replicas do not fall asleep`);
       await sleep(unlessSmoke(2000, 100));
     }
-  }
-
-  /**
-   * One value of /metrics, 0 when there is none.
-   * @type {(node: BenchNode, name: string) => Promise<number>}
-   */
-  async metric(node, name) {
-    const text = await (await fetch(`http://127.0.0.1:${node.http}/metrics`)).text();
-    const line = text.split("\n").find((each) => each.startsWith(`${name} `));
-    return line === undefined ? 0 : Number(line.slice(name.length + 1));
   }
 
   /** @param {AdminRequest} request */

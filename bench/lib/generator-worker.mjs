@@ -46,7 +46,6 @@ const {
   reads = 0,
   warmSeconds = 0,
   keys,
-  from = 0,
   setUp,
   ...options
 } = /** @type {Load} */ (await told());
@@ -76,8 +75,6 @@ function counters(errors) {
     errors,
     histogram: new Histogram(),
     since: performance.now(),
-    utilization: performance.eventLoopUtilization(),
-    cpu: process.cpuUsage(),
   };
 }
 
@@ -87,7 +84,7 @@ function count() {
   process.send?.("counting");
 }
 
-let filled = from;
+let filled = 0;
 const chosen = Array.from({ length: pipeline }, () => 0);
 
 /**
@@ -143,16 +140,13 @@ function answered(client, times, failed) {
 }
 
 function report() {
-  const { ops, errors, histogram, since, utilization, cpu } = counted;
-  const { user, system } = process.cpuUsage(cpu);
+  const { ops, errors, histogram, since } = counted;
   return {
     ops,
     errors,
     firstError: connections.find(({ firstError }) => firstError !== null)?.firstError ?? null,
     seconds: (performance.now() - since) / 1000,
     histogram: histogram.export(),
-    busy: performance.eventLoopUtilization(utilization).utilization,
-    cpu: user + system,
   };
 }
 
@@ -181,7 +175,7 @@ const generator = new LoadGenerator(
     // `measure` times the load, so that a stall in the warm-up cannot end it before anything is counted.
     warmup: 0,
     duration: null,
-    requests: Math.ceil((kind === "fill" ? keys - from : requests) / pipeline),
+    requests: Math.ceil((kind === "fill" ? keys : requests) / pipeline),
     gracePeriod: GRACE_MS,
   },
   clock,

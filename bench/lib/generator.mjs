@@ -21,11 +21,10 @@ const MAX_WARM_SECONDS = unlessSmoke(Infinity, 0.01);
  * @property {number[]} ports Connections go to them in turn.
  * @property {"write" | "upsert" | "read" | "fill"} [kind] By default "write". "fill" writes every key once, and
  *   "upsert" keys that may not exist.
- * @property {number} [from] The first key to fill.
  * @property {number} [reads] The share of writes that are reads instead.
  * @property {number} clients Closed loops.
  * @property {number} [pipeline] The requests that each client has under way.
- * @property {number} [rate] Makes an open loop: requests a second of each generator, timed from when each was due.
+ * @property {number} [rate] Makes an open loop: requests a second, timed from when each was due.
  * @property {number} [seconds] Infinity: until the keys are filled, `requests` are sent, or it is ended.
  * @property {number} [warmSeconds] They come first and do not count: a generator has to be compiled.
  * @property {number} [requests]
@@ -34,54 +33,38 @@ const MAX_WARM_SECONDS = unlessSmoke(Infinity, 0.01);
  * @property {number} [valueBytes] Each write has a new value of this size instead: random, or with `json` like JSON.
  * @property {boolean} [json]
  * @property {boolean} [setUp] Does whatever the store needs before its first write.
- * @property {number} [generators] Among how many processes the clients are divided.
  * @property {(stop: () => void) => void} [onStart] Called when it begins to count.
  * @property {boolean} [tolerant] Failed requests are no error.
  * @property {number} [beside] For `measureLoad`: so many more connections write meanwhile.
  * @property {number} [wait] This and the rest are explained in wire/resp.mjs.
  * @property {number} [replicas]
  * @property {string} [prefix]
- * @property {"set" | "ledgers" | "ledger" | "incr" | "sadd"} [write]
  *
- * @typedef {ReturnType<typeof merged>} LoadResult
+ * @typedef {ReturnType<typeof resultOf>} LoadResult
  */
 
 /**
- * Runs one load to its end. Latencies are in microseconds. `busy` is the share of time that the busiest event
- * loop of a generator had work, and `cpu` the microseconds of processor time of all generators. Rejects when a
- * request fails, and when there is no end long after there should be one.
+ * Runs one load to its end. Latencies are in microseconds. Rejects when a request fails, and when there is no end long
+ * after there should be one.
  * @type {(load: Load) => Promise<LoadResult>}
  */
-export async function generate({
-  generators = 1,
-  clients,
-  tolerant = false,
-  onStart = () => undefined,
-  ...options
-}) {
+export async function generate({ tolerant = false, onStart = () => undefined, ...options }) {
   const warmSeconds = Math.min(options.warmSeconds ?? 0, MAX_WARM_SECONDS);
-  const count = Math.min(generators, clients);
-  const workers = Array.from({ length: count }, (_, i) => {
-    const share = Math.floor(clients / count) + (i < clients % count ? 1 : 0);
-    return start({ ...options, warmSeconds, clients: share });
-  });
+  const worker = start({ ...options, warmSeconds });
   try {
-    /** @param {string} name */
-    const all = (name) => Promise.all(workers.map((worker) => worker.until(name)));
-    await all("connected");
-    for (const worker of workers) worker.tell("go");
-    await all("counting");
-    if (warmSeconds > 0) await all("counting");
-    onStart(() => workers.forEach((worker) => worker.tell("stop")));
-    return merged(/** @type {Report[]} */ (await all("result")), tolerant);
+    await worker.until("connected");
+    worker.tell("go");
+    await worker.until("counting");
+    if (warmSeconds > 0) await worker.until("counting");
+    onStart(() => worker.tell("stop"));
+    return resultOf(/** @type {Report} */ (await worker.until("result")), tolerant);
   } finally {
-    for (const worker of workers) worker.kill();
+    worker.kill();
   }
 }
 
 /**
- * `generate`, with the processor time for an operation: `cpu` of the servers, whose total `serverCpu()` gives, and
- * `ownCpu` of the generators.
+ * `generate`, with `cpu`: the processor time for an operation of the servers, whose total `serverCpu()` gives.
  * @param {() => number} serverCpu
  * @param {Load} load
  */
@@ -91,7 +74,7 @@ export async function measureLoad(serverCpu, { beside = 0, ...load }) {
     generate({ ...load, onStart: () => (before = serverCpu()) }),
     beside > 0 ? generate({ ...load, kind: "write", clients: beside }) : null,
   ]);
-  return { ...result, cpu: (serverCpu() - before) / result.ops, ownCpu: result.cpu / result.ops };
+  return { ...result, cpu: (serverCpu() - before) / result.ops };
 }
 
 /** @type {(name: string, load: Load) => Promise<void>} */
@@ -167,24 +150,10 @@ function start(options) {
 }
 
 /**
- * @param {Report[]} results
+ * @param {Report} report
  * @param {boolean} tolerant
  */
-function merged(results, tolerant) {
-  /** @param {"errors" | "ops" | "cpu"} name */
-  const sum = (name) => results.reduce((total, each) => total + each[name], 0);
-  const errors = sum("errors");
-  if (errors > 0 && !tolerant) {
-    const { firstError } = present(results.find((each) => each.errors > 0));
-    throw new Error(`${errors} of ${sum("ops")} requests failed: ${firstError}`);
-  }
-  const seconds = Math.max(...results.map((each) => each.seconds));
-  return {
-    ops: sum("ops"),
-    seconds,
-    perSecond: sum("ops") / seconds,
-    ...summaryOf(results.map((each) => each.histogram)),
-    busy: Math.max(...results.map((each) => each.busy)),
-    cpu: sum("cpu"),
-  };
+function resultOf({ ops, errors, firstError, seconds, histogram }, tolerant) {
+  if (errors > 0 && !tolerant) throw new Error(`${errors} of ${ops} requests failed: ${firstError}`);
+  return { ops, seconds, perSecond: ops / seconds, ...summaryOf([histogram]) };
 }

@@ -2,12 +2,12 @@
  * Kvorum and BullMQ behind one interface, for `bench/queues.mjs`. Both remember completed jobs for five minutes, as
  * Kvorum does by default.
  */
-import { execFileSync } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { connect, counter, queue } from "../../dist/entries/client.js";
 import { ensureInstalled, ROOT } from "../../scripts/ensure.mjs";
 import { Cluster, sleep } from "./cluster.mjs";
+import { versionOf } from "./peers.mjs";
 import { Processes } from "./processes.mjs";
 
 /**
@@ -20,7 +20,7 @@ import { Processes } from "./processes.mjs";
  * @property {(all: Data[]) => Promise<unknown>} addMany
  * @property {(concurrency: number, handler: Handler, completed: () => void) => () => Promise<unknown>} work Returns
  *   what stops it.
- * @typedef {Omit<Server, "port"> & { commits: boolean, open(name: string): Jobs }} JobStore
+ * @typedef {Omit<Server, "port"> & { open(name: string): Jobs }} JobStore
  */
 
 /**
@@ -50,7 +50,7 @@ async function startNodes(nodes, port, nodeFlags) {
   return {
     title: `Kvorum, ${nodes} node${nodes === 1 ? "" : "s"}`,
     url: cluster.url,
-    port: cluster.ports[0],
+    port: (await cluster.leader()).resp,
     cpu: () => cluster.cpuOfAll().all,
     stop: () => cluster.stop(),
   };
@@ -66,8 +66,7 @@ export async function startKvorum(nodes, port, nodeFlags) {
   };
   const [producer, worker] = [await connect(url, options), await connect(url, options)];
   return {
-    title,
-    commits: true,
+    title: `the queue of ${title}`,
     cpu,
     open(name) {
       const jobs = producer.jobs.named(name);
@@ -98,7 +97,6 @@ export async function startKvorum(nodes, port, nodeFlags) {
 
 /** @type {(port: number) => Promise<Server>} */
 export async function startRedis(port) {
-  const version = /v=(\S+)/.exec(execFileSync("redis-server", ["--version"], { encoding: "utf8" }))?.[1];
   const redis = new Processes();
   const durable = ["--save", "", "--appendonly", "yes", "--appendfsync", "always"];
   redis.start(() => [["redis-server", "--bind", HOST, "--port", String(port), ...durable]]);
@@ -106,7 +104,7 @@ export async function startRedis(port) {
     if (tries === 200) throw new Error(`Redis does not start: ${redis.output()}`);
     await sleep(50);
   }
-  return { title: `Redis ${version}`, port, cpu: () => redis.cpu(), stop: () => redis.stop() };
+  return { title: `Redis ${versionOf("redis")}`, port, cpu: () => redis.cpu(), stop: () => redis.stop() };
 }
 
 /** A `require` for the packages of test/redis/ecosystem, which are installed if they are missing. */
@@ -130,7 +128,6 @@ export async function startBullmq(nodes, port, nodeFlags) {
   const queues = [];
   return {
     title: `BullMQ ${require("bullmq/package.json").version} on ${server.title}`,
-    commits: false,
     cpu: server.cpu,
     open(name) {
       const jobs = new Queue(name, { connection });

@@ -1,7 +1,11 @@
-/** How busy the whole machine is, with whatever runs on it. */
-import { readFileSync } from "node:fs";
+/** What the machine is, and how busy it is with whatever runs on it. */
+import { closeSync, fdatasyncSync, openSync, readFileSync, writeSync } from "node:fs";
+import { arch, availableParallelism, cpus, totalmem, type } from "node:os";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { temporaryFolder } from "./cleanup.mjs";
 import { unlessSmoke } from "./smoke.mjs";
+import { median } from "./statistics.mjs";
 
 const QUIET = { utilization: 0.25, sampleMs: 250, samples: unlessSmoke(20, 0) };
 
@@ -20,11 +24,28 @@ export function watchUtilization() {
   };
 }
 
-/** Waits, for a few seconds at most, until the work that a load has left behind is done. */
+/** Waits a few seconds at most for the work that a load has left behind. Returns whether it is done. */
 export async function untilQuiet() {
   for (let sample = 0; sample < QUIET.samples; sample++) {
     const utilization = watchUtilization();
     await sleep(QUIET.sampleMs);
-    if (utilization() < QUIET.utilization) return;
+    if (utilization() < QUIET.utilization) return true;
   }
+  return false;
+}
+
+export const describeMachine = () =>
+  `${availableParallelism()} cores (${cpus()[0].model}), ${Math.round(totalmem() / 2 ** 30)} GiB, ${type()} ${arch()}`;
+
+/** The median time of a synced write in the temporary folder, where the benchmarks keep their data. */
+export function syncMicroseconds() {
+  const file = openSync(join(temporaryFolder("kvorum-sync-"), "file"), "w");
+  const times = Array.from({ length: 200 }, () => {
+    const began = performance.now();
+    writeSync(file, "x".repeat(100));
+    fdatasyncSync(file);
+    return 1000 * (performance.now() - began);
+  });
+  closeSync(file);
+  return median(times);
 }

@@ -1,7 +1,9 @@
-/** The stores that Kvorum is compared with: how three processes of each are started, and what each promises. */
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+/** The stores that Kvorum is compared with, and how three processes of each are started. */
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import process from "node:process";
+import { fail } from "../../scripts/ensure.mjs";
 
 /** @import { Load } from "./generator.mjs" */
 
@@ -10,8 +12,15 @@ const ZOOKEEPER_JAR = "/usr/share/java/zookeeper.jar";
 const HOST = "127.0.0.1";
 const NODES = [0, 1, 2];
 
-/** Debian keeps some of them where only root looks. */
-const FOLDERS = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"];
+const POSTGRES = "/usr/lib/postgresql";
+/** Debian keeps some programs outside the PATH, and those of PostgreSQL in a folder for each version. */
+const FOLDERS = [
+  ...(existsSync(POSTGRES) ? readdirSync(POSTGRES) : [])
+    .sort((a, b) => Number(b) - Number(a))
+    .map((version) => join(POSTGRES, version, "bin")),
+  ...(process.env["PATH"] ?? "").split(delimiter),
+  "/usr/sbin",
+];
 /**
  * The program's path, or undefined.
  * @param {string} program
@@ -32,10 +41,7 @@ function config(directory, name, lines) {
 /**
  * @typedef {object} Peer
  * @property {string} title
- * @property {string[] | null} version The command that prints it.
- * @property {string} promise
- * @property {string} reads
- * @property {() => string | null} missing The Debian packages that are to be installed.
+ * @property {string[]} version The command that prints it, and fails if the store is not installed.
  * @property {(port: number) => number[]} clientPorts
  * @property {(directory: string, port: number) => string[][]} commands Three processes, with ports from `port` on.
  * @property {Partial<Load>} load What the generator has to know.
@@ -46,9 +52,6 @@ export const PEERS = {
   etcd: {
     title: "etcd",
     version: ["etcd", "--version"],
-    promise: "linearizable; fsync on a majority before the answer",
-    reads: "linearizable",
-    missing: () => (locate("etcd") ? null : "etcd-server"),
     clientPorts: (port) => NODES.map((i) => port + i),
     commands(directory, port) {
       /** @param {number} i */
@@ -76,12 +79,8 @@ export const PEERS = {
     load: { protocol: "etcd" },
   },
   redis: {
-    title: "Redis + WAIT 1",
+    title: "Redis",
     version: ["redis-server", "--version"],
-    promise:
-      "fsync on two of three before the answer; no consensus: a failover may lose it; not linearizable",
-    reads: "of the primary, not linearizable",
-    missing: () => (locate("redis-server") ? null : "redis-server"),
     clientPorts: (port) => [port],
     commands(directory, port) {
       return NODES.map((i) => {
@@ -104,11 +103,8 @@ export const PEERS = {
     load: { protocol: "resp", wait: 1, replicas: 2 },
   },
   nats: {
-    title: "NATS JetStream R3",
+    title: "NATS",
     version: ["nats-server", "--version"],
-    promise: "in memory on a majority before the answer; fsync every two minutes",
-    reads: "of any replica, may be stale",
-    missing: () => (locate("nats-server") ? null : "nats-server"),
     clientPorts: (port) => NODES.map((i) => port + i),
     commands(directory, port) {
       const routes = NODES.map((i) => `nats://${HOST}:${port + 10 + i}`).join(", ");
@@ -126,10 +122,7 @@ export const PEERS = {
   },
   zookeeper: {
     title: "ZooKeeper",
-    version: null,
-    promise: "linearizable writes; fsync on a majority before the answer",
-    reads: "of any server, may be stale",
-    missing: () => (locate("java") && existsSync(ZOOKEEPER_JAR) ? null : "zookeeper default-jre-headless"),
+    version: ["java", "-cp", ZOOKEEPER_JAR, "org.apache.zookeeper.Version"],
     clientPorts: (port) => NODES.map((i) => port + i),
     commands(directory, port) {
       const servers = NODES.map((i) => `server.${i + 1}=${HOST}:${port + 10 + i}:${port + 20 + i}`);
@@ -161,3 +154,22 @@ export const PEERS = {
     load: { protocol: "zookeeper" },
   },
 };
+
+/**
+ * The version of one of `PEERS`, or of another program. Undefined if it is not installed.
+ * @param {string} name
+ */
+export function versionOf(name) {
+  const [program, ...args] = PEERS[name]?.version ?? [name, "--version"];
+  const { status, stdout } = spawnSync(locate(program) ?? program, args, { encoding: "utf8" });
+  return status === 0 ? /\d+\.\d+/.exec(stdout)?.[0] : undefined;
+}
+
+/**
+ * Ends the process unless all are installed.
+ * @param {string[]} names
+ */
+export function requirePeers(names) {
+  const missing = [...new Set(names)].filter((name) => versionOf(name) === undefined);
+  if (missing.length > 0) fail(`not installed: ${missing.join(", ")}`, "Run ./scripts/install-peers.sh.");
+}

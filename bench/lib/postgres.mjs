@@ -1,6 +1,6 @@
 /** PostgreSQL with a synchronous standby: a commit is on two disks before it is acknowledged. */
 import { execFileSync } from "node:child_process";
-import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Pool } from "pg";
 import { sleep, ticks } from "./cluster.mjs";
@@ -8,16 +8,9 @@ import { locate } from "./peers.mjs";
 import { Processes } from "./processes.mjs";
 
 const HOST = "127.0.0.1";
-const DEBIAN = "/usr/lib/postgresql";
 /** PostgreSQL refuses to run as root, so root runs it as nobody. */
 const USER = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
 const START_TIMEOUT_MS = 60_000;
-
-/** @param {string} program */
-function find(program) {
-  const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).sort((a, b) => Number(b) - Number(a)) : [];
-  return versions.map((version) => join(DEBIAN, version, "bin", program)).find(existsSync) ?? locate(program);
-}
 
 /** @type {(primary: Pool, servers: Processes) => Promise<void>} */
 async function untilSynchronous(primary, servers) {
@@ -38,7 +31,7 @@ async function untilSynchronous(primary, servers) {
  * @param {number} connections
  */
 export async function startPostgres(port, connections) {
-  const [initdb, postgres] = ["initdb", "postgres"].map(find);
+  const [initdb, postgres] = ["initdb", "postgres"].map(locate);
   if (initdb === undefined || postgres === undefined) {
     console.error("PostgreSQL is skipped: ./scripts/install-peers.sh installs it.");
     return null;

@@ -19,6 +19,25 @@ export function table(header, rows) {
 }
 
 /**
+ * A table for the manual, which page.mjs takes from a benchmark's output.
+ * @type {(header: Cell[], rows: Cell[][]) => string}
+ */
+export function markdown(header, rows) {
+  const [first, ...others] = [header, ...rows].map((row) => `| ${row.join(" | ")} |`);
+  return [first, `${"|---".repeat(header.length)}|`, ...others].join("\n");
+}
+
+/**
+ * Three digits, or two below 100: more would be noise.
+ * @param {number} number
+ */
+export const figure = (number) =>
+  number.toLocaleString("en-US", { maximumSignificantDigits: number < 100 ? 2 : 3 });
+
+/** @param {number} microseconds */
+export const milliseconds = (microseconds) => figure(microseconds / 1000);
+
+/**
  * A ratio to zero has no value. Short runs have them: /proc counts processor time in ticks of 10 ms.
  * @param {number} factor
  */
@@ -31,11 +50,11 @@ export const mib = (bytes) => (bytes / 2 ** 20).toFixed(bytes < 10 * 2 ** 20 ? 1
 export const whole = (number) => Math.round(number).toLocaleString("en-US");
 
 /**
- * The median, and the range if there are several numbers: "12 (9 to 14)".
+ * The median, and the range if there are several numbers: "12 (9–14)".
  * @type {(numbers: number[], format?: (number: number) => Cell) => string}
  */
 export function spread(numbers, format = whole) {
-  const range = `(${format(Math.min(...numbers))} to ${format(Math.max(...numbers))})`;
+  const range = `(${format(Math.min(...numbers))}–${format(Math.max(...numbers))})`;
   return format(median(numbers)) + (numbers.length > 1 ? ` ${range}` : "");
 }
 

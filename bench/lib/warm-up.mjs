@@ -3,11 +3,11 @@ import { median } from "./statistics.mjs";
 import { IS_SMOKE } from "./smoke.mjs";
 import { whole } from "./table.mjs";
 
-/** The shortest round for a published figure. A shorter one may miss the flushes and garbage collections. */
-export const ROUND_SECONDS = 10;
+/** The shortest turn for a published rate. It spans at least two of a node's flushes to its store. */
+export const ROUND_SECONDS = 5;
 const SLICE_SECONDS = 2;
 const STEADY_SLICES = 3;
-const MAX_SLICES = 30;
+const MAX_SLICES = 20;
 const RISE = 1.05;
 const FULL_SPEED = 0.9;
 

@@ -1,11 +1,11 @@
-/** Draws `docs/reference/performance.svg` from the page's table of stores, for `npm run generate`. */
+/** Makes the chart and the README's figures from the tables that `npm run bench` writes into the page on performance. */
 import { readFileSync } from "node:fs";
 import { escape, round, stylesheet } from "../../src/cli/tools/bench/plot/plot-style.ts";
 
 /** Relative to the repository's root, where npm runs scripts and tests. */
 const PAGE = "docs/reference/performance.md";
 /** The rows of the table that get a panel. */
-const LOADS = ["writes, 64 connections", "writes of 1 KiB, 64 connections", "reads, 64 connections"];
+const LOADS = ["writes/s", "writes/s of 1 KiB", "reads/s"];
 const LABEL = "Operations per second of Kvorum and other stores";
 
 const NAMES_WIDTH = 130;
@@ -15,8 +15,50 @@ const BAR_WIDTH = 160;
 const TOP = 36;
 const ROW_HEIGHT = 24;
 
+/** Matches the text between the comments `<!-- bench: NAME -->` and `<!-- end -->`. */
+function blockIn(text: string, name: string): RegExp {
+  const block = new RegExp(`(?<=<!-- bench: ${name} -->\\n)[^]*?(?=<!-- end -->)`);
+  if (!block.test(text)) throw new Error(`the comment <!-- bench: ${name} --> is missing`);
+  return block;
+}
+
+export function withBlock(text: string, name: string, content: string): string {
+  return text.replace(blockIn(text, name), () => (content === "" ? "" : `\n${content}\n`));
+}
+
+/** The cells after the first, without their ranges. A table that is not measured yet has none. */
+function mediansOf(page: string, table: string, row: string): readonly string[] {
+  const block = blockIn(page, table).exec(page)![0];
+  if (block === "") return [];
+  const cells = new RegExp(`^\\| ${row} \\|(.*)\\|$`, "m").exec(block)?.[1];
+  if (cells === undefined) throw new Error(`${PAGE}: the table "${table}" has no row "${row}"`);
+  return cells.split("|").map((cell) => cell.replace(/\(.*\)/, "").trim());
+}
+
+export function readmeWithFigures(
+  page = readFileSync(PAGE, "utf8"),
+  readme = readFileSync("README.md", "utf8"),
+): string {
+  const [loaded, fresh] = ["loaded", "new"].map(
+    (kind) => mediansOf(page, "objects", `call a ${kind} object`)[1],
+  );
+  const [bullmq, own] = ["BullMQ \\S+ on", "the queue of"].map(
+    (queue) => mediansOf(page, "queues", `${queue} Kvorum, 3 nodes`)[1],
+  );
+  const [pause] = mediansOf(page, "failover", "`raft`");
+  const lines = [
+    loaded &&
+      `- Calls of loaded objects reach ${loaded} the rate at which PostgreSQL, with a synchronous standby, reads and updates a\n  row. Calls of new objects reach ${fresh}.\n`,
+    bullmq &&
+      `- Lua scripts cost more than in Redis: BullMQ runs at ${bullmq} its rate on one Redis. Kvorum's own queue reaches ${own}.\n`,
+    pause &&
+      `- After \`kill -9\` of a leader, writes resume in about ${pause} ms, or later if the cores are saturated.\n`,
+  ];
+  return withBlock(readme, "summary", lines.join(""));
+}
+
 export function comparisonPlot(page = readFileSync(PAGE, "utf8")): string {
-  const stores = cellsOf(page, "load").map((name) => name.replaceAll("`", ""));
+  const stores = mediansOf(page, "peers", "load");
   const width = NAMES_WIDTH + PANEL_WIDTH * LOADS.length;
   const height = TOP + ROW_HEIGHT * stores.length + 10;
   const names = stores.map(
@@ -25,7 +67,7 @@ export function comparisonPlot(page = readFileSync(PAGE, "utf8")): string {
   );
   const panels = LOADS.map(
     (load, at) =>
-      `<g transform="translate(${NAMES_WIDTH + PANEL_WIDTH * at} 0)">\n${panel(load, stores, cellsOf(page, load))}\n</g>`,
+      `<g transform="translate(${NAMES_WIDTH + PANEL_WIDTH * at} 0)">\n${panel(load, stores, mediansOf(page, "peers", load))}\n</g>`,
   );
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" role="img" aria-label="${LABEL}">
 <title>${LABEL}</title>
@@ -36,16 +78,6 @@ ${stylesheet()}
 ${[...names, ...panels].join("\n")}
 </svg>
 `;
-}
-
-/** The cells after the first in the first table row that begins with `name`. */
-function cellsOf(page: string, name: string): readonly string[] {
-  const row = page.split("\n").find((line) => line.startsWith(`| ${name} |`));
-  if (row === undefined) throw new Error(`${PAGE} has no row "${name}"`);
-  return row
-    .split("|")
-    .slice(2, -1)
-    .map((cell) => cell.trim());
 }
 
 /** Each panel has its own scale, which starts at zero. */
@@ -63,6 +95,6 @@ function panel(load: string, stores: readonly string[], cells: readonly string[]
 }
 
 function rateOf(cell: string): number {
-  if (!/^[\d,]+\/s$/.test(cell)) throw new Error(`${PAGE}: "${cell}" is not a rate such as 16,100/s`);
-  return Number(cell.replaceAll(/\D/g, ""));
+  if (!/^[\d,.]+$/.test(cell)) throw new Error(`${PAGE}: "${cell}" is not a rate such as 16,100`);
+  return Number(cell.replaceAll(",", ""));
 }

@@ -17,18 +17,6 @@ const bulk = (text) => `$${text.length}\r\n${text}\r\n`;
 /** @param {string[]} words */
 const command = (...words) => `*${words.length}\r\n${words.map(bulk).join("")}`;
 
-/**
- * What a write is. `SADD`: a member that is new as long as there are many keys, of one of a thousandth as many sets.
- * @type {Record<NonNullable<Load["write"]>, (key: string, value: string) => string>}
- */
-const WRITES = {
-  set: (key, value) => command("SET", key, value),
-  ledgers: (key, value) => command("LEDGER.APPEND", key, value),
-  ledger: (_key, value) => command("LEDGER.APPEND", "ledger", value),
-  incr: (key) => command("INCR", key),
-  sadd: (key) => command("SADD", key.slice(0, -3), key),
-};
-
 export class RespConnection extends Connection {
   static sharesConnections = false;
   #replies = new ReplyParser();
@@ -46,10 +34,10 @@ export class RespConnection extends Connection {
    * `prefix`: of all keys, such as the name of a keyspace.
    * @param {Partial<Load>} options
    */
-  constructor({ wait = 0, write = "set", prefix = "", ...values }) {
+  constructor({ wait = 0, prefix = "", ...values }) {
     super();
     this.#wait = wait > 0 ? command("WAIT", String(wait), "0") : "";
-    this.#sets = writesOf(values, (key, value) => WRITES[write](prefix + key, value));
+    this.#sets = writesOf(values, (key, value) => command("SET", prefix + key, value));
     this.#gets = new PerKey((key) => command("GET", prefix + key));
   }
 

@@ -2,7 +2,7 @@
 import type { Requirement } from "../../requirements.ts";
 
 export interface Run {
-  /** The file in bench/ and its arguments. `PORT` stands for the first of `PORT_COUNT` free ports. */
+  /** The file in bench/ and its arguments. `PORT` is the first of `PORT_COUNT` free ports, and `FOLDER` is temporary. */
   readonly command: string;
   /** A line with figures from the end of its output. */
   readonly prints: RegExp;
@@ -30,39 +30,34 @@ export const RUNS = {
   ],
   features: [
     {
-      command: "backup.mjs --keys 1000 --nodes 1 --shards 1 --seconds 0.2 --port PORT",
-      prints: /rebuilding the last moment: \d/,
+      command: "backup.mjs --smoke --keys 1000 --nodes 1 --rounds 1 --port PORT",
+      prints: /restore \| \d/,
     },
-    { command: "tenant.mjs --objects 20 --rounds 1 --port PORT", prints: /2 keys restored/ },
+    {
+      command: "page.mjs backups --smoke --out FOLDER --port PORT",
+      prints: /restore \| \d[^]*backups: written/,
+      needs: ["node24"],
+    },
     {
       command: "eviction.mjs --held 200 --requests 2000 --only allkeys-lru --seconds 0 --port PORT",
       prints: /allkeys-lru( +[\d.]+% +\d+){2}/,
       needs: ["redis-server"],
     },
-    {
-      command: "directory.mjs --keys 100 --servers 3 --nodes 1 --port PORT",
-      prints: /lease has ended +\d+ +\d/,
-    },
-    {
-      command: "ledger.mjs --smoke --nodes 1 --rounds 1 --seconds 0.1 --port PORT",
-      prints: /its receipt +\d/,
-    },
     // Without --peers: CI installs neither PySyncObj nor workerd.
     {
       command: "objects.mjs --smoke --seconds 0.05 --history 2000 --objects 20 --port PORT",
-      prints: /replicated calls +\d[^]*answered again: median \d+ ms.*\neach of [\d,]+ served calls/,
+      prints: /replicated calls +\d[^]*served objects \| \d.*\neach of [\d,]+ served calls/,
     },
     { command: "objects.mjs --smoke --only heap --objects 50 --port PORT", prints: /\d bytes stay for each/ },
     // It skips PostgreSQL where that is not installed.
     {
       command: "cold-objects.mjs --smoke --rounds 1 --seconds 0.05 --callers 4 --port PORT",
-      prints: /read and write a key +\d[^]*an unloaded object +\d/,
+      prints: /read and write a key \| \d[^]*an unloaded object \| \d/,
     },
     {
       command: "busy-day.mjs --smoke --users 20 --servers 1 --loaded --only loop,messages,flood --port PORT",
       prints: /loop +\d[^]*messages +\d[^]*flood +\d/,
     },
-    { command: "table-transfer.mjs --smoke --rows 3000 --port PORT", prints: /export +\d[^]*import +\d/ },
     {
       command: "tables.mjs --smoke --rows 300 --calls 5 --rounds 1 --port PORT",
       prints:
@@ -75,16 +70,8 @@ export const RUNS = {
     },
     // The rows of BullMQ would install it from the registry.
     {
-      command: "queues.mjs --smoke --only 1,depth --seconds 0.05 --depth 2000 --port PORT",
-      prints: /2,000 +[\d,]+ \(\d+ \+ \d+\)/,
-    },
-    {
-      command: "growth.mjs --keys 1000 --steps nodes=2,shards=2,nodes=1 --seconds 0.05 --port PORT",
-      prints: /2 to 1 nodes +\d[^]*\n0 of 1,000 keys lost/,
-    },
-    {
-      command: "ranges.mjs --smoke --keys 1000 --seconds 0.05 --port PORT",
-      prints: /set during the move +16 +\d/,
+      command: "queues.mjs --smoke --only 1 --commit --rounds 1 --seconds 0.05 --depth 2000 --port PORT",
+      prints: /1 node \| \d/,
     },
     {
       command: "transactions.mjs --smoke --callers 2 --rounds 1 --seconds 0.05 --port PORT",
@@ -93,24 +80,15 @@ export const RUNS = {
     { command: "turns.mjs --smoke --elements 100 --port PORT", prints: /'FLUSHALL' +│ \d+ +│ \d+ +│ 'OK' / },
   ],
   replication: [
-    { command: "failover.mjs 1 1 --shards 1 --port PORT", prints: /raft: shards that it led .*\d+ ms/ },
+    { command: "failover.mjs 1 1 --replication raft --shards 1 --port PORT", prints: /`raft` \| \d/ },
     {
-      command: "migration.mjs --smoke --rounds 1 --keys 1000 --port PORT",
-      prints: /raft to gossip( +\d+){3}/,
+      command: "protocols.mjs --smoke --rounds 1 --seconds 0.05 --port PORT",
+      prints: /`gossip` \| \d/,
     },
     {
       command:
-        "protocols.mjs --smoke --only raft,majority,chain,agreed,paxos --rounds 1 --seconds 0.05 --port PORT",
-      prints: /reads beside writes[^]*paxos +\d/,
-    },
-    {
-      command: "tails.mjs --smoke --seconds 0.1 --rate 100 --port PORT",
-      prints: /leader has a slow disk +\d/,
-    },
-    {
-      command:
-        "wide-area.mjs --smoke --delay 15 --replication primary --seconds 0.3 --signals SIGKILL --port PORT",
-      prints: /primary +\d[^]*0 acknowledged writes lost/,
+        "wide-area.mjs --smoke --delay 15 --replication primary --seconds 0.3 --rounds 1 --signals SIGKILL --port PORT",
+      prints: /`primary` \| \d[^]*0 acknowledged writes lost/,
     },
   ],
   load: [
@@ -141,15 +119,11 @@ export const RUNS = {
       prints: /refused or late\n1 +\d/,
     },
     {
-      command: "scale.mjs --smoke --keys 1000 --seconds 0.1 --rate 100 --megabytes 1 --port PORT",
-      prints: /a new node receives snapshots +\d/,
+      command: "scale.mjs --smoke --keys 2000 --nodes 1 --rounds 1 --seconds 0.1 --port PORT",
+      prints: /of all nodes, s \| \d/,
     },
     { command: "tenants.mjs --smoke --rounds 1 --seconds 0.1 --port PORT", prints: /typed +\d/ },
     { command: "system.mjs --smoke --rounds 1 --seconds 0.1 --port PORT", prints: /reads 50% +\d/ },
-    {
-      command: "system.mjs --smoke --sizing 1 --simulated 4 --rounds 1 --seconds 0.1 --port PORT",
-      prints: /busiest \d[^]*4 simulated nodes, per write: busiest [1-9]/,
-    },
   ],
   comparisons: [
     {
@@ -157,25 +131,11 @@ export const RUNS = {
       prints: /ZPOPMIN, 10\^4 +[\d.]+ +\d/,
       needs: ["redis-server"],
     },
-    {
-      command: "import.mjs --keys 100 --nodes 1 --port PORT",
-      prints: /from keys.jsonl +\d/,
-      needs: ["redis-server", "redis-cli"],
-    },
     // CI installs neither NATS nor ZooKeeper.
     {
-      command: "peers.mjs --smoke --only kvorum,etcd,redis --rounds 1 --seconds 0.05 --keys 100 --port PORT",
-      prints: /all in one.*\nKvorum .*\d.*\netcd .*\dx\nRedis .*\dx/,
+      command: "peers.mjs --smoke --only etcd,redis --rounds 1 --seconds 0.05 --port PORT",
+      prints: /writes\/s of 1 KiB( \| [\d,.]+){3}/,
       needs: ["etcd", "redis-server"],
-    },
-    {
-      command: "peers.mjs --smoke --only quorum,gossip --rounds 1 --seconds 0.05 --keys 100 --port PORT",
-      prints: /all in one[^]*Kvorum, gossip \S+ +\d/,
-    },
-    {
-      command: "proxy.mjs --smoke --rounds 1 --port PORT",
-      prints: /kvorum( +\d+){4}/,
-      needs: ["nginx", "wrk"],
     },
     // The loads of BullMQ would install it from the registry.
     {

@@ -1,8 +1,9 @@
 /** Runs the programs of bench/: each has to end well and print figures, whichever. */
-import { existsSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { extent } from "../../extent.ts";
 import { lacks, pathOf } from "../../requirements.ts";
@@ -36,11 +37,12 @@ export function testRuns(runs: readonly Run[]): void {
 
 async function start({ command, needs = [] }: Run): Promise<Outcome> {
   const words = `bench/${command}`.split(" ");
-  // The second of the range, as bench/import.mjs puts Redis one port below the one that it is given.
-  const port = words.includes("PORT") ? (await (ports ??= freePorts(1 + PORT_COUNT)))[1] : undefined;
+  const port = words.includes("PORT") ? (await (ports ??= freePorts(PORT_COUNT)))[0] : undefined;
   // Nodes and the command line would take variables such as KVORUM_URL for their own.
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("KVORUM_")));
   if (needs.includes("chromium")) env["KVORUM_CHROMIUM"] = pathOf("chromium");
-  const args = words.map((word) => (word === "PORT" ? String(port) : word));
+  const folder = mkdtempSync(join(tmpdir(), "kvorum-figures-"));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const args = words.map((word) => ({ PORT: String(port), FOLDER: folder })[word] ?? word);
   return runInGroup(args, { cwd: ROOT, env, timeoutMs: TIMEOUT_MS });
 }
