@@ -48,7 +48,8 @@ export function readmeWithFigures(
   const [pause] = mediansOf(page, "failover", "`raft`");
   const lines = [
     loaded &&
-      `- Calls of loaded objects reach ${loaded} the rate at which PostgreSQL, with a synchronous standby, reads and updates a\n  row. Calls of new objects reach ${fresh}.\n`,
+      `- Calls of loaded objects reach ${loaded} the rate at which PostgreSQL, with a synchronous standby, reads and updates a\n` +
+        `  row. Calls of new objects reach ${fresh}.\n`,
     bullmq &&
       `- Lua scripts cost more than in Redis: BullMQ runs at ${bullmq} its rate on one Redis. Kvorum's own queue reaches ${own}.\n`,
     pause &&

@@ -319,7 +319,9 @@ export class ViewSubscription implements Viewer {
     if (this.#isWaiting()) return;
     if (!this.#isCurrent || core.clock.now() - this.#openedAt < MAX_QUIET_OPENING_MS) return;
     this.#setCurrent(false);
-    const problem = `It is not loaded after ${MAX_QUIET_OPENING_MS} ms. A served class needs a program that calls serve(), and room in the heap.`;
+    const problem =
+      `It is not loaded after ${MAX_QUIET_OPENING_MS} ms. ` +
+      "A served class needs a program that calls serve(), and room in the heap.";
     core.report(`Opening ${describeObject(this.request)}`, new KvorumError("unreachable", problem));
   }
 

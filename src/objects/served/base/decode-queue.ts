@@ -1,6 +1,6 @@
 /**
- * Limits the stored bytes that become objects at a time (../host/SPEC.md, H13). A state's size is known only once it has been
- * read, but its bytes lie outside the heap until they are decoded.
+ * Limits the stored bytes that become objects at a time (../host/SPEC.md, H13). A state's size is known only once it
+ * has been read, but its bytes lie outside the heap until they are decoded.
  */
 
 /** Decoded, a state takes tens of times its stored size. */

@@ -1,6 +1,6 @@
 /**
- * Keeps the objects of all servers in a process within its heap (../host/SPEC.md, "Memory"). Only a full garbage collection
- * tells how much of the heap is in use, and nothing tells how much of that belongs to objects.
+ * Keeps the objects of all servers in a process within its heap (../host/SPEC.md, "Memory"). Only a full garbage
+ * collection tells how much of the heap is in use, and nothing tells how much of that belongs to objects.
  */
 import type { ClientDriver } from "../../../client/driver.ts";
 import type { Heap } from "../../../client/process/heap.ts";
