@@ -8,7 +8,7 @@ afterEach(() => {
 
 /** A page in Firefox. Its gateway never sends a welcome, so it connects again every few seconds. */
 function openPage(isUp: boolean, passesHttp: boolean) {
-  const line = { isUp, failed: 0, opened: 0 };
+  const line = { isUp, passesHttp, failed: 0, opened: 0 };
   class FakeSocket extends EventTarget {
     constructor() {
       super();
@@ -23,7 +23,7 @@ function openPage(isUp: boolean, passesHttp: boolean) {
   vi.stubGlobal("navigator", { userAgent: "Gecko/20100101 Firefox/140.0" });
   vi.stubGlobal("WebSocket", FakeSocket);
   vi.stubGlobal("fetch", () =>
-    passesHttp
+    line.passesHttp
       ? Promise.resolve({ status: line.isUp ? 405 : 502 })
       : Promise.reject(new TypeError("blocked")),
   );
@@ -33,7 +33,7 @@ function openPage(isUp: boolean, passesHttp: boolean) {
 }
 
 test.each([
-  { wasUp: true, passesHttp: true, maxFailed: 0, backInMs: 4100 },
+  { wasUp: true, passesHttp: true, maxFailed: 2, backInMs: 4100 },
   { wasUp: false, passesHttp: true, maxFailed: 6, backInMs: 4100 },
   { wasUp: true, passesHttp: false, maxFailed: Infinity, backInMs: 4100 },
   { wasUp: false, passesHttp: false, maxFailed: 6, backInMs: 75_000 },
@@ -51,3 +51,16 @@ test.each([
     expect(line.opened).toBeGreaterThan(0);
   },
 );
+
+test("Firefox reconnects although a proxy has begun to refuse its probes, and then no longer waits for them", async () => {
+  const { line, page } = openPage(true, true);
+  await vi.advanceTimersByTimeAsync(100);
+  for (const backInMs of [75_000, 4100]) {
+    Object.assign(line, { isUp: false, passesHttp: false });
+    await vi.advanceTimersByTimeAsync(20_000);
+    Object.assign(line, { isUp: true, opened: 0 });
+    await vi.advanceTimersByTimeAsync(backInMs);
+    expect(line.opened).toBeGreaterThan(0);
+  }
+  page.close();
+});

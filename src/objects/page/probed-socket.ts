@@ -8,8 +8,9 @@ import type { OpenSocket, PageClock, Socket } from "./options.ts";
 const MAX_PAUSE_MS = 70_000;
 
 export function probedSocket(open: OpenSocket, clock: PageClock): OpenSocket {
-  // A proxy or a security policy may let only WebSockets through. Until a probe has been answered, WebSockets are
-  // therefore tried without one: after growing pauses, and without any once a WebSocket has opened.
+  // A proxy or a security policy may let only WebSockets through, from the start or from some time on. WebSockets are
+  // therefore also tried without a probe: rarely while probes work, after growing pauses while that is not known, and
+  // always once a WebSocket has opened where the probe fails.
   let hasAnswered = false;
   let hasOpened = false;
   let attempts = 0;
@@ -27,14 +28,16 @@ export function probedSocket(open: OpenSocket, clock: PageClock): OpenSocket {
         ({ status }) => status === 405 && (hasAnswered = true),
         () => false,
       );
+    const isProbed = (hasAnswered || !hasOpened) && clock.now() < nextAttemptAt;
     const onOpen = (): void => {
       hasOpened = true;
-      if (!hasAnswered) void probe();
+      nextAttemptAt = 0;
+      if (!isProbed) void probe().then((isUp) => request.signal.aborted || (hasAnswered = isUp));
       listener.onOpen();
     };
     const connect = (): unknown => (socket = open(url, { ...listener, onOpen }));
-    if (!hasAnswered && (hasOpened || clock.now() >= nextAttemptAt)) {
-      nextAttemptAt = clock.now() + Math.min(MAX_PAUSE_MS, 1000 * 3 ** attempts++);
+    if (!isProbed) {
+      nextAttemptAt = clock.now() + Math.min(MAX_PAUSE_MS, hasAnswered ? Infinity : 1000 * 3 ** attempts++);
       connect();
     } else
       probe()

@@ -405,6 +405,23 @@ test.each(["is answered", "loses its answer", "was sent by another tab", "cannot
     })(),
 );
 
+test(
+  "a page that has lost its storage leaves an old call of an earlier page to the next one",
+  inBrowser(async ({ sim, openTab, lines }) => {
+    const first = openTab();
+    await first.goOffline();
+    first.say("1");
+    await first.crash();
+    await sim.sleep(660_000);
+    expectOutput(/so old that the object no longer knows/);
+    const second = openTab({}, () => ({ write: () => Promise.reject(new Error("lost")) }));
+    await sim.until("it has an outcome", () => second.outcomes.length > 0);
+    await second.crash();
+    const third = openTab();
+    expect([await lines(), second.outcomes, third.outcomes]).toEqual([["ada 1"], ["unknown false"], [1]]);
+  }),
+);
+
 test("a kept view expires after maxAge, however often it is shown", () =>
   simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async (sim) => {
     const { openTab } = await browserOf(sim);

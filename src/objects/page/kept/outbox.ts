@@ -63,6 +63,8 @@ export const DEFAULT_MAX_AGE_MS = 7 * 24 * 3_600_000;
 const ONLY_ASK = 0;
 /** How far two pages may disagree on the cluster's time. */
 const CLOCK_MARGIN_MS = 10_000;
+/** An object refuses a stamp that is twice as old. */
+const MAX_BACKDATING_MS = 300_000;
 
 const queueOf = ({ object: { address } }: OpenCall): string =>
   JSON.stringify([address.keyspace, address.name]);
@@ -318,10 +320,9 @@ export class CallOutbox implements Keeper {
       const { madeAt, stamp } = entry.stored!;
       // Another page may have run the call. A stamp from before its making is below that page's, so it cannot run again.
       const age = Math.abs(this.#runtime.clock.now() - madeAt) + CLOCK_MARGIN_MS;
-      const safe =
-        hasLock && !entry.restored
-          ? entry.stamp
-          : Math.max(ONLY_ASK, Math.floor(this.#connection.time - age));
+      const isSole = hasLock && !entry.restored;
+      if (stamp === undefined && !isSole && age > MAX_BACKDATING_MS) continue;
+      const safe = isSole ? entry.stamp : Math.max(ONLY_ASK, Math.floor(this.#connection.time - age));
       const id = this.#idOf(entry);
       if (!this.#store.noteOf?.(id)) this.#store.setNote?.(id, String(stamp ?? safe));
     }
@@ -385,7 +386,9 @@ export class CallOutbox implements Keeper {
     this.#entries.delete(entry.call);
     if (entry.stored && !stays) {
       this.#undeleted.add(this.#idOf(entry));
-      this.#store.setNote?.(this.#idOf(entry), SETTLED);
+      // A later page can still run a call that this one has only asked about.
+      if (error?.code !== "unknown" || entry.fields?.stamp !== ONLY_ASK)
+        this.#store.setNote?.(this.#idOf(entry), SETTLED);
     }
     if (!error) return;
     if (stays && entry.stored && (old || hasFailed))
