@@ -1,7 +1,7 @@
 /** The manual's procedures for a cluster with TLS and users, with the usual mistakes. The tests run in order. */
 import { copyFileSync, readFileSync, rmSync } from "node:fs";
 import { Redis } from "ioredis";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { freeNodePorts } from "../../src/cli/shared/launch/free-ports.ts";
 import { connect, counter } from "../../src/entries/client.ts";
 import { blocksOf, commandsOf } from "../release/scripts/readme.testkit.ts";
@@ -87,6 +87,15 @@ test("the CA is rotated while clients write, and the old one is refused afterwar
   site.cluster.start();
   await site.untilPrints("kvorum status", /3 of 3 nodes ready/);
   expect(await db.canaries.get("canary")).toBe(load.rounds);
+});
+
+test("the load test logs in with a password file, and warns of nothing", async () => {
+  const [site] = await started();
+  const line = `kvorum bench --duration 0.2s --warmup 0 --clients 1 --password-file ${site.path("password")}`;
+  const warn = vi.spyOn(console, "warn");
+  onTestFinished(() => warn.mockRestore());
+  await site.ok(line);
+  expect(warn).not.toHaveBeenCalled();
 });
 
 test("a lost password is replaced through a node's directory, and the old one stops working", async () => {

@@ -25,7 +25,9 @@ export type Outage =
  */
 export const presentNodes = ({ nodes }: ClusterView): ReadonlySet<string> =>
   new Set(
-    nodes.filter(({ status, problem }) => status !== null || problem === null).map(({ info }) => info.name),
+    nodes
+      .filter(({ status, problem, unresolved }) => status !== null || problem === null || unresolved)
+      .map(({ info }) => info.name),
   );
 
 /** The outages by group; shards that can be served are absent. */

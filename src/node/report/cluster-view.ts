@@ -19,6 +19,8 @@ export interface NodeView {
   readonly problem: string | null;
   /** It runs, but the asking program does not accept its certificate. */
   readonly certificateRefused?: true;
+  /** It is connected to the node that was asked, but the asking program cannot resolve its name. */
+  readonly unresolved?: true;
 }
 
 export interface ReplicaView {

@@ -106,6 +106,22 @@ describe("the diagnosis", () => {
     expect(codes({ ...view, nodes })).toContain("certificate-refused");
   });
 
+  test("finds no outage in names that only the asking program cannot resolve", () => {
+    const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
+    for (const name of REPLICATIONS)
+      story.createKeyspace({ name, replication: name, shards: 1, replicas: 3 });
+    story.pass(5000);
+    for (const status of ["n1", "n2", "n3"].map((name) => story.statusOf(name))) {
+      const nodes = status.nodes.map((info) =>
+        info.id === status.id
+          ? { info, status, problem: null }
+          : { info, status: null, problem: "unknown host", unresolved: true as const },
+      );
+      const silent = { code: "node-silent", advice: expect.stringContaining("KVORUM_URL") };
+      expect(diagnose(assembleView({ url: "", status }, nodes)).problems).toMatchObject([silent, silent]);
+    }
+  });
+
   test("accepts one copy on one node, and warns of too few among several until they are made", () => {
     const story = new Story({ nodes: 1, peerVersion: PEER_VERSION, defaultShards: 1 });
     story.createKeyspace({ name: "old", shards: 1, replicas: 1 });

@@ -368,7 +368,7 @@ function nobodyReady(statuses: readonly NodeStatus[]): Problem[] {
 function missingNodes(view: ClusterView): Problem[] {
   const present = presentNodes(view);
   const isMinority = 2 * present.size <= view.nodes.length;
-  return view.nodes.flatMap(({ info, status, problem, certificateRefused }) => {
+  return view.nodes.flatMap(({ info, status, problem, certificateRefused, unresolved }) => {
     const { name, peer, http, membership, maintenance } = info;
     if (status !== null) return [];
     if (certificateRefused)
@@ -382,7 +382,9 @@ function missingNodes(view: ClusterView): Problem[] {
       return warning(
         "node-silent",
         `${name} is connected, but gave no report`,
-        "It may be paused or overloaded, or run an older version. Check its log.",
+        unresolved
+          ? `Its address ${http} does not resolve here. On a Docker host, name the published ports of all nodes in KVORUM_URL.`
+          : "It may be paused or overloaded, or run an older version. Check its log.",
       );
     if (maintenance && !isMinority)
       return warning(

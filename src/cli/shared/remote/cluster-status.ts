@@ -7,7 +7,7 @@ import {
   type NodeView,
   unjoined,
 } from "../../../node/report/cluster-view.ts";
-import { whyUnreachable } from "./endpoint-probe.ts";
+import { isUnknownHost, whyUnreachable } from "./endpoint-probe.ts";
 import { fetchStatus, lookUp, reachNode, urlOfHost } from "./http-client.ts";
 
 /** Asks one node for the list of nodes, then all the others at once. Throws when no node answers. */
@@ -25,6 +25,7 @@ export async function clusterView(
         return { info, status: await fetchStatus(urlOfHost(info.http)), problem: null };
       } catch (error) {
         const view = { info, status: null, problem: whyUnreachable(error) };
+        if (info.up && isUnknownHost(error)) return { ...view, unresolved: true };
         return isCertificateRefused(error) ? { ...view, certificateRefused: true } : view;
       }
     }),

@@ -136,6 +136,7 @@ const ADVICE: Partial<Record<TlsReason, string>> = {
 /** In a few words. */
 export function whyUnreachable(error: unknown): string {
   if (error instanceof Error && error.name === "TimeoutError") return "no answer in time";
+  if (isUnknownHost(error)) return "unknown host";
   const reason = tlsReason(error);
   if (reason !== null) return `${tlsProblem(error)}${ADVICE[reason] ?? ""}`;
   switch (codeOf(error)) {
@@ -145,8 +146,6 @@ export function whyUnreachable(error: unknown): string {
       return "connection refused";
     case "ECONNRESET":
       return "connection lost";
-    case "ENOTFOUND":
-      return "unknown host";
     case undefined:
       if (error instanceof SyntaxError) return "it is not a Kvorum node";
       return messageOf(error);
@@ -154,3 +153,7 @@ export function whyUnreachable(error: unknown): string {
       return codeOf(error)!;
   }
 }
+
+/** Some resolvers answer a name without a domain with a temporary failure. */
+export const isUnknownHost = (error: unknown): boolean =>
+  ["ENOTFOUND", "EAI_AGAIN"].includes(codeOf(error) ?? "");

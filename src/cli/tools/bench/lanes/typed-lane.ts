@@ -34,7 +34,7 @@ async function openLane(settings: BenchSettings, cluster: LoadedCluster): Promis
   const { login, ca, encrypted } = remote();
   const url = `${encrypted ? "kvorums" : "kvorum"}://${cluster.addresses.map(formatAddress).join(",")}`;
   const options = {
-    ...(login === null ? {} : login),
+    ...(login && { user: login.user, password: login.password }),
     ...(ca === null ? {} : { tls: { ca } }),
     ...(consistency === null ? {} : { consistency }),
   };
