@@ -25,7 +25,7 @@ const SHORT = "--rounds 1 --seconds 0.1";
  * @type {Record<string, { command: string, minutes: number, smoke: string, peers?: string[] }>}
  */
 const SECTIONS = {
-  peers: { command: "peers.mjs", minutes: 12, smoke: SHORT, peers: Object.keys(PEERS) },
+  peers: { command: "peers.mjs", minutes: 15, smoke: SHORT, peers: Object.keys(PEERS) },
   objects: { command: "cold-objects.mjs", minutes: 4, smoke: SHORT, peers: ["postgres"] },
   queues: { command: "queues.mjs", minutes: 2, smoke: SHORT, peers: ["redis"] },
   failover: { command: "failover.mjs", minutes: 1, smoke: "1 2" },

@@ -21,7 +21,7 @@ import { ROUND_SECONDS, warmUp } from "./lib/warm-up.mjs";
 /**
  * @import { Load } from "./lib/generator.mjs"
  * @import { Rounds } from "./lib/table.mjs"
- * @typedef {{ title: string, load(): Promise<Load>, cpu(): number, stop(): Promise<void> }} Store
+ * @typedef {{ title: string, warmUpSeconds?: number, load(): Promise<Load>, cpu(): number, stop(): Promise<void> }} Store
  */
 
 const flags = readFlags({
@@ -90,6 +90,7 @@ async function compare(name, load, among = stores) {
     await warmUp(
       `${store.title}, ${name}`,
       async (seconds) => (await turn(store, { ...load, seconds })).perSecond,
+      store.warmUpSeconds,
     );
   return measure(load, among);
 }
@@ -136,7 +137,13 @@ async function startPeer(name, port) {
   for (const end = performance.now() + START_TIMEOUT_MS; ; await sleep(1000))
     try {
       await generate({ ...load, ...FILL });
-      return { title, load: async () => load, cpu: () => processes.cpu(), stop: () => processes.stop() };
+      return {
+        title,
+        warmUpSeconds: peer.warmUpSeconds ?? 0,
+        load: async () => load,
+        cpu: () => processes.cpu(),
+        stop: () => processes.stop(),
+      };
     } catch (error) {
       if (performance.now() > end)
         throw new Error(`${title}: ${messageOf(error)}\n${processes.output()}`, { cause: error });

@@ -1,4 +1,5 @@
 /** The command line of a benchmark. */
+import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { isReplication } from "../../dist/core/replication/replications.js";
 import { ARGUMENTS } from "./smoke.mjs";
@@ -18,7 +19,8 @@ import { ARGUMENTS } from "./smoke.mjs";
  */
 export function readFlags(defaults) {
   const entries = Object.entries(defaults).filter(([name]) => name !== "positionals");
-  const { values, positionals } = parseArgs({
+  if (ARGUMENTS.includes("--help")) exitWithUsage();
+  const { values, positionals } = parse({
     args: ARGUMENTS,
     options: Object.fromEntries(
       entries.map(([name, value]) => [name, { type: typeof value === "boolean" ? "boolean" : "string" }]),
@@ -31,6 +33,26 @@ export function readFlags(defaults) {
   for (const [name, value] of entries)
     flags[name] = typeof value === "number" ? Number(values[name] ?? value) : (values[name] ?? value);
   return /** @type {Parsed<Flags>} */ (flags);
+}
+
+/** @type {(config: import("node:util").ParseArgsConfig) => ReturnType<typeof parseArgs>} */
+function parse(config) {
+  try {
+    return parseArgs(config);
+  } catch (error) {
+    return exitWithUsage(/** @type {Error} */ (error).message);
+  }
+}
+
+/**
+ * A benchmark's first comment is its help.
+ * @type {(mistake?: string) => never}
+ */
+function exitWithUsage(mistake) {
+  const [comment] = readFileSync(process.argv[1], "utf8").split("*/\n");
+  console.log(comment.replace(/^(\/\*\*| \*) ?/gm, "").trim());
+  if (mistake !== undefined) console.error(`\nerror: ${mistake}`);
+  process.exit(mistake === undefined ? 0 : 2);
 }
 
 /** @param {string} name */

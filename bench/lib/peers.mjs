@@ -45,6 +45,7 @@ function config(directory, name, lines) {
  * @property {(port: number) => number[]} clientPorts
  * @property {(directory: string, port: number) => string[][]} commands Three processes, with ports from `port` on.
  * @property {Partial<Load>} load What the generator has to know.
+ * @property {number} [warmUpSeconds] The shortest warm-up for each load.
  */
 
 /** @type {Record<string, Peer>} */
@@ -152,6 +153,8 @@ export const PEERS = {
       });
     },
     load: { protocol: "zookeeper" },
+    // Three JVMs compile their code on the same cores that serve the load.
+    warmUpSeconds: 90,
   },
 };
 

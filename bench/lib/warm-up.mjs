@@ -26,8 +26,9 @@ function isSteady(rates) {
  *
  * @param {string} name
  * @param {(seconds: number) => Promise<number>} run Loads for about so long, and returns the rate.
+ * @param {number} minSeconds For a system whose rate rises too slowly to be told from noise.
  */
-export async function warmUp(name, run) {
+export async function warmUp(name, run, minSeconds = 0) {
   if (IS_SMOKE) return void (await run(0.05));
   const began = performance.now();
   /** @type {number[][]} */
@@ -35,7 +36,7 @@ export async function warmUp(name, run) {
   do {
     rates.push(await run(SLICE_SECONDS));
     ends.push((performance.now() - began) / 1000);
-  } while (!isSteady(rates) && rates.length < MAX_SLICES);
+  } while (Math.max(...ends) < minSeconds || (!isSteady(rates) && rates.length < MAX_SLICES));
   const steady = median(rates.slice(-STEADY_SLICES));
   const outcome = isSteady(rates)
     ? `full speed within ${whole(ends[rates.findIndex((rate) => rate >= FULL_SPEED * steady)])} s`
