@@ -1,5 +1,6 @@
 /** One project for each kind of test. scripts/test.mjs chooses what runs; `npx vitest run PATH` runs any file. */
 import { availableParallelism, devNull } from "node:os";
+import { normalize } from "node:path";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { extent } from "./test/extent.ts";
 import { ROOT, testFiles } from "./test/runner/imports.ts";
@@ -22,6 +23,10 @@ const chosen =
         ...(TEST_SINCE === undefined ? [] : slowTestsOf(changedSince(TEST_SINCE))),
       ];
 const files = new Set(TEST_RESUME === undefined ? chosen : unfinished(TEST_JOURNAL!, chosen));
+/** The paths on the command line have tests, which belong to another part of the soak or have passed already. */
+const isLeftOut = process.argv
+  .slice(3)
+  .some((path) => testFiles().some((file) => !files.has(file) && file.includes(normalize(path))));
 const filesByKind = new Map<Kind, string[]>(KINDS.map((kind) => [kind, []]));
 for (const file of files) {
   const runs = IS_GATE ? isInGate(file) : !IS_CI || runsAfterGate(file);
@@ -102,7 +107,7 @@ export default defineConfig({
   test: {
     projects: KINDS.map(project),
     sequence: { sequencer: LongestFirst },
-    passWithNoTests: files.size === 0,
+    passWithNoTests: files.size === 0 || isLeftOut,
     testTimeout: TEST_LIMIT_MS,
     hookTimeout: TEST_LIMIT_MS,
     expect: { poll: { timeout: WAIT_LIMIT_MS } },
