@@ -9,6 +9,7 @@ import {
 } from "../../../node/report/cluster-view.ts";
 import { isUnknownHost, whyUnreachable } from "./endpoint-probe.ts";
 import { fetchStatus, lookUp, reachNode, urlOfHost } from "./http-client.ts";
+import { remote } from "./login.ts";
 
 /** Asks one node for the list of nodes, then all the others at once. Throws when no node answers. */
 export async function clusterView(
@@ -26,6 +27,9 @@ export async function clusterView(
       } catch (error) {
         const view = { info, status: null, problem: whyUnreachable(error) };
         if (info.up && isUnknownHost(error)) return { ...view, unresolved: true };
+        // Behind published ports no node's name resolves, so that is not why this one is missing.
+        if (isUnknownHost(error) && remote().ports?.published.size)
+          return { ...view, problem: "unreachable" };
         return isCertificateRefused(error) ? { ...view, certificateRefused: true } : view;
       }
     }),

@@ -1,3 +1,4 @@
+import resolver from "node:dns";
 import dns from "node:dns/promises";
 import { Command } from "commander";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
@@ -33,7 +34,7 @@ async function containers(behindResp = fakeStatus()) {
   const { run, context } = fakeProcess({ env: { KVORUM_URL: `http://${urls.join(",")}` } });
   await resolveRemote(new Command().option("--url <url>").option("--password-file <file>"), context);
   onTestFinished(forgetRemote);
-  return { redis, urls, nodes, run };
+  return { redis, urls, nodes, run, fakes };
 }
 
 test("a command reaches the node's other port where it is published", async () => {
@@ -46,6 +47,24 @@ test("the other nodes are reached where they are published", async () => {
   const { urls } = await containers();
   const view = await clusterView([`http://${urls[0]}`]);
   expect(view.nodes.map(({ status }) => status?.name)).toEqual(["n1", "n2"]);
+});
+
+test("a node without a published port is judged by what the cluster knows of it", async () => {
+  const { urls, nodes, fakes } = await containers();
+  const { lookup } = resolver;
+  const unknown = Object.assign(new Error("no such name"), { code: "EAI_AGAIN" });
+  const mock = vi.spyOn(resolver, "lookup").mockImplementation((...args: unknown[]) => {
+    if (args[0] === "n3.invalid") setImmediate(args.at(-1) as (error: Error) => void, unknown);
+    else Reflect.apply(lookup, resolver, args);
+  });
+  onTestFinished(() => mock.mockRestore());
+  const thirdIf = async (up: boolean): Promise<unknown> => {
+    const third = { ...nodes[1]!, id: nodeId(3), name: "n3", http: "n3.invalid:7411", up };
+    fakes[0]!.state = { ...fakes[0]!.state, nodes: [...nodes, third] };
+    return (await clusterView([`http://${urls[0]}`])).nodes[2];
+  };
+  expect(await thirdIf(true)).toMatchObject({ problem: "unknown host", unresolved: true });
+  expect(await thirdIf(false)).toMatchObject({ problem: "unreachable" });
 });
 
 test.each([{ cluster: "another" }, { id: nodeId(2) }])(
