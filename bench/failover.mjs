@@ -12,6 +12,7 @@
  */
 import { Redis } from "ioredis";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
+import { promisesOf } from "../dist/core/replication/replications.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags, replicationOf } from "./lib/flags.mjs";
 import { figure, markdown, spread } from "./lib/table.mjs";
@@ -89,6 +90,20 @@ async function untilAllAcknowledge() {
   }
 }
 
+/** The shards that each node leads. It waits out elections, which would otherwise count as pauses of other shards. */
+async function ledShards() {
+  const needed = shards.filter(({ replication }) => promisesOf(replicationOf(replication)).leader);
+  for (const from = performance.now(); performance.now() - from < MAX_PAUSE_MS; await sleep(50)) {
+    const leads = (await cluster.statuses()).map(({ replicas }) =>
+      shards.filter(({ keyspace, shard }) =>
+        replicas.some((each) => each.role === "leader" && each.keyspace === keyspace && each.shard === shard),
+      ),
+    );
+    if (needed.every((shard) => leads.flat().includes(shard))) return leads;
+  }
+  throw new Error("a shard has no leader");
+}
+
 /**
  * Milliseconds. Answers that were on their way at the kill still come, so the first one says nothing.
  * @type {(times: number[], from: number) => number}
@@ -123,12 +138,7 @@ const writers = shards.map(write);
 for (let kill = 1; kill <= KILLS; kill++) {
   await sleep(HALF_MS);
   await cluster.untilAllReady();
-  const states = await cluster.statuses();
-  const leads = states.map(({ replicas }) =>
-    shards.filter(({ keyspace, shard }) =>
-      replicas.some((each) => each.role === "leader" && each.keyspace === keyspace && each.shard === shard),
-    ),
-  );
+  const leads = await ledShards();
   const most = leads.reduce(
     (best, led, i) => (led.length > leads[best].length ? i : best),
     kill % leads.length,
