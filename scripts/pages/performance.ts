@@ -39,17 +39,20 @@ export function readmeWithFigures(
   page = readFileSync(PAGE, "utf8"),
   readme = readFileSync("README.md", "utf8"),
 ): string {
-  const [loaded, fresh] = ["loaded", "new"].map(
-    (kind) => mediansOf(page, "objects", `call a ${kind} object`)[1],
+  const [loaded, fresh, unloaded] = ["loaded", "new", "unloaded"].map(
+    (kind) => mediansOf(page, "objects", `call an? ${kind} object`)[1],
   );
   const [bullmq, own] = ["BullMQ \\S+ on", "the queue of"].map(
     (queue) => mediansOf(page, "queues", `${queue} Kvorum, 3 nodes`)[1],
   );
   const [pause] = mediansOf(page, "failover", "`raft`");
+  const [, redis] = mediansOf(page, "peers", "\\*Kvorum reaches\\*");
   const lines = [
+    redis &&
+      `- Round by round, small writes reach ${redis} the rate of a Redis that syncs each write and waits for a replica.\n`,
     loaded &&
       `- Calls of loaded objects reach ${loaded} the rate at which PostgreSQL, with a synchronous standby, reads and updates a\n` +
-        `  row. Calls of new objects reach ${fresh}.\n`,
+        `  row. Calls of new objects reach ${fresh}, and those of unloaded ones ${unloaded}.\n`,
     bullmq &&
       `- Lua scripts cost more than in Redis: BullMQ runs at ${bullmq} its rate on one Redis. Kvorum's own queue reaches ${own}.\n`,
     pause &&
