@@ -49,7 +49,7 @@ export function readmeWithFigures(
   const [, redis] = mediansOf(page, "peers", "\\*Kvorum reaches\\*");
   const lines = [
     redis &&
-      `- Round by round, small writes reach ${redis} the rate of a Redis that syncs each write and waits for a replica.\n`,
+      `- Small writes reach ${redis} the rate of a Redis that syncs each write and waits for a replica.\n`,
     loaded &&
       `- Calls of loaded objects reach ${loaded} the rate at which PostgreSQL, with a synchronous standby, reads and updates a\n` +
         `  row. Calls of new objects reach ${fresh}, and those of unloaded ones ${unloaded}.\n`,
