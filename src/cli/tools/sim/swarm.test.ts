@@ -46,12 +46,12 @@ soakTest(
 );
 
 soakTest("objects and transactions stay correct while their keyspaces split under crashes", async () => {
-  const { pairs } = await check(1, {
-    swarm: ["objects", "transactions", "split"],
-    mix: "crashes",
-    duration: 10_000,
-  });
-  expect(pairs).toContain("objects+split");
+  const chosen = { swarm: ["objects", "transactions", "split"], mix: "crashes", duration: 10_000 } as const;
+  const counts = new PairCounts();
+  // A split waits until all replicas are up, and the crashes of some seeds leave it no time.
+  for (let seed = 1; seed <= 4; seed++) counts.add((await check(seed, chosen)).pairs!);
+  expect(counts.of("objects", "split")).toBeGreaterThan(0);
+  expect(counts.of("transactions", "split")).toBeGreaterThan(0);
 });
 
 soakTest("every pair of features and actions meets in a correct swarm", async () => {
