@@ -46,7 +46,6 @@ const SPIES = "It intercepts an internal class of the release's sources, which n
 /** The tests that fail, by part and title, each with the reason why the release's result was wrong or is not public. */
 const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   objects: {
-    "a lookup in it is reported": "The page was shown a wrong result as live. That view now fails.",
     "that are lost or unanswered are repeated, later each time": SPIES,
     "a method that a delayed first copy runs again gets unknown for its calls, never a definite error": SPIES,
   },
