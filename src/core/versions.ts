@@ -233,4 +233,10 @@ export const SINCE = {
   damagedCollections: 10,
   /** A restore can close keys by patterns, brings deleted objects back, and renews the tokens of directories. */
   matchedRestores: 10,
+
+  // Release 1.2.
+  /** A command in the log that meets a damaged collection is refused, and changes nothing. */
+  refusedDamage: 11,
+  /** Closed keys belong to one run of a restore, and shards refuse the writes of a run that has been replaced. */
+  ownedRestores: 11,
 } as const;
