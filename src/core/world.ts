@@ -201,7 +201,19 @@ export interface Store {
    * Absent in stores without such checks.
    */
   onDamaged?(listener: (error: DiskError) => void): void;
+  /** Absent in wrappers, and in stores that verify all their files whenever they open. */
+  readonly verification?: Verification;
   close(done: Done): void;
+}
+
+/** Lets a start rely on what was verified before it. */
+export interface Verification {
+  /** Whether this start may leave unchanged files of this total size to the scrubbers. */
+  maySkip(bytes: number): boolean;
+  /** Lets later starts skip files. Call it once the start's checks have passed, and every read verifies its record. */
+  trust(): void;
+  /** Makes the next start verify everything. Later calls of `trust` have no effect. */
+  distrust(): void;
 }
 
 /** Where a peer listens. */

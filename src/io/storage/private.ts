@@ -3,6 +3,7 @@
  * it. New files are created private whatever the umask; existing ones are restricted when the directory is
  * opened.
  */
+import type { Stats } from "node:fs";
 import { chmod, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { HAS_FILE_MODES } from "../world/platform/files.ts";
@@ -25,34 +26,41 @@ export async function restrictDirectory(directory: string): Promise<void> {
   for (const name of names) if (OURS.test(name)) await restrictAll(join(directory, name));
 }
 
-/** Restricts a path recursively. */
+/**
+ * Restricts a path recursively. A private folder already protects its files, and is not entered: a store has too many
+ * to visit at each start.
+ */
 export async function restrictAll(path: string): Promise<void> {
   try {
-    if (!(await restrict(path))) return;
-    for (const name of await readdir(path)) await restrictAll(join(path, name));
+    const found = await stat(path);
+    if (isPrivate(found)) return;
+    if (found.isDirectory()) for (const name of await readdir(path)) await restrictAll(join(path, name));
+    await restrict(path);
   } catch (error) {
     // LevelDB removes files as it goes.
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
 }
 
-/** Restricts a folder and its files, without descending into subfolders. */
-export async function restrictFolder(path: string): Promise<void> {
+/** Restricts a folder and its chosen files, without descending into subfolders. */
+export async function restrictFolder(
+  path: string,
+  isChosen = (_name: string): boolean => true,
+): Promise<void> {
   await restrict(path);
   for (const entry of await readdir(path, { withFileTypes: true }))
-    if (!entry.isDirectory()) await restrictAll(join(path, entry.name));
+    if (!entry.isDirectory() && isChosen(entry.name)) await restrictAll(join(path, entry.name));
 }
 
-/** Restricts one path. Returns whether it is a folder. */
-async function restrict(path: string): Promise<boolean> {
+const isPrivate = ({ mode }: Stats): boolean => !HAS_FILE_MODES || (mode & 0o077) === 0;
+
+async function restrict(path: string): Promise<void> {
   const found = await stat(path);
-  const isFolder = found.isDirectory();
-  if (!HAS_FILE_MODES || (found.mode & 0o077) === 0) return isFolder;
+  if (isPrivate(found)) return;
   try {
-    await chmod(path, isFolder ? PRIVATE_FOLDER : PRIVATE_FILE);
+    await chmod(path, found.isDirectory() ? PRIVATE_FOLDER : PRIVATE_FILE);
   } catch (error) {
     // The volume may belong to another user, who controls access, or may not support permissions.
     if (!["EPERM", "ENOTSUP", "EROFS"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
   }
-  return isFolder;
 }

@@ -102,6 +102,10 @@ export const RUNS = {
       prints: /backup of a list.*\ndist +\d/,
     },
     {
+      command: "start.mjs --smoke --mib 2 --rounds 1 --port PORT",
+      prints: /ms until it serves.*\n1,000 keys +\d/,
+    },
+    {
       command: "release.mjs HEAD --smoke --rounds 1 --seconds 0.05 --warm 0 --only beside --port PORT",
       prints: /kvorum-release-.*dist +\d/,
     },

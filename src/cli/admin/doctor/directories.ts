@@ -44,7 +44,9 @@ const HEADROOM_BYTES = 256 * 1024 * 1024;
 export const offlineWorldAt = (path: string): OfflineWorld => ({
   clock: new NodeClock(),
   random: createNodeRandom(),
-  disk: new NodeDisk(resolve(path), { openStore: openLevelStore }),
+  disk: new NodeDisk(resolve(path), {
+    openStore: (store, done) => openLevelStore(store, done, { alwaysVerifiedBytes: Infinity }),
+  }),
 });
 
 /** The data directories under these paths. One of `kvorum dev` or of `--processes` holds several. */

@@ -73,23 +73,27 @@ export class Database {
     this.#tables = tables;
   }
 
-  /** Opens or creates the store, after verifying all of it. */
+  /** Opens or creates the store, after verifying all of it but the `skipped` tables (see `findDamage`). */
   static async open(
     path: string,
     settings: Settings,
     tables: TableWatch,
+    skipped: ReadonlyMap<string, number>,
     reports: OpeningReports,
   ): Promise<Database> {
-    const manifest = await verifiedManifest(path);
+    const manifest = await verifiedManifest(path, skipped);
     tables.forgetAllBut(manifest.tables);
-    const level = (await isChecked(path, manifest))
+    const isSafe = await isChecked(path, manifest);
+    // The search for split keys relies on the contents of all tables.
+    if (!isSafe && skipped.size > 0) return Database.open(path, settings, tables, new Map(), reports);
+    const level = isSafe
       ? await openLevel(path, settings, manifest)
       : await openUnchecked(path, settings, manifest, reports);
     const database = new Database(level, path, settings, tables);
     try {
       await database.#joinSplitKeys(manifest.splitKeys(), reports);
       await markChecked(path);
-      await restrictFolder(path);
+      await restrictFolder(path, (name) => !skipped.has(name));
       await database.#removeCheckpoint();
       database.#openedBytes = await database.#historyBytes();
     } catch (error) {
@@ -311,9 +315,9 @@ export class Database {
 /** In steps of five, so that the log stays short. */
 const percent = (share: number): string => `${5 * Math.floor(20 * share)}%`;
 
-async function verifiedManifest(path: string): Promise<Manifest> {
+async function verifiedManifest(path: string, skipped: ReadonlyMap<string, number>): Promise<Manifest> {
   const manifest = new Manifest(path);
-  const damage = await findDamage(path, manifest);
+  const damage = await findDamage(path, manifest, skipped);
   if (damage === null) return manifest;
   // Apparent corruption may be another process writing.
   const refusal = await probeLock(path);

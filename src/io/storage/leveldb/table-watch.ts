@@ -9,11 +9,13 @@
 import {
   type FSWatcher,
   closeSync,
+  existsSync,
   fstatSync,
   openSync,
   readFileSync,
   readSync,
   readdirSync,
+  statSync,
   watch,
 } from "node:fs";
 import { join } from "node:path";
@@ -23,6 +25,7 @@ import { fileNumber } from "./manifest.ts";
 import { damageOfTable, endsAsTable, MAGIC_BYTES } from "./table.ts";
 import type { Damage } from "./table.ts";
 import type { FileDamage } from "./errors.ts";
+import { WATERMARK_FILE } from "./watermark.ts";
 
 interface Seen {
   readonly size: number;
@@ -30,11 +33,18 @@ interface Seen {
 }
 
 export class TableWatch {
+  /** The sizes of the tables that lay below the watermark when the watch began, by name. */
+  readonly unchanged = new Map<string, number>();
+  /** Called when tables may have come or changed. */
+  onChange: () => void = () => undefined;
   readonly #folder: string;
   readonly #finished = new Map<string, Seen>();
   /** The table that was last found unfinished. */
   #growing: string | null = null;
+  /** Tables that could not be opened after an event. */
+  readonly #postponed = new Set<string>();
   readonly #watcher: FSWatcher | null;
+  #isWatching = true;
   #found: FileDamage | null = null;
   #report: ((damage: FileDamage) => void) | null = null;
 
@@ -42,10 +52,27 @@ export class TableWatch {
    * Create the watch before verifying the tables, so that no change is missed in between. `unwatched` is
    * called if the system cannot report changes.
    */
-  constructor(folder: string, unwatched: (error: Error) => void) {
+  constructor(folder: string, unwatched: (error: Error) => void, watermark = -Infinity) {
     this.#folder = folder;
-    this.#watcher = this.#watch(unwatched);
-    if (this.#watcher !== null) for (const name of readdirSync(folder)) this.#look(name);
+    this.#watcher = this.#watch((error) => {
+      this.#isWatching = false;
+      unwatched(error);
+    });
+    for (const name of existsSync(folder) ? readdirSync(folder) : []) {
+      if (fileNumber(name, "table") === null) continue;
+      const stats = statSync(join(folder, name), { throwIfNoEntry: false });
+      if (stats !== undefined && stats.ctimeMs < watermark) {
+        this.unchanged.set(name, stats.size);
+        this.#finished.set(name, { size: stats.size, mtimeMs: stats.mtimeMs });
+      } else if (this.#isWatching) this.#look(name);
+    }
+  }
+
+  /** Whether each change so far was reported, and has left its table intact. */
+  hasVerifiedAll(): boolean {
+    // A copy, because a table may be postponed again.
+    for (const name of Array.from(this.#postponed)) this.#look(name);
+    return this.#isWatching && this.#found === null && this.#postponed.size === 0;
   }
 
   /** Reports the first corruption, which may have been found already. */
@@ -86,16 +113,18 @@ export class TableWatch {
    */
   #changed(name: string): void {
     const growing = this.#growing;
-    if (name === growing || fileNumber(name, "log") !== null) return;
+    if (name === growing || name === WATERMARK_FILE || fileNumber(name, "log") !== null) return;
     this.#growing = null;
     if (growing !== null) this.#look(growing);
     this.#look(name);
+    this.onChange();
   }
 
   #look(name: string): void {
     if (this.#found !== null || fileNumber(name, "table") === null) return;
     let why: string | null = null;
     let offset = 0;
+    this.#postponed.delete(name);
     try {
       const damage = this.#damageOf(name);
       if (damage === null) return;
@@ -104,6 +133,7 @@ export class TableWatch {
       if (lacksDescriptors(error) || isHeldByOthers(error)) {
         // This is not corruption. The table is checked on the next event, and by the scrubber.
         this.#growing = name;
+        this.#postponed.add(name);
         return;
       }
       // LevelDB removes tables as it goes.

@@ -29,10 +29,14 @@ export function noteDamage(folder: string, { file, offset, why }: FileDamage): v
   writeFileSync(join(folder, NOTE), text, { mode: PRIVATE_FILE, flush: true });
 }
 
-/** The first damage that is found in `folder`; null when all that LevelDB will read is intact. */
+/**
+ * The first damage that is found in `folder`; null when all that LevelDB will read is intact. Of the `skipped` tables,
+ * only the given size is checked.
+ */
 export async function findDamage(
   folder: string,
   manifest = new Manifest(folder),
+  skipped: ReadonlyMap<string, number> = new Map(),
 ): Promise<FileDamage | null> {
   const note = await readIfThere(join(folder, NOTE));
   if (note !== null) return { file: NOTE, offset: 0, why: note.toString() };
@@ -47,7 +51,7 @@ export async function findDamage(
   return (
     (await damageOfManifest(manifest, names)) ??
     (await verifyLogs(folder, names, manifest)).damage ??
-    (await damageOfTables(folder, names, manifest))
+    (await damageOfTables(folder, names, manifest, skipped))
   );
 }
 
@@ -109,14 +113,16 @@ async function damageOfTables(
   folder: string,
   names: readonly string[],
   manifest: Manifest,
+  skipped: ReadonlyMap<string, number>,
 ): Promise<FileDamage | null> {
-  const used = manifest.tablesAmong(names);
+  const sizeOf = (file: string): number => manifest.tables.get(fileNumber(file, "table")!)!.size;
+  const used = manifest.tablesAmong(names).filter((file) => skipped.get(file) !== sizeOf(file));
   // Read the next file while this one is checked.
   let next = used.length === 0 ? null : readFile(join(folder, used[0]!));
   for (const [i, file] of used.entries()) {
     const table = (await next)!;
     next = i + 1 < used.length ? readFile(join(folder, used[i + 1]!)) : null;
-    const { size } = manifest.tables.get(fileNumber(file, "table")!)!;
+    const size = sizeOf(file);
     const damage =
       table.length === size
         ? damageOfTable(table)

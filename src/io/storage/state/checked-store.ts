@@ -137,6 +137,11 @@ export class CheckedStore implements Store {
     return this.#store.isStuck === true;
   }
 
+  /** Every record has a checksum. */
+  get isComplete(): boolean {
+    return this.#boundary === ALL;
+  }
+
   onDamaged(listener: (error: DiskError) => void): void {
     this.#onDamaged = listener;
     this.#store.onDamaged?.(listener);

@@ -14,7 +14,14 @@
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
 import { DiskError, type StorePage } from "../../../core/world.ts";
-import type { Done, Store, StoreOperation, StoreRange, StoreSnapshot } from "../../../core/world.ts";
+import type {
+  Done,
+  Store,
+  StoreOperation,
+  StoreRange,
+  StoreSnapshot,
+  Verification,
+} from "../../../core/world.ts";
 import { descriptorLimit } from "../descriptors.ts";
 import { Compactor, type Span } from "../leveldb/compactor.ts";
 import { Database, type OpeningReports } from "../leveldb/database.ts";
@@ -22,8 +29,7 @@ import { diskError, errorOf, type FileDamage } from "../leveldb/errors.ts";
 import { Maintenance, type MaintenanceOptions } from "../leveldb/maintenance.ts";
 import { openTablesUnder } from "../leveldb/open-tables.ts";
 import { ALL_KEYS, type Level, readPage, type LevelView } from "../leveldb/reads.ts";
-import { Scrubber } from "../leveldb/scrubber.ts";
-import { TableWatch } from "../leveldb/table-watch.ts";
+import { TableChecks } from "../leveldb/table-checks.ts";
 import { noteDamage } from "../leveldb/verify.ts";
 import { Pacer, weightOf } from "../pacer.ts";
 import { NodeClock } from "../../world/node-clock.ts";
@@ -46,6 +52,8 @@ export interface LevelOptions extends MaintenanceOptions, OpeningReports {
    * is open.
    */
   readonly onUnwatched: (error: Error) => void;
+  /** Opening verifies all tables unless the unchanged ones take more than this, and likewise all value files. */
+  readonly alwaysVerifiedBytes: number;
 }
 
 /**
@@ -63,6 +71,7 @@ export const LEVEL_DEFAULTS: LevelOptions = {
   flushesDrive: LEVELDB_FLUSHES_DRIVE,
   maxHistoryBytes: 4 * 1024 * 1024,
   historyCheckMs: 30_000,
+  alwaysVerifiedBytes: 32 * 1024 * 1024,
   onProgress: () => undefined,
   onRewritten: () => undefined,
   onUnwatched: () => undefined,
@@ -89,7 +98,7 @@ interface QueuedWrite {
 }
 
 /**
- * Opens, or creates, the store in `path` and recovers it, after all that is in it was verified. Errors:
+ * Opens, or creates, the store in `path` and recovers it, after verifying it (`table-checks.ts`). Errors:
  * `locked` when another process has it open, `corrupt`, `full`, `io`.
  */
 export function openLevelStore(path: string, done: Done<Store>, options: Partial<LevelOptions> = {}): void {
@@ -97,7 +106,7 @@ export function openLevelStore(path: string, done: Done<Store>, options: Partial
 }
 
 async function openWatched(path: string, options: LevelOptions): Promise<Store> {
-  const tables = new TableWatch(path, options.onUnwatched);
+  const checks = await TableChecks.begin(path, options.alwaysVerifiedBytes, options.onUnwatched);
   let db: Database | null = null;
   let folder: FileHandle | null = null;
   try {
@@ -109,16 +118,17 @@ async function openWatched(path: string, options: LevelOptions): Promise<Store> 
       maxFileSize: options.maxFileBytes,
       maxOpenFiles: openTablesUnder(descriptorLimit()),
     };
-    db = await Database.open(path, settings, tables, options);
+    db = await Database.open(path, settings, checks.watch, checks.skipped(), options);
+    await checks.opened();
     if (!options.flushesDrive) folder = await open(path, "r");
     // What was recovered counts as durable from now on, also a write whose process died before it flushed the
     // drive.
     await folder?.sync();
-    return new LevelStore(db, path, tables, folder, { ...options, writeBufferBytes });
+    return new LevelStore(db, path, checks, folder, { ...options, writeBufferBytes });
   } catch (error) {
-    tables.close();
+    if (diskError(error, path).kind === "corrupt") checks.distrust();
     // Report the first error, which is the cause.
-    await Promise.allSettled([db?.close(), folder?.close()]);
+    await Promise.allSettled([checks.close(), db?.close(), folder?.close()]);
     throw error;
   }
 }
@@ -180,8 +190,7 @@ class LevelStore implements Store {
   /** Corruption found while the store is open. No read can be trusted afterwards. */
   #damage: DiskError | null = null;
   #onDamaged: ((error: DiskError) => void) | null = null;
-  readonly #tables: TableWatch;
-  readonly #scrubber: Scrubber;
+  readonly #checks: TableChecks;
   /**
    * Synced to flush the drive; null where LevelDB does that. Kept open, so that no write fails for lack of a
    * descriptor.
@@ -191,7 +200,7 @@ class LevelStore implements Store {
   constructor(
     db: Database,
     path: string,
-    tables: TableWatch,
+    checks: TableChecks,
     folder: FileHandle | null,
     options: LevelOptions,
   ) {
@@ -202,10 +211,15 @@ class LevelStore implements Store {
     this.#folder = folder;
     this.#db = db;
     this.#path = path;
-    this.#tables = tables;
-    const damaged = (damage: FileDamage): void => this.#damaged(damage);
-    this.#scrubber = new Scrubber(path, damaged, (error) => this.#unreadable(diskError(error, path)));
-    tables.onDamage(damaged);
+    this.#checks = checks;
+    checks.start(
+      (damage) => this.#damaged(damage),
+      (error) => this.#unreadable(diskError(error, path)),
+    );
+  }
+
+  get verification(): Verification {
+    return this.#checks;
   }
 
   onDamaged(listener: (error: DiskError) => void): void {
@@ -227,6 +241,7 @@ class LevelStore implements Store {
 
   #unreadable(error: DiskError): void {
     this.#damage = error;
+    this.#checks.distrust();
     this.#db.failure ??= error;
     this.#onDamaged?.(error);
   }
@@ -286,11 +301,8 @@ class LevelStore implements Store {
   }
 
   #closeNow(done: Done): void {
-    this.#scrubber.stop();
-    this.#tables.close();
     this.#closing = null;
-    const closed = this.#maintenance
-      .stop()
+    const closed = Promise.all([this.#checks.close(), this.#maintenance.stop()])
       .then(() => this.#db.close())
       .finally(() => this.#folder?.close());
     this.#db.failure ??= new DiskError("io", this.#path, "the store is closed");

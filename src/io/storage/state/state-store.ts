@@ -136,6 +136,9 @@ const SNAPSHOT_GIVEN_UP =
 /** The time limit of the final flush on shutdown. The log has everything that is left. */
 const LAST_FLUSH_MS: Millis = 1000;
 
+/** A sector that the drive cannot read is an `io` error. */
+const mayBeDamage = ({ kind }: DiskError): boolean => kind === "corrupt" || kind === "io";
+
 export class StateStore {
   readonly #store: TimedStore;
   readonly #filed: FiledStore;
@@ -173,29 +176,39 @@ export class StateStore {
    * `corrupt` when it holds something unreadable, `foreign` when it was written by a newer version.
    */
   static open(options: StateStoreOptions, done: Done<StateStore>): void {
+    const { verification } = options.store;
+    const refuse = (error: DiskError): void => {
+      if (mayBeDamage(error)) verification?.distrust();
+      done(error);
+    };
     const { disk, clock, random, isIndexed = () => false } = options;
     let store: CheckedStore;
     try {
       store = new CheckedStore(options.store, clock);
     } catch (error) {
       if (!(error instanceof DiskError)) throw error;
-      clock.defer(() => done(error));
+      clock.defer(() => refuse(error));
       return;
     }
     const minBytes = options.limits?.fileBytes ?? STATE_LIMITS.fileBytes;
-    openFiledStore({ store, disk, clock, random, minBytes, isReadAlone: isIndexed }, (openError, filed) => {
-      if (openError !== null) {
-        done(openError);
-        return;
-      }
-      const state = new StateStore(options, filed!, store);
-      state.#scan(keys.CONTROL_RANGE.from, [], (error) => {
-        if (error === null) {
-          filed!.start();
-          done(null, state);
-        } else done(error);
-      });
-    });
+    const maySkip = (bytes: number): boolean => verification?.maySkip(bytes) === true;
+    openFiledStore(
+      { store, disk, clock, random, minBytes, maySkip, isReadAlone: isIndexed },
+      (openError, filed) => {
+        if (openError !== null) {
+          refuse(openError);
+          return;
+        }
+        const state = new StateStore(options, filed!, store);
+        state.#scan(keys.CONTROL_RANGE.from, [], (error) => {
+          if (error === null) {
+            filed!.start();
+            state.#trustIfChecked();
+            done(null, state);
+          } else refuse(error);
+        });
+      },
+    );
   }
 
   private constructor(options: StateStoreOptions, store: FiledStore, checked: CheckedStore) {
@@ -236,6 +249,12 @@ export class StateStore {
   /** See `CheckedStore.convert`. Versions before `SINCE.recordChecksums` cannot read the store afterwards. */
   addChecksums(hasRoom: () => boolean): void {
     if (this.#failed === null) this.#checked.convert(hasRoom);
+    this.#trustIfChecked();
+  }
+
+  /** Without the checksums of records, a table that no start verifies could yield a damaged value. */
+  #trustIfChecked(): void {
+    if (this.#checked.isComplete) this.#options.store.verification?.trust();
   }
 
   /** See `FiledStore.share`. Versions before `SINCE.sharedValueFiles` cannot read the store afterwards. */
@@ -587,6 +606,7 @@ export class StateStore {
   #fail(error: DiskError): void {
     if (this.#failed !== null) return;
     this.#failed = error;
+    if (mayBeDamage(error) && !this.#closing) this.#options.store.verification?.distrust();
     this.#flusher.fail(error);
     this.#purger.stop(() => undefined);
     this.#options.onFailed(error);

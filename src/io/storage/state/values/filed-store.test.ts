@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { SeededRandom } from "../../../../core/seeded-random.testkit.ts";
 import type { Store, StoreOperation } from "../../../../core/world.ts";
 import { SimulatedDisk } from "../../../../sim/world/simulated-disk.ts";
@@ -226,4 +226,18 @@ test("files that nothing refers to are removed at the start, and their numbers n
   node.flush();
   node.clock.run(100);
   expect(node.files.paths()).toEqual([path, "state/values/000008.value"]);
+});
+
+test("the scrubber reaches every file although the node restarts after each step", () => {
+  const node = new TestNode(1, LIMITS);
+  for (const id of "abc") apply(node.state.openGroup(G1), ["s", id, "x".repeat(2 * 1024 * 1024)]);
+  node.flush();
+  const reads = vi.spyOn(node.files, "readAll");
+  const scrubbed = node.files.paths().map(() => {
+    node.restart();
+    reads.mockClear();
+    node.clock.runUntil(() => reads.mock.calls.length > 0);
+    return reads.mock.calls[0]![0];
+  });
+  expect(scrubbed.sort()).toEqual(node.files.paths());
 });

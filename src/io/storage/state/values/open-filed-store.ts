@@ -1,4 +1,4 @@
-/** Opens a store's value files: lists them and verifies that all are intact. */
+/** Opens a store's value files: lists them, and verifies them unless the start may skip that. */
 
 import { binaryString, CodecError } from "../../../../core/bytes.ts";
 import { DiskError } from "../../../../core/world.ts";
@@ -17,6 +17,8 @@ export interface OpenOptions extends Pick<FiledStoreOptions, "minBytes" | "isRea
   readonly disk: ValueDisk;
   readonly clock: Clock;
   readonly random: Random;
+  /** See `Verification`. By default, all files are read. */
+  readonly maySkip?: (bytes: number) => boolean;
 }
 
 const PAGE = 1024;
@@ -61,12 +63,15 @@ export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): vo
         done(listError);
         return;
       }
-      verify(folder, [...used.values()], (damage) => {
+      const leftOver = found.filter((file) => !used.has(file));
+      const isComplete = found.length - leftOver.length === used.size;
+      // Each read verifies its value, so a file that is skipped here is never served damaged.
+      const skips = isComplete && options.maySkip?.(list.bytesOf(null)) === true;
+      verify(folder, skips ? [] : [...used.values()], (damage) => {
         if (damage !== null) {
           done(damage);
           return;
         }
-        const leftOver = found.filter((file) => !used.has(file));
         done(null, new FiledStore({ ...options, folder, references, list, announcement, leftOver }));
       });
     });
@@ -118,7 +123,6 @@ function loadFiles(store: Store, references: References, from: Uint8Array, list:
   });
 }
 
-/** Like LevelDB's tables, all files are read before anybody relies on them. */
 function verify(folder: ValueFolder, files: readonly Reference[], done: Done): void {
   let next = 0;
   let lanes = AT_ONCE;

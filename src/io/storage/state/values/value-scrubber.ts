@@ -21,6 +21,7 @@ export class ValueScrubber {
   readonly #report: (error: DiskError) => void;
   /** Files that come next in this round. */
   #left: number[] = [];
+  #isFirstRound = true;
   #timer: TimerHandle | null = null;
   #stopped = false;
 
@@ -41,7 +42,9 @@ export class ValueScrubber {
 
   start(): void {
     this.#timer = this.#clock.setTimer(untilNextPeriod(PAUSE, this.#clock.wall()), () => {
-      if (this.#left.length === 0) this.#left = [...this.#files.keys()];
+      if (this.#left.length === 0)
+        this.#left = this.#isFirstRound ? this.#restOfRound() : [...this.#files.keys()];
+      this.#isFirstRound = false;
       this.#look(BYTES);
     });
   }
@@ -49,6 +52,15 @@ export class ValueScrubber {
   stop(): void {
     this.#stopped = true;
     this.#timer?.cancel();
+  }
+
+  /** The wall clock decides where the first round begins, so that restarts do not read the same files each time. */
+  #restOfRound(): number[] {
+    const files = [...this.#files.values()];
+    const total = files.reduce((sum, { length }) => sum + length, 0);
+    let passed = (Math.floor(this.#clock.wall() / PAUSE) % Math.ceil(total / BYTES)) * BYTES;
+    while (files.length > 0 && passed >= files.at(-1)!.length) passed -= files.pop()!.length;
+    return files.map(({ file }) => file);
   }
 
   /** Skips the files that were removed since the round began. */
