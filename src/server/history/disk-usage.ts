@@ -1,6 +1,7 @@
 /** How much of the disk a data directory takes. */
 import { lstat, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../../core/world.ts";
 import { isHeldByOthers } from "../../io/world/platform/files.ts";
 import { volumeOf } from "../../io/world/platform/volume.ts";
@@ -8,6 +9,8 @@ import { volumeOf } from "../../io/world/platform/volume.ts";
 const MIN_PAUSE_MS = 20_000;
 /** So that walking takes the same small share of a core in a directory of any size. */
 const PAUSE_PER_FILE_MS = 100;
+/** The first walk pauses after so many files, because a long one would slow the node's start. */
+const START = { files: 500, pauseMs: 10_000 };
 const BLOCK_BYTES = 512;
 /** Holds the directories of the machine's other nodes. */
 const OTHER_NODES = "processes";
@@ -29,12 +32,13 @@ export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
   let files = 0;
   let timer: NodeJS.Timeout | undefined;
   let isStopped = false;
+  let isStarting = true;
 
   async function sizeWithin(folder: string): Promise<number> {
     let sum = 0;
     for (const name of await readdir(folder)) {
       if (isStopped || name === OTHER_NODES || name === CHECKPOINT) continue;
-      files++;
+      if (++files === START.files && isStarting) await sleep(START.pauseMs, undefined, { ref: false });
       try {
         const stats = await lstat(join(folder, name));
         sum += stats.isDirectory() ? await sizeWithin(join(folder, name)) : stats.blocks * BLOCK_BYTES;
@@ -54,6 +58,7 @@ export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
       if (bytes !== null) log.warn({ problem: String(error) }, "the data directory cannot be measured");
       bytes = null;
     }
+    isStarting = false;
     const pause = Math.max(MIN_PAUSE_MS, files * PAUSE_PER_FILE_MS);
     if (!isStopped) timer = setTimeout(() => void look(), pause).unref();
   }
