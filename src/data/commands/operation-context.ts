@@ -1,8 +1,10 @@
 /** The context of a command: its inputs besides records and arguments. */
+import { binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RecordReader } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import { PEER_VERSION } from "../../core/world.ts";
+import { refuseDamaged } from "../engine/keys/damage.ts";
 import { STRING } from "../engine/keys/header.ts";
 import { SeededRandom } from "../engine/keys/random.ts";
 import { Meter } from "../engine/limits/meter.ts";
@@ -103,6 +105,14 @@ export class OperationContext implements ShardContext {
   whyKeyStays(records: RecordReader, key: string, type: number): Failure | null {
     if (type === STRING) return null;
     return dataTypeOf(type).whyKeyStays?.(records, this, key) ?? null;
+  }
+
+  refuseDamaged(error: unknown, keys: readonly Uint8Array[]): Failure {
+    return refuseDamaged(
+      this,
+      error,
+      keys.map((key) => binaryString(key)),
+    );
   }
 
   random(): number {

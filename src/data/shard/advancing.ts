@@ -19,6 +19,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, writeCommand } from "../engine/define.ts";
+import { refuseDamaged, unlessDamaged } from "../engine/keys/damage.ts";
 import {
   expireAt,
   expiryId,
@@ -91,6 +92,11 @@ function* run(records: RecordWriter, args: Args, context: ShardContext): Work {
       if (endsPiece(at + 1)) yield;
     }
   }
+  function* postponeFields(fields: Fields): Work<void> {
+    const moved = fields.postpone(length, LAST_DEADLINE, (value) => beganInDoubt({ value }));
+    room -= (1 + moved) * RECORD_OVERHEAD_BYTES;
+    yield* fields.save(records);
+  }
   // Locks and sessions do not note each renewal, so all of them go along.
   yield* postpone(locks!.entries, postponeLock);
   yield* postpone(sessions!.entries, postponeSession);
@@ -98,7 +104,8 @@ function* run(records: RecordWriter, args: Args, context: ShardContext): Work {
     for (const { id } of ofTypes[at]!.entries) {
       if (room <= 0 || findKey(records, context, id) === undefined || mustNotChange(shard, id)) continue;
       const step = { since, length, room: room / RECORD_OVERHEAD_BYTES };
-      room -= RECORD_OVERHEAD_BYTES * (yield* DATA_TYPES[name].advance!(records, context, id, step));
+      const moved = yield* unlessDamaged(context, id, DATA_TYPES[name].advance!(records, context, id, step));
+      if (typeof moved === "number") room -= RECORD_OVERHEAD_BYTES * moved;
     }
   }
   yield* postpone(idempotencyKeys!.entries.filter(beganInDoubt), postponeIdempotencyKey);
@@ -107,10 +114,7 @@ function* run(records: RecordWriter, args: Args, context: ShardContext): Work {
     if (room <= 0) break;
     const hash = findKey(records, context, key);
     if (hash === undefined || !hasDeadlines(hash) || mustNotChange(shard, key)) continue;
-    const fields = new Fields(records, context, key, hash);
-    const moved = fields.postpone(length, LAST_DEADLINE, (value) => beganInDoubt({ value }));
-    room -= (1 + moved) * RECORD_OVERHEAD_BYTES;
-    yield* fields.save(records);
+    yield* unlessDamaged(context, key, postponeFields(new Fields(records, context, key, hash)));
     yield;
   }
   shard.logTime = time + length;
@@ -121,10 +125,14 @@ function* run(records: RecordWriter, args: Args, context: ShardContext): Work {
 type Postpone = (records: RecordWriter, context: ShardContext, id: string, length: Millis) => number;
 
 const postponeLock: Postpone = (records, context, key, length) => {
-  const lock = Lock.open(records, context, key);
-  if (!(lock instanceof Lock) || mustNotChange(context.shard, key)) return 0;
-  lock.shift((expiry) => (expiry > context.time ? expiry + length : expiry));
-  lock.save(records);
+  try {
+    const lock = Lock.open(records, context, key);
+    if (!(lock instanceof Lock) || mustNotChange(context.shard, key)) return 0;
+    lock.shift((expiry) => (expiry > context.time ? expiry + length : expiry));
+    lock.save(records);
+  } catch (error) {
+    refuseDamaged(context, error, [key]);
+  }
   return 0;
 };
 

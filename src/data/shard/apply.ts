@@ -206,6 +206,11 @@ export class ShardMachine {
     return header !== undefined && headerVersion(header) > revisionOf(version);
   }
 
+  /** What the last batch has refused as damaged. */
+  get refusals(): ShardState["refusals"] {
+    return this.#state.refusals;
+  }
+
   /** Whether a batch is being applied. */
   get busy(): boolean {
     return this.#run !== null;
@@ -254,8 +259,13 @@ export class ShardMachine {
     context.beginRead(now);
     // A constant-cost read without ranges can neither pause nor reach a limit.
     if (spec.cost.work === "constant" && spec.ranges === undefined) {
-      const result = spec.run(this.#records, args, context);
-      return answered(call, isWork(result) ? atOnce(result) : result, context);
+      try {
+        const result = spec.run(this.#records, args, context);
+        return answered(call, isWork(result) ? atOnce(result) : result, context);
+      } catch (error) {
+        const keys = spec.keys(args).map((at) => args[at]!);
+        return { type: "done", reply: context.refuseDamaged(error, keys) };
+      }
     }
     const { meter } = context;
     meter.begin();

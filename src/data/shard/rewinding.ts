@@ -13,6 +13,7 @@ import type { RangeRequest, RecordReader, RecordWriter } from "../../core/record
 import { SINCE } from "../../core/versions.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, writeCommand } from "../engine/define.ts";
+import { unlessDamaged } from "../engine/keys/damage.ts";
 import { INDEXED_TYPES, indexSpaceOf, u64 } from "../engine/keys/header.ts";
 import { DEADLINE_INDEXES, MAX_LEAD_MS, Rewind, withRewind } from "../engine/state/rewinds.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
@@ -52,7 +53,7 @@ function* run(records: RecordWriter, _args: Args, context: ShardContext): Work {
   const rewind = new Rewind(time, shard.stamp, cursors);
   for (const [at, { name }] of REWOUND_TYPES.entries()) {
     for (const { id } of loaded[FIRST_DEADLINES + at]!.entries)
-      yield* DATA_TYPES[name].rewind!(records, context, id, rewind);
+      yield* unlessDamaged(context, id, DATA_TYPES[name].rewind!(records, context, id, rewind));
   }
   yield* rewindFields(records, context, loaded.at(-1)!, rewind);
   forgetScriptTime(records);

@@ -11,6 +11,7 @@ import { GRACE_MS, hasLine, WaitQueue, ownerOf, type Wish } from "../commands/po
 import { type Offer, Offers } from "../commands/pops/offers.ts";
 import { type Kind, kindOf, peekOf, popFrom, returnOffer } from "../commands/pops/pop.ts";
 import type { Words } from "../engine/contract.ts";
+import { unlessDamaged } from "../engine/keys/damage.ts";
 import { expireAt, headerType } from "../engine/keys/header.ts";
 import { findKey } from "../engine/keys/keys.ts";
 import { sizeOfReply } from "../engine/limits/meter.ts";
@@ -103,20 +104,29 @@ export class WaiterService {
   }
 
   *#serve(kind: Kind, name: string): Work<void> {
+    const line = new WaitQueue(this.#records, kind, binaryBytes(name), this.#context.time);
+    const offers = new Offers(this.#records);
+    const damage = yield* unlessDamaged(this.#context, name, this.#offer(name, line, offers));
+    offers.save(this.#records);
+    if (damage === undefined) yield* line.save(this.#records);
+  }
+
+  *#offer(name: string, line: WaitQueue, offers: Offers): Work<void> {
     const { shard, time } = this.#context;
     const key = binaryBytes(name);
-    const line = new WaitQueue(this.#records, kind, key, time);
-    const offers = new Offers(this.#records);
     const expiry = expireAt(findKey(this.#records, this.#context, name)!);
     let isStocked = true;
     for (let first = line.first(); first !== undefined && isStocked; first = line.first()) {
       const { waiter, rank, wish, hasLapsed } = first;
       if (!hasLapsed && !offers.has(waiter)) {
         this.#beginStep();
-        const isServed = wish !== null && offers.size < MAX_OFFERS && (yield* this.#fits(key, wish));
+        const taken =
+          wish !== null && offers.size < MAX_OFFERS
+            ? yield* unlessDamaged(this.#context, name, this.#take(key, wish))
+            : null;
+        // Otherwise the waiter pops for itself, and so also learns of damage.
+        const isServed = wish !== null && taken !== null && !(taken instanceof Failure);
         if (isServed) {
-          const { commands, reply } = popFrom([key], wish.end, wish.count).take(key, []);
-          const taken = reply([yield* this.#execute(commands[0]!)]);
           offers.set({ waiter, key, wish, rank, deadline: time + GRACE_MS, expiry, taken });
           shard.offered.keys.add(name);
           this.#context.noteExpiry(time + GRACE_MS);
@@ -129,8 +139,13 @@ export class WaiterService {
       line.leave(waiter, isStocked);
       if (this.#endsPiece()) yield;
     }
-    offers.save(this.#records);
-    yield* line.save(this.#records);
+  }
+
+  /** Null if the elements are too large for an offer. */
+  *#take(key: Uint8Array, wish: Wish): Work {
+    if (!(yield* this.#fits(key, wish))) return null;
+    const { commands, reply } = popFrom([key], wish.end, wish.count).take(key, []);
+    return reply([yield* this.#execute(commands[0]!)]);
   }
 
   *#fits(key: Uint8Array, wish: Wish): Work<boolean> {
@@ -155,7 +170,7 @@ export class WaiterService {
       const isAbandoned = silent.has(ownerAndKeyOf(offer));
       if ((isAbandoned || moves(name)) && !this.#isHeld(name)) {
         offers.delete(offer.waiter);
-        yield* this.#takeBack(offer, isAbandoned);
+        yield* unlessDamaged(this.#context, name, this.#takeBack(offer, isAbandoned));
       } else this.#context.noteExpiry(isOverdue(offer) ? time + RETRY_MS : offer.deadline);
       if (this.#endsPiece()) yield;
     }

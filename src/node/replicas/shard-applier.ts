@@ -4,13 +4,11 @@
  */
 import type { WatchedKey } from "../../api/operation.ts";
 import { InvariantError } from "../../core/assert.ts";
-import { binaryString } from "../../core/bytes.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { damaged, MissingRecord } from "../../data/engine/keys/damage.ts";
 import type { Bound } from "../../data/engine/limits/bound.ts";
 import type { Operation } from "../../data/engine/state/batch.ts";
 import type { History, HistoryLimits } from "../../data/engine/state/history.ts";
@@ -23,6 +21,7 @@ import type { AttemptId } from "../../data/engine/transactions/transaction-steps
 import { type ReadStep, ShardMachine } from "../../data/shard/apply.ts";
 import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import { internalCall, internalCallOf } from "../../data/shard/internal-call.ts";
+import { RefusalLog } from "../../data/shard/refusal-log.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
 import { Evictor, type EvictorHost } from "./eviction/evictor.ts";
 import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "./hosting/applier.ts";
@@ -85,21 +84,10 @@ class ShardRead implements ReadRun {
   }
 
   next(loaded?: readonly LoadedRange[]): RunStep | EarlyStep {
-    const step = this.#step(loaded);
+    const step = this.#paused === null ? this.#host.read(this.#call, loaded, this.#now) : this.#paused();
     this.#paused = step.type === "pause" ? step.next : null;
     if (step.type === "early") this.#host.expire(step.time);
     return step.type === "done" ? { type: "done", replies: [step.reply] } : step;
-  }
-
-  #step(loaded: readonly LoadedRange[] | undefined): ReadStep {
-    try {
-      return this.#paused === null ? this.#host.read(this.#call, loaded, this.#now) : this.#paused();
-    } catch (error) {
-      const { spec, args } = this.#call;
-      const keys = error instanceof MissingRecord ? spec.keys(args) : [];
-      if (keys.length === 0) throw error;
-      return { type: "done", reply: damaged(keys.map((at) => binaryString(args[at]!))) };
-    }
   }
 }
 
@@ -108,6 +96,7 @@ export class ShardApplier implements Applier {
   readonly #host: ShardApplierHost;
   #machine: ShardMachine;
   readonly evictor: Evictor;
+  readonly refusals: RefusalLog;
   /** How often a snapshot or a repair has changed the state. */
   restores = 0;
   readonly #reading: ReadHost = {
@@ -130,6 +119,7 @@ export class ShardApplier implements Applier {
   constructor(records: ShardRecords, host: ShardApplierHost) {
     this.#records = records;
     this.#host = host;
+    this.refusals = new RefusalLog(records);
     this.evictor = new Evictor(host, () => this.#machine);
     this.#machine = this.#open(records.meta);
   }
@@ -200,6 +190,7 @@ export class ShardApplier implements Applier {
       next: (loaded?: readonly LoadedRange[]) => {
         const step = run.next(loaded);
         if (step.type === "done") {
+          if (this.#machine.refusals.length > 0) this.refusals.add(index, this.#machine.refusals);
           this.#host.onChanges();
           this.#reportOpenTransactions();
           if (this.bound !== null && (this.bound.excess > 0 || this.bound.loans?.copied))

@@ -2,7 +2,7 @@
  * `.pop-pipeline key [command count [argument ...]] ...` runs the pushes and blocking pops that a client has
  * pipelined for one key, up to the first pop that would wait. It answers with their replies (SPEC.md).
  */
-import { binaryBytes } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
@@ -10,11 +10,12 @@ import { countArg, keyArg } from "../../engine/arguments/arguments.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { Args, Blocking, CommandCall, CommandSpec } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
+import { refuseDamaged } from "../../engine/keys/damage.ts";
 import { sizeOfReply } from "../../engine/limits/meter.ts";
 import { refuseMalformed } from "../../engine/malformed.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { atOnce, isWork } from "../../engine/work.ts";
-import { type End, type List, openList } from "../../types/list/list.ts";
+import { type End, List, openList } from "../../types/list/list.ts";
 import type { OperationContext } from "../operation-context.ts";
 import { hasLine } from "./line.ts";
 import { PUSHES, withKey } from "./pop.ts";
@@ -105,6 +106,8 @@ class PipelinedKey {
   #list: List | Failure | undefined;
   /** After one ordinary command more are likely, and opening the list for each would be wasted. */
   #staysClosed = false;
+  /** The changes of the open list so far. */
+  readonly #done: (readonly [Change, Args])[] = [];
 
   constructor(records: RecordWriter, context: ShardContext, key: Uint8Array) {
     this.#records = records;
@@ -114,6 +117,23 @@ class PipelinedKey {
 
   /** `rest`: the arguments after the key. */
   run(spec: CommandSpec, rest: Args): Reply {
+    try {
+      return this.#run(spec, rest);
+    } catch (error) {
+      const refusal = refuseDamaged(this.#context, error, [binaryString(this.#key)]);
+      this.#undoHalfChange();
+      this.close();
+      return refusal;
+    }
+  }
+
+  #undoHalfChange(): void {
+    if (!(this.#list instanceof List)) return;
+    const list = (this.#list = this.#list.reopened(this.#records, this.#context));
+    for (const [change, rest] of this.#done) this.#change(list, change, rest);
+  }
+
+  #run(spec: CommandSpec, rest: Args): Reply {
     const change = this.#staysClosed ? undefined : CHANGES.get(spec.name);
     const reply = change && this.#onOpenList(change, rest);
     if (reply !== undefined) return reply;
@@ -130,12 +150,18 @@ class PipelinedKey {
   }
 
   /** Undefined: nothing was done. */
-  #onOpenList({ end, pushes }: Change, rest: Args): Reply | undefined {
+  #onOpenList(change: Change, rest: Args): Reply | undefined {
     const list = (this.#list ??= openList(this.#records, this.#context, this.#key));
     if (list instanceof Failure) return undefined;
-    const reply = pushes ? this.#push(list, end, rest) : pop(list, end, rest);
-    if (reply !== undefined) list.saveHeader(this.#records, this.#context);
+    const reply = this.#change(list, change, rest);
+    if (reply === undefined) return undefined;
+    list.saveHeader(this.#records, this.#context);
+    this.#done.push([change, rest]);
     return reply;
+  }
+
+  #change(list: List, { end, pushes }: Change, rest: Args): Reply | undefined {
+    return pushes ? this.#push(list, end, rest) : pop(list, end, rest);
   }
 
   #push(list: List, end: End, elements: Args): number | undefined {

@@ -4,7 +4,7 @@
  */
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { endsPiece, PIECE, type Work } from "../work.ts";
-import { MissingRecord } from "./damage.ts";
+import { present } from "./damage.ts";
 
 /** A record that may change several times in a command and is encoded once. */
 interface Encodable {
@@ -42,9 +42,7 @@ export class Draft {
   }
 
   get(id: string): Uint8Array {
-    const value = this.find(id);
-    if (value === undefined) throw new MissingRecord("a collection lacks a record that it refers to");
-    return value;
+    return present(this.find(id));
   }
 
   create(id: string, value: Value): void {

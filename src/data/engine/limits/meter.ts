@@ -1,7 +1,7 @@
 /**
  * Runs commands and measures their cost (`cost.ts`). The meter intercepts record accesses and learns of CPU
  * work through `work.ts`. It sums a transaction's costs, signals when to pause, and rejects commands that
- * exceed a limit. Rejection happens only before a command's first write, so no rollback is needed.
+ * exceed a limit or meet damage. Rejection happens only before a command's first write, so no rollback is needed.
  *
  * Costs depend only on arguments and records, never on a cache or a clock, so all replicas reject the same
  * commands.
@@ -90,12 +90,25 @@ class OverLimit extends Error {
 /** The parts of a command that the meter needs. */
 export interface Metered<Context> {
   readonly cost: Cost;
+  keys?(args: Args): readonly number[];
   ranges?(records: RecordWriter, args: Args, context: Context): readonly RangeRequest[];
   run(records: RecordWriter, args: Args, context: Context): Reply | Work;
 }
 
 interface Loaded {
   readonly loaded: readonly LoadedRange[];
+  /** The reply if the error means that one of the keys is damaged; otherwise it is rethrown. */
+  refuseDamaged?(error: unknown, keys: Args): Failure;
+}
+
+function refuseDamaged<Context extends Loaded>(
+  error: unknown,
+  command: Metered<Context>,
+  args: Args,
+  context: Context,
+): Failure {
+  if (context.refuseDamaged === undefined) throw error;
+  return context.refuseDamaged(error, command.keys?.(args).map((at) => args[at]!) ?? []);
 }
 
 export class Meter implements RecordWriter, Account {
@@ -125,6 +138,8 @@ export class Meter implements RecordWriter, Account {
   #mayStop = false;
   #isWorkLimited = false;
   #announcedBytes = 0;
+  /** What `ranges` has met, for the `run` that follows. */
+  #damage: Failure | null = null;
 
   constructor({ outsideLog = false } = {}) {
     this.isOutsideLog = outsideLog;
@@ -136,6 +151,7 @@ export class Meter implements RecordWriter, Account {
     this.#refuses = this.inForce;
     this.work = 0;
     this.refusal = null;
+    this.#damage = null;
     this.#writtenBytes = 0;
     this.#replyBytes = 0;
     this.#replyElements = 0;
@@ -174,7 +190,7 @@ export class Meter implements RecordWriter, Account {
   }
 
   /** What to load before `run`; nothing for a command that will be refused. */
-  ranges<Context>(
+  ranges<Context extends Loaded>(
     command: Metered<Context>,
     records: RecordWriter,
     args: Args,
@@ -193,6 +209,9 @@ export class Meter implements RecordWriter, Account {
       const requests = command.ranges(this, args, context);
       if (!this.#refuses || command.cost.work !== "operands" || requests.length < 2) return requests;
       return requests.map((request) => ({ ...request, totalBytes: MAX_LOADED_BYTES }));
+    } catch (error) {
+      this.#damage = refuseDamaged(error, command, args, context);
+      return NO_RANGES;
     } finally {
       running.account = outer;
     }
@@ -205,6 +224,11 @@ export class Meter implements RecordWriter, Account {
     args: Args,
     context: Context,
   ): Reply | Work {
+    const damage = this.#damage;
+    if (damage !== null) {
+      this.#damage = null;
+      return damage;
+    }
     const { cost } = command;
     const isSmall = hasSmallReply(cost, args);
     const refusal =
@@ -217,9 +241,9 @@ export class Meter implements RecordWriter, Account {
       const result = command.run(this, args, context);
       if (!isWork(result)) return isSmall ? result : this.#answer(cost, result);
       const { done, value } = result.next();
-      return done === true ? this.#answer(cost, value) : this.#rest(cost, result);
+      return done === true ? this.#answer(cost, value) : this.#rest(result, command, args, context);
     } catch (error) {
-      return this.#caught(error);
+      return this.#caught(error, command, args, context);
     } finally {
       running.account = outer;
     }
@@ -240,7 +264,7 @@ export class Meter implements RecordWriter, Account {
     return outcome;
   }
 
-  *#rest(cost: Cost, work: Work): Work {
+  *#rest<Context extends Loaded>(work: Work, command: Metered<Context>, args: Args, context: Context): Work {
     for (;;) {
       // Some pieces only compute and do not report their cost.
       this.work += Math.max(0, PIECE - this.#pieceWork);
@@ -251,9 +275,9 @@ export class Meter implements RecordWriter, Account {
       try {
         this.expect(0);
         const { done, value } = work.next();
-        if (done === true) return this.#answer(cost, value);
+        if (done === true) return this.#answer(command.cost, value);
       } catch (error) {
-        return this.#caught(error);
+        return this.#caught(error, command, args, context);
       } finally {
         running.account = outer;
       }
@@ -309,9 +333,15 @@ export class Meter implements RecordWriter, Account {
     this.#pieceWork += size.elements >>> 4;
   }
 
-  #caught(error: unknown): Failure {
-    if (!(error instanceof OverLimit)) throw error;
-    return this.#refuse(error.refusal);
+  #caught<Context extends Loaded>(
+    error: unknown,
+    command: Metered<Context>,
+    args: Args,
+    context: Context,
+  ): Failure {
+    return error instanceof OverLimit
+      ? this.#refuse(error.refusal)
+      : refuseDamaged(error, command, args, context);
   }
 
   #refuse(refusal: Failure): Failure {

@@ -57,6 +57,12 @@ export interface Garbage {
   from: string;
 }
 
+/** Work that a log entry has left undone because of damage. */
+export interface DamageRefusal {
+  readonly commandNumber: number;
+  readonly keys: readonly string[];
+}
+
 export class ShardState {
   /** Wall-clock milliseconds; goes back only by `.rewind`. */
   logTime = 0;
@@ -77,6 +83,8 @@ export class ShardState {
   stockedKeys: Set<string> | null = null;
   /** Not part of the meta. It has no keys where nobody serves waiters. */
   readonly offered = new OfferedKeys();
+  /** What the current batch has refused as damaged, also in trial runs. Not part of the meta. */
+  refusals: DamageRefusal[] = [];
   /** Number of the last command. */
   version = 0;
   /**
@@ -128,6 +136,7 @@ export class ShardState {
     const copy = (this.#scratch ??= new ShardState({ bytes: 0, changes: 0 }, this.timeline));
     copy.logTime = this.logTime;
     copy.rewinds = this.rewinds;
+    copy.refusals = this.refusals;
     copy.knowsObjects = this.knowsObjects;
     copy.notesOrigins = this.notesOrigins;
     copy.version = this.version;
@@ -155,6 +164,7 @@ export class ShardState {
   /** Before each batch. */
   advance(stamp: number, clusterVersion: number): void {
     this.stamp = stamp;
+    if (this.refusals.length > 0) this.refusals = [];
     this.notesOrigins = clusterVersion >= SINCE.rewinding;
     this.knowsObjects = clusterVersion >= SINCE.keptObjects;
     this.logTime = Math.max(this.logTime, stamp);

@@ -1,5 +1,6 @@
 /** A position in a tree, as the path from the root. Valid until the tree changes. */
 import { sameBytes } from "../../../core/bytes.ts";
+import { MissingRecord } from "../keys/damage.ts";
 import type { Page } from "./page.ts";
 import type { Pages } from "./pages.ts";
 
@@ -31,11 +32,24 @@ export class Cursor {
    * modified.
    */
   key(skip = 0): Uint8Array {
-    return this.#pages.key(this.page, this.index, skip);
+    try {
+      return this.#pages.key(this.page, this.index, skip);
+    } catch (error) {
+      throw this.#explained(error);
+    }
   }
 
   value(): Uint8Array {
-    return this.#pages.value(this.page, this.index);
+    try {
+      return this.#pages.value(this.page, this.index);
+    } catch (error) {
+      throw this.#explained(error);
+    }
+  }
+
+  /** A header may count an entry that the tree lacks. */
+  #explained(error: unknown): unknown {
+    return error instanceof RangeError && !this.valid ? new MissingRecord("a tree lacks an entry") : error;
   }
 
   /** Negative if the entry's key is before `key`, 0 if it is the same. */

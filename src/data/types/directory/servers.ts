@@ -6,6 +6,7 @@ import { rendezvousSeed } from "../../../core/placement/rendezvous.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure } from "../../../core/reply.ts";
 import { shown } from "../../engine/arguments/argument-reader.ts";
+import { present } from "../../engine/keys/damage.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { type DirectoryState, NEVER } from "./directory.ts";
 import { dropState } from "./ownership.ts";
@@ -74,7 +75,7 @@ export function join(directory: DirectoryState, registration: Registration, lost
 /** Since when the server has kept a key that it should have released. */
 function owesSince(directory: DirectoryState, { lease, status, keys, progressAt }: Server): Millis {
   const [oldest] = directory.recalls.list(lease, 0, 1);
-  const recalled = oldest === undefined ? NEVER : directory.ownerships.get(oldest.token).recall!.at;
+  const recalled = oldest === undefined ? NEVER : present(directory.ownerships.get(oldest.token).recall).at;
   return Math.min(recalled, status !== "up" && keys > 0 ? progressAt : NEVER);
 }
 

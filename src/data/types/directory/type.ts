@@ -7,6 +7,7 @@
 import { TYPES } from "../../../api/types/table.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
+import { present, refuseDamaged } from "../../engine/keys/damage.ts";
 import { indexScan } from "../../engine/keys/scan-steps.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { boundToKey, type DataType } from "../descriptor.ts";
@@ -38,7 +39,8 @@ function shiftDirectory(
     server.reports = server.reports.map((report) => ({ ...report, at: shift(report.at) }));
     for (const { token } of recalls.list(lease, 0, recalls.count(lease))) {
       const ownership = ownerships.get(token);
-      ownership.recall = { ...ownership.recall!, at: shift(ownership.recall!.at) };
+      const recall = present(ownership.recall);
+      ownership.recall = { ...recall, at: shift(recall.at) };
     }
   }
   // Clients that wait for the end of a lease have to ask again when that is.
@@ -58,8 +60,15 @@ export const directoryType: DataType<"directory"> = {
   whyNoExpiry: new Failure(
     "WRONGTYPE A directory cannot expire: that would end leases which their servers still act on",
   ),
-  whyKeyStays: (records, context, key) =>
-    new DirectoryState(records, context, key).members().length > 0 ? IN_USE : null,
+  whyKeyStays(records, context, key) {
+    try {
+      return new DirectoryState(records, context, key).members().length > 0 ? IN_USE : null;
+    } catch (error) {
+      // Deleting it is the only way to get rid of the damage.
+      refuseDamaged(context, error, [key]);
+      return null;
+    }
+  },
   *rewind(records, context, key, rewind) {
     shiftDirectory(records, context, key, rewind.to, (time) => rewind.setBack(time));
     yield;
@@ -71,8 +80,13 @@ export const directoryType: DataType<"directory"> = {
     );
   },
   skipTokens(records, context, key) {
-    const directory = new DirectoryState(records, context, key);
-    directory.skipAhead();
-    directory.save(records);
+    try {
+      const directory = new DirectoryState(records, context, key);
+      directory.skipAhead();
+      directory.save(records);
+    } catch (error) {
+      // The other keys of a backup are restored all the same.
+      refuseDamaged(context, error, [key]);
+    }
   },
 };

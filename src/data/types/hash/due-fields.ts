@@ -1,5 +1,6 @@
 /** What `.expire` and `.rewind` do for hashes whose fields have deadlines. */
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
+import { refuseDamaged } from "../../engine/keys/damage.ts";
 import {
   endOfKey,
   expireAt,
@@ -82,10 +83,15 @@ function removeFrom(
     return 1;
   }
   const due = new Set<string>();
-  for (const field of dueFields(records, context, hash, indexedAt)) if (due.add(field).size === room) break;
-  const fields = new Fields(records, context, key, hash);
-  for (const field of due) fields.delete(field);
-  atOnce(fields.save(records));
+  try {
+    for (const field of dueFields(records, context, hash, indexedAt)) if (due.add(field).size === room) break;
+    const fields = new Fields(records, context, key, hash);
+    for (const field of due) fields.delete(field);
+    atOnce(fields.save(records));
+  } catch (error) {
+    // The hash leaves the index, so that it does not hold up the others.
+    refuseDamaged(context, error, [key]);
+  }
   return Math.max(1, due.size);
 }
 
@@ -122,10 +128,14 @@ export function* rewindFields(
     const hash = records.get(keySpace, key);
     if (hash === undefined || !hasDeadlines(hash)) continue;
     const deadlines = deadlinesOf(records, context, hash).between(rewind.from, rewind.from + rewind.length);
-    for (const { at, origin } of deadlines) {
-      if (rewind.moves(at, origin, rewind.to))
-        records.put(fieldExpirySpaceOf(epoch), expiryId(at - rewind.length, key), EMPTY);
-      if (endsPiece(++steps)) yield;
+    try {
+      for (const { at, origin } of deadlines) {
+        if (rewind.moves(at, origin, rewind.to))
+          records.put(fieldExpirySpaceOf(epoch), expiryId(at - rewind.length, key), EMPTY);
+        if (endsPiece(++steps)) yield;
+      }
+    } catch (error) {
+      refuseDamaged(context, error, [key]);
     }
   }
 }

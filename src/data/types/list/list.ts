@@ -92,6 +92,11 @@ export class List {
     storeCollection(records, context, this.#key, this.#header, LIST, this.#draft.size);
   }
 
+  /** The list as it was opened, while `saveElements` has not been called. */
+  reopened(records: RecordReader, context: ShardContext): List {
+    return new List(records, context, this.#key, this.#header);
+  }
+
   saveElements(records: RecordWriter): void {
     this.#draft.writeTo(records);
   }

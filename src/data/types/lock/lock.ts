@@ -17,6 +17,7 @@ import { sameBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure } from "../../../core/reply.ts";
+import { asDamage, present } from "../../engine/keys/damage.ts";
 import { findCollection } from "../../engine/keys/elements.ts";
 import type { Header } from "../../engine/keys/header.ts";
 import {
@@ -72,7 +73,11 @@ export class Lock {
     this.#key = key;
     this.#exists = header !== undefined;
     this.#space = elementSpaceToWrite(context, header);
-    this.#root = decodeRoot(header);
+    try {
+      this.#root = decodeRoot(header);
+    } catch (error) {
+      throw asDamage(error);
+    }
   }
 
   get root(): Readonly<Root> {
@@ -106,7 +111,7 @@ export class Lock {
       }
     }
     for (let left = SWEPT; left > 0 && root.waiters > 0; left--) {
-      const claim = this.#claim(Math.max(root.swept, root.firstWaiter))!;
+      const claim = present(this.#claim(Math.max(root.swept, root.firstWaiter)));
       root.swept = claim.next;
       if (this.#hasLapsed(claim)) this.#unlink(claim);
     }
@@ -173,6 +178,7 @@ export class Lock {
     if (this.#changed.size + this.#removed.length === 0) return;
     const context = this.#context;
     const root = this.#root;
+    if (root.first !== 0 && root.first === root.last) root.until = present(this.#claim(root.first)).expiry;
     const old = findKeyToWrite(records, context, this.#key);
     for (const { token, owner } of this.#removed) {
       records.delete(this.#space, claimId(token));
@@ -187,7 +193,6 @@ export class Lock {
       forgetKey(records, context, this.#key, old!);
       return;
     }
-    if (root.first === root.last) root.until = this.#claim(root.first)!.expiry;
     const store = this.#notifies ? storeKey : storeKeyQuietly;
     store(records, context, this.#key, old, lockHeader(old, context.version, root));
   }
@@ -195,7 +200,7 @@ export class Lock {
   #admit(): void {
     const root = this.#root;
     while (root.waiters > 0) {
-      const claim = this.#claim(root.firstWaiter)!;
+      const claim = present(this.#claim(root.firstWaiter));
       if (this.#hasLapsed(claim)) {
         this.#unlink(claim);
         continue;
@@ -211,7 +216,7 @@ export class Lock {
 
   #hasRoomFor(permits: number): boolean {
     const { holders, first } = this.#root;
-    return holders === 0 || (holders < permits && this.#claim(first)!.permits === permits);
+    return holders === 0 || (holders < permits && present(this.#claim(first)).permits === permits);
   }
 
   #announce(holder: Claim): void {
@@ -251,14 +256,14 @@ export class Lock {
 
   *#granted(): Generator<Claim, undefined> {
     for (let token = this.#root.first; token !== this.#root.firstWaiter;) {
-      const claim = this.#claim(token)!;
+      const claim = present(this.#claim(token));
       yield claim;
       token = claim.next;
     }
   }
 
   #toChange(token: number): Claim {
-    const claim = this.#claim(token)!;
+    const claim = present(this.#claim(token));
     this.#changed.add(claim);
     return claim;
   }

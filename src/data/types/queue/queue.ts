@@ -12,7 +12,7 @@
  */
 import { type JobState, type Total, TOTALS } from "../../../api/types/queue/limits.ts";
 import { TYPES } from "../../../api/types/table.ts";
-import { MissingRecord } from "../../engine/keys/damage.ts";
+import { asDamage, MissingRecord } from "../../engine/keys/damage.ts";
 import { ByteReader, CodecError } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
@@ -75,25 +75,29 @@ export class Queue {
     const reader = header === undefined ? undefined : new ByteReader(draft.get(SUMMARY));
     const format = reader?.u8() ?? FORMAT;
     if (format !== FORMAT) throw new CodecError(`a queue has format ${format}, this version knows ${FORMAT}`);
-    this.trees = {
-      waiting: new JobTree(draft, "W", reader),
-      delayed: new JobTree(draft, "D", reader),
-      blocked: new JobTree(draft, "B", reader),
-      active: new JobTree(draft, "A", reader),
-      completed: new JobTree(draft, "C", reader),
-      dead: new JobTree(draft, "X", reader),
-    };
-    this.starts = new JobTree(draft, "R", reader);
-    this.schedules = new JobTree(draft, "S", reader);
-    this.salt = reader?.u32() ?? Math.floor(context.random() * 2 ** 32);
-    if (reader === undefined) return;
-    for (const total of TOTALS) this.totals[total] = reader.varint();
-    this.paused = reader.u8() === 1;
-    this.concurrency = reader.varint();
-    this.rate = reader.varint();
-    this.per = reader.varint();
-    this.lastToken = reader.varint();
-    this.lastSchedule = reader.varint();
+    try {
+      this.trees = {
+        waiting: new JobTree(draft, "W", reader),
+        delayed: new JobTree(draft, "D", reader),
+        blocked: new JobTree(draft, "B", reader),
+        active: new JobTree(draft, "A", reader),
+        completed: new JobTree(draft, "C", reader),
+        dead: new JobTree(draft, "X", reader),
+      };
+      this.starts = new JobTree(draft, "R", reader);
+      this.schedules = new JobTree(draft, "S", reader);
+      this.salt = reader?.u32() ?? Math.floor(context.random() * 2 ** 32);
+      if (reader === undefined) return;
+      for (const total of TOTALS) this.totals[total] = reader.varint();
+      this.paused = reader.u8() === 1;
+      this.concurrency = reader.varint();
+      this.rate = reader.varint();
+      this.per = reader.varint();
+      this.lastToken = reader.varint();
+      this.lastSchedule = reader.varint();
+    } catch (error) {
+      throw asDamage(error);
+    }
   }
 
   /** Makes `save` write the summary even if no other record has changed. */

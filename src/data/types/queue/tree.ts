@@ -4,8 +4,8 @@
  * tree needs only point look-ups. Pages are freed when empty and never merged, since entries mostly leave
  * from the front.
  */
-import { invariant } from "../../../core/assert.ts";
 import type { ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import { MissingRecord } from "../../engine/keys/damage.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
 import { numberedId } from "../../engine/keys/record-ids.ts";
 import { JobPage, PAGE_ENTRIES } from "./page.ts";
@@ -116,7 +116,7 @@ export class JobTree {
   #remove(page: JobPage, rank: number, number: number): void {
     const at = page.after(rank, number) - 1;
     if (page.isLeaf) {
-      invariant(at >= 0 && page.numberAt(at) === number, "what is removed from a tree is in it");
+      if (at < 0 || page.numberAt(at) !== number) throw new MissingRecord("a queue lacks the entry of a job");
     } else {
       const child = this.#page(page.childAt(at));
       this.#remove(child, rank, number);

@@ -1,6 +1,7 @@
 /** A consumer group: its read position, its consumers, and their unacknowledged entries (RECORDS.md). */
 import { ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
 import { LONG_MAX } from "../../engine/arguments/numbers.ts";
+import { present } from "../../engine/keys/damage.ts";
 import { EMPTY } from "../../engine/keys/keys.ts";
 import { numberedId } from "../../engine/keys/record-ids.ts";
 import { refuse } from "../../engine/refusal.ts";
@@ -180,7 +181,8 @@ export class Group {
   deliveries(walk: Walk, consumer?: Consumer, latest = Infinity): Work<Delivery[]> {
     return collect((consumer ?? this).pending, walk, (at) => {
       const id = decodeId(at.key());
-      const delivery = consumer === undefined ? this.#decodeDelivery(id, at.value()) : this.delivery(id)!;
+      const delivery =
+        consumer === undefined ? this.#decodeDelivery(id, at.value()) : present(this.delivery(id));
       if (delivery.consumer !== null && delivery.time > latest) return undefined;
       this.stream.command.charge(delivery.consumer?.length ?? 0);
       return delivery;
@@ -225,7 +227,7 @@ export class Group {
 
   #disown(id: Id): void {
     const owner = this.delivery(id)?.consumer;
-    if (owner) this.findConsumer(owner)!.pending.delete(encodeId(id));
+    if (owner) present(this.findConsumer(owner)).pending.delete(encodeId(id));
   }
 
   #consumer(name: Uint8Array, record: Uint8Array): Consumer {

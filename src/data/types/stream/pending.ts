@@ -5,6 +5,7 @@ import { optionName } from "../../engine/arguments/arguments.ts";
 import { parseInteger } from "../../engine/arguments/numbers.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
+import { present } from "../../engine/keys/damage.ts";
 import { EMPTY } from "../../engine/keys/keys.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { endsPiece, filtered, inPieces, mapped, type Work } from "../../engine/work.ts";
@@ -101,7 +102,7 @@ class Claims {
       const after = count >= 0 ? count : justId ? before : incremented(before);
       this.#consumer ??= group.serve(this.#name);
       group.deliver(id, this.#consumer, time < 0 || time > now ? now : time, after);
-      this.claimed.push(justId ? this.#idReply(id) : stream.entry(id)!);
+      this.claimed.push(justId ? this.#idReply(id) : present(stream.entry(id)));
     }
   }
 

@@ -209,23 +209,6 @@ test("a miscounted collection is recounted on all replicas, during writes", () =
   expect(story.do("n1", "scard u:c")).toBe(size);
 });
 
-test("a write to a damaged list stops only that replica, whose node can be replaced", () => {
-  const story = new Harm();
-  story.run(`rpush u:c ${many(600, String)}`);
-  story.remember();
-  story.run("rpush u:c x y");
-  story.revert("n3", (letter, id) => letter === "e" && !isRoot(id));
-  expect(story.do("n1", "rpop u:c 3")).toEqual(["y", "x", "599"]);
-  story.pass(10_000);
-  expect(story.verify().replicas.map(({ state }) => state)).toEqual(["equal", "equal", "unknown"]);
-  story.host("n3").crash();
-  story.host("n3").wipe();
-  story.host("n3").start();
-  story.pass(30_000);
-  expect(story.verify({})).toMatchObject({ equal: true, damage: { remains: false } });
-  expect(story.do("n3", "llen u:c")).toBe(599);
-});
-
 test("of two replicas, the operator has to prefer one", () => {
   const story = new Harm(2);
   story.run("set u:a old ex 9000");

@@ -26,6 +26,8 @@ import { MachineIo } from "../hosting/machine-io.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { Request } from "../request.ts";
 import { ApplyQueue, type Backlog, type Pause } from "./apply-queue.ts";
+import { DamageAgreement } from "./damage/agreement.ts";
+import { isAboutDamage } from "./damage/messages.ts";
 import { describeReplica } from "./description.ts";
 import { Drain } from "./drain.ts";
 import { LeaseGate } from "./lease-gate.ts";
@@ -87,6 +89,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   readonly #reads: Reads;
   readonly #readers: Readers;
   readonly #snapshots: SnapshotTransfers;
+  readonly #agreement: DamageAgreement;
   #turn = 0;
   readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
   readonly #leadershipQuestions = new Map<RequestId, LeadershipAnswer>();
@@ -101,7 +104,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     protocol: OrderedProtocol,
     applier: Applier,
     records: ShardRecords,
-    snapshots: PeerSnapshots,
+    openSnapshots: () => PeerSnapshots,
   ) {
     super(group, host, protocol, applier, records);
     const { machine } = protocol;
@@ -119,19 +122,30 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     this.#writes = new Writes(this, protocol, this.#proposals, this.#gate);
     this.#queue = new ApplyQueue(this, this.#proposals, (entry, replies) => {
       this.#snapshots.storeWhatWaited();
-      this.#writes.onApplied(entry, replies);
+      if (this.#agreement.mayAnswer(entry, replies)) this.#writes.onApplied(entry, replies);
     });
     const mayBeComplete = protocol.logsAreComplete || protocol.leaderLogIsComplete === true;
     const unapplied = mayBeComplete ? new UnappliedWrites(machine) : null;
     this.#reads = new Reads(this, this.#queue, this.#gate, unapplied, () =>
       this.#snapshots.storeWhatWaited(),
     );
-    this.#snapshots = new SnapshotTransfers(this, snapshots, {
+    const state = {
       isInUse: () => this.#queue.isSuspended || this.#reads.areLoading,
       onInstalled: () => {
         this.#proposals.onInstalled();
-        this.guard(() => this.#queue.onInstalled());
+        this.guard(() => {
+          this.#queue.onInstalled();
+          this.#agreement.onInstalled();
+        });
       },
+    };
+    this.#snapshots = new SnapshotTransfers(this, openSnapshots(), state);
+    this.#agreement = new DamageAgreement(this, openSnapshots(), {
+      ...state,
+      answer: (entry, replies) => this.#writes.onApplied(entry, replies),
+      dismiss: () => this.dismiss(),
+      proposeNoOp: () => this.mark(() => undefined),
+      handOver: (to) => this.administer({ type: "transfer", to }, () => undefined),
     });
   }
 
@@ -185,6 +199,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   }
 
   placeOf(request: Request, canLog: boolean): Place {
+    if (this.#agreement.isCopying && !this.isLeader) return "leader";
     if (request.write) return this.#writes.placeOf(request, canLog);
     return placeOfRead(this, request, canLog);
   }
@@ -212,18 +227,21 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   }
 
   start(): void {
+    this.guard(() => this.#agreement.start());
     this.step({ type: "start" });
   }
 
   /** The peer may have restarted, and would otherwise discover the leader by asking for votes. */
   onReachable(peer: NodeId): void {
     this.#readers.reconcile();
+    this.#agreement.onReachable(peer);
     if (!this.isLeader) return;
     if (this.hasViews) this.wake();
     else this.step({ type: "wake", reachable: peer });
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
+    if (isAboutDamage(bytes)) return this.#agreement.onMessage(from, bytes);
     const message = this.#io.read(from, bytes);
     if (message === null) return;
     if (this.protocol.asksToRead(message)) {
@@ -308,6 +326,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.host.self);
     if (ack !== undefined && this.protocol.ack !== undefined) this.protocol.ack = ack;
     this.#readers.follow(readers, holders);
+    this.#agreement.follow(holders, readers);
     if (view === undefined) return;
     this.#missedPromotion = epochOf(this.machine.log.lastTerm) < (view.promotedIn ?? 0);
     this.#writes.onView(view);
@@ -365,7 +384,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
 
   /** The migration step of the committed seal at which applying has stopped; null if it has not. */
   get sealedBy(): number | null {
-    return this.records.installing ? null : this.#queue.sealedBy;
+    return this.records.installing || this.#agreement.isInDoubt ? null : this.#queue.sealedBy;
   }
 
   /** Only at the leader. */
@@ -466,6 +485,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
         this.#snapshots.load(effect.peer, effect.snapshot, effect.cursor);
         break;
       case "snapshot-store":
+        this.#agreement.onSnapshotPiece();
         this.#snapshots.store(effect.snapshot, effect.chunk);
         break;
       case "snapshot-release":
@@ -521,6 +541,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   sweep(): void {
     this.#writes.sweep();
     this.#reads.sweep();
+    this.#agreement.sweep();
     this.#readers.reconcile();
   }
 
@@ -534,6 +555,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     this.#queue.stop();
     this.applier.close();
     this.#snapshots.stop();
+    this.#agreement.stop();
     this.#timers.cancelAll();
     this.#stepper.stop();
     const requests = [this.#writes, this.#reads, this.#gate].flatMap((part) => part.takeAll());
@@ -562,13 +584,18 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
 
   #pumpQueue(): void {
     this.#queue.advance(this.#mayApply);
+    if (this.#agreement.isInDoubt) return;
     // Committed entries go first, so that a series of slow reads cannot starve writes.
     if (this.#queue.isEmpty || (this.#mayApply() && (!this.#queue.isHeld || this.sealedBy !== null)))
       this.#reads.serve();
   }
 
   readonly #mayApply = (): boolean =>
-    !this.#queue.isSuspended && !this.records.installing && !this.#reads.areLoading && this.failure === null;
+    !this.#queue.isSuspended &&
+    !this.records.installing &&
+    !this.#reads.areLoading &&
+    !this.#agreement.isInDoubt &&
+    this.failure === null;
 
   onProgress(): void {
     this.#pump();

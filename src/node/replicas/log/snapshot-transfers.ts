@@ -20,7 +20,7 @@ export const catchUpBytesOf = (sizes: LogSizes): number =>
   Math.min(4 * sizes.compactForcedAtBytes, (3 * sizes.logRetainBytes) / 4);
 
 /** The replica's state, which a received snapshot replaces. */
-interface State {
+export interface ReplacedState {
   /** A half applied entry or a read needs the state as it is. */
   isInUse(): boolean;
   onInstalled(): void;
@@ -29,12 +29,12 @@ interface State {
 export class SnapshotTransfers {
   readonly #replica: OrderedBase;
   readonly #snapshots: PeerSnapshots;
-  readonly #state: State;
+  readonly #state: ReplacedState;
   /** The snapshots that peers are getting, or are catching up from. */
   readonly #sent = new Map<NodeId, { readonly index: LogIndex; isFinished: boolean }>();
   #storeLater: (() => void) | null = null;
 
-  constructor(replica: OrderedBase, snapshots: PeerSnapshots, state: State) {
+  constructor(replica: OrderedBase, snapshots: PeerSnapshots, state: ReplacedState) {
     this.#replica = replica;
     this.#snapshots = snapshots;
     this.#state = state;

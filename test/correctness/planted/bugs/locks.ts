@@ -30,8 +30,8 @@ export const LOCK_BUGS: readonly PlantedBug[] = [
     name: "reader-joins-a-writer",
     breaks: "A shared claim is granted beside an exclusive holder.",
     file: "lock.ts",
-    find: `this.#claim(first)!.permits === permits`,
-    replace: `this.#claim(first)!.permits <= permits`,
+    find: `present(this.#claim(first)).permits === permits`,
+    replace: `present(this.#claim(first)).permits <= permits`,
     scenarios: ["leases"],
   },
   {

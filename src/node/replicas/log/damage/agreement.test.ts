@@ -1,0 +1,153 @@
+import { describe, expect, test } from "vitest";
+import { extent } from "../../../../../test/extent.ts";
+import type { Replication } from "../../../../core/replication/replications.ts";
+import { Dice } from "../../../../data/damage.testkit.ts";
+import type { Asked } from "../../../../sim/stories.testkit.ts";
+import { Harm, statesOf } from "../../../cluster/repair/harm.testkit.ts";
+
+const DAMAGED = /^DAMAGED /;
+const PROTOCOLS = ["raft", "primary", "chain", "active"] as const;
+const isLeaf = (letter: string, id: string): boolean => letter === "e" && !id.endsWith("\0".repeat(6));
+
+/** The last page of the list `u:l` is an older one at the chosen nodes. */
+function harmed(
+  choose: (names: readonly string[]) => readonly string[],
+  replication?: Replication,
+  nodes = 3,
+  seed = 1,
+): Harm {
+  const story = new Harm(nodes, replication, seed);
+  story.run(`rpush u:l ${Array.from({ length: 600 }, (_, i) => i).join(" ")}`, "set u:other intact");
+  story.remember();
+  story.run("rpush u:l x y");
+  const damaged = choose(story.names);
+  for (const name of damaged) story.revert(name, isLeaf);
+  return story;
+}
+
+function lead(story: Harm, name: string): void {
+  if (story.leaderOf("u:l").name === name) return;
+  story.admin("n1", { type: "transfer-leader", group: story.group, to: name });
+  story.until("the leader", () => story.findLeader("u:l")?.name === name);
+  story.pass(1000);
+}
+
+const copies = ({ logged }: Harm): number =>
+  logged.filter((line) => line.includes("copying the shard")).length;
+
+function expectServedAndEqual(story: Harm): void {
+  story.pass(3000);
+  for (const name of story.names) {
+    expect(story.do(name, `set u:other ${name}`)).toBe("OK");
+    expect(story.do(name, "get u:other", { consistency: "sequential" })).toBe(name);
+    expect(story.statusOf(name).replicas.flatMap(({ failed }) => failed ?? [])).toEqual([]);
+  }
+  expect(story.verify().equal).toBe(true);
+}
+
+describe.each(PROTOCOLS)("%s", (replication) => {
+  test("what all replicas have damaged is refused, until it is deleted", () => {
+    const story = harmed((names) => names, replication);
+    for (const name of story.names) expect(story.do(name, `rpush u:l ${name}`)).toMatch(DAMAGED);
+    expect(story.do("n1", "rpoplpush u:l u:target")).toMatch(DAMAGED);
+    expect(story.do("n1", "exists u:target")).toBe(0);
+    expectServedAndEqual(story);
+    expect([copies(story), statesOf(story.verify())]).toEqual([0, { "u:l": "damaged" }]);
+    story.run("del u:l");
+    story.expectClean();
+  });
+
+  test.each([["n1"], ["n2"], ["n3"], ["n1", "n2"], ["n2", "n3"]])(
+    "damaged replicas take the state of an intact one (%#)",
+    (...damaged) => {
+      const story = harmed(() => damaged, replication);
+      if (replication === "raft") lead(story, "n1");
+      expect(story.do("n1", "rpoplpush u:l u:target")).toBe("y");
+      expectServedAndEqual(story);
+      expect([copies(story), story.do("n2", "lrange u:target 0 -1")]).toEqual([damaged.length, ["y"]]);
+      story.expectClean();
+    },
+  );
+
+  test("a majority refuses without a replica that is down, which follows it later", () => {
+    const story = harmed(() => ["n1", "n2"], replication);
+    story.host("n3").crash();
+    story.pass(8000);
+    expect(story.do("n1", "rpoplpush u:l u:target")).toMatch(DAMAGED);
+    story.run("set u:other on");
+    story.host("n3").start();
+    story.ready();
+    expectServedAndEqual(story);
+    expect(story.do("n3", "exists u:target", { consistency: "stale" })).toBe(0);
+  });
+});
+
+test("a single node refuses, also after a restart", () => {
+  const story = harmed((names) => names, "raft", 1);
+  for (let round = 0; round < 3; round++) {
+    expect(story.do("n1", "rpush u:l z")).toMatch(DAMAGED);
+    story.pass(round * 2000);
+    story.host("n1").crash();
+    story.host("n1").start();
+    story.ready();
+  }
+  expectServedAndEqual(story);
+});
+
+test("a write that only an intact leader has acknowledged is not refused in its absence", () => {
+  const story = harmed(() => ["n2", "n3"]);
+  lead(story, "n1");
+  expect(story.do("n1", "rpoplpush u:l u:target")).toBe("y");
+  story.host("n1").crash();
+  story.pass(20_000);
+  expect(story.logged.join()).toContain("waits for replicas that may have applied it");
+  story.host("n1").start();
+  story.ready();
+  expectServedAndEqual(story);
+  expect(story.do("n2", "lrange u:target 0 -1")).toEqual(["y"]);
+});
+
+test("damage that was refused before does not hold up a failover", () => {
+  const story = harmed((names) => names);
+  lead(story, "n1");
+  expect(story.do("n1", "rpush u:l z")).toMatch(DAMAGED);
+  const asked = story.ask("n2", "rpush u:l z");
+  story.pass(3);
+  story.host("n1").crash();
+  expect(story.answers([asked])[0]).toMatch(DAMAGED);
+  expect(story.do("n2", "get u:other")).toBe("intact");
+});
+
+const SEEDS = Array.from({ length: extent({ gate: 4, soak: 120 }) }, (_, i) => i + 1);
+
+test.each(SEEDS)(
+  "under crashes, each move is done everywhere or nowhere, as it was answered (seed %i)",
+  (seed) => {
+    const dice = new Dice(seed);
+    const damaged = (names: readonly string[]): string[] => names.filter(() => dice.below(3) > 0);
+    const story = harmed(damaged, PROTOCOLS[seed % PROTOCOLS.length], 3, seed);
+    const asked: Asked[] = [];
+    for (let round = 0; round < 6; round++) {
+      const victim = story.host(dice.pick(story.names));
+      const crashesAt = dice.below(16);
+      for (let step = 0; step < 12; step++) {
+        if (step === crashesAt) victim.crash(dice.pick(["process", undefined] as const));
+        const { name } = dice.pick(story.othersThan(victim));
+        asked.push(story.ask(name, "rpoplpush u:l u:target"));
+        story.ask(name, "incr u:count");
+        story.pass(dice.pick([0, 1, 5, 50, 500]));
+      }
+      if (crashesAt < 12) victim.start();
+      story.ready();
+      story.answers(asked);
+      story.pass(dice.below(3000));
+    }
+    expectServedAndEqual(story);
+    const answers = story.answers(asked).map(String);
+    const moved = answers.filter((answer) => !answer.includes(" "));
+    const unknown = answers.filter((answer) => answer.includes("may have been done"));
+    const target = story.do("n1", "lrange u:target 0 -1") as string[];
+    expect(target).toEqual(expect.arrayContaining(moved));
+    expect(target.length).toBeLessThanOrEqual(moved.length + unknown.length);
+  },
+);
