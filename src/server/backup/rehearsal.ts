@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { SILENT } from "../../core/silent-logger.ts";
 import { plural } from "../../core/text/plural.ts";
+import { textOfKey } from "../../data/engine/failures.ts";
 import { packageVersion } from "../../io/package-version.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { readSettings } from "../embedded/node-settings.ts";
@@ -14,6 +15,7 @@ import type { Supervision } from "./attempts.ts";
 import { Backups } from "./cluster/backups.ts";
 import { Holder } from "./cluster/holder.ts";
 import { Restores } from "./cluster/restores.ts";
+import { noteOnDamaged } from "./damaged-keys.ts";
 import { digestOf } from "./digest.ts";
 import { BackupError } from "./errors.ts";
 import type { Manifest } from "./repository/manifest.ts";
@@ -27,12 +29,12 @@ const differs = (what: string): BackupError =>
     "Do not rely on this backup. Run `kvorum verify`, and take another.",
   );
 
-/** Returns the number of keys compared. */
+/** Returns the number of keys compared, and a note on each that contradicts itself. */
 export function rehearse(
   repository: Repository,
   manifest: Manifest,
   supervision: Supervision,
-): Promise<number> {
+): Promise<{ readonly keys: number; readonly damage: readonly string[] }> {
   const transfers = manifest.keyspaces.map((saved): Transfer => {
     // The temporary node is alone and in no region, and a split would only cost time and room.
     const { regions: _regions, splits: _splits, autoSplit: _autoSplit, ...spec } = saved.spec;
@@ -50,18 +52,22 @@ export function rehearse(
     const options = readSettings({ dataDir: join(scratch.storage.place, "node") });
     const server = await startServer(options, SILENT, packageVersion(), { resp: false, http: false });
     let copy: Manifest;
+    let restore: Restore;
     try {
       await new Promise<void>((ready, fail) => {
         server.node.whenReady(ready);
         server.onFatal(fail);
       });
       const plan = { manifest, transfers, code: true, users: true, merges: false, floor: 0 };
-      await new Restore(new Restores(server.node), repository, plan, supervision).run();
+      restore = new Restore(new Restores(server.node), repository, plan, supervision);
+      await restore.run();
       copy = (await takeBackup(new Backups(new Holder(server.node)), [], scratch, supervision)).manifest;
     } finally {
       await server.close();
     }
 
+    const damaged = [...restore.emptyCollections, ...restore.damagedKeys];
+    const named = damaged.length === 0 ? "" : `; damaged: ${damaged.map(textOfKey).join(", ")}`;
     if (!isDeepStrictEqual(new Set(manifest.users), new Set(copy.users))) throw differs("its users");
     if (!isDeepStrictEqual(manifest.code, copy.code)) throw differs("its scripts and functions");
     const now = Date.now();
@@ -78,9 +84,9 @@ export function rehearse(
         shrunk,
       );
       if (found.sum !== wanted.sum)
-        throw differs(`${saved.spec.name} (${plural(found.keys, "key")} for ${wanted.keys})`);
+        throw differs(`${saved.spec.name} (${plural(found.keys, "key")} for ${wanted.keys}${named})`);
       keys += found.keys;
     }
-    return keys;
+    return { keys, damage: damaged.map(noteOnDamaged) };
   });
 }

@@ -17,6 +17,7 @@ import { localityOf } from "../../node/catalog/locality.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
 import { inParallel, withRetries, type Supervision } from "./attempts.ts";
 import { decodeChunk, encodeChunk } from "./chunks.ts";
+import { damageFinder, noteOnDamaged } from "./damaged-keys.ts";
 import {
   type Alarms,
   type Destination,
@@ -176,7 +177,8 @@ export class Restore {
   readonly #settled = new Set<string>();
   #bytesDone = 0;
   #hasOpened = false;
-  readonly #emptyCollections = new Set<string>();
+  readonly emptyCollections = new Set<string>();
+  readonly damagedKeys = new Set<string>();
   readonly #limitNotes: string[] = [];
   /** The keyspaces to which keys of objects were sent. */
   readonly #withObjects = new Set<string>();
@@ -569,8 +571,9 @@ export class Restore {
             " until `kvorum keyspace take-over`",
         );
     }
-    for (const key of this.#emptyCollections)
+    for (const key of this.emptyCollections)
       notes.push(`${textOfKey(key)} was left out: it is a damaged collection without elements`);
+    notes.push(...[...this.damagedKeys].map(noteOnDamaged));
     for (const hash of code ? manifest.code : [])
       notes.push(
         ...(await this.#withRetries(async () => this.#endpoint.code(await this.#repository.get(hash)))),
@@ -617,7 +620,7 @@ export class Restore {
       const wanted = decodeChunk(stored).filter(
         (piece) => isWanted(piece.key) && !(this.#replaces && isLock(piece)),
       );
-      for (const { key } of wanted.filter(isEmptyCollection)) this.#emptyCollections.add(key);
+      for (const { key } of wanted.filter(isEmptyCollection)) this.emptyCollections.add(key);
       const pieces = wanted.filter((piece) => !isEmptyCollection(piece));
       if (pieces.length === 0) return { pieces, isBroken: false };
       if (pieces.some(({ key }) => isOfObject(transfer, key))) this.#withObjects.add(destination.keyspace);
@@ -634,12 +637,14 @@ export class Restore {
     const selects = selectorOf(transfer);
     const isOwn = (key: string): boolean =>
       selects(key) && !diverted.some(({ prefix }) => key.startsWith(prefix));
+    const findDamage = damageFinder(this.damagedKeys);
     /** The chunk in which the latest key began. */
     let start = 0;
     let at = -1;
     for await (const stored of this.#repository.getAll(hashes)) {
       at++;
       const { pieces, isBroken } = await send(stored, isOwn);
+      for (const piece of pieces) findDamage(piece);
       // The earlier pieces were left behind, for example because the key's range has moved.
       if (isBroken) {
         const earlier = hashes.slice(start, at + 1);

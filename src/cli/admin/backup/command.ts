@@ -299,7 +299,10 @@ const notePinned = (session: Session) => (id: string, pinFile: string) =>
 
 async function testRestore(repository: Repository, manifest: Manifest, session: Session): Promise<string> {
   const { rehearse } = await import("../../../server/backup/rehearsal.ts");
-  return `test restore of ${manifest.id}: ${plural(await rehearse(repository, manifest, session), "key")}, all equal`;
+  const { keys, damage } = await rehearse(repository, manifest, session);
+  for (const note of damage) session.warn(`warning: ${note}`);
+  const verdict = damage.length === 0 ? "all equal" : `${damage.length} of them damaged`;
+  return `test restore of ${manifest.id}: ${plural(keys, "key")}, ${verdict}`;
 }
 
 /** Continues past damaged or pruned backups. Returns the failure to exit with, if any. */
