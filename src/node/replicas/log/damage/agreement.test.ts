@@ -107,6 +107,31 @@ test("a write that only an intact leader has acknowledged is not refused in its 
   expect(story.do("n2", "lrange u:target 0 -1")).toEqual(["y"]);
 });
 
+test("the shard goes on when that leader's node is removed", () => {
+  const story = harmed(() => ["n2", "n3"]);
+  lead(story, "n1");
+  story.run("rpush u:l z");
+  story.host("n1").crash();
+  story.pass(10_000);
+  expect(story.admin("n2", { type: "node-remove", node: "n1" })).toMatchObject({ ok: true });
+  story.pass(30_000);
+  expect(story.do("n2", "get u:other")).toBe("intact");
+});
+
+test("a copy of many pieces outlasts a restart of its source", () => {
+  const story = harmed(() => ["n2", "n3"]);
+  for (let i = 0; i < 20; i++) story.run(`setrange u:${i} 100000 x`);
+  lead(story, "n1");
+  story.run("rpush u:l z");
+  story.until("the copy", () => copies(story) > 0);
+  story.pass(3);
+  story.host("n1").crash();
+  story.host("n1").start();
+  story.ready();
+  expectServedAndEqual(story);
+  story.expectClean();
+});
+
 test("damage that was refused before does not hold up a failover", () => {
   const story = harmed((names) => names);
   lead(story, "n1");

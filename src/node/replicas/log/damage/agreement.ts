@@ -53,6 +53,8 @@ export class DamageAgreement {
   readonly #votes = new Map<NodeId, Vote>();
   /** The peers that the last decision has done without. They are not waited for until they are heard again. */
   readonly #silent = new Set<NodeId>();
+  /** The refusal that was last announced to each peer, until that confirms it. */
+  readonly #unconfirmed = new Map<NodeId, LogIndex>();
   /** The newest refusal that is final elsewhere, until this replica has compared it with its own outcome. */
   #announced: { readonly index: LogIndex; readonly by: NodeId } | null = null;
 
@@ -114,7 +116,7 @@ export class DamageAgreement {
     if (replica.isStopped || !this.#everybody.includes(peer)) return;
     replica.guard(() => {
       const last = replica.applier.refusals?.last;
-      if (last !== undefined && this.#isFinal(last.index)) this.#tellOutcome(peer, last.index);
+      if (last !== undefined && this.#isFinal(last.index)) this.#announce(peer, last.index);
     });
   }
 
@@ -129,6 +131,10 @@ export class DamageAgreement {
 
   sweep(): void {
     this.#source.sweep();
+    if (this.#unconfirmed.size === 0) return;
+    const peers = [...this.#unconfirmed.keys()];
+    this.#unconfirmed.clear();
+    for (const peer of peers) if (this.#replica.host.isUp(peer)) this.onReachable(peer);
   }
 
   stop(): void {
@@ -143,7 +149,11 @@ export class DamageAgreement {
         this.#silent.delete(from);
         this.#votes.set(from, message);
         return this.#isFinal(message.index) ? this.#tellOutcome(from, message.index) : this.#decide();
+      case "heard":
+        if (this.#unconfirmed.get(from) === message.index) this.#unconfirmed.delete(from);
+        return;
       case "outcome":
+        if (message.digest !== NO_REFUSAL) send(this.#replica, from, { type: "heard", index: message.index });
         return this.#onOutcome(from, message);
       case "fetch":
         return this.isCopying ? undefined : this.#source.onFetch(from, message);
@@ -173,6 +183,12 @@ export class DamageAgreement {
     const doubt = this.#doubt;
     if (doubt === null) return index <= this.#replica.appliedIndex;
     return index < doubt.index && doubt.sources.size === 0;
+  }
+
+  /** Repeated until it is confirmed, since a node connects before it opens its replicas. */
+  #announce(peer: NodeId, index: LogIndex): void {
+    this.#unconfirmed.set(peer, index);
+    this.#tellOutcome(peer, index);
   }
 
   #tellOutcome(peer: NodeId, index: LogIndex): void {
@@ -272,7 +288,7 @@ export class DamageAgreement {
 
   #conclude({ index, applied, isRepeated }: Doubt): void {
     this.#endDoubt();
-    for (const peer of this.#everybody) this.#tellOutcome(peer, index);
+    for (const peer of this.#everybody) this.#announce(peer, index);
     if (applied !== null) this.#parts.answer(...applied);
     // With a further entry in its state, a replica that restarts has nothing to ask.
     if (!isRepeated) this.#proposeNoOp();

@@ -45,6 +45,7 @@ export interface FetchedPiece {
 export type DamageMessage =
   | Vote
   | Outcome
+  | { readonly type: "heard"; readonly index: LogIndex }
   | Fetch
   | FetchedPiece
   /** The snapshot is no longer held. */
