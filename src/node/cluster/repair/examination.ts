@@ -6,11 +6,13 @@ import type { NodeContext } from "../../context.ts";
 import { type BackgroundTask, sleep } from "../../moving/ranges/background-task.ts";
 import { Mender } from "./mender.ts";
 import type { SelfCheck } from "./messages.ts";
-import { areEqual, Interrupted, LeaderChanged, type Participants } from "./participants.ts";
+import { areEqual, Interrupted, LeaderChanged, MissedStep, type Participants } from "./participants.ts";
 import { findSuspects, type Suspect } from "./suspects.ts";
 
 /** Rounds that may change something. A last one only compares. */
 const MAX_ROUNDS = 8;
+/** Rounds that are repeated because a busy replica has missed a pause, with no key repaired in between. */
+const MAX_MISSES = 5;
 /** A pause takes no further suspect after this time, and the shard then serves for as long. */
 const PAUSE_MS = 50;
 
@@ -29,11 +31,12 @@ const isLeft = (state: State): boolean => state === "undecided" || state === "da
 export class Examination {
   /** Null: nothing is to be changed. */
   readonly order: RepairOrder | null;
-  /** The last round has changed something, so another has to compare the result. */
+  /** The last round has changed something, so another has to compare the result; or it has to be repeated. */
   needsRound = false;
   readonly #node: NodeContext;
   readonly #group: GroupId;
   #rounds = 0;
+  #misses = 0;
   readonly #mended = new Map<string, State>();
   #mendedInternal = 0;
   readonly #mendedTotals = new Set<string>();
@@ -83,10 +86,13 @@ export class Examination {
       const { suspects, isComplete } = yield* findSuspects(participants, checks, digestsDiffer);
       this.#left = new Map(suspects.map((suspect) => [suspect, suspect.differs ? "differs" : "damaged"]));
       if (!isComplete) this.#problems.push("more keys may be affected than one run can list");
-      if (this.order !== null && ++this.#rounds <= MAX_ROUNDS) yield* this.#repair(round, this.order);
+      if (this.order !== null && this.#rounds < MAX_ROUNDS) yield* this.#repair(round, this.order);
+      this.#rounds++;
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error;
-      this.needsRound = false;
+      // The whole round, since the other replicas may have left the pause, and have given up their snapshots.
+      this.needsRound = error instanceof MissedStep && this.order !== null && ++this.#misses <= MAX_MISSES;
+      if (this.needsRound) return;
       this.#isInterrupted = error instanceof LeaderChanged;
       this.#problems.push(`not finished: ${error.message}`);
     }
@@ -141,6 +147,7 @@ export class Examination {
     }
     this.#left.delete(suspect);
     this.needsRound = true;
+    if (suspect.key !== null && !this.#mended.has(suspect.key)) this.#misses = 0;
     if (suspect.key === null) this.#mendedInternal++;
     // The other outcomes call for a look at the key, and must not be hidden.
     else if (state !== "repaired" || !this.#mended.has(suspect.key)) this.#mended.set(suspect.key, state);

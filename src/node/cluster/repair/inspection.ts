@@ -96,7 +96,7 @@ export class Inspection {
   }
 
   onStep(step: Step, reply: Respond): void {
-    if (this.#isClosed) return reply({ problem: "it has waited too long for the others" });
+    if (this.#isClosed) return reply({ problem: "it has waited too long for the others", again: true });
     if (this.#replica.isStopped) return reply({ problem: "its replica has stopped" });
     if (this.#pause !== null) this.#prolong();
     this.#replica.guard(() => this.#perform(step, reply));
@@ -174,7 +174,7 @@ export class Inspection {
   #pauseAt(index: LogIndex, reply: Respond): void {
     this.#snapshot!.release();
     this.#replica.pauseAt(index, (pause) => {
-      if (pause === null) return reply({ problem: "it could not pause with the others" });
+      if (pause === null) return reply({ problem: "it could not pause with the others", again: true });
       this.#pause = pause;
       this.#prolong();
       const state = this.#state();

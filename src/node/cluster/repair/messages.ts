@@ -58,6 +58,8 @@ export type Step = { [Name in keyof Steps]: { name: Name; argument: Steps[Name][
 
 export interface StepAnswer {
   readonly problem?: string;
+  /** The replica came too late for the pause, or has left it. Another attempt may succeed. */
+  readonly again?: boolean;
   readonly result?: Steps[keyof Steps][1];
 }
 

@@ -24,6 +24,9 @@ type Answers = readonly (StepAnswer | undefined)[];
 
 export class LeaderChanged extends Interrupted {}
 
+/** A replica did not answer a step in time, or was not paused with the others. */
+export class MissedStep extends Interrupted {}
+
 export interface Link {
   ask(steps: readonly Step[], timeout: Millis, done: (answers: Answers) => void): void;
   /** As `OrderedReplica.mark`. Announces null if this node no longer leads. */
@@ -120,7 +123,10 @@ export class Participants {
   #results<T>(answers: Answers): T[] {
     return answers.map((answer, at) => {
       if (answer?.result !== undefined) return answer.result as T;
-      throw new Interrupted(`${this.members[at]!.name}: ${answer?.problem ?? "it did not answer"}`);
+      const message = `${this.members[at]!.name}: ${answer?.problem ?? "it did not answer"}`;
+      throw answer === undefined || answer.again === true
+        ? new MissedStep(message)
+        : new Interrupted(message);
     });
   }
 }

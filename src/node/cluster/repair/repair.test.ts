@@ -68,6 +68,39 @@ class Writers {
   }
 }
 
+describe("a pause that a busy node has missed", () => {
+  /** Has a follower stand still for longer than a pause lasts, before the pauses that `isMissed` chooses. */
+  function repairWithBusyNode(isMissed: (pause: number) => boolean) {
+    const story = allDiffer();
+    const leader = story.leaderOf("u:hash");
+    const busy = story.othersThan(leader).at(-1)!;
+    const replica = leader.node!.running!.context.replicas.ordered(story.group)!;
+    const pauseAt = replica.pauseAt.bind(replica);
+    let pauses = 0;
+    replica.pauseAt = (...call) => {
+      if (isMissed(++pauses))
+        story.cluster.network.setDelay(leader.name, busy.name, { min: 3200, max: 3200 });
+      story.cluster.scheduler.after(1, () => story.cluster.network.setDelay(leader.name, busy.name, null));
+      pauseAt(...call);
+    };
+    story.cluster.network.setFaults({ silenceCloses: false });
+    return { story, result: story.verify({}) };
+  }
+
+  test.each([1, 2])("is repeated, if it was number %i", (missed) => {
+    const { story, result } = repairWithBusyNode((pause) => pause === missed);
+    expect(result.damage).toMatchObject({ remains: false });
+    expect(statesOf(result)).toEqual(all("repaired"));
+    story.expectClean();
+  });
+
+  test("is not repeated for ever", () => {
+    const { result } = repairWithBusyNode(() => true);
+    expect(result.damage).toMatchObject({ remains: true });
+    expect(result.damage!.notes.at(-1)).toMatch(/^not finished: n\d: it did not answer/);
+  });
+});
+
 test("of two replicas, the preferred one does not replace an intact collection with a damaged one", () => {
   const story = new Harm(2);
   story.run("hset u:c a 1");
