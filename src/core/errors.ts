@@ -181,7 +181,7 @@ export const ERRORS = {
   "no-leader": {
     definite: true,
     status: 503,
-    sentence: "The group had no leader before the deadline.",
+    sentence: "No replica could serve the request in time.",
     hint: "Check that a majority of its nodes is up (kvorum status), then try again.",
     generalHint: "Try again; if it lasts, kvorum status shows what is missing.",
   },

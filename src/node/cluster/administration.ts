@@ -44,6 +44,7 @@ import { NO_ETCD } from "../replicas/external.ts";
 import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
 import { NO_OPERATION, Request } from "../replicas/request.ts";
 import type { Deadlines } from "../requests/deadlines.ts";
+import { whyStopped } from "../requests/unanswered.ts";
 import { settingAt } from "../settings.ts";
 import { afterSplit } from "../moving/splitting/awaiting-split.ts";
 import { placesShards, recordDownNodes } from "./down-nodes.ts";
@@ -435,7 +436,8 @@ export class Administration {
         done(
           failed(
             "no-leader",
-            `Group ${group} had no leader for ${TIMEOUT_MS / 1000} s: is a majority of its nodes up?`,
+            whyStopped(this.#node, group) ??
+              `Group ${group} had no leader for ${TIMEOUT_MS / 1000} s: is a majority of its nodes up?`,
           ),
         );
       } else {

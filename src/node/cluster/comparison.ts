@@ -40,6 +40,7 @@ import { encodeJsonFrame } from "../network/peers/frames.ts";
 import { askEach, PeerQuestions } from "../network/peers/questions.ts";
 import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
 import type { Replica } from "../replicas/replica.ts";
+import { whyStopped } from "../requests/unanswered.ts";
 import { Examination, type Round } from "./repair/examination.ts";
 import { ComparedSnapshots } from "./compared-snapshots.ts";
 import type { Answer, Message, Question, Verdict } from "./comparison-messages.ts";
@@ -274,7 +275,7 @@ export class Comparisons {
       return;
     }
     if (!replica.isReady) {
-      done(this.#unknown(group, voters, LEADER_CHANGED));
+      done(this.#unknown(group, voters, whyStopped(this.#node, group) ?? LEADER_CHANGED));
       return;
     }
     // Every node routes by its copy of the catalog, whether or not it votes.

@@ -3,6 +3,7 @@ import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { AdminResult, RepairOrder } from "../../api/admin.ts";
 import type { NodeContext } from "../context.ts";
 import type { Router } from "../requests/router.ts";
+import { whyStopped } from "../requests/unanswered.ts";
 import type { Comparisons } from "./comparison.ts";
 import { noGroup } from "../catalog/refusal.ts";
 
@@ -26,10 +27,11 @@ export function verifyGroup(
       ? shard.replicas.find(isUp)
       : router.leaderOf(group);
   if (through === undefined || through === null) {
+    const cause = through === null ? "it has no leader" : "none of its replicas can be reached";
     done({
       ok: false,
       code: "no-leader",
-      message: `Nobody can compare group ${group} now: it has no leader.`,
+      message: whyStopped(context, group) ?? `Nobody can compare group ${group} now: ${cause}.`,
     });
     return;
   }

@@ -77,6 +77,8 @@ interface Caller {
 export type RetryPolicy = (request: Request, error: ErrorCode, leader: NodeId | null) => boolean;
 
 export const NO_OPERATION: Operation = { kind: "transaction", watched: [], calls: [] };
+export const STILL_RUNNING =
+  "The command was still running at its deadline: read less at once, or raise the timeout.";
 const NOBODY: RequestListener = () => undefined;
 
 /**
@@ -135,6 +137,10 @@ export class Request {
   number = 0;
   /** The request waits in the router for its next attempt. */
   isParked = false;
+  /** The node that the present attempt was forwarded to. */
+  sentTo: NodeId | null = null;
+  /** A sentence on what is known to hold the request up, for the message of its expiry. */
+  hindrance: string | null = null;
   /** The key of a transaction that it was last seen waiting for. */
   heldKey: string | null = null;
   /** Called before a success is reported, while the request still has its operation. */
@@ -194,6 +200,8 @@ export class Request {
     if (this.settled) return;
     this.releaseSpace?.();
     this.trace?.attemptFailed(error);
+    this.sentTo = null;
+    this.hindrance = detail === "" ? null : detail;
     if (this.#retry !== null && this.#retry(this, error, leader)) return;
     this.giveUp(error, detail, leader);
   }

@@ -3,6 +3,7 @@
  * given a deadline, passed to the router, and answered exactly once.
  */
 import { binaryBytes } from "../../core/bytes.ts";
+import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { DatabaseKey } from "../../core/keys/databases.ts";
 import type { Millis } from "../../core/replication/machine.ts";
@@ -67,6 +68,7 @@ import type { Commit } from "./transactions/attempt.ts";
 import type { Coordinator } from "./transactions/coordinator.ts";
 import { spansShards } from "./transactions/rounds.ts";
 import type { Shards } from "./transactions/shards.ts";
+import { whyUnanswered } from "./unanswered.ts";
 import { watchAnew } from "./watch-anew.ts";
 
 /** The fields of `NodeState` (running/node-state.ts) that requests depend on. */
@@ -751,7 +753,9 @@ export class Requests {
   }
 
   #submitLater(router: Router, request: Request): void {
+    request.hindrance = "A backup paused writes until the deadline.";
     this.pause.wait(() => {
+      request.hindrance = null;
       if (!request.settled) router.submit(request);
     });
   }
@@ -786,13 +790,16 @@ export class Requests {
   }
 }
 
-function expire(request: Request, { table, running }: State): void {
+function expire(request: Request, { closing, running }: State): void {
   request.exposed ||= request.isBatched;
   if (request.heldKey !== null && !request.exposed) {
     // The node that forwarded it may have more time (`refuseHeld`).
     request.giveUp("contended", heldSentence(request.heldKey), running?.router.leaderOf(request.group));
     return;
   }
-  const detail = table.isExternal(request.group) ? "etcd did not answer before the deadline." : "";
-  request.giveUp(request.exposed ? "timeout" : request.behind ? "behind" : "no-leader", detail);
+  if (request.behind && !request.exposed) return request.giveUp("behind");
+  const cause =
+    closing || running === null ? ERRORS.closing.sentence : whyUnanswered(running.context, request);
+  if (request.exposed) request.giveUp("timeout", `${ERRORS.timeout.sentence} ${cause}`);
+  else request.giveUp("no-leader", cause);
 }

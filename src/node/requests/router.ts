@@ -40,6 +40,7 @@ import { FirstDraws } from "./first-draws.ts";
 import { WritePacing } from "./write-pacing.ts";
 import { NumberedWrites } from "./numbered-writes.ts";
 import { OwnWrites } from "./own-writes.ts";
+import { whyStopped } from "./unanswered.ts";
 
 export interface RouterParts {
   readonly loop: Pick<TurnLoop, "schedule" | "noteWrite">;
@@ -84,6 +85,9 @@ const RETRIED: ReadonlySet<ErrorCode> = new Set([
 const RETRIED_IF_REPEATABLE: ReadonlySet<ErrorCode> = new Set(["unknown", "storage-failed"]);
 
 const RETRY_INTERVAL_MS = 20;
+
+const WAITS_FOR_SPACE = "The write waited for disk space until the deadline.";
+const ON_TRIAL = "The quarantine delayed the request until the deadline (kvorum quarantine).";
 
 /**
  * How long a write waits for earlier ones sent to a former leader: enough for a live leader to answer,
@@ -203,7 +207,10 @@ export class Router {
       if (this.#node.table().isDropped(group)) request.isNumbered = false;
       else this.#numbered.add(request);
     }
-    if (write && this.#parts.space.admission.queuesBehindOthers(request)) return;
+    if (write && this.#parts.space.admission.queuesBehindOthers(request)) {
+      request.hindrance = WAITS_FOR_SPACE;
+      return;
+    }
     if (write && !forwarded && this.#waitsInLine(request)) {
       this.#park(request);
       return;
@@ -212,12 +219,12 @@ export class Router {
     if (shortage !== null) {
       // The code by which clients of every version know a shard that is unavailable for now.
       if (shortage.isLasting) request.giveUp("no-leader", shortage.detail);
-      else this.#park(request);
+      else this.#park(request, shortage.detail);
       return;
     }
     const replica = this.#replicaOf(group);
     if (replica === undefined && this.#node.table().isExternal(group)) {
-      if (this.#parts.quarantine.delays(request)) this.#park(request);
+      if (this.#parts.quarantine.delays(request)) this.#park(request, ON_TRIAL);
       else this.#parts.external.take(request);
       return;
     }
@@ -254,9 +261,10 @@ export class Router {
 
   #give(request: Request, replica: Replica): void {
     if (this.#parts.quarantine.delays(request)) {
-      this.#park(request);
+      this.#park(request, ON_TRIAL);
       return;
     }
+    request.hindrance = null;
     if (request.write) {
       if (this.#waitsForEarlier(request, this.#node.self)) return;
       const refusal = this.#parts.space.refusesWrite(request.operation);
@@ -264,7 +272,10 @@ export class Router {
         request.fail(refusal.error, refusal.detail);
         return;
       }
-      if (!this.#parts.space.admission.admits(request)) return;
+      if (!this.#parts.space.admission.admits(request)) {
+        request.hindrance = WAITS_FOR_SPACE;
+        return;
+      }
       if (request.isNumbered) this.#numbered.stamp(request);
     }
     request.trace?.enter(!request.write ? "read" : replica.kind === "ordered" ? "queue" : "replicate");
@@ -337,7 +348,7 @@ export class Router {
       write && this.#node.options.addresses.mesh !== "proxy" ? this.#node.replicas.standIn(group) : null;
     if (standIn?.isWithdrawn === false) {
       if (this.#followsOwnWrites(request, this.#node.self, false)) this.#give(request, standIn);
-    } else if (forwarded) request.fail("not-leader");
+    } else if (forwarded) request.fail("not-leader", whyStopped(this.#node, group) ?? "");
     else this.#park(request);
   }
 
@@ -372,7 +383,7 @@ export class Router {
 
   #sendToLeader(request: Request, replica: Replica | undefined): void {
     if (request.forwarded) {
-      request.fail("not-leader", "", replica?.leader ?? null);
+      request.fail("not-leader", whyStopped(this.#node, request.group) ?? "", replica?.leader ?? null);
       return;
     }
     if (
@@ -450,6 +461,9 @@ export class Router {
     this.forwardedTotal++;
     outgoing.ids.push(id);
     request.isBatched = request.write;
+    request.sentTo = peer;
+    // Every 20 ms, a retry asks a stopped replica again, and that answer is what explains the wait.
+    if (request.retries === 0) request.hindrance = null;
     if (request.isNumbered) this.#numbered.stamp(request);
     const { trace } = request;
     trace?.enter("forward", peer);
@@ -505,8 +519,10 @@ export class Router {
   }
 
   /** Waits for a leader: tried again soon, and at once when one is heard of. */
-  #park(request: Request): void {
+  #park(request: Request, hindrance = request.hindrance): void {
     if (request.settled || request.isParked) return;
+    request.hindrance = hindrance;
+    request.sentTo = null;
     request.isParked = true;
     request.trace?.enter("wait for leader");
     this.#parked.push(request);

@@ -176,6 +176,11 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     return this.#reads.freshAt;
   }
 
+  /** A long command, a repair or a snapshot keeps other requests from the state. */
+  get isOccupied(): boolean {
+    return !this.isStopped && (!this.#mayApply() || this.#queue.isHeld);
+  }
+
   get backlog(): Backlog {
     return { lastIndex: this.machine.lastIndex, slowEntry: this.#queue.slowEntry };
   }

@@ -21,7 +21,7 @@ import type { Blocker } from "../../../data/engine/transactions/holds.ts";
 import type { AttemptId } from "../../../data/engine/transactions/transaction-steps.ts";
 import type { Applier, EarlyStep, ReadRun, RunStep } from "../hosting/applier.ts";
 import { forOneTurn, prepareNext } from "../hosting/one-turn.ts";
-import type { Request } from "../request.ts";
+import { type Request, STILL_RUNNING } from "../request.ts";
 import { hasWaitedEnough, refuseHeld } from "./admission.ts";
 import type { ApplyQueue } from "./apply-queue.ts";
 import { CountingReads } from "./counting-reads.ts";
@@ -389,6 +389,7 @@ export class Reads {
         return;
       }
       this.#loading--;
+      waiting.reads[0]!.hindrance = null;
       this.#waiting.push(...this.#toLoad.splice(0, 1));
       settle = () => {
         if (step.type === "done") waiting.reads[0]!.succeed(step.replies[0]!, seen);
@@ -399,6 +400,7 @@ export class Reads {
       this.#replica.onProgress();
     };
     this.#loading++;
+    waiting.reads[0]!.hindrance = STILL_RUNNING;
     goOn(first);
     return () => {
       permitted = true;

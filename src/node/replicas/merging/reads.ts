@@ -11,7 +11,7 @@ import type { Clock } from "../../../core/world.ts";
 import type { Operation } from "../../../data/engine/state/batch.ts";
 import { isSameReading, type MergingShard, type ReadRun } from "../../../data/merging/index.ts";
 import type { QuarantineGuard } from "../hosting/quarantine-guard.ts";
-import type { Request } from "../request.ts";
+import { type Request, STILL_RUNNING } from "../request.ts";
 import { type QuestionParts, QuorumReads, type QuorumRead } from "./questions.ts";
 import type { StateAccess } from "./state-access.ts";
 
@@ -93,6 +93,7 @@ export class MergingReads {
     read: Extract<Operation, { readonly kind: "command" }>,
     trace: boolean,
   ): ReadRun {
+    request.hindrance = STILL_RUNNING;
     return this.#parts.quarantineGuard.read(
       read,
       this.#state.read(read, Math.floor(this.#clock.wall()), trace),
@@ -155,6 +156,7 @@ export class MergingReads {
     const epoch = this.#parts.epoch();
     this.#access.runRead(this.#startRead(request, request.operation, true), ({ reply, trace }) => {
       if (request.settled) return;
+      request.hindrance = null;
       invariant(trace !== null, "a traced read without a trace");
       const seen = this.#seenBy(request);
       if (before !== null && (before.rounds >= MAX_ROUNDS || isSameReading(trace, before.reading))) {
