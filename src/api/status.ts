@@ -248,6 +248,8 @@ export interface NodeStatus {
   readonly restoring?: readonly string[];
   /** The patterns of `restore --match`, for the keyspaces in which no other keys are closed. */
   readonly restoringPatterns?: readonly { readonly keyspace: string; readonly pattern: string }[];
+  /** How often this process has lost its connections to all other nodes. Absent if never, and before 1.2.0. */
+  readonly isolations?: number;
   /** Rises with every change of the catalog that this node applies. Absent in older versions. */
   readonly catalogVersion?: number;
   /** Absent before 0.4.0, and until the node has a catalog. */

@@ -23,6 +23,12 @@ export interface NodeView {
   readonly unresolved?: true;
 }
 
+/** How far a log is durable, and how far it is applied. */
+export interface LogPosition {
+  readonly stored: number;
+  readonly applied: number;
+}
+
 export interface ReplicaView {
   readonly node: string;
   readonly role: string;
@@ -30,6 +36,10 @@ export interface ReplicaView {
   readonly votes: boolean;
   /** Entries behind the leader; null when the leader does not say. */
   readonly lag: number | null;
+  /** Null unless both the replica and its leader have reported. */
+  readonly position: LogPosition | null;
+  /** For a merging replica: the ready holders that may have writes which it has missed during an absence. */
+  readonly lacks: readonly string[];
   readonly failed: string | null;
   /**
    * How long ago it last completed anti-entropy with another holder; null: never in this process, or it does
@@ -55,6 +65,8 @@ export interface ShardView {
   readonly leader: string | null;
   readonly term: number | null;
   readonly commitIndex: number | null;
+  /** What is committed, and the most that a replica has applied. Null unless its leader has reported. */
+  readonly target: LogPosition | null;
   /**
    * For merging replicas: whether those that answered have the same Merkle root. They are not asked at the
    * same moment, so concurrent writes make roots differ. Null if there is nothing to compare.
@@ -132,15 +144,26 @@ export function unjoined(status: NodeStatus, http: string): NodeView {
   return { info, status, problem: null };
 }
 
+interface ReplicaReport {
+  readonly node: NodeId;
+  readonly replica: ReplicaStatus;
+}
+
 function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
   const names = new Map(nodes.map(({ info }) => [info.id as number, info.name]));
   const nameOf = (id: number | null) => (id === null ? null : (names.get(id) ?? `#${id}`));
-  const reports = new Map<number, { readonly node: number; readonly replica: ReplicaStatus }[]>();
+  const reports = new Map<number, ReplicaReport[]>();
   for (const { info, status } of nodes) {
     for (const replica of status?.replicas ?? []) {
       pushAt(reports, replica.group, { node: info.id, replica });
     }
   }
+
+  const statuses = new Map(nodes.map(({ info, status }) => [info.id as number, status]));
+  /** Without a link, waiting for an exchange would not help. */
+  const canFetch = (node: number, source: number): boolean =>
+    statuses.get(source)?.ready === true &&
+    statuses.get(node)!.nodes.some(({ id, up }) => id === source && up);
 
   const view = (
     {
@@ -176,14 +199,24 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
     const everyone = [
       ...new Set([...members, ...voters, ...outgoing, ...known.map(({ node }) => node)]),
     ].sort((a, b) => a - b);
+    // A deposed primary may have applied writes that the group has lost.
+    const followed = known.filter(({ replica }) => replica.term === newest?.term);
     const lags = { ...leading?.replica.lag, ...leading?.replica.readerLag };
     const replicaView = (node: number, votes: boolean): ReplicaView => {
-      const own = all.find((report) => report.node === node)?.replica;
+      const report = all.find((each) => each.node === node);
+      const own = report?.replica;
+      const lag = node === leading?.node ? 0 : (lags[String(node)] ?? null);
+      const sources = merging && report ? all.filter((other) => mayLack(report, other)) : [];
       return {
         node: nameOf(node)!,
         role: own?.role ?? "unreachable",
         votes,
-        lag: node === leading?.node ? 0 : (lags[String(node)] ?? null),
+        lag,
+        position:
+          own && lag !== null
+            ? { stored: leading!.replica.lastIndex - lag, applied: own.appliedIndex }
+            : null,
+        lacks: sources.flatMap((source) => (canFetch(node, source.node) ? nameOf(source.node)! : [])),
         failed: own?.failed ?? null,
         exchanged: own?.merging === undefined ? null : latest(own.merging),
       };
@@ -206,6 +239,13 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
       term: ordered ? (newest?.term ?? null) : null,
       commitIndex:
         !ordered || known.length === 0 ? null : Math.max(...known.map(({ replica }) => replica.commitIndex)),
+      target:
+        leading === undefined
+          ? null
+          : {
+              stored: leading.replica.commitIndex,
+              applied: Math.max(...followed.map(({ replica }) => replica.appliedIndex)),
+            },
       ...(voters.length > 0 && { voters: voters.map((node) => nameOf(node)!) }),
       ...(outgoing.length > 0 && { outgoing: outgoing.map((node) => nameOf(node)!) }),
       ...(inSync && {
@@ -251,6 +291,14 @@ function sameRoots(replicas: readonly ReplicaStatus[]): boolean | null {
   const holders = replicas.filter(({ merging, role }) => merging !== undefined && role !== "stand-in");
   if (holders.length < 2) return null;
   return new Set(holders.map(({ merging }) => merging!.root)).size === 1;
+}
+
+/** An exchange carries data both ways, so it counts whichever of the two has begun it. */
+function mayLack(one: ReplicaReport, source: ReplicaReport): boolean {
+  const [own, other] = [one.replica.merging, source.replica.merging];
+  if (own === undefined || other === undefined || source.replica.role !== "holder") return false;
+  if (own.root === other.root || (own.synced ?? other.synced) === undefined) return false;
+  return !(own.synced?.includes(source.node) === true || other.synced?.includes(one.node) === true);
 }
 
 const latest = ({ exchanges }: MergingStatus): number | null =>

@@ -15,12 +15,14 @@ export class Reachability {
   readonly #leaseless = new Set<string>();
   readonly #systemLeader: string | null;
 
-  constructor({ nodes, shards }: ClusterView, present: ReadonlySet<string>) {
+  /** `stopping`: a node that will no longer relay between others. */
+  constructor({ nodes, shards }: ClusterView, present: ReadonlySet<string>, stopping?: string) {
     this.#present = present;
+    const relay = nodes.find(({ info }) => info.name === stopping)?.info.id ?? null;
     for (const { info, status } of nodes) {
       if (status?.leaseMissingMilliseconds !== undefined) this.#leaseless.add(info.name);
-      if (status !== null)
-        this.#unreached.set(info.name, new Set(status.nodes.flatMap(({ name, up }) => (up ? [] : name))));
+      const unreached = status?.nodes.flatMap(({ name, up, via }) => (up && via !== relay ? [] : name));
+      if (unreached !== undefined) this.#unreached.set(info.name, new Set(unreached));
     }
     this.#systemLeader = shards.find(({ group }) => group === SYSTEM_GROUP)?.leader ?? null;
   }

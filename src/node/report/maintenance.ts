@@ -1,15 +1,14 @@
 /**
  * Checks whether a node may be stopped, and whether it has caught up again. Unlike a diagnosis, these checks
- * count only replicas that are known to be up to date.
+ * count only replicas that are known to be up to date, and take their view from `observeProgress`.
  */
 import type { NodeStatus } from "../../api/status.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { promisesOf } from "../../core/replication/replications.ts";
 import { outagesOf, presentNodes, shortageOf } from "./availability.ts";
+import { hasCaughtUp } from "./caught-up.ts";
 import type { ClusterView, ReplicaView, ShardView } from "./cluster-view.ts";
-
-/** Under load followers are always a few entries behind. */
-export const MAX_LAG_ENTRIES = 2000;
+import { Reachability } from "./links.ts";
 
 interface Need {
   readonly reason: string;
@@ -29,12 +28,9 @@ const readyNodes = ({ nodes }: ClusterView): ReadonlySet<string> =>
 const shardsOf = ({ shards }: ClusterView, name: string): readonly ShardView[] =>
   shards.filter(({ replicas }) => replicas.some(({ node, role }) => node === name && role !== "stand-in"));
 
-function isCurrent(shard: ShardView, { node, role, lag, failed }: ReplicaView): boolean {
-  if (failed !== null || role === "unreachable" || role === "catching up") return false;
-  const { ordered, views } = promisesOf(shard.replication);
-  if (views && shard.voters?.includes(node) !== true) return false;
-  return !ordered || (lag !== null && lag <= MAX_LAG_ENTRIES);
-}
+/** Whether the replica also has all that it has missed of the other holders' writes. */
+const isCurrent = (shard: ShardView, replica: ReplicaView): boolean =>
+  hasCaughtUp(shard, replica) && replica.lacks.length === 0;
 
 /** Null: every shard of which the node has a replica is served without it. */
 export function whyNeeded(view: ClusterView, name: string): Need | null {
@@ -86,7 +82,7 @@ function whyServingNeeds(view: ClusterView, name: string): string | null {
   const served = shardsOf(view, name).filter(
     (shard) =>
       (!outages.has(shard.group) || outages.get(shard.group) === "no-room") &&
-      shard.replicas.some((replica) => replica.node === name && isCurrent(shard, replica)),
+      shard.replicas.some((replica) => replica.node === name && hasCaughtUp(shard, replica)),
   );
   return needsOf(view, name, served, substitutes).find(({ isLasting }) => !isLasting)?.reason ?? null;
 }
@@ -99,10 +95,18 @@ function needsOf(
 ): readonly Need[] {
   if (ready.size === 0 || view.shards[0]?.group !== SYSTEM_GROUP)
     return [{ reason: "no node is ready", isLasting: false }];
+  const links = new Reachability(view, ready, name);
+  const canReplace = (shard: ShardView, replica: ReplicaView): boolean =>
+    ready.has(replica.node) && hasCaughtUp(shard, replica) && !replica.lacks.includes(name);
   return shards.flatMap((shard): Need | [] => {
     const others = shard.replicas.filter(({ node, role }) => node !== name && role !== "stand-in");
-    const fit = namesOf(others.filter((replica) => ready.has(replica.node) && isCurrent(shard, replica)));
-    if (shortageOf(shard, fit) === null) return [];
+    const fit = namesOf(others.filter((replica) => canReplace(shard, replica)));
+    if (shortageOf(shard, fit) === null) {
+      // A quiesced group does not notice a broken link, and its replicas stay up to date.
+      if ([...fit].some((node) => shortageOf(shard, links.reachedBy(node, fit)) === null)) return [];
+      const reason = `${titleOf(shard)} needs ${name} while ${[...fit].join(", ")} cannot reach each other`;
+      return { reason, isLasting: false };
+    }
     const unfit = [...namesOf(others.filter(({ node, votes }) => !votes || !fit.has(node)))];
     if (unfit.length === 0 && shard.outgoing === undefined)
       return { reason: `${titleOf(shard)} has too few replicas to do without ${name}`, isLasting: true };

@@ -3,7 +3,7 @@
  *
  * So that a Kubernetes Service does not lose all pods at once, the probe with `caughtUp` ignores:
  *
- * - lag that arises later, unless the node has not been ready in between;
+ * - lag that arises later, unless the node has not been ready, or was cut off from all others, in between;
  * - replicas that move here from another node, and on the oldest running member all new copies;
  * - shards that have too few replicas to be served.
  */

@@ -194,6 +194,7 @@ export class Report {
         restoring: table.closed.keyspaces,
         restoringPatterns: table.closed.patterns,
       }),
+      ...(running.isolations > 0 && { isolations: running.isolations }),
       catalogVersion: table.catalog.version,
       ...(table.catalog.version > 0 && { upgrade: running.administration.upgrades.status() }),
       settings: describeSettings(table.catalog, options),

@@ -1,9 +1,10 @@
 /** Liveness and readiness probes for orchestrators. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { FastifyInstance } from "fastify";
 import type { NodeStatus } from "../../api/status.ts";
-import type { NodeId } from "../../core/ids.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import { assembleView, type NodeView } from "../../node/report/cluster-view.ts";
+import { observeProgress, type Wait } from "../../node/report/caught-up.ts";
+import { assembleView, type ClusterView, type NodeView } from "../../node/report/cluster-view.ts";
 import { obstacleFor } from "../../node/report/cut-off.ts";
 import { whyCatchingUp } from "../../node/report/maintenance.ts";
 import type { AskingNode } from "../processes/stop-claim.ts";
@@ -67,31 +68,40 @@ function healthOf(status: NodeStatus, keyspace?: string): Health {
 }
 
 /**
- * Tracks whether a node has caught up since it was last not ready. Later lag does not count: a burst of writes
- * would otherwise take all nodes out of service at once.
+ * Tracks whether a node has caught up since it was last not ready, or cut off from all others. Later lag does not
+ * count: a burst of writes would otherwise take all nodes out of service at once.
  */
 export class CatchUpTracker {
   readonly #node: AskingNode;
-  /** A node that heals gets a new id, and has to catch up again. */
-  #caughtUpAs: NodeId | null = null;
+  readonly #wait: Wait;
+  #caughtUpIn: string | null = null;
   /** Shared, because the probe needs no login and each look costs every node a status. */
   #looking: Promise<string | null> | null = null;
 
-  constructor(node: AskingNode) {
+  constructor(node: AskingNode, wait: Wait = sleep) {
+    this.#wait = wait;
     this.#node = node;
   }
 
   /** What the node waits for; null if it is ready and has caught up. */
   async waitsFor(own: NodeStatus): Promise<string | null> {
     if (own.obstacle !== null) {
-      this.#caughtUpAs = null;
+      this.#caughtUpIn = null;
       return own.obstacle.reason;
     }
-    if (this.#caughtUpAs === own.id) return null;
-    return (this.#looking ??= this.#look(own).finally(() => (this.#looking = null)));
+    if (this.#caughtUpIn === presenceOf(own)) return null;
+    return (this.#looking ??= this.#check(own).finally(() => (this.#looking = null)));
   }
 
-  async #look(own: NodeStatus): Promise<string | null> {
+  async #check(before: NodeStatus): Promise<string | null> {
+    const view = await observeProgress(() => this.#look(), this.#wait);
+    const reason = whyCatchingUp(view, before);
+    if (reason === null) this.#caughtUpIn = presenceOf(before);
+    return reason;
+  }
+
+  async #look(): Promise<ClusterView> {
+    const own = this.#node.status();
     const nodes = await Promise.all(
       own.nodes.map(async (info): Promise<NodeView> => {
         const status = await new Promise<NodeStatus | null>((done) =>
@@ -100,8 +110,9 @@ export class CatchUpTracker {
         return { info, status, problem: status !== null || info.up ? null : "unreachable" };
       }),
     );
-    const reason = whyCatchingUp(assembleView({ url: "", status: own }, nodes), own);
-    if (reason === null) this.#caughtUpAs = own.id;
-    return reason;
+    return assembleView({ url: "", status: own }, nodes);
   }
 }
+
+/** Changes when a node has to catch up again: it has healed, and so has a new id, or it was cut off. */
+const presenceOf = ({ id, isolations }: NodeStatus): string => `${id} ${isolations}`;

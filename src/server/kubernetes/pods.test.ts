@@ -28,10 +28,12 @@ class Pods extends Story {
 
   #serve(name: string): void {
     const node = this.host(name).node!;
-    const claim = new StopClaim(node);
+    const clock = this.host(name).clock!;
+    const wait = (time: number): Promise<void> => new Promise((done) => clock.setTimer(time, done));
+    const claim = new StopClaim(node, wait);
     claim.serve();
     node.inquiries.serve("status", () => node.status());
-    this.#parts.set(name, { claim, catchUp: new CatchUpTracker(node) });
+    this.#parts.set(name, { claim, catchUp: new CatchUpTracker(node, wait) });
   }
 
   start(...names: readonly string[]): void {
@@ -110,6 +112,21 @@ describe("a pod counts as caught up", () => {
     pods.host("n2").crash();
     pods.pass(8000);
     for (const name of PROTOCOLS) expect(pods.do("n3", `set ${name}:key new`)).toBe("OK");
+  });
+
+  test("after it was cut off only once it has what it missed, though no probe saw it fail", async () => {
+    const pods = new Pods(["raft"]);
+    const away = pods.othersThan(pods.leaderOf("raft:key"))[0]!;
+    const other = pods.othersThan(away)[0]!;
+    await pods.caughtUp(away.name);
+    pods.isolate(away);
+    pods.pass(3000);
+    expect(pods.do(other.name, "set raft:key missed")).toBe("OK");
+    away.disk.setDelay(1500);
+    pods.cluster.network.heal();
+    pods.until("its links", () => pods.statusOf(away.name).nodes.every(({ up }) => up));
+    pods.cluster.scheduler.after(2000, () => away.disk.setDelay(0));
+    expect(await pods.caughtUp(away.name)).toMatch(/its replica of .* to catch up/);
   });
 
   test("after a cold start of a bare majority", async () => {

@@ -1,15 +1,19 @@
 /** Lets one node stop at a time, and only if the cluster can spare it. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeStatus } from "../../api/status.ts";
 import type { KvorumNode } from "../../node/api.ts";
+import { observeProgress, type Wait } from "../../node/report/caught-up.ts";
 import { assembleView, type ClusterView, type NodeView } from "../../node/report/cluster-view.ts";
 
 export type AskingNode = Pick<KvorumNode, "status" | "inquiries">;
 
 export class StopClaim {
   readonly #node: AskingNode;
+  readonly #wait: Wait;
   #isHeld = false;
 
-  constructor(node: AskingNode) {
+  constructor(node: AskingNode, wait: Wait = sleep) {
+    this.#wait = wait;
     this.#node = node;
   }
 
@@ -30,8 +34,21 @@ export class StopClaim {
   async take(whyNeeded: (view: ClusterView, name: string) => string | null): Promise<string | null> {
     // Set before querying peers: if two nodes want to stop at once, at least one sees the other's claim.
     this.#isHeld = true;
-    const own = this.#node.status();
     const restarting: string[] = [];
+    const view = await observeProgress(
+      () => this.#look(restarting),
+      // A claim that has met another gives way at once, or the two would block each other again and again.
+      async (time) => (restarting.length === 0 ? this.#wait(time) : undefined),
+    );
+    const reason =
+      restarting.length > 0 ? `${restarting[0]} is restarting` : whyNeeded(view, this.#node.status().name);
+    this.#isHeld = reason === null;
+    return reason;
+  }
+
+  /** Adds the names of the nodes that hold a claim to `restarting`. */
+  async #look(restarting: string[]): Promise<ClusterView> {
+    const own = this.#node.status();
     const nodes = await Promise.all(
       own.nodes.map(async (info): Promise<NodeView> => {
         if (info.id === own.id) return { info, status: own, problem: null };
@@ -43,11 +60,6 @@ export class StopClaim {
         return { info, status, problem: status === null ? "unreachable" : null };
       }),
     );
-    const reason =
-      restarting.length > 0
-        ? `${restarting[0]} is restarting`
-        : whyNeeded(assembleView({ url: "", status: own }, nodes), own.name);
-    this.#isHeld = reason === null;
-    return reason;
+    return assembleView({ url: "", status: own }, nodes);
   }
 }

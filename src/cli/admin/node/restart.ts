@@ -1,7 +1,10 @@
 /** `kvorum node restart` and `kvorum node ok-to-stop`. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import type { NodeInfo, NodeStatus } from "../../../api/status.ts";
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
+import { observeProgress } from "../../../node/report/caught-up.ts";
+import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import { whyBehind, whyNeeded } from "../../../node/report/maintenance.ts";
 import type { NodeRun } from "../../../server/http/admin/restart.ts";
 import type { CliContext } from "../../shared/context.ts";
@@ -100,9 +103,12 @@ async function requireRestartable(info: NodeInfo): Promise<void> {
   });
 }
 
+const observe = (urls: readonly string[]): Promise<ClusterView> =>
+  observeProgress(() => clusterView(urls), sleep);
+
 /** Returns null if the cluster can do without the node. Throws if it never will. */
 async function blockerOf(name: string, { url, status }: Job): Promise<string | null> {
-  const view = await clusterView([url, ...urlsBeside(status, name)]).catch(messageOf);
+  const view = await observe([url, ...urlsBeside(status, name)]).catch(messageOf);
   if (typeof view === "string") return view;
   const need = whyNeeded(view, name);
   if (need?.isLasting !== true) return need?.reason ?? null;
@@ -166,5 +172,5 @@ async function whyAway(name: string, ended: string, { url, status }: Job): Promi
   if (present.run === ended) return "it is stopping";
   if (present.failure !== null)
     throw new CliError(`${name} runs with its former code and options: ${present.failure}`, HALTED);
-  return clusterView(urls).then((view) => whyBehind(view, name), messageOf);
+  return observe(urls).then((view) => whyBehind(view, name), messageOf);
 }

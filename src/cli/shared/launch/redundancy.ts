@@ -1,7 +1,9 @@
 /** Checks that every shard has all its replicas, and that each has caught up. */
 import type { NodeStatus, ReplicaStatus } from "../../../api/status.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
-import { MAX_LAG_ENTRIES } from "../../../node/report/maintenance.ts";
+
+/** Under load followers are always a few entries behind. Whether a node may stop has a stricter rule. */
+const MAX_LAG_ENTRIES = 2000;
 
 /** What is missing, in words; null: nothing. `statuses`: of all nodes, which are all ready. */
 export function redundancyMissing(statuses: readonly NodeStatus[]): string | null {

@@ -90,6 +90,8 @@ export class Running {
   readonly backups: BackupProgress;
   readonly external: ExternalEngine;
   readonly router: Router;
+  /** As `NodeStatus.isolations`. */
+  isolations = 0;
   readonly lifetimes: RecentLifetimes;
   readonly coordinator: Coordinator;
   readonly administration: Administration;
@@ -470,6 +472,8 @@ export class Running {
   }
 
   onPeerDown(peer: NodeId): void {
+    const { self, table, isUp } = this.context;
+    if (table().catalog.nodes.every(({ id }) => id === self || !isUp(id))) this.isolations++;
     this.#marks.onPeerDown(peer);
     this.quarantine.onPeerDown(peer, this.router.unansweredBy(peer));
     this.router.onPeerDown(peer);

@@ -41,6 +41,7 @@ import { LargeWrites } from "./large-writes.ts";
 import { MergingReads } from "./reads.ts";
 import { Stability } from "./stability.ts";
 import { StateAccess } from "./state-access.ts";
+import { SyncedHolders } from "./synced-holders.ts";
 import { MergingWrites } from "./writes.ts";
 
 /** Messages that a stand-in buffers while it opens its state. */
@@ -86,6 +87,7 @@ export class MergingReplica extends HostedReplica<MergingHost> {
   readonly #reads: MergingReads;
   readonly #expiry: Expiry;
   readonly #stability: Stability;
+  readonly #synced: SyncedHolders;
 
   #opened = false;
   readonly #early: { readonly from: NodeId; readonly bytes: Uint8Array }[] = [];
@@ -110,6 +112,8 @@ export class MergingReplica extends HostedReplica<MergingHost> {
     this.#quarantineGuard = host.quarantineGuard(group);
     this.#members = members;
     this.#opensComplete = opensComplete;
+    const others = members.holders.filter((node) => node !== host.self);
+    this.#synced = new SyncedHolders(this.machine, others);
     this.#appliedIndex = records.appliedIndex;
     this.#io = new MachineIo(group, host, protocol.codec, (upTo) => this.#onPersisted(upTo));
     this.#stepper = new Stepper(this, protocol.machine, (effect) => this.#run(effect));
@@ -217,6 +221,7 @@ export class MergingReplica extends HostedReplica<MergingHost> {
           node,
           milliseconds: Math.round(now - at),
         })),
+        synced: this.#synced.all,
       },
     };
   }
@@ -247,6 +252,7 @@ export class MergingReplica extends HostedReplica<MergingHost> {
   onMembers(members: GroupMembers): void {
     if (JSON.stringify(members) === JSON.stringify(this.#members)) return;
     this.#members = members;
+    this.#synced.onHolders(members.holders);
     if (this.#opened) this.#step({ type: "members", members });
   }
 
@@ -270,6 +276,7 @@ export class MergingReplica extends HostedReplica<MergingHost> {
   }
 
   onReachable(peer: NodeId): void {
+    this.#synced.onReachable(peer, this.host.clock.now());
     if (this.#opened) this.#step({ type: "reachable", peer });
   }
 
@@ -333,6 +340,8 @@ export class MergingReplica extends HostedReplica<MergingHost> {
     this.#reads.sweep();
     this.#stability.sweep();
     this.#expiry.sweep();
+    const unmet = this.#synced.nextToMeet((node) => this.host.isUp(node));
+    if (unmet !== undefined && this.isReady) this.exchangeWith(unmet);
   }
 
   // The protocol machine

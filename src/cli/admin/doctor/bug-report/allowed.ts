@@ -121,7 +121,13 @@ const backupFailure = fields<BackupFailure>({
 const settingValue: Filter = (value) => word("")(value) ?? flag(value) ?? number(value);
 
 export const allowedStatus = fields<NodeStatus>({
-  ...numbers("uptimeMilliseconds", "loopLagMilliseconds", "leaseMissingMilliseconds", "catalogVersion"),
+  ...numbers(
+    "isolations",
+    "uptimeMilliseconds",
+    "loopLagMilliseconds",
+    "leaseMissingMilliseconds",
+    "catalogVersion",
+  ),
   version,
   ready: flag,
   removed: flag,
