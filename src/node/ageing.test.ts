@@ -12,10 +12,12 @@ const BOUNDED = [
   "ConfigurationHistory.#steps",
   "DeltaReplica.#entries",
   "History.#gaps",
+  "Leaderships.#seats",
   "Log.#entries",
   "NodeSession.#replies",
   "NodeSessions.#sessions",
   "Recent.#samples",
+  "ReplicationDelay.#times",
   "RumorMonger.#removed",
   "SeenRequests.#peers[].ids",
   "StateStore.#destroyed",
@@ -29,6 +31,7 @@ const PER_FORMER_NODE = [
   "DeltaReplica.#unreachable",
   "HintedHandoff.#unreachableSince",
   "Demand.#counts",
+  "PaxosContext.unreachable",
 ];
 
 function use(story: Growth, suffix: string): void {
