@@ -71,7 +71,7 @@ export class Cluster {
     this.program = program;
     this.plan = plan;
     this.#conditions = conditions;
-    this.network = new Network(this.timeline, plan.seed);
+    this.network = new Network(this.timeline, plan.seed, conditions.hasExchanges ?? false);
     this.hosts = plan.nodes.map((node) => new Host(node, this));
     this.random = new SimulatedRandom(`${plan.seed}/judge`);
   }
@@ -143,11 +143,11 @@ export class Cluster {
     }
   }
 
-  waitForAnswers(calls: readonly Call[], although = "the network works"): void {
+  waitForAnswers(calls: readonly Call[], although = "the network works", within?: number): void {
     this.waitFor(() => {
       const open = calls.find(({ answer }) => answer === undefined);
       return open && `the ${open.operation} ${open.id} is never answered, although ${although}`;
-    });
+    }, within);
   }
 
   ask(host: Host, operation: string, value = 0): Call {
@@ -192,6 +192,8 @@ export class Cluster {
   #begin(item: Item): void {
     // These follow what the nodes do, so their judges begin them.
     if (item.kind === "failover" || item.kind === "turn") return;
+    if (item.kind === "exchange") return this.network.exchange(item);
+    if (item.kind === "hold") return void this.timeline.after(item.lasts, this.network.hold());
     if (!("node" in item)) {
       const end = item.kind === "partition" ? this.network.partition(item.nodes) : this.network.disturb(item);
       return void this.timeline.after(item.lasts, end);

@@ -1,5 +1,6 @@
 /** Draws plans. Each has its own mix, and leaves some kinds of fault out: all at once would hide each other. */
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
+import { drawExchanges } from "./exchanges.ts";
 import { CLIENT, type Conditions, type Item, type Plan } from "./plan.ts";
 
 /**
@@ -12,6 +13,8 @@ const LENGTHS_MS = { mixed: [100, 300, 1_000, 1_500], aimed: [1_000], long: [60_
 
 export function drawPlan(conditions: Conditions, seed: number): Plan {
   const draw = new Draw(conditions, seed);
+  if (conditions.hasExchanges && seed % 5 !== 0)
+    return { seed, nodes: draw.nodes, items: drawExchanges(conditions, draw.nodes, seed) };
   const items = [
     draw.requests(),
     draw.linkFaults(),

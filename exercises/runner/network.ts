@@ -1,8 +1,10 @@
 /** Carries messages, under the faults that are in force. What a node sends to itself meets none. */
-import { chanceOf, CLIENT, type LinkFault } from "./plan.ts";
+import { chanceOf, CLIENT, type Exchange, type LinkFault } from "./plan.ts";
 import { nameOf, namesOf, type Timeline } from "./timeline.ts";
 
 export const LATENCY_MS = 5;
+/** The time between exchanges, in which a node can send to itself and answer itself. That then takes 1 ms each. */
+export const STEP_MS = 3;
 /** For one fault. Copies are answered too, so without a bound they could multiply under a right solution. */
 const MAX_COPIES = 100;
 const REPLAYED = 10;
@@ -14,6 +16,14 @@ interface Packet {
   readonly arrive: () => void;
 }
 
+interface Held {
+  readonly packet: Packet;
+  readonly since: number;
+  hasArrived: boolean;
+}
+
+const isBetweenNodes = ({ from, to }: Packet): boolean => from !== to && from !== CLIENT && to !== CLIENT;
+
 export class Network {
   /** When the last message that a fault has held back arrives. */
   lateUntil = 0;
@@ -23,8 +33,12 @@ export class Network {
   readonly #partitions = new Set<readonly number[]>();
   /** By sender and receiver. */
   readonly #sent: Packet[][][] = [];
+  readonly #listsArrivals: boolean;
+  /** Set while messages are held back. */
+  #held: Held[] | undefined;
 
-  constructor(timeline: Timeline, seed: number) {
+  constructor(timeline: Timeline, seed: number, listsArrivals: boolean) {
+    this.#listsArrivals = listsArrivals;
     this.#timeline = timeline;
     this.#seed = seed;
   }
@@ -46,10 +60,41 @@ export class Network {
     };
   }
 
+  /** Holds back the messages between nodes. Returns the function that ends it, and loses those that are left. */
+  hold(): () => void {
+    this.#held = [];
+    this.#timeline.say(() => "messages between nodes are held back, except those listed");
+    return () => {
+      this.#held = undefined;
+      this.#timeline.say(() => "messages flow again, and those held back are lost");
+    };
+  }
+
+  exchange({ sender, receiver, which, isAnswered }: Exchange): void {
+    const all = this.#held ?? [];
+    const release = (held: Held): void => {
+      this.#say(held.packet, held.hasArrived ? "arrives again" : "arrives");
+      held.hasArrived = true;
+      held.packet.arrive();
+    };
+    const earlier = all.length;
+    const candidates = all.filter(
+      ({ packet, hasArrived }) =>
+        packet.from === sender && packet.to === receiver && hasArrived === (which === "copy"),
+    );
+    const chosen = candidates.at(which === "oldest" ? 0 : -1);
+    // A phase can have several messages for one node, such as an accept and the news of the sender's own acceptance.
+    for (const held of candidates) if (Math.abs(held.since - chosen!.since) < STEP_MS - 1) release(held);
+    if (isAnswered) for (const held of all.slice(earlier)) if (held.packet.to === sender) release(held);
+  }
+
   send(packet: Packet): void {
     const { from, to } = packet;
     const number = this.#sentOn(from, to).push(packet);
     if (this.#isCutOff(packet)) return;
+    if (this.#held !== undefined && isBetweenNodes(packet))
+      return void this.#held.push({ packet, since: this.#timeline.now(), hasArrived: false });
+    if (this.#held !== undefined && from === to) return this.#carry(packet, 1);
     let latency = LATENCY_MS;
     for (const active of this.#faults) {
       const { fault } = active;
@@ -89,7 +134,8 @@ export class Network {
     if (latency > LATENCY_MS) this.lateUntil = Math.max(this.lateUntil, this.#timeline.now() + latency);
     this.#timeline.after(latency, () => {
       if (this.#isCutOff(packet)) return;
-      this.#say(packet, remark ?? "arrives", remark === undefined);
+      const isListed = this.#listsArrivals && isBetweenNodes(packet);
+      this.#say(packet, remark ?? "arrives", remark === undefined && !isListed);
       packet.arrive();
     });
   }

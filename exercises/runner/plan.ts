@@ -64,11 +64,24 @@ export interface Turn extends Question {
   readonly replays: readonly { readonly after: number; readonly from: number; readonly to: number }[];
 }
 
+/** While all messages between nodes are held back, lets some of one link arrive. */
+export interface Exchange {
+  readonly kind: "exchange";
+  readonly sender: number;
+  readonly receiver: number;
+  /** Of those that are held back, or a copy of the newest that has arrived. */
+  readonly which: "newest" | "oldest" | "copy";
+  /** What the receiver sends back arrives too. */
+  readonly isAnswered: boolean;
+}
+
 export type Item = { readonly at: number } & (
   | LinkFault
   | Crash
   | Failover
   | Turn
+  | Exchange
+  | { readonly kind: "hold"; readonly lasts: number }
   | { readonly kind: "partition"; readonly nodes: readonly number[]; readonly lasts: number }
   | { readonly kind: "jump"; readonly node: number; readonly by: number }
   | (Question & { readonly kind: "request"; readonly node: number })
@@ -81,6 +94,8 @@ export interface Conditions {
   readonly retries?: true;
   readonly hasLeaders?: true;
   readonly hasTurns?: true;
+  /** Most plans choose the order of all messages, and histories list the messages that arrive. */
+  readonly hasExchanges?: true;
   /** `draw` gets a number that no other request has. A few runs have `max` requests, to overflow what is bounded. */
   readonly requests?: { readonly max: number; draw(random: SimulatedRandom, number: number): Question };
 }

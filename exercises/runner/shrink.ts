@@ -16,7 +16,7 @@ export function shrink(plan: Plan, fails: (plan: Plan) => boolean): Plan {
 
 function weaker(item: Item): Item[] {
   const items: Item[] = [];
-  if ("lasts" in item && item.lasts > 1 && item.lasts < Infinity) {
+  if ("lasts" in item && item.kind !== "hold" && item.lasts > 1 && item.lasts < Infinity) {
     const half = item.lasts >> 1;
     items.push({ ...item, lasts: half }, { ...item, at: item.at + half, lasts: item.lasts - half });
   }
@@ -28,6 +28,7 @@ function weaker(item: Item): Item[] {
     if (item.isPaired) items.push({ ...item, isPaired: false });
     for (const at of item.replays.keys()) items.push({ ...item, replays: item.replays.toSpliced(at, 1) });
   }
+  if (item.kind === "exchange" && item.isAnswered) items.push({ ...item, isAnswered: false });
   if (item.kind === "failover") {
     if (item.requests > 0) items.push({ ...item, requests: item.requests - 1 });
     if (item.unreached.length > 0) items.push({ ...item, unreached: [] });

@@ -2,6 +2,7 @@
 import { broadcast } from "../judges/broadcast.ts";
 import { counter } from "../judges/counter.ts";
 import { election } from "../judges/election.ts";
+import { paxos } from "../judges/paxos.ts";
 import { raftLog } from "../judges/raft-log.ts";
 import { register } from "../judges/register.ts";
 import { set } from "../judges/set.ts";
@@ -18,6 +19,7 @@ const EXERCISES: Readonly<Record<string, Exercise>> = {
   counter,
   election,
   "raft-log": raftLog,
+  paxos,
   set,
   register,
   "two-phase-commit": twoPhaseCommit,
@@ -126,6 +128,8 @@ function shrunk(name: string, program: Program, failure: Run): Run {
 const FAULTS: Readonly<Record<Exclude<Item["kind"], "request">, string>> = {
   lose: "lost messages",
   delay: "late messages",
+  hold: "late messages",
+  exchange: "messages out of order",
   duplicate: "duplicates",
   replay: "duplicates",
   partition: "partitions",

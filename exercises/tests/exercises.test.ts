@@ -43,6 +43,15 @@ test("the manual shows how figure 8 is told", async () => {
   expect(manual).toContain(text);
 });
 
+test("the history of a forgotten promise lists the promise, the restart and the lower ballot's accept", async () => {
+  const mistake = MISTAKES.find(([, words]) => words === "forgets a promise in a restart")!;
+  const program = await compile(fileOf("paxos"), mistaken(mistake));
+  const [failure] = failuresOf("paxos", program);
+  expect(verdictOn("paxos", program, { seeds: [failure!.plan.seed] }).text).toMatch(
+    /(n\d) → n\d arrives: .*"promise".*\n.* \1 crashes\n.* \1 starts again\n.* → \1 arrives: .*"accept"/,
+  );
+});
+
 test("a built-in object is no place for state", async () => {
   onTestFinished(() => void Reflect.deleteProperty(JSON, "total"));
   const program = await compile(

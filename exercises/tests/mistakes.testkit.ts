@@ -23,6 +23,8 @@ export function mistaken([name, , , ...edits]: Mistake): string {
   return source;
 }
 
+const TWO_VALUES = /two values are chosen/;
+
 export const MISTAKES: readonly Mistake[] = [
   [
     "broadcast",
@@ -223,6 +225,117 @@ export const MISTAKES: readonly Mistake[] = [
     ['"heartbeat") return', "$& (state.votedFor = null),"],
   ],
 
+  ["paxos", "ignores an accepted value", TWO_VALUES, ["attempt.best = has", ""]],
+  [
+    "paxos",
+    "accepts below a promise",
+    TWO_VALUES,
+    ["ballot < state.promised", 'question.kind === "prepare" && $&'],
+  ],
+  ["paxos", "takes the value of the last promise", TWO_VALUES, [" && has.ballot > attempt.best.ballot", ""]],
+  [
+    "paxos",
+    "takes the value of the first promise",
+    TWO_VALUES,
+    ["has.ballot > attempt.best.ballot", "attempt.best.ballot === 0"],
+  ],
+  [
+    "paxos",
+    "takes the highest value",
+    TWO_VALUES,
+    ["has.ballot > attempt.best.ballot", "(attempt.best.ballot === 0 || has.value > attempt.best.value)"],
+  ],
+  ["paxos", "counts a promise twice", TWO_VALUES, ["add(from)", 'add(kind === "promise" ? {} : from)']],
+  ["paxos", "counts an acceptance twice", TWO_VALUES, ["add(from)", 'add(kind === "accepted" ? {} : from)']],
+  [
+    "paxos",
+    "counts a promise for an earlier ballot",
+    TWO_VALUES,
+    ["if (ballot !== attempt?.ballot", 'if (kind === "promise") ballot = attempt?.ballot ?? ballot; $&'],
+  ],
+  [
+    "paxos",
+    "counts an acceptance of an earlier ballot",
+    TWO_VALUES,
+    ["if (ballot !== attempt?.ballot", 'if (kind === "accepted") ballot = attempt?.ballot ?? ballot; $&'],
+  ],
+  [
+    "paxos",
+    "forgets a promise in a restart",
+    TWO_VALUES,
+    ["const persist", "state.promised = state.accepted?.ballot ?? 0; $&"],
+  ],
+  [
+    "paxos",
+    "forgets an accepted value in a restart",
+    TWO_VALUES,
+    ["const persist", "delete state.accepted; $&"],
+  ],
+  ["paxos", "reuses a ballot after a restart", TWO_VALUES, ["const persist", "state.counter = 0; $&"]],
+  [
+    "paxos",
+    "answers before it persists",
+    TWO_VALUES,
+    ["[persist, send(from, answer(message))]", "$&.reverse()"],
+  ],
+  [
+    "paxos",
+    "accepts without promising",
+    TWO_VALUES,
+    ["state.promised = ballot;", 'if (question.kind === "prepare") $&'],
+  ],
+  [
+    "paxos",
+    "keeps the first value that it has accepted",
+    TWO_VALUES,
+    ["state.accepted = {", "state.accepted ??= {"],
+  ],
+  [
+    "paxos",
+    "reports its promise as the ballot of its value",
+    TWO_VALUES,
+    ["state.promised = ballot;", "if (state.accepted) state.accepted.ballot = state.promised; $&"],
+  ],
+  ["paxos", "shares its ballots with other proposers", TWO_VALUES, [" + self", ""]],
+  [
+    "paxos",
+    "changes its value during the second phase",
+    TWO_VALUES,
+    [
+      "if (ballot !== attempt?.ballot",
+      "if (ballot === attempt?.ballot && has?.ballot > attempt.best.ballot) attempt.best = has; $&",
+    ],
+  ],
+  ["paxos", "replies with its client's value", TWO_VALUES, ["map(({ id })", "map(({ id, value })"]],
+  ["paxos", "never tries again", /never answered/, [", RETRY]", "]"]],
+  ["paxos", "waits for all acceptors", /never answered/, ["<= nodes.length / 2", "< nodes.length"]],
+  [
+    "paxos",
+    "replies with the ballot",
+    /no client has proposed/,
+    ["id, value }));", "id, value: ballot }));"],
+  ],
+  [
+    "paxos",
+    "learns from a majority of different ballots",
+    TWO_VALUES,
+    ALTERNATIVE,
+    ["String(ballot)", "String(message.value)"],
+  ],
+  [
+    "paxos",
+    "stores no promise, and tells everybody what it accepts",
+    TWO_VALUES,
+    ALTERNATIVE,
+    ["[store({ promised: ballot }), ", "[...(store({ promised: ballot }), []), "],
+  ],
+  [
+    "paxos",
+    "takes the lowest ballot's value",
+    TWO_VALUES,
+    ALTERNATIVE,
+    ["compare(b.ballot, a.ballot)", "compare(a.ballot, b.ballot)"],
+  ],
   [
     "raft-log",
     "votes only for a log that is both as late and as long",
