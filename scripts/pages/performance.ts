@@ -26,37 +26,53 @@ export function withBlock(text: string, name: string, content: string): string {
   return text.replace(blockIn(text, name), () => (content === "" ? "" : `\n${content}\n`));
 }
 
-/** The cells after the first, without their ranges. A table that is not measured yet has none. */
-function mediansOf(page: string, table: string, row: string): readonly string[] {
+/** The cells after the first. A table that is not measured yet has none. */
+function cellsOf(page: string, table: string, row: string): readonly string[] {
   const block = blockIn(page, table).exec(page)![0];
   if (block === "") return [];
   const cells = new RegExp(`^\\| ${row} \\|(.*)\\|$`, "m").exec(block)?.[1];
   if (cells === undefined) throw new Error(`${PAGE}: the table "${table}" has no row "${row}"`);
-  return cells.split("|").map((cell) => cell.replace(/\(.*\)/, "").trim());
+  return cells.split("|").map((cell) => cell.trim());
+}
+
+const mediansOf = (page: string, table: string, row: string): readonly string[] =>
+  cellsOf(page, table, row).map((cell) => cell.replace(/ \(.*\)/, ""));
+
+/**
+ * The median of a cell such as "392 (298–931)", in multiples of `unit`. It keeps a second digit only if the results
+ * differ by no more than about three in that digit.
+ */
+function rounded(cell: string | undefined, unit = 1): string | undefined {
+  if (!cell) return undefined;
+  const figures = cell.match(/\d[\d,.]*/g)!.map((figure) => rateOf(figure) / unit);
+  const [median, range] = [figures[0]!, Math.max(...figures) - Math.min(...figures)];
+  const digits = Math.round(Math.log10(range)) < Math.floor(Math.log10(median)) ? 2 : 1;
+  return String(Number(median.toPrecision(digits)));
 }
 
 export function readmeWithFigures(
   page = readFileSync(PAGE, "utf8"),
   readme = readFileSync("README.md", "utf8"),
 ): string {
-  const [loaded, fresh, unloaded] = ["loaded", "new", "unloaded"].map(
-    (kind) => mediansOf(page, "objects", `call an? ${kind} object`)[1],
+  const [loaded, fresh, unloaded] = ["loaded", "new", "unloaded"].map((kind) =>
+    rounded(cellsOf(page, "objects", `call an? ${kind} object`)[1]),
   );
-  const [bullmq, own] = ["BullMQ \\S+ on", "the queue of"].map(
-    (queue) => mediansOf(page, "queues", `${queue} Kvorum, 3 nodes`)[1],
+  const [bullmq, own] = ["BullMQ \\S+ on", "the queue of"].map((queue) =>
+    rounded(cellsOf(page, "queues", `${queue} Kvorum, 3 nodes`)[1]),
   );
-  const [pause] = mediansOf(page, "failover", "`raft`");
-  const [, redis] = mediansOf(page, "peers", "\\*Kvorum reaches\\*");
+  const pause = rounded(cellsOf(page, "failover", "`raft`")[0], 1_000);
+  const redis = rounded(cellsOf(page, "peers", "\\*Kvorum reaches\\*")[1]);
   const lines = [
     redis &&
-      `- Small writes reach ${redis} the rate of a Redis that syncs each write and waits for a replica.\n`,
+      `- Small writes reach about ${redis}x the rate of a Redis that syncs each write and waits for a replica.\n`,
     loaded &&
-      `- Calls of loaded objects reach ${loaded} the rate at which PostgreSQL, with a synchronous standby, reads and updates a\n` +
-        `  row. Calls of new objects reach ${fresh}, and those of unloaded ones ${unloaded}.\n`,
+      `- Calls of loaded objects reach about ${loaded}x the rate at which PostgreSQL, with a synchronous standby, reads and\n` +
+        `  updates a row. Calls of new objects reach about ${fresh}x, and those of unloaded ones ${unloaded}x.\n`,
     bullmq &&
-      `- Lua scripts cost more than in Redis: BullMQ runs at ${bullmq} its rate on one Redis. Kvorum's own queue reaches ${own}.\n`,
+      `- Lua scripts cost more than in Redis: BullMQ runs at about ${bullmq}x its rate on one Redis. Kvorum's own queue\n` +
+        `  reaches about ${own}x.\n`,
     pause &&
-      `- After \`kill -9\` of a leader, writes resume in about ${pause} ms, or later if the cores are saturated.\n`,
+      `- After \`kill -9\` of a leader, writes resume in about ${pause} s, or later if the cores are saturated.\n`,
   ];
   return withBlock(readme, "summary", lines.join(""));
 }

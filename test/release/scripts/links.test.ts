@@ -49,6 +49,12 @@ test("docs/README.md, from which the site takes its navigation, links to every p
   ).toEqual([]);
 });
 
+test("the README begins with the description of package.json, which is also on the site's first page", () => {
+  const { description } = JSON.parse(textOf("package.json")) as { description: string };
+  const wordsOf = (text: string): string => text.toLowerCase().match(/\w+/g)!.join(" ");
+  expect(wordsOf(textOf("README.md").split("\n\n")[1]!)).toContain(wordsOf(description));
+});
+
 test("docs/reference/api.md has a topic for all that the entries export, without which the site fails to build", () => {
   const sources = textOf("docs/reference/api.md")
     .match(/^Source: .+/gm)!
