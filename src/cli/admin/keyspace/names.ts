@@ -1,3 +1,4 @@
+/** Finds a keyspace by the name that a user has typed, and suggests a similar name if there is none. */
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { CliError } from "../../shared/failure.ts";
 import { didYouMean } from "../../shared/text/suggest.ts";

@@ -59,9 +59,10 @@ const GROUPS: Readonly<Record<string, string>> = {
   Streams: "Logs of entries, read alone or shared by the consumers of a group.",
   Ledgers: "Append-only histories, with the proofs of RFC 6962.",
   Queues:
-    "Jobs, each leased to one worker at a time: for producers, workers and operators. " +
-    "The typed client's `db.jobs` is `/v1/keyspaces/jobs/queues/default`; its data and results are JSON, " +
-    "which appears here as a string. Schedules need the typed client or `QUEUE.SCHEDULE`.",
+    "A queue holds jobs, and leases each to one worker at a time.\n\n" +
+    "The queue that the typed client calls `db.jobs` is at `/v1/keyspaces/jobs/queues/default`. " +
+    "That client stores a job's data and result as JSON, which these routes pass as a string.\n\n" +
+    "No route creates a schedule: use the typed client or `QUEUE.SCHEDULE`.",
   Directories: "Which server of a service owns which key: for its servers, its clients and operators.",
   Objects:
     "Instances of replicated and served classes: calls of served ones, and what operators see of both.",
