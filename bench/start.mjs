@@ -3,15 +3,15 @@
  * 1 KiB of random bytes, which stay in LevelDB's tables. A start ends with the first answer to a read. The node is then
  * killed again after a second of writes.
  *
- *   npm run build && node bench/start.mjs [DIST …] [--mib 5120] [--rounds 7] [--port 8400] [--keep FOLDER]
- *                                         [--value-bytes 1024]
+ *   npm run build && node bench/start.mjs [--mib 5120] [--rounds 7] [--port 8400] [--keep FOLDER]
+ *                                         [--value-bytes 1024] [--serve=FLAGS]
  *
- * `--keep`: the data stays in this folder, and later runs use it again. Builds take turns on the same data.
+ * `--keep`: the data stays in this folder, and later runs use it again. `--serve` gives the node options.
+ * `KVORUM_DIST` names another build.
  */
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { Redis } from "ioredis";
 import { temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster, sleep } from "./lib/cluster.mjs";
@@ -20,29 +20,25 @@ import { inTurns } from "./lib/rounds.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { comparisonTable, mib, whole } from "./lib/table.mjs";
 
-/** @typedef {{ dist: string, keys: number }} Store */
-
 const flags = readFlags({
   mib: 5120,
   rounds: 7,
   port: 8400,
   keep: undefined,
+  serve: "",
   "value-bytes": 1024,
-  positionals: [],
 });
 const VALUE_BYTES = flags["value-bytes"];
 const BATCH = Math.ceil(2 ** 20 / VALUE_BYTES);
 const SIZES = [1000, Math.ceil((flags.mib * 2 ** 20) / VALUE_BYTES)];
-const OWN_DIST = fileURLToPath(new URL("../dist", import.meta.url));
-const dists = flags.positionals.length > 0 ? flags.positionals.map((dist) => resolve(dist)) : [OWN_DIST];
 const folder = flags.keep ?? temporaryFolder("kvorum-bench-");
 
 /** @param {number} i */
 const keyOf = (i) => `key:${String(i).padStart(9, "0")}`;
 
-/** @param {Store} store */
-async function start({ dist, keys }) {
-  const cluster = new Cluster({ nodes: 1, port: flags.port, dist });
+/** @param {number} keys */
+async function start(keys) {
+  const cluster = new Cluster({ nodes: 1, port: flags.port, flags: flags.serve.split(" ").filter(Boolean) });
   const node = { ...cluster.nodes[0], dataDir: join(folder, `${keys}x${VALUE_BYTES}`) };
   cluster.nodes[0] = node;
   const began = performance.now();
@@ -59,28 +55,27 @@ async function write(redis, from, to) {
   for (const [error] of (await pipeline.exec()) ?? []) if (error !== null) throw error;
 }
 
-/** @param {Store} store */
-async function fill(store) {
-  const marker = join(folder, `${store.keys}x${VALUE_BYTES}.filled`);
+/** @param {number} keys */
+async function fill(keys) {
+  const marker = join(folder, `${keys}x${VALUE_BYTES}.filled`);
   if (existsSync(marker)) return;
-  const { cluster, node, redis, began } = await start(store);
-  for (let from = 0; from < store.keys; from += BATCH)
-    await write(redis, from, Math.min(from + BATCH, store.keys));
+  const { cluster, node, redis, began } = await start(keys);
+  for (let from = 0; from < keys; from += BATCH) await write(redis, from, Math.min(from + BATCH, keys));
   const took = whole((performance.now() - began) / 1000);
-  console.error(`${whole(store.keys)} keys take ${mib(cluster.disk(node).state)} MiB, after ${took} s`);
+  console.error(`${whole(keys)} keys take ${mib(cluster.disk(node).state)} MiB, after ${took} s`);
   redis.disconnect();
   await cluster.stopNode(node);
   writeFileSync(marker, "");
 }
 
-/** @param {Store} store */
-async function measure(store) {
-  const { cluster, node, redis, began } = await start(store);
-  const value = await redis.getBuffer(keyOf(Math.floor(Math.random() * store.keys)));
+/** @param {number} keys */
+async function measure(keys) {
+  const { cluster, node, redis, began } = await start(keys);
+  const value = await redis.getBuffer(keyOf(Math.floor(Math.random() * keys)));
   const figures = { ms: performance.now() - began, cpu: cluster.cpu(node).all / 1000 };
   if (value?.length !== VALUE_BYTES) throw new Error("a key is missing");
   for (let step = 0; step < unlessSmoke(10, 1); step++) {
-    const key = Math.floor(Math.random() * (store.keys - 10));
+    const key = Math.floor(Math.random() * (keys - 10));
     await Promise.all([write(redis, key, key + 10), sleep(100)]);
   }
   redis.disconnect();
@@ -89,13 +84,10 @@ async function measure(store) {
 }
 
 mkdirSync(folder, { recursive: true });
-for (const keys of SIZES) await fill({ dist: dists[0], keys });
+for (const keys of SIZES) await fill(keys);
 // So that the first measured start also follows a kill.
-for (const keys of SIZES) await measure({ dist: dists[0], keys });
-const stores = dists.flatMap((dist) => SIZES.map((keys) => ({ dist, keys })));
-const results = await inTurns(flags.rounds, stores, measure);
-for (const [at, dist] of dists.entries()) {
-  /** @type {Parameters<typeof comparisonTable>[2]} */
-  const rows = SIZES.map((keys, i) => [`${whole(keys)} keys`, results[at * SIZES.length + i]]);
-  console.log(comparisonTable(dist, { "ms until it serves": "ms", "CPU ms": "cpu" }, rows));
-}
+for (const keys of SIZES) await measure(keys);
+const results = await inTurns(flags.rounds, SIZES, measure);
+/** @type {Parameters<typeof comparisonTable>[2]} */
+const rows = SIZES.map((keys, i) => [`${whole(keys)} keys`, results[i]]);
+console.log(comparisonTable("after kill -9", { "ms until it serves": "ms", "CPU ms": "cpu" }, rows));
