@@ -45,6 +45,7 @@ export interface BackupFailure extends Pick<FailedBackup, "reason" | "advice"> {
 export const MAX_FAILURE_LENGTH = 1000;
 /** Nodes drop changes that nobody fetches for two minutes. */
 export const MAX_RESOLUTION_MS = 60_000;
+export const DEFAULT_RESOLUTION_MS = 1000;
 
 export interface BackupStatus {
   /** `*`: the whole cluster. */

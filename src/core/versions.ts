@@ -239,4 +239,6 @@ export const SINCE = {
   refusedDamage: 11,
   /** Closed keys belong to one run of a restore, and shards refuse the writes of a run that has been replaced. */
   ownedRestores: 11,
+  /** A followed backup records how the replica that it follows differs from the join of a merging shard. */
+  mergingOrigins: 11,
 } as const;

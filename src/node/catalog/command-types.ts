@@ -64,8 +64,13 @@ export interface AcceptorsMoved {
   readonly epoch: number;
 }
 
-/** Opening covers all that is closed within the given keys, also by an earlier restore. */
+export interface ClaimedKeys extends ClosedKeys {
+  /** When a run first closes keys: the ids of the owners that it has seen on any of them, and takes over from. */
+  readonly succeeds?: readonly string[];
+}
+
+/** Opening covers all that is closed within the given keys, also by an earlier restore. All keys have one `owner`. */
 export interface RestoreCommand {
   readonly type: "restore-close" | "restore-open";
-  readonly keys: readonly ClosedKeys[];
+  readonly keys: readonly ClaimedKeys[];
 }

@@ -26,6 +26,7 @@ import { type Holders, placeNew } from "./planner/planner.ts";
 import { planSystemVoters } from "./planner/system-voters.ts";
 import { changeLayout, type RangeCommand } from "./ranges.ts";
 import { badRequest, contradiction, noKeyspace, type Outcome, type Refusal } from "./refusal.ts";
+import { closedBesides } from "./restoring.ts";
 import { withFirstShards, withLayout } from "./splitting.ts";
 import {
   type Catalog,
@@ -231,7 +232,9 @@ export function dropKeyspace(catalog: Catalog, name: string): Outcome {
     changes: {
       keyspaces: catalog.keyspaces.filter((keyspace) => keyspace.name !== name),
       groups: catalog.groups.filter((group) => group.keyspace !== name),
-      ...(catalog.restoring && { restoring: catalog.restoring.filter(({ keyspace }) => keyspace !== name) }),
+      ...(catalog.restoring && {
+        restoring: closedBesides(catalog.restoring, [{ keyspace: name, prefix: "" }]),
+      }),
     },
     detail: isExternal(dropped.replication)
       ? `keyspace ${name} is dropped; its data stays in ${dropped.replication}`

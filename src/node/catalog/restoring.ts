@@ -13,13 +13,14 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { closedKeysText } from "../../core/compat/reasons.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
+import { keyArg } from "../../data/engine/arguments/arguments.ts";
 import type { CommandSpec } from "../../data/engine/contract.ts";
 import { INDEXED_TYPES } from "../../data/engine/keys/header.ts";
 import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
 import { declaredKeysOf } from "../../data/engine/state/scope.ts";
 import { holdsWholeShard, namedKeys } from "../../data/engine/transactions/holds.ts";
 import { selectorOf } from "../../data/shard/backup/selection.ts";
-import type { CatalogCommand, RestoreCommand } from "./command-types.ts";
+import type { CatalogCommand, ClaimedKeys, RestoreCommand } from "./command-types.ts";
 import { openHandovers } from "./handovers.ts";
 import { contradiction, type Outcome, type Refusal } from "./refusal.ts";
 import { type Catalog, type ClosedKeys, DEFAULT_KEYSPACE, keyspaceNamed } from "./state.ts";
@@ -38,32 +39,77 @@ export const covers = ({ keyspace, prefix, match }: ClosedKeys, other: ClosedKey
   other.prefix.startsWith(prefix) &&
   (match === undefined || other.match?.every((pattern) => match.includes(pattern)) === true);
 
+/** Whether the selections may have a key in common. */
+export const overlaps = (one: ClosedKeys, other: ClosedKeys): boolean =>
+  one.keyspace === other.keyspace &&
+  (one.prefix.startsWith(other.prefix) || other.prefix.startsWith(one.prefix));
+
+/** The ids of the runs that have closed these keys, whether or not they are stopped. */
+export const ownersOf = (closed: readonly ClosedKeys[]): string[] => [
+  ...new Set(closed.flatMap(({ owner }) => owner?.id ?? [])),
+];
+
+/** Whether the run still has all the keys that it has closed. */
+export const isRunning = (restoring: readonly ClosedKeys[], run: string): boolean =>
+  restoring.some(({ owner, isStopped }) => owner?.id === run && !isStopped);
+
+/** Begins the token of each `.restore` that a run sends, so that all nodes can refuse those of a stopped one. */
+export const RUN_TOKEN = "run/";
+
+/** What stays closed once `keys` are closed anew, opened or dropped. Runs that lose any key are stopped (B25). */
+export function closedBesides(restoring: readonly ClosedKeys[], keys: readonly ClosedKeys[]): ClosedKeys[] {
+  const losers = new Set(ownersOf(restoring.filter((closed) => keys.some((each) => overlaps(each, closed)))));
+  for (const id of ownersOf(keys)) losers.delete(id);
+  return restoring
+    .filter((closed) => !keys.some((each) => covers(each, closed) && (!each.inUse || closed.inUse)))
+    .map((closed) => {
+      const { isClearing: _isClearing, ...rest } = closed;
+      return losers.has(closed.owner?.id ?? "") ? { ...rest, isStopped: true } : closed;
+    });
+}
+
+/** A claim holds only if the keys have the owners that its run has checked them with. */
+function mayChange(restoring: readonly ClosedKeys[], run: string, keys: readonly ClaimedKeys[]): boolean {
+  const isOwner = isRunning(restoring, run);
+  return keys.every(({ succeeds, ...each }) => {
+    if (succeeds === undefined) return isOwner;
+    const others = ownersOf(restoring.filter((closed) => overlaps(each, closed))).filter((id) => id !== run);
+    return others.every((id) => succeeds.includes(id)) && (isOwner || others.length === succeeds.length);
+  });
+}
+
 export function changeRestoring(catalog: Catalog, { type, keys }: RestoreCommand): Outcome {
-  const { restoring = [], version } = catalog;
+  const { restoring = [], restored = [], version } = catalog;
+  const done = { detail: "the keys that are being restored", catalogVersion: version + 1 };
+  const run = keys[0]?.owner?.id;
+  if (run !== undefined) {
+    // A command that is repeated after a lost answer, or that arrives late.
+    if (type === "restore-open" && restored.some((each) => each.run === run)) return { ...done, changes: {} };
+    if (restored.some((each) => each.run === run) || !mayChange(restoring, run, keys))
+      return { code: "fenced", message: "The restore does not own these keys." };
+  }
   const coming = openHandovers(catalog).find(
     ({ name, phase }) =>
       phase !== "settling" && keyspaceNamed(catalog, name) === undefined && wouldHide(keys, name),
   );
   if (type === "restore-close" && coming !== undefined)
     return { code: "contended", message: `The keyspace "${coming.name}" is being created: wait for that.` };
-  const others = restoring.filter(
-    (closed) => !keys.some((each) => covers(each, closed) && (!each.inUse || closed.inUse)),
-  );
-  const after = type === "restore-close" ? [...others, ...keys] : others;
-  if (after.length > MAX_CLOSED) return contradiction("Too many restores are unfinished (kvorum doctor).");
+  const others = closedBesides(restoring, keys);
+  if (type === "restore-open")
+    return { ...done, changes: { restoring: others, restored: withEnded(catalog, keys) } };
+  if (others.length + keys.length > MAX_CLOSED)
+    return contradiction("Too many restores are unfinished (kvorum doctor).");
   return {
-    changes: { restoring: after, ...(type === "restore-open" && { restored: withEnded(catalog, keys) }) },
-    detail: "the keys that are being restored",
-    catalogVersion: version + 1,
+    ...done,
+    changes: { restoring: [...others, ...keys.map(({ succeeds: _seen, ...each }) => each)] },
   };
 }
 
 function withEnded(catalog: Catalog, opened: readonly ClosedKeys[]): NonNullable<Catalog["restored"]> {
-  const versions = new Map(catalog.restored?.map(({ keyspace, version }) => [keyspace, version]));
-  for (const { keyspace } of opened) versions.set(keyspace, catalog.version + 1);
-  return catalog.keyspaces.flatMap(({ name }) =>
-    versions.has(name) ? { keyspace: name, version: versions.get(name)! } : [],
-  );
+  const ends = new Map(catalog.restored?.map((each) => [each.keyspace, each]));
+  for (const { keyspace, owner } of opened)
+    ends.set(keyspace, { keyspace, version: catalog.version + 1, ...(owner && { run: owner.id }) });
+  return catalog.keyspaces.flatMap(({ name }) => ends.get(name) ?? []);
 }
 
 /** Whether a restore of the keyspace was unfinished in any version of the catalog from `since` on. */
@@ -112,17 +158,26 @@ const LISTINGS: ReadonlySet<string> = new Set([
 const sentenceOf = (closed: ClosedKeys | undefined): string | null =>
   closed === undefined ? null : closedKeysText(closed.keyspace);
 
-/** Why the shard must not take the operation, or null. A removal that comes late would hit restored keys. */
+/**
+ * Why the shard must not take the operation, or null. A removal that comes late would hit restored keys, and late
+ * keys would join those of another moment, or undo a client's deletion.
+ */
 export function whyRestoreRefuses(
   closed: ClosedShards | null,
   group: GroupId,
   operation: Operation,
 ): string | null {
-  if (operation.kind !== "command" || operation.spec.name !== ".restore-clear")
-    return closed?.whyClosed(group, operation) ?? null;
-  return namedKeys(operation).writes.every((key) => closed?.isClearing(group, key) === true)
-    ? null
-    : "These keys are not closed for a replacement.";
+  const name = operation.kind === "command" ? operation.spec.name : "";
+  if (name === ".restore-clear")
+    return namedKeys(operation).writes.every((key) => closed?.isClearing(group, key) === true)
+      ? null
+      : "These keys are not closed for a replacement.";
+  if (name === ".restore" || name === ".restore-hidden") {
+    const token = keyArg(callsOf(operation)[0]!.args, 1);
+    if (token.startsWith(RUN_TOKEN) && closed?.isRunning(token.slice(RUN_TOKEN.length)) !== true)
+      return "These keys are not closed for this restore.";
+  }
+  return closed?.whyClosed(group, operation) ?? null;
 }
 
 interface Closure extends ClosedKeys {
@@ -133,8 +188,10 @@ export class ClosedShards {
   readonly keyspaces: readonly string[];
   readonly patterns: NonNullable<NodeStatus["restoringPatterns"]>;
   readonly #byGroup = new Map<GroupId, Closure[]>();
+  readonly #restoring: readonly ClosedKeys[];
 
   constructor(catalog: Catalog, restoring: readonly ClosedKeys[]) {
+    this.#restoring = restoring;
     this.keyspaces = [...new Set(restoring.map(({ keyspace }) => keyspace))];
     const byPrefix = new Set(
       restoring.flatMap(({ keyspace, match }) => (match === undefined ? keyspace : [])),
@@ -183,6 +240,10 @@ export class ClosedShards {
   whyClosedAsWhole(group: GroupId, name: string): string | null {
     if (name === ".flush") return sentenceOf(this.#byGroup.get(group)?.[0]);
     return LISTINGS.has(name) ? sentenceOf(this.wholeOf(group)) : null;
+  }
+
+  isRunning(run: string): boolean {
+    return isRunning(this.#restoring, run);
   }
 
   isClearing(group: GroupId, key: string): boolean {

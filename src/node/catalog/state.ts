@@ -177,6 +177,22 @@ export interface ClosedKeys {
   readonly replacedWith?: number;
   /** The restore may remove them. */
   readonly isClearing?: true;
+  /** There were none before, so they are those of the owner's moment alone. */
+  readonly wasEmpty?: true;
+  /** The run that has closed them last. Absent if the command or the cluster was older than release 1.2. */
+  readonly owner?: RestoreRun;
+  /** The owner has lost some of its keys, to another run or to the operator, and may change nothing more. */
+  readonly isStopped?: true;
+}
+
+/** One run of `kvorum restore`. */
+export interface RestoreRun {
+  readonly id: string;
+  /** Equal for the repetitions of a command, which continue with the same backup and moment. */
+  readonly command: string;
+  readonly backup: string;
+  readonly time: number;
+  readonly startedAt: number;
 }
 
 export interface LargerCluster extends OtherCluster {
@@ -287,8 +303,12 @@ export interface Catalog {
   readonly quarantine?: QuarantineState;
   /** Absent until a restore closes keys. */
   readonly restoring?: readonly ClosedKeys[];
-  /** The version of the catalog in which each keyspace's last restore ended. */
-  readonly restored?: readonly { readonly keyspace: string; readonly version: number }[];
+  /** The version of the catalog in which each keyspace's last restore ended, and the run that ended it. */
+  readonly restored?: readonly {
+    readonly keyspace: string;
+    readonly version: number;
+    readonly run?: string;
+  }[];
   /** While set, this cluster is taken for an accidental second one, and refuses writes (lifecycle/claims.ts). */
   readonly yieldsTo?: LargerCluster | null;
   /** An operator has ended that with `clusterId`, so the cluster never yields again. */

@@ -11,6 +11,7 @@ import {
 } from "../../api/backups.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { refuseGlobs } from "../../data/engine/arguments/glob.ts";
+import type { ClaimedKeys } from "../../node/catalog/command-types.ts";
 import type { ClosedKeys } from "../../node/catalog/state.ts";
 import { momentSchema, type Spec, specSchema, type Users } from "./repository/manifest.ts";
 import { outlinedKeyspaceSchema } from "./repository/outlines.ts";
@@ -182,6 +183,52 @@ export const clearedSchema = z.object({
   cursor: searchCursor.exactOptional(),
 });
 
+const runSchema = z.strictObject({
+  id: z.string().min(1).max(64),
+  command: z.string().max(64).meta({ description: "Equal for the repetitions of a command." }),
+  backup: z.string().max(256),
+  time: z.int().meta({ description: "The moment that is being restored." }),
+  startedAt: z.int(),
+});
+
+const closedKeys = z.strictObject({
+  keyspace: z.string().max(63),
+  prefix: z
+    .string()
+    .max(65_536)
+    .meta({ description: "One character for each byte. Empty: the whole keyspace." }),
+  match,
+  inUse: z
+    .literal(true)
+    .exactOptional()
+    .meta({ description: "The keys stay open, but no keyspace is created over them." }),
+  replacedWith,
+  isClearing: z.literal(true).exactOptional().meta({ description: "The restore may remove the keys." }),
+  wasEmpty: z
+    .literal(true)
+    .exactOptional()
+    .meta({ description: "There were no such keys before the restore." }),
+  owner: runSchema.exactOptional().meta({ description: "Only this run may write the keys and open them." }),
+});
+
+export const claimedKeysSchema = z.array(
+  closedKeys.extend({
+    succeeds: z
+      .array(z.string())
+      .readonly()
+      .exactOptional()
+      .meta({ description: "The present owners, which lose the keys. Absent: `owner` has them already." }),
+  }),
+);
+
+export const unfinishedSchema = z
+  .array(
+    closedKeys.extend({
+      isStopped: z.literal(true).exactOptional().meta({ description: "The owner may change nothing more." }),
+    }),
+  )
+  .readonly();
+
 export const targetSchema = z.object({
   spec: specSchema.nullable().meta({ description: "Null: there is no such keyspace." }),
   hasKeys: z.boolean(),
@@ -200,6 +247,9 @@ export const targetSchema = z.object({
     .exactOptional()
     .meta({ description: "A restore of some of these keys is unfinished." }),
   replacedWith,
+  unfinished: unfinishedSchema
+    .exactOptional()
+    .meta({ description: "Those restores. Absent: the cluster is too old to give closed keys an owner." }),
   others: z
     .array(z.string())
     .exactOptional()
@@ -227,23 +277,6 @@ export const diskSchema = z.object({
     .meta({ description: "For each shard, whether it has a replica." }),
   stored: z.number().exactOptional().meta({ description: "The bytes of its replicas; 0 for a prefix." }),
 });
-
-export const closedKeysSchema = z.array(
-  z.strictObject({
-    keyspace: z.string().max(63),
-    prefix: z
-      .string()
-      .max(65_536)
-      .meta({ description: "One character for each byte. Empty: the whole keyspace." }),
-    match,
-    inUse: z
-      .literal(true)
-      .exactOptional()
-      .meta({ description: "The keys stay open, but no keyspace is created over them." }),
-    replacedWith,
-    isClearing: z.literal(true).exactOptional().meta({ description: "The restore may remove the keys." }),
-  }),
-);
 
 export const MAX_ALARMS = 1000;
 
@@ -323,8 +356,11 @@ export interface RestoreEndpoint {
    * spec.
    */
   create(spec: Spec): Promise<Spec>;
-  /** Resolves once every reachable node refuses these keys to clients. */
-  close(keys: readonly ClosedKeys[]): Promise<void>;
+  /**
+   * Resolves once every reachable node refuses these keys to clients. This and the calls that write or open them
+   * throw `RestoreStopped` for a run that has lost them.
+   */
+  close(keys: readonly ClaimedKeys[]): Promise<void>;
   open(keys: readonly ClosedKeys[]): Promise<void>;
   /** Resolves once all replicas that merge have the same writes. */
   converge(keyspace: string): Promise<void>;

@@ -15,6 +15,16 @@ export class KeyMismatch extends BackupError {}
 /** A node lacks the disk space for a restore, which has therefore not begun. */
 export class NoRoom extends BackupError {}
 
+/** A run of a restore no longer owns the keys that it has closed. */
+export class RestoreStopped extends BackupError {
+  constructor() {
+    super(
+      "this restore was stopped: another one has taken its keys over, or they were reopened or dropped",
+      "`kvorum status` shows whether keys are still closed. Repeat the command only if you still want its backup.",
+    );
+  }
+}
+
 /**
  * A server that stores backups has refused a request, or has failed until the retries ran out. This is no
  * `BackupError`, since it must never be taken for damage.

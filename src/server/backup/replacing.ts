@@ -14,6 +14,7 @@
  * - Watches report the deletions, and then the restored keys. A `stale` read at a replica that lags may show a
  *   state between the two.
  */
+import { covers } from "../../node/catalog/restoring.ts";
 import type { ClosedKeys } from "../../node/catalog/state.ts";
 import type { Target } from "./endpoint.ts";
 import { BackupError } from "./errors.ts";
@@ -43,21 +44,31 @@ export function checkKeyLength({ name, limits }: Pick<Spec, "name" | "limits">, 
 }
 
 /**
- * Half-replaced keys are a mixture of two states, which adding the missing ones does not mend. A later backup may
- * hold that mixture too.
+ * Half-restored keys are finished from the same moment, or all replaced. Half-replaced keys are a mixture of two
+ * states, which adding the missing ones does not mend. A later backup may hold that mixture too.
  */
 export function checkUnfinished(
-  { keyspace: name, prefix, match }: ClosedKeys,
-  { replacedWith, closedPatterns = [] }: Target,
+  keys: ClosedKeys,
+  { replacedWith, closedPatterns = [], unfinished = [] }: Target,
   replaces: boolean,
   time: number,
 ): void {
+  const { keyspace: name, prefix, match } = keys;
   // Other patterns may select some of the same keys, which would stay closed after this restore.
   if (closedPatterns.some((pattern) => prefix !== "" || match?.includes(pattern) === false))
     throw new BackupError(
       `a restore of ${closedPatterns.map((each) => `--match '${typed(each)}'`).join(" ")} is unfinished in ${name}; nothing was restored`,
       `Wait for it, or repeat its command, or give it up: kvorum keyspace reopen ${name}`,
     );
+  for (const closed of unfinished) {
+    const { wasEmpty, owner } = closed;
+    if (!wasEmpty || owner === undefined || owner.time === time || (replaces && covers(keys, closed)))
+      continue;
+    throw new BackupError(
+      `keys of ${name} are being restored as of ${timeText(owner.time)}; nothing was restored`,
+      `Finish that with --at ${timeText(owner.time)}, or start over with --replace, or give it up: kvorum keyspace reopen ${name}`,
+    );
+  }
   if (replacedWith === undefined || (replaces && time <= replacedWith)) return;
   throw new BackupError(
     `keys of ${name} are being replaced with those of ${timeText(replacedWith)}; nothing was restored`,

@@ -122,7 +122,8 @@ class Replay {
     const outlines = await this.#source.outlines(manifest, time);
     const wanted = [...(await outlines.at(time, (name) => only?.includes(name) ?? true))];
     const kept = wanted.flatMap(([, each]) => each ?? []);
-    for (const each of kept) await this.#rebuild(level, each, manifest, outlines);
+    for (const each of kept)
+      if (each.time > manifest.time) await this.#rebuild(level, each, manifest, outlines);
     const notes = await this.#applyLog(manifest, time, kept, outlines);
     for (const name of only === undefined ? outlines.droppedBy(time) : [])
       notes.add(`${name} had been dropped; --keyspace ${name} restores its last state`);
@@ -130,15 +131,15 @@ class Replay {
     for (const [name, each] of wanted) {
       const saved = manifest.keyspaces.find(({ spec }) => spec.name === name);
       if (each === null) notes.add(`${name} is left out: it had been created, and was not yet stored`);
-      else if (each.shards.length === 0) {
-        notes.add(
-          `${name} is as of ${timeText(manifest.time)}: changes of ${each.spec.replication} keyspaces are not kept`,
-        );
-        await this.#copy(saved!.shards.flat());
-        keyspaces.push(saved!);
-      } else {
-        if (each.time < time) notes.add(`${name} is as of ${timeText(each.time)}: ${whyEarlier(each)}`);
-        keyspaces.push(await this.#save(each, saved?.keys));
+      else {
+        if (each.shards.length === 0)
+          notes.add(
+            `${name} is as of ${timeText(manifest.time)}: changes of ${each.spec.replication} keyspaces are not kept`,
+          );
+        else if (each.time < time) notes.add(`${name} is as of ${timeText(each.time)}: ${whyEarlier(each)}`);
+        const isUnchanged = each.shards.length === 0 || each.time === manifest.time;
+        if (isUnchanged) await this.#copy(saved!.shards.flat());
+        keyspaces.push(isUnchanged ? saved! : await this.#save(each, saved?.keys));
       }
     }
     await this.#copy(manifest.code);

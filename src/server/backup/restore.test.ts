@@ -10,6 +10,7 @@ import { plain } from "../../sim/stories.testkit.ts";
 import { commandCall } from "../../sim/workloads/workload.ts";
 import { Backups } from "./cluster/backups.ts";
 import { Holder } from "./cluster/holder.ts";
+import { RUN_TOKEN } from "../../node/catalog/restoring.ts";
 import { Restores } from "./cluster/restores.ts";
 import { Interruption } from "./errors.ts";
 import { CLOSED, Scene } from "./restore.testkit.ts";
@@ -341,6 +342,23 @@ describe("a restore that replaces", () => {
     expect(problems.find(({ code }) => code === "restoring")?.text).toContain(
       "Keys of p that match 'p:k*' are closed",
     );
+  });
+
+  test("ignores the delayed keys of a run that was taken over, or has ended", async () => {
+    const story = await changed("raft", 1);
+    const owner = (): string => story.host("n1").node!.backup!.catalog.restoring![0]!.owner!.id;
+    const write = (run: string) => onShard(story, ".restore", "0", RUN_TOKEN + run);
+    await expect(story.restore({ replaces }, "keys")).rejects.toThrow("killed");
+    const first = owner();
+    expect(await write(first)).toEqual([]);
+    await expect(story.restore({ replaces }, "open")).rejects.toThrow("killed");
+    const second = owner();
+    expect([await write(first), await write(second)]).toEqual([
+      expect.stringMatching("not closed for this"),
+      [],
+    ]);
+    await story.restore({ replaces });
+    expect(await write(second)).toMatch("not closed for this");
   });
 
   test("ignores a delayed removal command", async () => {

@@ -2,6 +2,7 @@
  * Restores a backup into a cluster. All preconditions are checked before the first write, and no write
  * replaces a key: a restore that replaces first removes the keys, while they are closed.
  */
+import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { namesOfOwner } from "../../api/objects/keys.ts";
 import { REPLICATED_PREFIX } from "../../api/objects/replicated.ts";
@@ -14,7 +15,8 @@ import { typeName } from "../../data/engine/keys/header.ts";
 import { type KeySelection, selectorOf } from "../../data/shard/backup/selection.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { localityOf } from "../../node/catalog/locality.ts";
-import { type ClosedKeys, DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";
+import { covers, overlaps, ownersOf, RUN_TOKEN } from "../../node/catalog/restoring.ts";
+import { type ClosedKeys, DEFAULT_KEYSPACE, type RestoreRun } from "../../node/catalog/state.ts";
 import { inParallel, withRetries, type Supervision } from "./attempts.ts";
 import { decodeChunk, encodeChunk } from "./chunks.ts";
 import { damageFinder, noteOnDamaged } from "./damaged-keys.ts";
@@ -28,7 +30,7 @@ import {
   type Tally,
   type Target,
 } from "./endpoint.ts";
-import { BackupError, Interruption } from "./errors.ts";
+import { BackupError, Interruption, RestoreStopped } from "./errors.ts";
 import { checkKeyLength, checkMatches, checkUnfinished } from "./replacing.ts";
 import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./repository/manifest.ts";
 import type { Repository } from "./repository/repository.ts";
@@ -54,6 +56,10 @@ export interface Plan {
   readonly users: boolean;
   /** Whether the destinations may already contain keys. */
   readonly merges: boolean;
+  /** Equal for the repetitions of a command. The cluster keeps it while the restore is unfinished. */
+  readonly command?: string;
+  /** The command has begun a restore of this moment whose keys have no owner (`compat/bookmarks.ts`). */
+  readonly isBookmarked?: boolean;
   /** Removes the keys that the destinations have. */
   readonly replaces?: boolean;
   /** Closes also destinations that have keys. */
@@ -166,6 +172,11 @@ export class Restore {
   readonly #leftOut: Transfer[] = [];
   /** Null until `close`. False: the cluster is too old to close keys. */
   #closes: boolean | null = null;
+  readonly #run: RestoreRun;
+  /** Set by `close`, unless the cluster is too old to give closed keys an owner. */
+  #owned: Pick<ClosedKeys, "owner"> = {};
+  /** The transfers whose destinations have only what an earlier run has restored of the same moment. */
+  readonly #continued = new Set<Transfer>();
   readonly #hints = new Map<string, Alarms["hints"]>();
   /** The keyspaces whose keys `#divert` has looked for, each with the prefix of the transfer. */
   readonly #searched = new Set<string>();
@@ -189,6 +200,14 @@ export class Restore {
     this.#plan = plan;
     this.#supervision = supervision;
     this.#transfers = [...plan.transfers];
+    const { command = "", manifest } = plan;
+    this.#run = {
+      id: randomUUID(),
+      command,
+      backup: manifest.id,
+      time: manifest.time,
+      startedAt: Date.now(),
+    };
   }
 
   /** Writes nothing. */
@@ -388,7 +407,8 @@ export class Restore {
         `${into.name} (${summaryOf(spec)}) cannot hold the backup's keys (${summaryOf(saved.spec)})`,
         aside,
       );
-    if (!target.hasKeys || this.#plan.merges || this.#replaces) return target;
+    const isContinued = this.#isContinued(transfer, target);
+    if (!target.hasKeys || this.#plan.merges || this.#replaces || isContinued) return target;
     const present =
       spec === null ? { keyspace: DEFAULT_KEYSPACE, prefix: keyPrefixOf(into.name) } : keysOf(transfer);
     if (match !== undefined && !(await this.#find({ ...present, match })))
@@ -401,6 +421,21 @@ export class Restore {
       `${found}, which may be newer; nothing was restored`,
       `--merge keeps them and adds what is missing. --replace deletes them first. ${aside}`,
     );
+  }
+
+  /** Once this run has closed the keys, the target no longer shows what came before it. */
+  #isContinued(transfer: Transfer, { unfinished = [], closes, isClosed }: Target): boolean {
+    if (ownersOf(unfinished).includes(this.#run.id)) return this.#continued.has(transfer);
+    const isContinued =
+      unfinished.some(
+        (each) => each.wasEmpty && each.owner?.time === this.#run.time && covers(each, keysOf(transfer)),
+      ) ||
+      (this.#plan.isBookmarked === true &&
+        ownersOf(unfinished).length === 0 &&
+        (isClosed ?? closes !== true));
+    if (isContinued) this.#continued.add(transfer);
+    else this.#continued.delete(transfer);
+    return isContinued;
   }
 
   /** Adds a transfer for each of these keyspaces that would hide keys of the transfer in `default`. */
@@ -456,32 +491,45 @@ export class Restore {
     const targets = await this.#inspectAll();
     this.#closes = targets.every(({ closes }) => closes === true);
     if (!this.#closes) return;
+    const unfinished = targets.flatMap((target) => target.unfinished ?? []);
+    if (targets.every((target) => target.unfinished !== undefined)) this.#owned = { owner: this.#run };
     const keys = this.#replaces
       ? this.#replacedKeys()
-      : this.#transfers.flatMap((transfer, at) =>
-          targets[at]!.hasKeys && this.#plan.closesAll !== true && transfer.match === undefined
-            ? [{ ...keysOf(transfer), inUse: true as const }, ...objectsAmong(keysOf(transfer))]
-            : keysOf(transfer),
-        );
+      : this.#transfers.flatMap((transfer, at) => this.#addedKeys(transfer, targets[at]!));
+    const claims = keys.map((each) => {
+      const succeeds = ownersOf(unfinished.filter((closed) => overlaps(each, closed)));
+      return { ...each, ...(each.owner && { succeeds }) };
+    });
     try {
-      await this.#withRetries(() => this.#endpoint.close(keys));
+      await this.#withRetries(() => this.#endpoint.close(claims));
       // A client may have written, or created a keyspace, just before.
       for (const [at, { others = [] }] of (await this.#inspectAll()).entries())
         await this.#divert(this.#transfers[at]!, others);
       if (this.#transfers.length > targets.length) await this.close();
     } catch (error) {
       // An interrupted restore may have closed them.
-      if (!this.#plan.merges && !targets.some(({ isClosed }) => isClosed))
+      const isUndone = !this.#plan.merges && !targets.some(({ isClosed }) => isClosed);
+      if (isUndone && !(error instanceof RestoreStopped))
         await this.#withRetries(() => this.#endpoint.open(keys));
       throw error;
     }
   }
 
+  #addedKeys(transfer: Transfer, { hasKeys }: Target): ClosedKeys[] {
+    const keys = keysOf(transfer);
+    const wasEmpty = !hasKeys || this.#continued.has(transfer);
+    if (wasEmpty) return [{ ...keys, ...this.#owned, ...(this.#owned.owner && { wasEmpty }) }];
+    const isClosed = this.#plan.closesAll === true || transfer.match !== undefined;
+    const all = isClosed ? [keys] : [{ ...keys, inUse: true as const }, ...objectsAmong(keys)];
+    return all.map((each) => ({ ...each, ...this.#owned }));
+  }
+
   #replacedKeys(): ClosedKeys[] {
-    return this.#transfers.map((transfer) => ({
-      ...keysOf(transfer),
-      replacedWith: this.#plan.manifest.time,
-    }));
+    return this.#ownKeys().map((keys) => ({ ...keys, replacedWith: this.#plan.manifest.time }));
+  }
+
+  #ownKeys(): ClosedKeys[] {
+    return this.#transfers.map((transfer) => ({ ...keysOf(transfer), ...this.#owned }));
   }
 
   /** Returns how many keys were removed for each transfer. */
@@ -513,7 +561,7 @@ export class Restore {
   }
 
   async #open(): Promise<void> {
-    await this.#withRetries(() => this.#endpoint.open(this.#transfers.map(keysOf)));
+    await this.#withRetries(() => this.#endpoint.open(this.#ownKeys()));
     this.#hasOpened = true;
     for (const [keyspace, all] of this.#hints)
       for (let at = 0; at < all.length; at += MAX_ALARMS)
@@ -593,7 +641,9 @@ export class Restore {
     const destination = {
       keyspace: into.name,
       floor: this.#plan.floor,
-      token: `${manifest.id}/${manifest.time}/${saved.spec.name}`,
+      token: this.#owned.owner
+        ? RUN_TOKEN + this.#run.id
+        : `${manifest.id}/${manifest.time}/${saved.spec.name}`,
     };
     const total = emptyTally();
     await this.#withRetries(() => this.#endpoint.settle(destination));

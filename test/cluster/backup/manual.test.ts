@@ -17,12 +17,14 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { choosePoint } from "../../../src/cli/admin/backup/choose.ts";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../../src/core/replication/recovery-leap.ts";
+import { SINCE } from "../../../src/core/versions.ts";
 import { call } from "../../../src/data/data.testkit.ts";
 import { callIn } from "../../../src/data/engine/database-call.ts";
 import { linkTo, type Piece } from "../../../src/data/engine/keys/backup-pieces.ts";
 import { newCollectionHeader } from "../../../src/data/engine/keys/header.ts";
 import { SET } from "../../../src/data/types/set/sets.ts";
 import { createNode } from "../../../src/entries/embedded/create-node.ts";
+import * as catalogState from "../../../src/node/catalog/state.ts";
 import { Node } from "../../../src/node/node.ts";
 import { encodeChunk } from "../../../src/server/backup/chunks.ts";
 import { Restores } from "../../../src/server/backup/cluster/restores.ts";
@@ -478,13 +480,43 @@ test("rerunning a restore resumes with the same backup, until it has succeeded",
   loseOneChunk(() => Promise.reject(new BackupError("the disk is full", "")));
   await expect(source.cli(line)).rejects.toThrow("incomplete");
   await expect(source.redis.set("continued:other", 1)).rejects.toThrow("closed until");
-  await source.cli("keyspace reopen continued");
-  await source.redis.set("continued:other", 1);
-  await source.cli("backup backups-c --keyspace events --keep 1");
-  await expect(source.cli(`${line} --at ${id}`)).rejects.toThrow("already has keys");
+  const newer = await backUp("backups-c --keyspace events --keep 1");
+  await expect(source.cli(`${line} --merge --at ${newer.id}`)).rejects.toThrow("are being restored as of");
   expect(await source.cli(line)).toMatch(new RegExp(`${id}[^]*1 key restored`));
   await expect(source.cli(line)).rejects.toThrow("already has keys");
   expect(await source.cli("backup prune backups-c --keep 1")).toContain("removed 1 backup");
+});
+
+test("a restore does not continue in a keyspace that was reopened, while another is still closed", async () => {
+  const { cli, send } = await start();
+  const line = "restore backups --keyspace events,flags";
+  vi.spyOn(Restores.prototype, "open").mockRejectedValueOnce(new BackupError("the disk is full", ""));
+  await expect(cli(line)).rejects.toThrow("incomplete");
+  await cli("keyspace reopen flags");
+  await send("del flags:a");
+  await expect(cli(line)).rejects.toThrow("flags already has keys");
+  expect(await cli("restore backups --keyspace events")).toContain("1 already there");
+  expect([await send("exists flags:a"), await send("exists events:z")]).toEqual([0, 1]);
+});
+
+test("a cluster whose keys have no owner continues by the bookmark, unless they were reopened", async () => {
+  const { cli, send } = await start();
+  const version = vi.spyOn(catalogState, "clusterVersion").mockReturnValue(SINCE.ownedRestores - 1);
+  onTestFinished(() => version.mockRestore());
+  const line = "restore backups-b --keyspace flags";
+  const { id } = await backUp("backups-b --keyspace flags");
+  const interrupt = (command: string): Promise<unknown> => {
+    vi.spyOn(Restores.prototype, "open").mockRejectedValueOnce(new BackupError("the disk is full", ""));
+    return expect(cli(command)).rejects.toThrow("incomplete");
+  };
+  await interrupt(line);
+  await backUp("backups-b --keyspace flags");
+  expect(await cli(line)).toMatch(new RegExp(`${id}[^]*2 already there`));
+  await interrupt(`${line} --replace`);
+  await cli("keyspace reopen flags");
+  const newest = await backUp("backups-b --keyspace flags");
+  expect(await cli(`${line} --replace`)).toContain(newest.id);
+  expect(await send("get flags:b")).toBe("1");
 });
 
 test("a restore whose backup is removed in spite of its pin says so, and its advice works", async () => {
@@ -495,7 +527,10 @@ test("a restore whose backup is removed in spite of its pin says so, and its adv
     rmSync(join(root, `backups-p/manifests/${id}.json`));
     throw new BackupError("a chunk is missing", "");
   });
-  await expect(source.cli(line)).rejects.toThrow(/was removed[^]*with --merge and without --at/);
+  await expect(source.cli(line)).rejects.toThrow(
+    /was removed[^]*keyspace reopen[^]*with --merge and without --at/,
+  );
+  await source.cli("keyspace reopen unpinned");
   expect(await source.cli(`${line} --merge`)).toContain("unpinned: 1 key restored");
 });
 

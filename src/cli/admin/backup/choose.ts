@@ -1,9 +1,10 @@
 /** Selects a backup from a directory, and the point in time after it to restore. */
 import { RECOVERY_LEAP } from "../../../core/replication/recovery-leap.ts";
+import type { RestoreRun } from "../../../node/catalog/state.ts";
 import { BackupError, unlessMissing } from "../../../server/backup/errors.ts";
 import { countOf, type Manifest, stampOf, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Outlines } from "../../../server/backup/repository/outlines.ts";
-import type { Pin } from "../../../server/backup/repository/pins.ts";
+import { type Pin, PIN_LIFETIME_MS } from "../../../server/backup/repository/pins.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
 import { CliError } from "../../shared/failure.ts";
 import { timeOf } from "./times.ts";
@@ -17,6 +18,20 @@ export interface Point {
   readonly time: number;
   /** Milliseconds by which `time` precedes the requested time. */
   readonly shortfall: number;
+  /** No changes were being recorded at the requested time. */
+  readonly isInGap: boolean;
+}
+
+export type EarlierRun = Pick<RestoreRun, "backup" | "time" | "startedAt">;
+
+/**
+ * The point of an unfinished restore, which its command continues although "10m ago" has moved on and newer backups
+ * may exist. Once its pin has expired, the same command is more likely to mean another restore.
+ */
+export async function pointOfRun(repository: Repository, run: EarlierRun | undefined): Promise<Point | null> {
+  if (run === undefined || Date.now() - run.startedAt > PIN_LIFETIME_MS) return null;
+  if (!(await repository.ids()).includes(run.backup)) return null;
+  return { manifest: await repository.manifest(run.backup), time: run.time, shortfall: 0, isInGap: false };
 }
 
 /** A backup, and the last moment of it that may be chosen. */
@@ -25,6 +40,8 @@ interface Candidate {
   readonly outlines: Outlines;
   /** The last moment up to the limit, and the last of those that has the keyspaces. */
   readonly last: number;
+  /** Whether the log goes on from `last` at its usual pace. */
+  readonly goesOn: boolean;
   readonly time: number;
 }
 
@@ -36,10 +53,11 @@ async function newestWith(
   limit: number | null,
 ): Promise<Candidate | undefined> {
   const candidateOf = async (manifest: Manifest): Promise<Candidate | undefined> => {
-    const last = limit === null ? manifest.time : await repository.momentUpTo(manifest, limit);
+    const log = limit === null ? null : repository.changes(manifest);
+    const { moment: last, goesOn } = (await log?.seek(limit!)) ?? { moment: manifest.time, goesOn: false };
     const outlines = await repository.outlines(manifest, last);
     const time = await outlines.lastWith(keyspaces, last);
-    return time === null ? undefined : { manifest, outlines, last, time };
+    return time === null ? undefined : { manifest, outlines, last, goesOn, time };
   };
   let partial: Manifest | undefined;
   for (const id of ids.toReversed()) {
@@ -94,7 +112,8 @@ export async function choosePoint(
   // An earlier moment may be from before one of the keyspaces was created.
   const best = await outlines.bestFor(isNeeded, found.time);
   const time = (await outlines.lastWith(keyspaces, best)) === best ? best : found.time;
-  return { manifest, time, shortfall: (limit ?? time) - time };
+  const shortfall = (limit ?? time) - time;
+  return { manifest, time, shortfall, isInGap: shortfall > 0 && (time < last || !found.goesOn) };
 }
 
 /**

@@ -4,6 +4,7 @@ import {
   type FailedBackup,
   type FinishedBackup,
   MAX_FAILURE_LENGTH,
+  DEFAULT_RESOLUTION_MS,
   MAX_RESOLUTION_MS,
 } from "../../../api/backups.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
@@ -51,7 +52,7 @@ interface Flags extends ClusterFlags, KeyFlag {
 }
 
 const FOLLOW_PERIOD_MS = 3_600_000;
-const RESOLUTION_MS = { least: 100, usual: 1000, most: MAX_RESOLUTION_MS } as const;
+const RESOLUTION_MS = { least: 100, usual: DEFAULT_RESOLUTION_MS, most: MAX_RESOLUTION_MS } as const;
 
 const KEEP_OPTION = ["--keep <count>", "remove all but so many of the newest backups"] as const;
 const TEST_OPTION = ["--test", "also restore into a temporary node, and compare"] as const;

@@ -1,6 +1,8 @@
 /** A client of a cluster's backup routes, which fails over to another node of the same cluster. */
 import { Agent } from "node:http";
 import { Agent as SecureAgent } from "node:https";
+import { SINCE } from "../../../core/versions.ts";
+import type { ClosedKeys } from "../../../node/catalog/state.ts";
 import { inParallel } from "../../../server/backup/attempts.ts";
 import type {
   BackupEndpoint,
@@ -8,7 +10,7 @@ import type {
   RestoreEndpoint,
   TargetHistory,
 } from "../../../server/backup/endpoint.ts";
-import { BackupError, Interruption } from "../../../server/backup/errors.ts";
+import { BackupError, Interruption, RestoreStopped } from "../../../server/backup/errors.ts";
 import { whyUnreachable } from "../../shared/remote/endpoint-probe.ts";
 import { checkLogin, fetchStatus, reachNode, urlOfHost, countKeys } from "../../shared/remote/http-client.ts";
 import { requestJson } from "../../shared/remote/http-request.ts";
@@ -22,6 +24,10 @@ export interface Cluster extends BackupEndpoint, ReportEndpoint, RestoreEndpoint
   id(): Promise<string>;
   /** Null: the node is older than 1.0.0. */
   history(keyspace: string): Promise<TargetHistory | null>;
+  /** The keys of all unfinished restores. Null: the cluster is too old to give them an owner. */
+  unfinished(): Promise<readonly ClosedKeys[] | null>;
+  /** Their keyspaces when the command began, as any release tells them. Null: the cluster is too old to close keys. */
+  readonly restoring: readonly string[] | null;
 }
 
 export async function withCluster<T>(
@@ -67,8 +73,12 @@ export async function withCluster<T>(
     if (isOptional && answer.status === 404) return null as Answer;
     if (answer.status === 404)
       throw new BackupError(`${url} runs a version without online backups`, "Upgrade all nodes first.");
-    const { message = `HTTP status ${answer.status}`, hint = "See the node's log." } =
-      (answer.body as { error?: { message?: string; hint?: string } } | null)?.error ?? {};
+    const {
+      code,
+      message = `HTTP status ${answer.status}`,
+      hint = "See the node's log.",
+    } = (answer.body as { error?: { code?: string; message?: string; hint?: string } } | null)?.error ?? {};
+    if (code === "fenced") throw new RestoreStopped();
     const mayPass = answer.status > 500 || answer.status === 408;
     throw mayPass ? await interruption(url, message) : new BackupError(message, hint);
   }
@@ -100,6 +110,9 @@ export async function withCluster<T>(
         post("restore/inspect", { keyspace, prefix, ...(regions && { regions }) }),
       disks: (keyspace, prefix) => post("restore/disks", { keyspace, prefix }),
       history: (keyspace) => post("restore/history", { keyspace }, { isOptional: true }),
+      unfinished: () => post("restore/unfinished", {}, { isOptional: true }),
+      restoring:
+        (status.upgrade?.clusterVersion ?? 0) < SINCE.closedRestores ? null : (status.restoring ?? []),
       create: (spec) => post("restore/create", spec),
       close: (keys) => post("restore/close", keys),
       open: (keys) => post("restore/open", keys),

@@ -1,16 +1,12 @@
 /** `kvorum restore`: a backup, or a part of it, into a running cluster. */
-import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
-import { homedir } from "node:os";
-import { dirname, join } from "node:path";
 import type { Command } from "commander";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
-import { hasCode } from "../../../server/backup/errors.ts";
+import { RestoreStopped } from "../../../server/backup/errors.ts";
 import { floorOf, leastTokenOf } from "../../../server/backup/fencing.ts";
 import { withPoint } from "../../../server/backup/point.ts";
 import { checkComplete } from "../../../server/backup/replacing.ts";
 import { countOf, sha256, timeText } from "../../../server/backup/repository/manifest.ts";
-import { PIN_LIFETIME_MS } from "../../../server/backup/repository/pins.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
 import { Restore, type Restored } from "../../../server/backup/restore.ts";
 import type { PendingWork } from "../../../server/backup/schedules.ts";
@@ -20,8 +16,9 @@ import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
 import { addHelp, selector } from "../../shared/help.ts";
 import { duration, plural } from "../../shared/text/units.ts";
-import { choosePinned, choosePoint, endsOfEarlierClusters, type Point } from "./choose.ts";
+import { choosePinned, choosePoint, endsOfEarlierClusters, type Point, pointOfRun } from "./choose.ts";
 import { identityOf, KEY_OPTION, type KeyFlag, S3_HELP, withSource } from "./places.ts";
+import { Bookmark } from "./compat/bookmarks.ts";
 import { checkedSelection, chosenOf, maySelect, type SelectingFlags, transfersOf } from "./selecting.ts";
 import { type ClusterFlags, failureOf, inSession, type Session, withClusterOptions } from "./session.ts";
 
@@ -113,22 +110,28 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
       const { keyspace, prefix, as, at, object, match, replace } = flags;
       const tokens = flags.tokensAbove?.flatMap((each) => each.trim().split(/\s+/)).map(tokenOf) ?? [];
       const target = await withRetries(session, () => cluster.id());
-      const bookmark = new Bookmark(context.env, [
-        target,
-        identityOf(source),
-        keyspace,
-        prefix?.join("\0"),
-        as,
-        at,
-        ...((object ?? replace) ? [object?.join("\0"), replace] : []),
-        ...(match ?? []),
-      ]);
-      const unfinished = await bookmark.read(repository);
+      const command = sha256(
+        JSON.stringify([
+          target,
+          identityOf(source),
+          keyspace,
+          prefix?.join("\0"),
+          as,
+          at,
+          ...((object ?? replace) ? [object?.join("\0"), replace] : []),
+          ...(match ?? []),
+        ]),
+      );
       const isNeeded = (name: string): boolean => maySelect(flags, name);
+      const closed = await withRetries(session, () => cluster.unfinished());
+      const bookmark = new Bookmark(context.env, command, closed, cluster.restoring);
+      const bookmarked = await bookmark.read((name) => (as === undefined ? isNeeded(name) : name === as));
+      const earlier = closed?.find(({ owner }) => owner?.command === command)?.owner ?? bookmarked;
+      const unfinished = await pointOfRun(repository, earlier);
       const choose = async (): Promise<Point> =>
         unfinished ?? choosePoint(repository, keyspace ?? [], at, isNeeded);
       // A dry run has a pin of its own, so as not to remove that of a restore which is running.
-      const { point, pin } = await choosePinned(repository, choose, flags.dryRun ? undefined : bookmark.name);
+      const { point, pin } = await choosePinned(repository, choose, flags.dryRun ? undefined : command);
       let isUnfinished = unfinished !== null && flags.dryRun !== true;
       try {
         const backup = { id: point.manifest.id, time: timeText(point.time) };
@@ -139,9 +142,10 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           session.say(
             `backup ${backup.id} ${point.time === point.manifest.time ? "of" : "with changes up to"} ${backup.time}`,
           );
-        if (point.shortfall > NEAR_MS)
+        if (point.isInGap || point.shortfall > NEAR_MS)
           session.warn(
-            `note: the last moment kept is ${duration(point.shortfall)} before the time asked for`,
+            `note: ${point.isInGap ? "no changes were recorded at that time, so " : ""}` +
+              `the last moment kept is ${duration(point.shortfall)} before the time asked for`,
           );
 
         const isWhole = (keyspace ?? prefix ?? match ?? as) === undefined;
@@ -189,7 +193,9 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             transfers,
             code: isWhole,
             users: isWhole && flags.users,
-            merges: !replace && (flags.merge === true || unfinished !== null),
+            command,
+            isBookmarked: unfinished !== null && earlier === bookmarked,
+            merges: flags.merge === true,
             replaces: replace === true,
             closesAll: flags.close === true,
             floor,
@@ -261,8 +267,9 @@ async function runResumably(
   point: Point,
   replaces: boolean,
 ): Promise<Restored> {
-  const isMarked = await bookmark.write(point);
+  await bookmark.write(point);
   const result = await restore.run().catch(async (error: unknown) => {
+    if (error instanceof RestoreStopped) throw error;
     const { message, advice, exitCode } = failureOf(error);
     if (restore.hasOpened)
       throw new CliError(
@@ -277,21 +284,21 @@ async function runResumably(
         `the restore is incomplete: the backup ${point.manifest.id} was removed while it was being read`,
         replaces
           ? "Run `kvorum keyspace reopen`, and repeat the command with --at and a backup from before this restore."
-          : "To add the missing keys from the newest backup, repeat the command with --merge and without --at. " +
+          : "To add the missing keys from the newest backup, run `kvorum keyspace reopen`, and repeat the command " +
+              "with --merge and without --at. " +
               "For the keys of one moment, restore into an empty cluster or keyspace.",
         exitCode,
         error,
       );
-    const how = isMarked ? "; on another machine or after a day," : "";
     throw new CliError(
       `the restore is incomplete: ${message}`,
       `${advice} Its keys stay closed (kvorum doctor). ` +
-        `To continue, repeat the command${how} with ${replaces ? "" : "--merge "}--at ${timeText(point.time)}`,
+        `To continue, repeat the command. If it then chooses another moment, repeat it with ${replaces ? "" : "--merge "}--at ${timeText(point.time)}`,
       exitCode,
       error,
     );
   });
-  if (isMarked) await bookmark.remove();
+  await bookmark.remove();
   return result;
 }
 
@@ -323,53 +330,3 @@ const textOf = ({ keyspaces, users, notes }: Restored): string =>
     ...(users.length > 0 ? [`users restored: ${users.join(", ")}`] : []),
     ...notes.map((note) => `note: ${note}`),
   ].join("\n");
-
-/** Later, the same command is more likely to mean another restore, and the backup may have been pruned. */
-const VALID_MS = PIN_LIFETIME_MS;
-
-/**
- * Remembers an unfinished restore, so that repeating the command resumes it at the same point in time,
- * although "10m ago" has moved on and newer backups may exist. The bookmark is not stored with the backups,
- * which may be read-only or a stream.
- */
-class Bookmark {
-  /** Equal for repetitions of a command. */
-  readonly name: string;
-  readonly #file: string;
-
-  /** `command`: everything that distinguishes one restore from another. */
-  constructor(env: CliContext["env"], command: readonly unknown[]) {
-    const home = env["XDG_STATE_HOME"] || join(homedir(), ".local/state");
-    this.name = sha256(JSON.stringify(command));
-    this.#file = join(home, "kvorum/restores", this.name);
-  }
-
-  async read(repository: Repository): Promise<Point | null> {
-    const text = await readFile(this.#file, "utf8").catch((error: unknown) => {
-      if (["ENOENT", "ENOTDIR", "EACCES"].some((code) => hasCode(error, code))) return "";
-      throw error;
-    });
-    const [id = "", time, written = 0] = text.split(" ");
-    if (Date.now() - Number(written) > VALID_MS || !(await repository.ids()).includes(id)) return null;
-    return { manifest: await repository.manifest(id), time: Number(time), shortfall: 0 };
-  }
-
-  /**
-   * Returns false if the bookmark cannot be written, as in a read-only container. That must not prevent a
-   * restore.
-   */
-  async write({ manifest, time }: Point): Promise<boolean> {
-    try {
-      await mkdir(dirname(this.#file), { recursive: true, mode: 0o700 });
-      await writeFile(this.#file, `${manifest.id} ${time} ${Date.now()}`, { flush: true });
-      return true;
-    } catch (error) {
-      if (error instanceof Error && "syscall" in error) return false;
-      throw error;
-    }
-  }
-
-  remove(): Promise<void> {
-    return rm(this.#file, { force: true });
-  }
-}

@@ -6,6 +6,7 @@ import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { isUnderWay } from "../../../core/replication/migration.ts";
 import type { Replication } from "../../../core/replication/replications.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
+import { MergingReplica } from "../../../node/replicas/merging/merging-replica.ts";
 import { Backups } from "../../../server/backup/cluster/backups.ts";
 import { Cutter } from "../../../server/backup/cluster/cut.ts";
 import { SourceReplicas } from "../../../server/backup/cluster/source-replicas.ts";
@@ -87,13 +88,16 @@ class Followed extends Story {
   }
 
   /** Returns the last moment of the log, and a backup of the same state unless a keyspace is down. */
-  async through(faults: () => Promise<void>): Promise<[replayed: Manifest, taken: Manifest | null]> {
+  async through(
+    faults: () => Promise<void>,
+    beforeMoments?: () => Promise<void>,
+  ): Promise<[replayed: Manifest, taken: Manifest | null]> {
     const scene = this.#scene;
     let played!: Promise<Manifest | null>;
     let hasEnded = false;
     await withVirtualGlobals(async () => {
       new Incarnation(scene.application, "operator", 0, "The operator").start(async () => {
-        await Promise.allSettled([(played = scene.withTool(() => this.#play(faults)))]);
+        await Promise.allSettled([(played = scene.withTool(() => this.#play(faults, beforeMoments)))]);
         hasEnded = true;
       });
       await scene.runUntil(() => hasEnded, scene.now + 120_000);
@@ -107,7 +111,7 @@ class Followed extends Story {
     );
   }
 
-  async #play(faults: () => Promise<void>): Promise<Manifest | null> {
+  async #play(faults: () => Promise<void>, beforeMoments?: () => Promise<void>): Promise<Manifest | null> {
     const { backups, supervision } = this.endpoints;
     let turn = 0;
     const load = setInterval(() => {
@@ -116,6 +120,7 @@ class Followed extends Story {
         this.ask(up[turn % up.length]!.name, write);
     }, 150);
     await this.backup.begin(this.scope);
+    await beforeMoments?.();
     await this.moments(2);
     await faults();
     clearInterval(load);
@@ -225,6 +230,38 @@ test.each([
   expect(times).toEqual([reached, complete, count === 3 ? complete : reached]);
   expect(reached - complete).toBeLessThan((count + 4) * 500 + 3000);
 });
+
+test.each(["gossip", "quorum"] as const)(
+  "moments of a %s keyspace neither lack old keys nor have deleted ones while the followed replica lags",
+  async (replication) => {
+    const story = new Followed(replication);
+    story.scope = ["p"];
+    story.do("n2", "set p:deleted-early v");
+    story.pass(2000);
+    const { onMessage } = MergingReplica.prototype;
+    const lag = vi.spyOn(MergingReplica.prototype, "onMessage").mockImplementation(function (
+      this: MergingReplica,
+      ...args
+    ) {
+      if (this["host"].self !== story.host("n1").node!.inquiries.self) onMessage.apply(this, args);
+    });
+    onTestFinished(() => lag.mockRestore());
+    for (const write of ["del p:deleted-early", "set p:kept v", "set p:deleted-late v"])
+      story.do("n2", write);
+    const catchUp = async (): Promise<void> => {
+      await until(() => story.follower.trouble?.includes("lags behind") === true);
+      story.ask("n2", "del p:deleted-late");
+      await sleep(500);
+      lag.mockRestore();
+      await until(() => story.follower.trouble === null);
+    };
+    await story.through(async () => undefined, catchUp);
+    expect(await story.restoredOf("p:deleted-early", "p:kept", "p:deleted-late")).toEqual([
+      "p:kept p:deleted-late",
+      "p:kept",
+    ]);
+  },
+);
 
 /** The keyspace goes on serving, and answers too late for moments until the returned function is called. */
 function delayProbesOf(...names: string[]): (name: string) => void {

@@ -1,12 +1,13 @@
 /** What backup and restore (`src/server/backup/cluster`) need of a node's insides. */
 import type { AdminResult } from "../../../api/admin.ts";
-import type { GroupId } from "../../../core/ids.ts";
+import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { LoadedRange, RangeRequest, RecordTap } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Done } from "../../../core/world.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import type { BackupCommand } from "../../catalog/backups.ts";
-import type { Catalog, ClosedKeys } from "../../catalog/state.ts";
+import type { ClaimedKeys } from "../../catalog/command-types.ts";
+import type { Catalog } from "../../catalog/state.ts";
 import type { CopyRoom } from "../../replicas/fit.ts";
 import type { WritePause } from "./write-pause.ts";
 
@@ -49,7 +50,7 @@ export interface BackupAccess {
   /** Asks exactly this shard, whatever the keys and their sizes. */
   ask(group: GroupId, call: CommandCall, done: (reply: Reply) => void): void;
   /** Closes keys to clients, or opens them. */
-  setClosed(keys: readonly ClosedKeys[], isClosed: boolean, done: (result: AdminResult) => void): void;
+  setClosed(keys: readonly ClaimedKeys[], isClosed: boolean, done: (result: AdminResult) => void): void;
   /** Records in the catalog that the shard has counted this far. */
   reportNumber(group: GroupId, reached: number, done: (result: AdminResult) => void): void;
   recordBackup(command: BackupCommand, done: (result: AdminResult) => void): void;
@@ -57,6 +58,8 @@ export interface BackupAccess {
   untilKnown(version: number, done: (lagging: readonly string[]) => void): void;
   /** Waits briefly until each replica of a merging shard has all that any has now. Names those that do not. */
   untilConverged(group: GroupId, done: (lagging: readonly string[]) => void): void;
+  /** The same for the replica on one node, and what the running others have. */
+  untilCaughtUp(group: GroupId, at: NodeId, done: (isCaughtUp: boolean) => void): void;
   /** True: the catalog here now has every change from before this call. */
   confirmCatalog(done: (isCurrent: boolean) => void): void;
 }

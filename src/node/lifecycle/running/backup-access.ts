@@ -20,6 +20,8 @@ const NOTICE_MS = 2000;
 const POLL_MS = 10;
 const CONVERGENCE_MS = 5000;
 const CONVERGENCE_POLL_MS = 20;
+/** A replica that tells nothing for this long counts as down, as when its disk hangs. */
+const SILENCE_MS = 200;
 
 export const backupAccess = (requests: Requests, running: Running, catalog: Catalog): BackupAccess => ({
   catalog,
@@ -40,6 +42,7 @@ export const backupAccess = (requests: Requests, running: Running, catalog: Cata
   recordBackup: (command, done) => running.context.change(command, done),
   untilKnown: (version, done) => untilKnown(running.context, version, done),
   untilConverged: (group, done) => untilConverged(running.context, group, done),
+  untilCaughtUp: (group, at, done) => untilCaughtUp(running.context, group, at, done),
   confirmCatalog: (done) => running.administration.readCatalog(done),
 });
 
@@ -61,31 +64,63 @@ function untilKnown(node: NodeContext, version: number, done: (lagging: readonly
   ask(node.table().catalog.nodes);
 }
 
+type Ask = (peer: NodeId, answer: (isDone: boolean) => void) => void;
+
+/** Asks the nodes until each has said yes. Names those that have not by the deadline. */
+function poll(
+  node: NodeContext,
+  nodes: readonly CatalogNode[],
+  ask: Ask,
+  deadline: number,
+  done: (left: readonly string[]) => void,
+): void {
+  askEach<CatalogNode, boolean>(
+    nodes,
+    ({ id }, answer) => ask(id, answer),
+    (answers) => {
+      const left = nodes.filter((each) => answers.get(each) !== true);
+      if (left.length === 0 || node.clock.now() >= deadline) done(left.map(({ name }) => name));
+      else node.clock.setTimer(CONVERGENCE_POLL_MS, () => poll(node, left, ask, deadline, done));
+    },
+  );
+}
+
+/** `collect` gathers the events that a replica has, and `confirm` asks whether it has all that were gathered. */
+function eventsOf(node: NodeContext, group: GroupId): { holders: CatalogNode[]; collect: Ask; confirm: Ask } {
+  const shard = node.table().group(group);
+  let events = causalContexts.bottom;
+  return {
+    holders: node
+      .table()
+      .catalog.nodes.filter(({ id }) => shard !== undefined && everyHolder(shard).includes(id)),
+    collect: (peer, answer) =>
+      askContext(node, peer, group, (context) => {
+        if (context !== null) events = causalContexts.join(events, fromBytes(causalContexts, context));
+        answer(context !== null);
+      }),
+    confirm: (peer, answer) => askCoverage(node, peer, group, toBytes(causalContexts, events), answer),
+  };
+}
+
 function untilConverged(node: NodeContext, group: GroupId, done: (lagging: readonly string[]) => void): void {
   const deadline = node.clock.now() + CONVERGENCE_MS;
-  const shard = node.table().group(group);
-  const holders = node
-    .table()
-    .catalog.nodes.filter(({ id }) => shard !== undefined && everyHolder(shard).includes(id));
-  type Ask = (peer: NodeId, answer: (isDone: boolean) => void) => void;
-  const poll = (nodes: readonly CatalogNode[], ask: Ask, next: () => void): void =>
-    askEach<CatalogNode, boolean>(
-      nodes,
-      ({ id }, answer) => ask(id, answer),
-      (answers) => {
-        const left = nodes.filter((each) => answers.get(each) !== true);
-        if (left.length === 0) next();
-        else if (node.clock.now() >= deadline) done(left.map(({ name }) => name));
-        else node.clock.setTimer(CONVERGENCE_POLL_MS, () => poll(left, ask, next));
-      },
-    );
-  let events = causalContexts.bottom;
-  const collect: Ask = (peer, answer) =>
-    askContext(node, peer, group, (context) => {
-      if (context !== null) events = causalContexts.join(events, fromBytes(causalContexts, context));
-      answer(context !== null);
-    });
-  const confirm: Ask = (peer, answer) =>
-    askCoverage(node, peer, group, toBytes(causalContexts, events), answer);
-  poll(holders, collect, () => poll(holders, confirm, () => done([])));
+  const { holders, collect, confirm } = eventsOf(node, group);
+  poll(node, holders, collect, deadline, (silent) =>
+    silent.length > 0 ? done(silent) : poll(node, holders, confirm, deadline, done),
+  );
+}
+
+function untilCaughtUp(
+  node: NodeContext,
+  group: GroupId,
+  at: NodeId,
+  done: (isCaughtUp: boolean) => void,
+): void {
+  const start = node.clock.now();
+  const { holders, collect, confirm } = eventsOf(node, group);
+  const others = holders.filter(({ id }) => id !== at && node.isUp(id));
+  const own = node.table().catalog.nodes.filter(({ id }) => id === at);
+  poll(node, others, collect, start + SILENCE_MS, () =>
+    poll(node, own, confirm, start + CONVERGENCE_MS, (lagging) => done(lagging.length === 0)),
+  );
 }

@@ -33,7 +33,7 @@ import { specSchema, stampOf, usersSchema } from "../repository/manifest.ts";
 import { CursorFeed, firstCursor } from "./cursor-feed.ts";
 import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, keysOf, randomBase } from "./cut.ts";
 import { type Holder, IDLE_MS, type Reader, readerOf } from "./holder.ts";
-import { agreedChunks, joinedChunks } from "./leaderless-chunks.ts";
+import { agreedChunks, changesToFirst, joinedChunks, type ReplicaItems } from "./leaderless-chunks.ts";
 import { KeyspaceProbes } from "./probes.ts";
 import { accessOf, currentKeyspaces, reachableReplicas } from "./shards.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
@@ -225,7 +225,7 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
         );
         merging.push(...replicas.map(([first]) => first!));
         const shards = merges
-          ? replicas.map(mergingChunks)
+          ? replicas.map((each) => joinedChunks(itemsOf(each, "items")))
           : perKey
             ? keyspace.shardList.map((shard) => this.#agreedChunks(shard, before))
             : orderedChunks(own);
@@ -242,7 +242,11 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
         if (!follow || perKey) return saved;
         const origins = keyspace.shardList.map(({ group }, i) => ({
           group,
-          part: merges ? null : partOf(originChunks(own[i]!)),
+          part: !merges
+            ? partOf(originChunks(own[i]!))
+            : this.#has(SINCE.mergingOrigins)
+              ? partOf(changesToFirst(group, itemsOf(replicas[i]!, "items-again")))
+              : null,
         }));
         return { ...saved, origins };
       },
@@ -319,10 +323,8 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
   }
 }
 
-const mergingChunks = (replicas: readonly Snapshot[]): Chunks =>
-  joinedChunks(
-    replicas.map((each) => ({ items: each.read({ type: "items" }), knows: contextOfMeta(each.meta) })),
-  );
+const itemsOf = (replicas: readonly Snapshot[], type: "items" | "items-again"): ReplicaItems[] =>
+  replicas.map((each) => ({ items: each.read({ type }), knows: contextOfMeta(each.meta) }));
 
 function originChunks(snapshot: OrderedSnapshot): Chunks {
   const { keySpace, ownership } = snapshot.state;

@@ -6,7 +6,7 @@ import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { splitAddress } from "../../../data/merging/address.ts";
 import { plainCell } from "../../../data/merging/cells.ts";
 import { storesOf } from "../../../data/merging/delta.ts";
-import { isCounted } from "../../../data/merging/items.ts";
+import { isCounted, ITEMS } from "../../../data/merging/items.ts";
 import {
   type CausalContext,
   causalContexts,
@@ -15,6 +15,7 @@ import {
   toBytes,
 } from "../../../data/merging/lattices/index.ts";
 import type { KvorumNode } from "../../../node/api.ts";
+import { type Change, encodeChanges, META } from "../changes.ts";
 import { Chunker, decodeChunk } from "../chunks.ts";
 import { ask, scan } from "./shards.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
@@ -26,20 +27,34 @@ export interface ReplicaItems {
   readonly knows: CausalContext;
 }
 
-/** The join of the replicas' states: what they would converge to. */
-export async function* joinedChunks(replicas: readonly ReplicaItems[]): Chunks {
+interface Item {
+  readonly address: string;
+  /** As a backup stores the join of all replicas. Null: that shows nothing. */
+  readonly joined: Uint8Array | null;
+  /** The record of the first replica. */
+  readonly first: Uint8Array | null;
+}
+
+type Kind = ReturnType<typeof splitAddress>["kind"];
+type Store = ReturnType<typeof storesOf>["empty"];
+
+const savedForm = (kind: Kind, store: Store): Uint8Array | null =>
+  isCounted(kind, store) ? toBytes(storesOf(kind), "counts" in store ? plainCell(store) : store) : null;
+
+/** The items that any replica has, in the order of their addresses. Each batch ends where a replica's chunk does. */
+async function* joinedItems(replicas: readonly ReplicaItems[]): AsyncGenerator<readonly Item[]> {
   let known = EMPTY_CONTEXT;
   const cursors = replicas.map((replica) => {
     const knownBefore = known;
     known = causalContexts.join(known, replica.knows);
     return { ...replica, knownBefore, stack: [] as Piece[], isOver: false };
   });
-  const chunker = new Chunker();
-  let open: string | null = null;
+  const batch: Item[] = [];
   for (;;) {
     let address: string | undefined;
     for (const cursor of cursors) {
       if (cursor.stack.length === 0 && !cursor.isOver) {
+        yield batch.splice(0);
         const next = await cursor.items.next();
         if (next.done === true) cursor.isOver = true;
         else cursor.stack = decodeChunk(next.value).reverse();
@@ -47,23 +62,58 @@ export async function* joinedChunks(replicas: readonly ReplicaItems[]): Chunks {
       const first = cursor.stack.at(-1)?.key;
       if (first !== undefined && (address === undefined || first < address)) address = first;
     }
-    if (address === undefined) break;
-    const { key, kind, part } = splitAddress(address);
+    if (address === undefined) return;
+    const { kind } = splitAddress(address);
     const stores = storesOf(kind);
+    const records = cursors.map(({ stack }) => (stack.at(-1)?.key === address ? stack.pop()!.header : null));
     let store = stores.empty;
-    for (const { stack, knownBefore, knows } of cursors) {
-      const own = stack.at(-1)?.key === address ? fromBytes(stores, stack.pop()!.header!) : stores.empty;
-      store = stores.join(store, knownBefore, own, knows);
+    for (const [at, { knownBefore, knows }] of cursors.entries()) {
+      const record = records[at] ?? null;
+      store = stores.join(
+        store,
+        knownBefore,
+        record === null ? stores.empty : fromBytes(stores, record),
+        knows,
+      );
     }
-    if (!isCounted(kind, store)) continue;
-    if ("counts" in store) store = plainCell(store);
-    if (open !== null && open !== key) chunker.header(open, EMPTY);
-    open = key;
-    chunker.element(key, { id: String.fromCharCode(kind) + part, value: toBytes(stores, store) });
-    for (const chunk of chunker.take()) yield chunk;
+    batch.push({ address, joined: savedForm(kind, store), first: records[0] ?? null });
+  }
+}
+
+/** The join of the replicas' states: what they would converge to. */
+export async function* joinedChunks(replicas: readonly ReplicaItems[]): Chunks {
+  const chunker = new Chunker();
+  let open: string | null = null;
+  for await (const items of joinedItems(replicas)) {
+    for (const { address, joined } of items) {
+      if (joined === null) continue;
+      const { key, kind, part } = splitAddress(address);
+      if (open !== null && open !== key) chunker.header(open, EMPTY);
+      open = key;
+      chunker.element(key, { id: String.fromCharCode(kind) + part, value: joined });
+    }
+    yield* chunker.take();
   }
   if (open !== null) chunker.header(open, EMPTY);
   yield* chunker.finish();
+}
+
+/** The changes that lead from the join of the replicas to the state of the first, whose journal the log continues. */
+export async function* changesToFirst(group: number, replicas: readonly ReplicaItems[]): Chunks {
+  // A replay applies the first chunk before it loads the keys.
+  yield* encodeChanges(group, [[META, "", EMPTY]]);
+  if (replicas.length === 1) return;
+  for await (const items of joinedItems(replicas)) {
+    const differing = items.filter(({ address, joined, first }) => {
+      const { kind } = splitAddress(address);
+      const own = first && savedForm(kind, fromBytes(storesOf(kind), first));
+      return own === null || joined === null ? own !== joined : Buffer.compare(own, joined) !== 0;
+    });
+    yield* encodeChanges(
+      group,
+      differing.map(({ address, first }): Change => [ITEMS, address, first]),
+    );
+  }
 }
 
 /** One linearizable read for each key. */

@@ -20,10 +20,11 @@ import { sha1 } from "../../../data/scripts/sha1.ts";
 import { MAX_VACATED_KEYS } from "../../../data/shard/backup/deleted-objects.ts";
 import { internalCallOf } from "../../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../../node/api.ts";
+import type { ClaimedKeys } from "../../../node/catalog/command-types.ts";
 import { dropsSafely, ordersHandovers } from "../../../node/catalog/handovers.ts";
 import { localityOf, maxReplicas, whyPinUnmet, withLocality } from "../../../node/catalog/locality.ts";
 import { floorAboveKeyspace } from "../../../node/catalog/numbers.ts";
-import { covers } from "../../../node/catalog/restoring.ts";
+import { covers, isRunning, overlaps, RUN_TOKEN } from "../../../node/catalog/restoring.ts";
 import {
   type ClosedKeys,
   clusterVersion,
@@ -49,7 +50,7 @@ import {
   type TargetDisk,
   type TargetHistory,
 } from "../endpoint.ts";
-import { BackupError, Interruption } from "../errors.ts";
+import { BackupError, Interruption, RestoreStopped } from "../errors.ts";
 import { checkKeyLength, checkMatches } from "../replacing.ts";
 import { type Spec, specSchema, type Users } from "../repository/manifest.ts";
 import { isOfDeletedObject, servedObjectOf } from "../schedules.ts";
@@ -85,6 +86,7 @@ export class Restores implements RestoreEndpoint {
       closes: version >= SINCE.closedRestores,
       matches: this.#matches,
       hasDenseSerials: version >= SINCE.denseSerials,
+      ...this.#unfinished(name, prefix),
     };
     if (keyspace === undefined && isDatabase(name)) return { spec: null, hasKeys: false, ...abilities };
     // A keyspace that the restore creates takes over what `default` has with its prefix.
@@ -98,7 +100,6 @@ export class Restores implements RestoreEndpoint {
       spec: keyspace === undefined ? null : specSchema.parse(keyspace),
       hasKeys: found.includes(true),
       ...abilities,
-      ...this.#unfinished(name, prefix),
       ...(name === DEFAULT_KEYSPACE && {
         others: this.#node.keyspaces().flatMap((other) => (keyPrefixOf(other.name) === "" ? [] : other.name)),
       }),
@@ -107,6 +108,25 @@ export class Restores implements RestoreEndpoint {
 
   get #matches(): boolean {
     return clusterVersion(accessOf(this.#node).catalog) >= SINCE.matchedRestores;
+  }
+
+  get #hasOwners(): boolean {
+    return clusterVersion(accessOf(this.#node).catalog) >= SINCE.ownedRestores;
+  }
+
+  async unfinished(): Promise<readonly ClosedKeys[] | null> {
+    await currentKeyspaces(this.#node);
+    return this.#hasOwners ? (accessOf(this.#node).catalog.restoring ?? []) : null;
+  }
+
+  /** Tells a stopped run why its writes are refused. What refuses them is `whyRestoreRefuses`. */
+  async #checkRunning({ token }: Destination): Promise<void> {
+    const isAllowed = (): boolean =>
+      !token.startsWith(RUN_TOKEN) ||
+      isRunning(accessOf(this.#node).catalog.restoring ?? [], token.slice(RUN_TOKEN.length));
+    if (isAllowed()) return;
+    await currentKeyspaces(this.#node);
+    if (!isAllowed()) throw new RestoreStopped();
   }
 
   /** Null where a restore leaves directories alone: there are none, or not all nodes are upgraded. */
@@ -179,13 +199,13 @@ export class Restores implements RestoreEndpoint {
     });
   }
 
-  #unfinished(name: string, prefix: string): Pick<Target, "isClosed" | "replacedWith" | "closedPatterns"> {
-    const overlapping = (accessOf(this.#node).catalog.restoring ?? []).filter(
-      (each) => each.keyspace === name && (each.prefix.startsWith(prefix) || prefix.startsWith(each.prefix)),
-    );
+  #unfinished(keyspace: string, prefix: string): Partial<Target> {
+    const { restoring = [] } = accessOf(this.#node).catalog;
+    const overlapping = restoring.filter((each) => overlaps(each, { keyspace, prefix }));
     const times = overlapping.flatMap(({ replacedWith }) => replacedWith ?? []);
     const closedPatterns = overlapping.flatMap(({ match = [] }) => match);
     return {
+      ...(this.#hasOwners && { unfinished: overlapping }),
       ...(closedPatterns.length > 0 && { closedPatterns }),
       ...(overlapping.length > 0 && { isClosed: true }),
       ...(times.length > 0 && { replacedWith: Math.min(...times) }),
@@ -228,7 +248,7 @@ export class Restores implements RestoreEndpoint {
     return specSchema.parse(this.#keyspace(spec.name));
   }
 
-  async close(keys: readonly ClosedKeys[]): Promise<void> {
+  async close(keys: readonly ClaimedKeys[]): Promise<void> {
     if (keys.some(({ match }) => match !== undefined)) checkMatches(this.#matches);
     const lagging = await this.#setClosed(keys, true);
     if (lagging.length > 0) throw new Interruption(`the catalog of ${lagging.join(", ")} is behind`);
@@ -240,9 +260,12 @@ export class Restores implements RestoreEndpoint {
   }
 
   /** Returns the names of the reachable nodes that have not learned of it in time. */
-  async #setClosed(keys: readonly ClosedKeys[], isClosed: boolean): Promise<readonly string[]> {
+  async #setClosed(keys: readonly ClaimedKeys[], isClosed: boolean): Promise<readonly string[]> {
+    if (!this.#hasOwners && keys.some(({ owner }) => owner !== undefined))
+      throw new Interruption("the node has not completed the upgrade");
     const access = accessOf(this.#node);
     const result = await new Promise<AdminResult>((done) => access.setClosed(keys, isClosed, done));
+    if (!result.ok && result.code === "fenced") throw new RestoreStopped();
     if (!result.ok) throw errorOf(result.code as ErrorCode, result.message);
     return new Promise((done) => access.untilKnown(result.catalogVersion!, done));
   }
@@ -256,10 +279,7 @@ export class Restores implements RestoreEndpoint {
     await currentKeyspaces(this.#node);
     const { restoring = [] } = accessOf(this.#node).catalog;
     if (!restoring.some((closed) => closed.isClearing === true && covers(closed, selection)))
-      throw new BackupError(
-        `the keys of ${selection.keyspace} are not closed for a replacement`,
-        "They were reopened or dropped, or another restore is writing them.",
-      );
+      throw new RestoreStopped();
     return new ClearingPass(this.#node, this.#keyspace(selection.keyspace), selection).run();
   }
 
@@ -275,7 +295,9 @@ export class Restores implements RestoreEndpoint {
     if (reply instanceof Failure) throw errorOf(reply.code, reply.message);
   }
 
-  async settle({ keyspace, floor, token }: Destination): Promise<void> {
+  async settle(destination: Destination): Promise<void> {
+    await this.#checkRunning(destination);
+    const { keyspace, floor, token } = destination;
     const { replication, shardList } = this.#keyspace(keyspace);
     if (promisesOf(replication).perKey === true) {
       await inParallel(shardList, CALLS_AT_ONCE, (shard) =>
@@ -300,6 +322,7 @@ export class Restores implements RestoreEndpoint {
   }
 
   async keys(destination: Destination, chunk: Uint8Array): Promise<Tally> {
+    await this.#checkRunning(destination);
     const { name, shardList } = this.#keyspace(destination.keyspace);
     const noRoom = accessOf(this.#node).room.whyNotNow(
       name,

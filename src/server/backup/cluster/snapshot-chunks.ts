@@ -35,8 +35,8 @@ export type Content =
       /** Keys that begin with one of these are left out. */
       readonly without?: readonly string[];
     }
-  /** Each as a key of its own, to be joined with those of other replicas. */
-  | { readonly type: "items" }
+  /** Each as a key of its own, to be joined with those of other replicas. A snapshot can be read once under each name. */
+  | { readonly type: "items" | "items-again" }
   | { readonly type: "code" };
 
 const PAGE_RECORDS = 1000;
@@ -95,7 +95,7 @@ function isWithin(spans: readonly Span[], key: string): boolean {
 export async function* snapshotChunks(ranges: Ranges, content: Content): Chunks {
   const chunker = new Chunker();
   const spaces =
-    content.type === "keys" ? [content.space] : content.type === "items" ? [ITEMS] : [SCRIPTS, LIBRARIES];
+    content.type === "keys" ? [content.space] : content.type === "code" ? [SCRIPTS, LIBRARIES] : [ITEMS];
   for (const space of spaces) {
     for await (const records of pages(ranges, space)) {
       if (content.type === "keys") {
@@ -104,7 +104,7 @@ export async function* snapshotChunks(ranges: Ranges, content: Content): Chunks 
           (spans === null || isWithin(spans, bySlot ? slotNameOf(id) : id)) &&
           !without.some((prefix) => id.startsWith(prefix));
         yield* addKeys(ranges, chunker, records.filter(isOwned));
-      } else if (content.type === "items") for (const { id, value } of records) chunker.header(id, value);
+      } else if (content.type !== "code") for (const { id, value } of records) chunker.header(id, value);
       else for (const { id, value } of records) if (id.startsWith("s")) chunker.header(space, value);
       yield* chunker.take();
     }

@@ -69,9 +69,10 @@ export class SourceReplicas {
       return { shard, number, mark };
     });
     // Only now, so that no snapshot is taken in vain while another shard has no leader.
-    return inParallel(found, Infinity, async ({ shard, number, mark }) =>
-      this.#afterTransactions(mark ?? (await this.#mark(shard, await this.#copy(shard, number), number))),
-    );
+    return inParallel(found, Infinity, async ({ shard, number, mark }) => {
+      const first = mark ?? (await this.#mark(shard, await this.#copy(shard, number), number));
+      return ordered ? this.#afterTransactions(first) : this.#afterCatchingUp(first);
+    });
   }
 
   /** Blames the keyspace for a failure. */
@@ -152,6 +153,13 @@ export class SourceReplicas {
       mark = await this.markAgain(mark, 0);
     }
     return mark;
+  }
+
+  /** A merging replica that lags has a state of the past, with keys that were deleted long ago (B24). */
+  async #afterCatchingUp({ shard, at, stored }: SourceMark): Promise<SourceMark> {
+    if (await new Promise((done) => accessOf(this.#node).untilCaughtUp(shard.group, at, done)))
+      return this.#mark(shard, stored, null);
+    throw new Interruption(`the replica of ${titleOf(shard)} that is followed lags behind the others`);
   }
 
   #isUp(node: NodeId): boolean {

@@ -10,6 +10,7 @@
  * offset, so no frame can be moved, repeated or left out.
  */
 import { createHash, timingSafeEqual } from "node:crypto";
+import { DEFAULT_RESOLUTION_MS } from "../../../api/backups.ts";
 import { BackupError } from "../errors.ts";
 import { GrowingFile } from "../storage/growing-file.ts";
 import type { Appender, Storage } from "../storage/storage.ts";
@@ -126,18 +127,29 @@ export class ChangeLog {
 
   /** The last moment that is no later than `limit`; without any, the time of the backup. */
   async momentUpTo(limit: number): Promise<number> {
+    return (await this.seek(limit)).moment;
+  }
+
+  /** `goesOn`: the next moment follows that one at the usual pace, which is the median of the intervals before it. */
+  async seek(limit: number): Promise<{ readonly moment: number; readonly goesOn: boolean }> {
     let moment = this.#start;
-    if (limit <= moment) return moment;
+    if (limit <= moment) return { moment, goesOn: false };
     const file = await this.#open();
     const last = await this.#closingMoment(file);
-    if (last !== null && last <= limit) return last;
+    if (last !== null && last <= limit) return { moment: last, goesOn: false };
+    const intervals: number[] = [];
     for await (const { length, time } of this.#frames(file)) {
       if (length > 0) continue;
-      if (time >= limit) return time === limit ? time : moment;
+      if (time === limit) return { moment: time, goesOn: false };
+      if (time > limit) {
+        const usual = intervals.sort((a, b) => a - b)[intervals.length >> 1] ?? DEFAULT_RESOLUTION_MS;
+        return { moment, goesOn: time - moment < 2 * usual };
+      }
+      intervals.push(time - moment);
       moment = time;
     }
     if (last !== null) throw this.#damaged("has a hole", moment);
-    return moment;
+    return { moment, goesOn: false };
   }
 
   /** The chunks of changes up to a moment. Throws if one does not match its checksum. */

@@ -11,8 +11,8 @@ import { Restores } from "../../backup/cluster/restores.ts";
 import {
   alarmsSchema,
   changesSchema,
+  claimedKeysSchema,
   clearedSchema,
-  closedKeysSchema,
   copyRequestSchema,
   cursorSchema,
   cutRequestSchema,
@@ -28,8 +28,9 @@ import {
   selectionSchema,
   tallySchema,
   targetSchema,
+  unfinishedSchema,
 } from "../../backup/endpoint.ts";
-import { BackupError, Interruption } from "../../backup/errors.ts";
+import { BackupError, Interruption, RestoreStopped } from "../../backup/errors.ts";
 import { specSchema, usersSchema } from "../../backup/repository/manifest.ts";
 import type { Authentication } from "../access/authentication.ts";
 import { parseJson, readBody } from "../body.ts";
@@ -154,6 +155,12 @@ export const BACKUP_ROUTES: readonly Route[] = [
     answer: targetSchema,
     run: ({ restores }, { keyspace, prefix, regions }) => restores.inspect(keyspace, prefix, regions),
   }),
+  post("restore/unfinished", {
+    summary: "The keys of all unfinished restores; null if the cluster is too old to give them an owner",
+    input: NOTHING,
+    answer: unfinishedSchema.nullable(),
+    run: ({ restores }) => restores.unfinished(),
+  }),
   post("restore/disks", {
     summary: "The free space of the nodes that would store restored keys",
     input: z.strictObject({ keyspace: z.string(), prefix: z.string() }),
@@ -178,7 +185,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
   }),
   post("restore/close", {
     summary: "Close keys to clients while they are restored",
-    input: closedKeysSchema,
+    input: claimedKeysSchema,
     answer: null,
     run({ restores, audit }, keys) {
       audit({ type: "restore-close", keyspaces: keys.map(({ keyspace }) => keyspace) });
@@ -187,7 +194,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
   }),
   post("restore/open", {
     summary: "Open keys that a restore has closed",
-    input: closedKeysSchema,
+    input: claimedKeysSchema,
     answer: null,
     run({ restores, audit }, keys) {
       audit({ type: "restore-open", keyspaces: keys.map(({ keyspace }) => keyspace) });
@@ -262,6 +269,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
 
 function throwProblem(error: unknown): never {
   if (error instanceof Interruption) throw problem("unknown", error.message);
+  if (error instanceof RestoreStopped) throw problem("fenced", error.message, error.advice);
   if (error instanceof BackupError)
     throw httpProblem("bad-request", { message: error.message, hint: error.advice });
   throw error instanceof CodecError ? problem("bad-request", `Malformed data: ${error.message}`) : error;
