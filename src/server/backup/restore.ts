@@ -58,7 +58,7 @@ export interface Plan {
   readonly merges: boolean;
   /** Equal for the repetitions of a command. The cluster keeps it while the restore is unfinished. */
   readonly command?: string;
-  /** The command has begun a restore of this moment whose keys have no owner (`compat/bookmarks.ts`). */
+  /** The command has begun a restore of this moment whose keys have no owner (`cli/compat/bookmarks.ts`). */
   readonly isBookmarked?: boolean;
   /** Removes the keys that the destinations have. */
   readonly replaces?: boolean;

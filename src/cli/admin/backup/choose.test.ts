@@ -10,7 +10,7 @@ const SPEC: Spec = {
   replicas: 1,
   shards: 1,
   limits: { maxKeyBytes: 9, maxValueBytes: 9 },
-  placement: "hash",
+  placement: "spread",
   quorum: null,
   conflicts: null,
 };

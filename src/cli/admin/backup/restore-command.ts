@@ -18,7 +18,7 @@ import { addHelp, selector } from "../../shared/help.ts";
 import { duration, plural } from "../../shared/text/units.ts";
 import { choosePinned, choosePoint, endsOfEarlierClusters, type Point, pointOfRun } from "./choose.ts";
 import { identityOf, KEY_OPTION, type KeyFlag, S3_HELP, withSource } from "./places.ts";
-import { Bookmark } from "./compat/bookmarks.ts";
+import { Bookmark } from "../../compat/bookmarks.ts";
 import { checkedSelection, chosenOf, maySelect, type SelectingFlags, transfersOf } from "./selecting.ts";
 import { type ClusterFlags, failureOf, inSession, type Session, withClusterOptions } from "./session.ts";
 

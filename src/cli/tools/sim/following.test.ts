@@ -6,6 +6,7 @@ import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { isUnderWay } from "../../../core/replication/migration.ts";
 import type { Replication } from "../../../core/replication/replications.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
+import { callIn } from "../../../data/engine/database-call.ts";
 import { MergingReplica } from "../../../node/replicas/merging/merging-replica.ts";
 import { Backups } from "../../../server/backup/cluster/backups.ts";
 import { Cutter } from "../../../server/backup/cluster/cut.ts";
@@ -231,37 +232,61 @@ test.each([
   expect(reached - complete).toBeLessThan((count + 4) * 500 + 3000);
 });
 
-test.each(["gossip", "quorum"] as const)(
-  "moments of a %s keyspace neither lack old keys nor have deleted ones while the followed replica lags",
-  async (replication) => {
-    const story = new Followed(replication);
-    story.scope = ["p"];
-    story.do("n2", "set p:deleted-early v");
-    story.pass(2000);
-    const { onMessage } = MergingReplica.prototype;
-    const lag = vi.spyOn(MergingReplica.prototype, "onMessage").mockImplementation(function (
-      this: MergingReplica,
-      ...args
-    ) {
-      if (this["host"].self !== story.host("n1").node!.inquiries.self) onMessage.apply(this, args);
-    });
-    onTestFinished(() => lag.mockRestore());
-    for (const write of ["del p:deleted-early", "set p:kept v", "set p:deleted-late v"])
-      story.do("n2", write);
-    const catchUp = async (): Promise<void> => {
-      await until(() => story.follower.trouble?.includes("lags behind") === true);
-      story.ask("n2", "del p:deleted-late");
-      await sleep(500);
-      lag.mockRestore();
-      await until(() => story.follower.trouble === null);
-    };
-    await story.through(async () => undefined, catchUp);
-    expect(await story.restoredOf("p:deleted-early", "p:kept", "p:deleted-late")).toEqual([
-      "p:kept p:deleted-late",
-      "p:kept",
-    ]);
-  },
-);
+/** The merging replicas of n1 hear nothing from the others until the returned function is called. */
+function cutOffFirst(story: Story, isHeard: boolean): () => void {
+  const { onMessage } = MergingReplica.prototype;
+  const first = story.host("n1").node!.inquiries.self;
+  const spy = vi.spyOn(MergingReplica.prototype, "onMessage").mockImplementation(function (
+    this: MergingReplica,
+    from,
+    bytes,
+  ) {
+    if ((isHeard || from !== first) && this["host"].self !== first) onMessage.call(this, from, bytes);
+  });
+  onTestFinished(() => spy.mockRestore());
+  return () => spy.mockRestore();
+}
+
+test("a log of a replica that lacks some of the backup neither loses those keys nor keeps deleted ones", async () => {
+  const story = new Followed("gossip");
+  story.scope = ["p"];
+  story.do("n2", "set p:deleted-early v");
+  story.pass(2000);
+  const reconnect = cutOffFirst(story, false);
+  story.do("n1", "set p:own v");
+  for (const write of ["del p:deleted-early", "set p:kept v", "set p:deleted-late v"]) story.do("n2", write);
+  const catchUp = async (): Promise<void> => {
+    await until(() => story.follower.trouble !== null);
+    story.ask("n2", "del p:deleted-late");
+    await sleep(500);
+    reconnect();
+  };
+  await story.through(() => until(() => story.follower.trouble === null), catchUp);
+  expect(await story.restoredOf("p:deleted-early", "p:kept", "p:deleted-late")).toEqual([
+    "p:kept p:deleted-late",
+    "p:kept",
+  ]);
+});
+
+test("a log leaves a merging replica that goes on lagging for another, and has no stale moment", async () => {
+  const story = new Followed("quorum");
+  story.scope = ["p"];
+  story.do("n2", "set p:deleted v");
+  story.pass(2000);
+  let deletedAt = 0;
+  await story.through(async () => {
+    const reconnect = cutOffFirst(story, true);
+    await new Promise((done) =>
+      story.host("n2").node!.execute(callIn(0, commandCall("del", "p:deleted")), {}, done),
+    );
+    deletedAt = story.follower.reached;
+    await until(() => story.follower.trouble?.includes("lags behind") === true);
+    await until(() => story.follower.trouble === null);
+    reconnect();
+  });
+  expect(story.follower.complete).toBeGreaterThan(deletedAt);
+  expect(await story.restoredOf("p:deleted")).toEqual(["p:deleted", ""]);
+});
 
 /** The keyspace goes on serving, and answers too late for moments until the returned function is called. */
 function delayProbesOf(...names: string[]): (name: string) => void {

@@ -58,8 +58,8 @@ export interface BackupAccess {
   untilKnown(version: number, done: (lagging: readonly string[]) => void): void;
   /** Waits briefly until each replica of a merging shard has all that any has now. Names those that do not. */
   untilConverged(group: GroupId, done: (lagging: readonly string[]) => void): void;
-  /** The same for the replica on one node, and what the running others have. */
-  untilCaughtUp(group: GroupId, at: NodeId, done: (isCaughtUp: boolean) => void): void;
+  /** Waits briefly until one of these replicas has all that the running ones have now. Null: none has. */
+  firstCaughtUp(group: GroupId, among: readonly NodeId[], done: (node: NodeId | null) => void): void;
   /** True: the catalog here now has every change from before this call. */
   confirmCatalog(done: (isCurrent: boolean) => void): void;
 }

@@ -42,7 +42,7 @@ export const backupAccess = (requests: Requests, running: Running, catalog: Cata
   recordBackup: (command, done) => running.context.change(command, done),
   untilKnown: (version, done) => untilKnown(running.context, version, done),
   untilConverged: (group, done) => untilConverged(running.context, group, done),
-  untilCaughtUp: (group, at, done) => untilCaughtUp(running.context, group, at, done),
+  firstCaughtUp: (group, among, done) => firstCaughtUp(running.context, group, among, done),
   confirmCatalog: (done) => running.administration.readCatalog(done),
 });
 
@@ -110,17 +110,20 @@ function untilConverged(node: NodeContext, group: GroupId, done: (lagging: reado
   );
 }
 
-function untilCaughtUp(
+function firstCaughtUp(
   node: NodeContext,
   group: GroupId,
-  at: NodeId,
-  done: (isCaughtUp: boolean) => void,
+  among: readonly NodeId[],
+  done: (node: NodeId | null) => void,
 ): void {
   const start = node.clock.now();
   const { holders, collect, confirm } = eventsOf(node, group);
-  const others = holders.filter(({ id }) => id !== at && node.isUp(id));
-  const own = node.table().catalog.nodes.filter(({ id }) => id === at);
-  poll(node, others, collect, start + SILENCE_MS, () =>
-    poll(node, own, confirm, start + CONVERGENCE_MS, (lagging) => done(lagging.length === 0)),
-  );
+  const ask = (): void =>
+    askEach<NodeId, boolean>(among, confirm, (answers) => {
+      const first = among.find((id) => answers.get(id) === true);
+      if (first !== undefined || node.clock.now() >= start + CONVERGENCE_MS) done(first ?? null);
+      else node.clock.setTimer(CONVERGENCE_POLL_MS, ask);
+    });
+  const running = holders.filter(({ id }) => node.isUp(id));
+  poll(node, running, collect, start + SILENCE_MS, ask);
 }

@@ -35,7 +35,7 @@ import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, keysOf, randomBase
 import { type Holder, IDLE_MS, type Reader, readerOf } from "./holder.ts";
 import { agreedChunks, changesToFirst, joinedChunks, type ReplicaItems } from "./leaderless-chunks.ts";
 import { KeyspaceProbes } from "./probes.ts";
-import { accessOf, currentKeyspaces, reachableReplicas } from "./shards.ts";
+import { accessOf, currentKeyspaces, firstCaughtUp, reachableReplicas } from "./shards.ts";
 import type { Chunks } from "./snapshot-chunks.ts";
 
 /** An additional cut evicts the least recently read one, whose reader has probably died. */
@@ -220,8 +220,8 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
       async (keyspace) => {
         const own = snapshots.filter(({ shard }) => shard.keyspace === keyspace.name);
         const { merges = false, perKey = false } = promisesOf(keyspace.replication);
-        const replicas = await inParallel(merges ? keyspace.shardList : [], Infinity, (shard) =>
-          cutter.merging(shard, this.#reachable(shard, notes)),
+        const replicas = await inParallel(merges ? keyspace.shardList : [], Infinity, async (shard) =>
+          cutter.merging(shard, await this.#reachable(shard, notes, follow)),
         );
         merging.push(...replicas.map(([first]) => first!));
         const shards = merges
@@ -314,12 +314,13 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
       throw new Interruption(`a restore of ${name} has begun`);
   }
 
-  /** Orders the reachable replicas: a complete one first, preferably the local one. */
-  #reachable(shard: ShardInfo, notes: Set<string>): NodeId[] {
+  /** Orders the reachable replicas: a complete one first, preferably the local one, or one that does not lag. */
+  async #reachable(shard: ShardInfo, notes: Set<string>, follows: boolean): Promise<NodeId[]> {
     const { complete, partial, down } = reachableReplicas(this.#holder.node, shard);
     for (const name of down)
       notes.add(`${name} was down: writes to ${shard.keyspace} that no running replica had are missing`);
-    return [...complete, ...partial];
+    const first = follows ? await firstCaughtUp(this.#holder.node, shard, complete) : null;
+    return [...new Set([first ?? complete[0]!, ...complete, ...partial])];
   }
 }
 

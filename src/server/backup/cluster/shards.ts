@@ -113,3 +113,10 @@ export function reachableReplicas(
     down: nodes.flatMap(({ name, up }) => (up ? [] : name)),
   };
 }
+
+/** A merging replica that lags has a state of the past, with keys that were deleted long ago (B24). */
+export const firstCaughtUp = (
+  node: KvorumNode,
+  { group }: ShardInfo,
+  among: readonly NodeId[],
+): Promise<NodeId | null> => new Promise((done) => accessOf(node).firstCaughtUp(group, among, done));

@@ -13,7 +13,7 @@ import type { Cursor, ShardCursor } from "../endpoint.ts";
 import { BackupError, Interruption } from "../errors.ts";
 import { caughtUp, type Cutter, type IndexedMark, NoConsistentCut, randomBase } from "./cut.ts";
 import { AT_SNAPSHOT } from "./journal.ts";
-import { accessOf, reachableReplicas, titleOf } from "./shards.ts";
+import { accessOf, firstCaughtUp, reachableReplicas, titleOf } from "./shards.ts";
 
 /** A replica that has the changes and does not supply them is waited for this long, since a copy costs more. */
 const COPY_AFTER_MS = 10_000;
@@ -69,10 +69,9 @@ export class SourceReplicas {
       return { shard, number, mark };
     });
     // Only now, so that no snapshot is taken in vain while another shard has no leader.
-    return inParallel(found, Infinity, async ({ shard, number, mark }) => {
-      const first = mark ?? (await this.#mark(shard, await this.#copy(shard, number), number));
-      return ordered ? this.#afterTransactions(first) : this.#afterCatchingUp(first);
-    });
+    return inParallel(found, Infinity, async ({ shard, number, mark }) =>
+      this.#afterTransactions(mark ?? (await this.#mark(shard, await this.#copy(shard, number), number))),
+    );
   }
 
   /** Blames the keyspace for a failure. */
@@ -103,9 +102,15 @@ export class SourceReplicas {
   async #mark(shard: ShardInfo, stored: ShardCursor, commandNumber: number | null): Promise<SourceMark> {
     const at = nodeId(stored.at);
     if (commandNumber !== null) return this.#markOrdered(shard, stored, commandNumber, at);
-    const mark = this.#isUp(at) ? await this.#cutter.markAfter(shard, at, stored, false) : null;
-    if (mark === null) throw new ChangesLost(shard);
-    return { ...mark, stored, state: null };
+    const mark = async (): Promise<SourceMark> => {
+      const found = this.#isUp(at) ? await this.#cutter.markAfter(shard, at, stored, false) : null;
+      if (found === null) throw new ChangesLost(shard);
+      return { ...found, stored, state: null };
+    };
+    // A journal that is gone is not waited for, and one that is there is kept alive meanwhile.
+    await mark();
+    await this.#caughtUp(shard, [at]);
+    return mark();
   }
 
   async #markOrdered(
@@ -137,7 +142,10 @@ export class SourceReplicas {
   async #copy(shard: ShardInfo, commandNumber: number | null): Promise<ShardCursor> {
     if (!this.#takesCopies) throw new ChangesLost(shard);
     const copy = randomBase();
-    const nodes = commandNumber === null ? reachableReplicas(this.#node, shard).complete : undefined;
+    const nodes =
+      commandNumber === null
+        ? [await this.#caughtUp(shard, reachableReplicas(this.#node, shard).complete)]
+        : undefined;
     const at = await this.#cutter.copy(shard, copy, commandNumber, nodes);
     return { group: shard.group, copy, at, index: AT_SNAPSHOT, floor: 0 };
   }
@@ -155,11 +163,11 @@ export class SourceReplicas {
     return mark;
   }
 
-  /** A merging replica that lags has a state of the past, with keys that were deleted long ago (B24). */
-  async #afterCatchingUp({ shard, at, stored }: SourceMark): Promise<SourceMark> {
-    if (await new Promise((done) => accessOf(this.#node).untilCaughtUp(shard.group, at, done)))
-      return this.#mark(shard, stored, null);
-    throw new Interruption(`the replica of ${titleOf(shard)} that is followed lags behind the others`);
+  async #caughtUp(shard: ShardInfo, among: readonly NodeId[]): Promise<NodeId> {
+    const at = await firstCaughtUp(this.#node, shard, among);
+    if (at === null)
+      throw new Interruption(`the replica of ${titleOf(shard)} that is followed lags behind the others`);
+    return at;
   }
 
   #isUp(node: NodeId): boolean {

@@ -5,9 +5,9 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
-import type { ClosedKeys } from "../../../../node/catalog/state.ts";
-import type { CliContext } from "../../../shared/context.ts";
-import type { EarlierRun, Point } from "../choose.ts";
+import type { ClosedKeys } from "../../node/catalog/state.ts";
+import type { CliContext } from "../shared/context.ts";
+import type { EarlierRun, Point } from "../admin/backup/choose.ts";
 
 /** As in a read-only container. That must not prevent a restore. */
 function unlessInaccessible(error: unknown): void {
