@@ -43,13 +43,12 @@ export function missingLeaders(replicas: Iterable<Replica>): Finding | null {
   let shards = 0;
   let leaderless = 0;
   for (const replica of replicas) {
-    if (replica.kind !== "ordered" || replica.isReader) continue;
+    if (replica.kind !== "ordered" || replica.failure !== null || replica.isReader) continue;
     if (replica.group === SYSTEM_GROUP) {
-      if (replica.leader !== null || replica.failure !== null) continue;
+      if (replica.leader !== null) continue;
       return { problem: "no-leader", reason: "a majority of the nodes: the system group has no leader" };
     }
     shards++;
-    // A replica that has stopped knows no leader either.
     if (replica.leader === null) leaderless++;
   }
   if (leaderless * 2 <= shards) return null;

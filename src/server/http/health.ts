@@ -16,7 +16,7 @@ interface ReadyQuery {
 
 interface Health {
   readonly ready: boolean;
-  /** For programs: `Obstacle.problem`, `catching-up` or `shard-stopped`. */
+  /** For programs: `Obstacle.problem`, or `catching-up`. */
   readonly problem?: string;
   /** For people. */
   readonly reason?: string;
@@ -43,21 +43,9 @@ export function serveHealth(app: FastifyInstance, node: KvorumNode, fatalError: 
     return reply.code(health.ready ? 200 : 503).send(health);
   });
   app.get("/health", async (_request, reply) => {
-    const status = node.status();
-    const health = (status.obstacle === null ? stoppedShardOf(status) : null) ?? healthOf(status);
+    const health = healthOf(node.status());
     return reply.code(health.ready ? 200 : 503).send({ live: fatalError() === null, ...health });
   });
-}
-
-/** Readiness ignores single shards, or one that no node can serve would take all nodes out of a load balancer. */
-function stoppedShardOf({ replicas, stalled = [] }: NodeStatus): Health | null {
-  const [reason] = [
-    ...replicas.flatMap(({ keyspace, shard, failed }) =>
-      failed === null ? [] : `its replica of ${keyspace}/${shard} has stopped: ${failed}`,
-    ),
-    ...stalled.map(({ group, access }) => `group ${group} has served no ${access} for seconds`),
-  ];
-  return reason === undefined ? null : { ready: false, problem: "shard-stopped", reason };
 }
 
 function healthOf(status: NodeStatus, keyspace?: string): Health {

@@ -84,14 +84,6 @@ describe("health", () => {
     expect([both.status, await both.json()]).toEqual([200, { live: true, ready: true }]);
   });
 
-  it("says at /health that a replica has stopped, and stays ready for the other shards", async () => {
-    const replicas = [{ keyspace: "carts", shard: 2, failed: "a broken invariant" }] as never;
-    const { url } = await serve(fakeNode({ obstacle: null, replicas }));
-    const both = await fetch(`${url}/health`);
-    expect([both.status, await both.json()]).toMatchObject([503, { live: true, problem: "shard-stopped" }]);
-    expect((await fetch(`${url}/health/ready`)).status).toBe(200);
-  });
-
   it("names the disk when the disk is the problem", async () => {
     const obstacle = { problem: "disk-full", reason: "the disk is full", milliseconds: 0 } as const;
     const { url } = await serve(fakeNode({ obstacle }));

@@ -4,7 +4,7 @@
  *   GET  /               the console (`console/`); for programs a plain status page
  *   GET  /health/live    200 while the process runs; 503 once only a restart can help
  *   GET  /health/ready   200 once the node serves requests; 503 with the reason until then
- *   GET  /health         both; also 503 while a shard has stopped
+ *   GET  /health         both
  *   GET  /metrics        Prometheus
  *   GET  /v1/status      `NodeStatus`
  *   GET  /v1/cluster     all nodes and shards, problems, events: `cluster/`
