@@ -262,7 +262,9 @@ export async function createProgram(
   context: CliContext,
 ): Promise<Command> {
   const program = new Command("kvorum")
-    .description("A replicated store for your keys, your jobs and the objects of your own TypeScript classes.")
+    .description(
+      "A replicated store for your keys, your jobs and the objects of your own TypeScript classes.",
+    )
     .version(context.version, "-V, --version", "print the version")
     .enablePositionalOptions()
     .exitOverride()

@@ -54,8 +54,8 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     name: "timeout-is-definite",
     breaks: "A write that ran out of time is answered as surely not done, though it may have been ordered.",
     file: "requests.ts",
-    find: `request.giveUp(request.exposed ? "timeout" : request.behind ? "behind" : "no-leader", detail);`,
-    replace: `request.giveUp("no-leader", detail);`,
+    find: `if (request.exposed) request.giveUp("timeout",`,
+    replace: `if (request.exposed) request.giveUp("no-leader",`,
     scenarios: ["partitions", "partitions"],
   },
   {
