@@ -49,6 +49,14 @@ export const ownersOf = (closed: readonly ClosedKeys[]): string[] => [
   ...new Set(closed.flatMap(({ owner }) => owner?.id ?? [])),
 ];
 
+/** Whether the restore has begun with none of the keys, or removes them, and so lacks some until it ends. */
+export const isIncomplete = ({ wasEmpty, replacedWith }: ClosedKeys): boolean =>
+  wasEmpty === true || replacedWith !== undefined;
+
+/** Those of the keyspaces that have such keys. */
+export const incompleteAmong = ({ restoring = [] }: Catalog, names: readonly string[]): string[] =>
+  names.filter((name) => restoring.some((each) => each.keyspace === name && isIncomplete(each)));
+
 /** Whether the run still has all the keys that it has closed. */
 export const isRunning = (restoring: readonly ClosedKeys[], run: string): boolean =>
   restoring.some(({ owner, isStopped }) => owner?.id === run && !isStopped);

@@ -55,6 +55,10 @@ export const cursorSchema = z
     ),
     others: z.array(z.string()).meta({ description: "Keyspaces that are known, and not followed." }),
     halfRestored: z.array(z.string()).meta({ description: "Keyspaces that a restore was writing." }),
+    incomplete: z
+      .array(z.string())
+      .exactOptional()
+      .meta({ description: "Those of them that certainly lacked keys." }),
     linked: z
       .array(z.array(z.string()))
       .exactOptional()

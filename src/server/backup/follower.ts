@@ -13,7 +13,7 @@ import { type BeginFile, ShardCopier, type Log } from "./copier.ts";
 import type { BackupEndpoint, Changes, Cursor, Cut } from "./endpoint.ts";
 import { type Change, encodeChanges, NOTES, OUTLINE, WITHDRAWN } from "./changes.ts";
 import { Interruption } from "./errors.ts";
-import { halfRestoredNote } from "./replacing.ts";
+import { halfRestoredNote, incompleteNote } from "./replacing.ts";
 import { encodeOutline, firstOutline, type OutlinedKeyspace, OUTLINES_FILE } from "./repository/outlines.ts";
 import { releaseCut } from "./take.ts";
 
@@ -26,8 +26,13 @@ const RETRY_MS = 250;
 /** After this long without a moment, a log that takes no copies is less likely to go on than a new cut. */
 const GIVE_UP_MS = 60_000;
 
+const notesOf = (cursor: Cursor | undefined): string[] => [
+  ...(cursor?.halfRestored ?? []).map(halfRestoredNote),
+  ...(cursor?.incomplete ?? []).map(incompleteNote),
+];
+
 const restoresOnlyIn = (one: Cursor | undefined, other: Cursor | undefined): string[] =>
-  (one?.halfRestored ?? []).filter((name) => !other?.halfRestored.includes(name)).map(halfRestoredNote);
+  notesOf(one).filter((note) => !notesOf(other).includes(note));
 
 export class ChangeFollower {
   /** Null if it was stopped; otherwise why it could not go on. */

@@ -14,8 +14,8 @@
  * - Watches report the deletions, and then the restored keys. A `stale` read at a replica that lags may show a
  *   state between the two.
  */
-import { covers } from "../../node/catalog/restoring.ts";
-import type { ClosedKeys } from "../../node/catalog/state.ts";
+import { covers, isIncomplete } from "../../node/catalog/restoring.ts";
+import type { ClosedKeys, RestoreRun } from "../../node/catalog/state.ts";
 import type { Target } from "./endpoint.ts";
 import { BackupError } from "./errors.ts";
 import { type Manifest, type Spec, timeText } from "./repository/manifest.ts";
@@ -25,9 +25,17 @@ import { typed } from "./selection.ts";
 export const halfRestoredNote = (keyspace: string): string =>
   `${keyspace} was being restored, and may lack keys`;
 
-/** A backup or a moment may have caught an earlier replacement with its keys removed. `at` names it exactly. */
-export function checkComplete({ keyspaces, notes }: Manifest, at: string): void {
-  const note = keyspaces.map(({ spec }) => halfRestoredNote(spec.name)).find((each) => notes.includes(each));
+/** The same for a restore that was certain to have keys missing. A merge into keys that are in use is not. */
+export const incompleteNote = (keyspace: string): string =>
+  `${keyspace} had only a part of the keys that were being restored`;
+
+/** A backup or a moment may have caught an earlier restore with keys missing. `at` names it exactly. */
+export function checkComplete(
+  { keyspaces, notes }: Manifest,
+  noteOf: (keyspace: string) => string,
+  at: string,
+): void {
+  const note = keyspaces.map(({ spec }) => noteOf(spec.name)).find((each) => notes.includes(each));
   if (note === undefined) return;
   throw new BackupError(
     `at that moment, ${note}; nothing was changed`,
@@ -43,6 +51,10 @@ export function checkKeyLength({ name, limits }: Pick<Spec, "name" | "limits">, 
     );
 }
 
+/** Whether a run of the same command has closed the keys, for the same moment. */
+export const isOfCommand = ({ owner }: ClosedKeys, { command, time }: RestoreRun): boolean =>
+  owner?.command === command && owner.time === time;
+
 /**
  * Half-restored keys are finished from the same moment, or all replaced. Half-replaced keys are a mixture of two
  * states, which adding the missing ones does not mend. A later backup may hold that mixture too.
@@ -51,9 +63,9 @@ export function checkUnfinished(
   keys: ClosedKeys,
   { replacedWith, closedPatterns = [], unfinished = [] }: Target,
   replaces: boolean,
-  time: number,
+  run: RestoreRun,
 ): void {
-  const { keyspace: name, prefix, match } = keys;
+  const [{ keyspace: name, prefix, match }, { time }] = [keys, run];
   // Other patterns may select some of the same keys, which would stay closed after this restore.
   if (closedPatterns.some((pattern) => prefix !== "" || match?.includes(pattern) === false))
     throw new BackupError(
@@ -61,12 +73,14 @@ export function checkUnfinished(
       `Wait for it, or repeat its command, or give it up: kvorum keyspace reopen ${name}`,
     );
   for (const closed of unfinished) {
-    const { wasEmpty, owner } = closed;
-    if (!wasEmpty || owner === undefined || owner.time === time || (replaces && covers(keys, closed)))
+    const { owner, prefix: start } = closed;
+    if (owner === undefined || !isIncomplete(closed) || isOfCommand(closed, run)) continue;
+    // Only a restore that finishes all these keys may stop the one that has them.
+    if (covers(keys, closed) && (replaces || owner.time === time || closed.replacedWith !== undefined))
       continue;
     throw new BackupError(
-      `keys of ${name} are being restored as of ${timeText(owner.time)}; nothing was restored`,
-      `Finish that with --at ${timeText(owner.time)}, or start over with --replace, or give it up: kvorum keyspace reopen ${name}`,
+      `${start === "" ? `keys of ${name}` : `the keys "${typed(start)}…"`} are being restored as of ${timeText(owner.time)}; nothing was restored`,
+      `Wait for that, or finish it with its command and ${closed.wasEmpty ? "--merge " : ""}--at ${timeText(owner.time)}, or give it up: kvorum keyspace reopen ${name}`,
     );
   }
   if (replacedWith === undefined || (replaces && time <= replacedWith)) return;

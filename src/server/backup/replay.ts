@@ -23,7 +23,7 @@ import { joinedChunks } from "./cluster/leaderless-chunks.ts";
 import { withOffersReturned } from "./cluster/returned-offers.ts";
 import { type Chunks, type Ranges, snapshotChunks } from "./cluster/snapshot-chunks.ts";
 import { BackupError } from "./errors.ts";
-import { halfRestoredNote } from "./replacing.ts";
+import { halfRestoredNote, incompleteNote } from "./replacing.ts";
 import { type Manifest, type SavedKeyspace, sha256, timeText } from "./repository/manifest.ts";
 import type { KeptKeyspace, Outlines } from "./repository/outlines.ts";
 import type { Repository } from "./repository/repository.ts";
@@ -189,7 +189,11 @@ class Replay {
   ): Promise<Set<string>> {
     const notes = new Set(manifest.notes);
     // A keyspace that is as of an earlier moment is as whole as it was then.
-    const lastMoments = new Map(kept.map((each) => [halfRestoredNote(each.spec.name), each.time]));
+    const lastMoments = new Map(
+      kept.flatMap((each) =>
+        [halfRestoredNote, incompleteNote].map((noteOf) => [noteOf(each.spec.name), each.time] as const),
+      ),
+    );
     for await (const { chunk, after } of this.#source.changes(manifest)!.changesUpTo(time)) {
       this.#progress("applying changes");
       const id = groupOfChanges(chunk);

@@ -31,7 +31,7 @@ import {
   type Target,
 } from "./endpoint.ts";
 import { BackupError, Interruption, RestoreStopped } from "./errors.ts";
-import { checkKeyLength, checkMatches, checkUnfinished } from "./replacing.ts";
+import { checkKeyLength, checkMatches, checkUnfinished, isOfCommand } from "./replacing.ts";
 import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./repository/manifest.ts";
 import type { Repository } from "./repository/repository.ts";
 import { type Demand, lackOfRoom } from "./room.ts";
@@ -58,8 +58,6 @@ export interface Plan {
   readonly merges: boolean;
   /** Equal for the repetitions of a command. The cluster keeps it while the restore is unfinished. */
   readonly command?: string;
-  /** The command has begun a restore of this moment whose keys have no owner (`cli/compat/bookmarks.ts`). */
-  readonly isBookmarked?: boolean;
   /** Removes the keys that the destinations have. */
   readonly replaces?: boolean;
   /** Closes also destinations that have keys. */
@@ -175,7 +173,7 @@ export class Restore {
   readonly #run: RestoreRun;
   /** Set by `close`, unless the cluster is too old to give closed keys an owner. */
   #owned: Pick<ClosedKeys, "owner"> = {};
-  /** The transfers whose destinations have only what an earlier run has restored of the same moment. */
+  /** The transfers whose destinations have only what an earlier run of the same command has restored. */
   readonly #continued = new Set<Transfer>();
   readonly #hints = new Map<string, Alarms["hints"]>();
   /** The keyspaces whose keys `#divert` has looked for, each with the prefix of the transfer. */
@@ -400,7 +398,7 @@ export class Restore {
         "this cluster cannot replace keys yet",
         "Finish its upgrade to release 0.4 first.",
       );
-    checkUnfinished(keysOf(transfer), target, this.#replaces, this.#plan.manifest.time);
+    checkUnfinished(keysOf(transfer), target, this.#replaces, this.#run);
     const aside = `--keyspace ${saved.spec.name} --as NAME restores into a new keyspace.`;
     if (spec !== null && !fits(saved.spec, spec))
       throw new BackupError(
@@ -424,18 +422,15 @@ export class Restore {
   }
 
   /** Once this run has closed the keys, the target no longer shows what came before it. */
-  #isContinued(transfer: Transfer, { unfinished = [], closes, isClosed }: Target): boolean {
-    if (ownersOf(unfinished).includes(this.#run.id)) return this.#continued.has(transfer);
-    const isContinued =
-      unfinished.some(
-        (each) => each.wasEmpty && each.owner?.time === this.#run.time && covers(each, keysOf(transfer)),
-      ) ||
-      (this.#plan.isBookmarked === true &&
-        ownersOf(unfinished).length === 0 &&
-        (isClosed ?? closes !== true));
-    if (isContinued) this.#continued.add(transfer);
-    else this.#continued.delete(transfer);
-    return isContinued;
+  #isContinued(transfer: Transfer, { unfinished = [] }: Target): boolean {
+    if (!ownersOf(unfinished).includes(this.#run.id)) {
+      const isLeft = unfinished.some(
+        (each) => each.wasEmpty && isOfCommand(each, this.#run) && covers(each, keysOf(transfer)),
+      );
+      if (isLeft) this.#continued.add(transfer);
+      else this.#continued.delete(transfer);
+    }
+    return this.#continued.has(transfer);
   }
 
   /** Adds a transfer for each of these keyspaces that would hide keys of the transfer in `default`. */

@@ -495,8 +495,38 @@ test("a restore does not continue in a keyspace that was reopened, while another
   await cli("keyspace reopen flags");
   await send("del flags:a");
   await expect(cli(line)).rejects.toThrow("flags already has keys");
-  expect(await cli("restore backups --keyspace events")).toContain("1 already there");
+  expect(await cli("restore backups --keyspace events --merge")).toContain("1 already there");
   expect([await send("exists flags:a"), await send("exists events:z")]).toEqual([0, 1]);
+});
+
+test("only the same command continues a restore, and one that would leave its keys closed is refused", async () => {
+  const { cli } = await start();
+  vi.spyOn(Restores.prototype, "open").mockRejectedValueOnce(new BackupError("the disk is full", ""));
+  await expect(cli("restore backups --keyspace events --as old")).rejects.toThrow("incomplete");
+  await expect(cli("restore backups --keyspace carts --as old")).rejects.toThrow("already has keys");
+  await expect(cli("restore backups --prefix events:z --as old --merge")).rejects.toThrow(
+    "are being restored",
+  );
+  vi.spyOn(Restores.prototype, "open").mockRejectedValueOnce(new BackupError("the disk is full", ""));
+  await expect(cli("restore backups --prefix carts:eu: --replace")).rejects.toThrow("incomplete");
+  await expect(cli("restore backups --match carts:us:* --replace")).rejects.toThrow('"carts:eu:…" are being');
+});
+
+test("a restore that is given up in one keyspace is not continued, nor repeated from a backup of its half", async () => {
+  const { cli, send } = await start();
+  await cli("restore backups --keyspace events,flags");
+  const { id } = JSON.parse(await cli("backup backups-h --json")) as { id: string };
+  const line = "restore backups-h --keyspace events,flags --replace";
+  vi.spyOn(Restores.prototype, "keys").mockRejectedValueOnce(new BackupError("the disk is full", ""));
+  await expect(cli(line)).rejects.toThrow("incomplete");
+  await cli("backup backups-h");
+  await cli("keyspace reopen flags");
+  await send("set flags:new v");
+  await expect(cli(line)).rejects.toThrow("nothing was restored");
+  await cli("keyspace drop events --yes");
+  await expect(cli("restore backups-h --keyspace events")).rejects.toThrow("had only a part of the keys");
+  expect(await cli(`restore backups-h --keyspace events --at ${id}`)).toContain("1 key restored");
+  expect(await send("get flags:new")).toBe("v");
 });
 
 test("a cluster whose keys have no owner continues by the bookmark, unless they were reopened", async () => {
@@ -512,6 +542,9 @@ test("a cluster whose keys have no owner continues by the bookmark, unless they 
   await interrupt(line);
   await backUp("backups-b --keyspace flags");
   expect(await cli(line)).toMatch(new RegExp(`${id}[^]*2 already there`));
+  for (const _ of [1, 2]) await interrupt(`${line} --merge`);
+  expect(await send("get flags:b")).toBe("1");
+  await cli("keyspace reopen flags");
   await interrupt(`${line} --replace`);
   await cli("keyspace reopen flags");
   const newest = await backUp("backups-b --keyspace flags");

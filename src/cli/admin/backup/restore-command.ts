@@ -5,7 +5,7 @@ import { withRetries } from "../../../server/backup/attempts.ts";
 import { RestoreStopped } from "../../../server/backup/errors.ts";
 import { floorOf, leastTokenOf } from "../../../server/backup/fencing.ts";
 import { withPoint } from "../../../server/backup/point.ts";
-import { checkComplete } from "../../../server/backup/replacing.ts";
+import { checkComplete, halfRestoredNote, incompleteNote } from "../../../server/backup/replacing.ts";
 import { countOf, sha256, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
 import { Restore, type Restored } from "../../../server/backup/restore.ts";
@@ -126,7 +126,8 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
       const closed = await withRetries(session, () => cluster.unfinished());
       const bookmark = new Bookmark(context.env, command, closed, cluster.restoring);
       const bookmarked = await bookmark.read((name) => (as === undefined ? isNeeded(name) : name === as));
-      const earlier = closed?.find(({ owner }) => owner?.command === command)?.owner ?? bookmarked;
+      const earlier =
+        closed?.find(({ owner, isStopped }) => owner?.command === command && !isStopped)?.owner ?? bookmarked;
       const unfinished = await pointOfRun(repository, earlier);
       const choose = async (): Promise<Point> =>
         unfinished ?? choosePoint(repository, keyspace ?? [], at, isNeeded);
@@ -194,8 +195,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             code: isWhole,
             users: isWhole && flags.users,
             command,
-            isBookmarked: unfinished !== null && earlier === bookmarked,
-            merges: flags.merge === true,
+            merges: !replace && (flags.merge === true || (unfinished !== null && earlier === bookmarked)),
             replaces: replace === true,
             closesAll: flags.close === true,
             floor,
@@ -206,7 +206,8 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           const restore = new Restore(cluster, chunks, plan, session);
           await restore.check();
           const exactly = point.time === point.manifest.time ? backup.id : backup.time;
-          if (replace && at !== exactly) checkComplete(manifest, exactly);
+          if (replace && at !== exactly) checkComplete(manifest, halfRestoredNote, exactly);
+          if (!replace && !plan.merges && at === undefined) checkComplete(manifest, incompleteNote, exactly);
           const { keyspaces: names, pendingWork } = restore;
           const forecast = pendingWork.length > 0 && { pendingWork };
           if (forecast)

@@ -417,6 +417,9 @@ function addChange(keyspace: Command, context: CliContext): void {
       context.stdout.write(
         okLine(context.style, `keyspace ${name} is open, and may lack keys of its backup`),
       );
+      const others = status.restoring.filter((each) => each !== name);
+      if (others.length > 0)
+        context.stderr.write(`note: a restore is still unfinished in ${others.join(", ")}\n`);
     });
   addHelp(reopen, [["kvorum keyspace reopen carts", ""]]);
 

@@ -528,7 +528,9 @@ test.each([
     if (fate === "has ended with a drop") await story.change({ type: "keyspace-drop", name: "p" });
   });
   expect(replayed.notes.filter((note) => note.includes("restored"))).toEqual(
-    isNoted ? ["p was being restored, and may lack keys"] : [],
+    isNoted
+      ? ["p was being restored, and may lack keys", "p had only a part of the keys that were being restored"]
+      : [],
   );
 });
 

@@ -11,7 +11,7 @@ import { promisesOf } from "../../../core/replication/replications.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { contextOfMeta } from "../../../data/merging/meta.ts";
 import { openHandovers } from "../../../node/catalog/handovers.ts";
-import { wasRestoring } from "../../../node/catalog/restoring.ts";
+import { incompleteAmong, wasRestoring } from "../../../node/catalog/restoring.ts";
 import { type Catalog, clusterVersion, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { BackupCommand } from "../../../node/catalog/backups.ts";
 import { FAILED_TOPIC, REACHED_TOPIC, UNRECORDED_TOPIC } from "../../../node/cluster/backup/progress.ts";
@@ -28,7 +28,7 @@ import type {
   ReportEndpoint,
 } from "../endpoint.ts";
 import { BackupError, Interruption } from "../errors.ts";
-import { halfRestoredNote } from "../replacing.ts";
+import { halfRestoredNote, incompleteNote } from "../replacing.ts";
 import { specSchema, stampOf, usersSchema } from "../repository/manifest.ts";
 import { CursorFeed, firstCursor } from "./cursor-feed.ts";
 import { Cutter, feedOf, type OrderedSnapshot, type Snapshot, keysOf, randomBase } from "./cut.ts";
@@ -262,6 +262,8 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
       .map(({ spec }) => spec.name)
       .filter((each) => wasRestoring(accessOf(node).catalog, each, before.version));
 
+    const incomplete = incompleteAmong(accessOf(node).catalog, halfRestored);
+
     const whole = names.length === 0;
     const home = whole ? snapshots.find(({ shard }) => shard.keyspace === DEFAULT_KEYSPACE) : undefined;
     const cut = {
@@ -271,7 +273,7 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
       version,
       whole,
       pauseMilliseconds,
-      notes: [...notes, ...halfRestored.map(halfRestoredNote)],
+      notes: [...notes, ...halfRestored.map(halfRestoredNote), ...incomplete.map(incompleteNote)],
       users: whole ? usersSchema.parse(node.users()) : [],
       keyspaces,
       code: home === undefined ? null : partOf(home.read({ type: "code" })),
@@ -279,7 +281,10 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
     const feed = new FeedWithoutCursor(cutter, snapshots, merging, checkKeyspaces);
     if (!hasCursor) return { cut, feed };
     const scope = this.#has(SINCE.shardCopies) && { scope: { cluster: cut.cluster, keyspaces: names } };
-    const cursor = firstCursor({ time, whole, halfRestored, ...scope }, chosen, [...snapshots, ...merging]);
+    const cursor = firstCursor({ time, whole, halfRestored, incomplete, ...scope }, chosen, [
+      ...snapshots,
+      ...merging,
+    ]);
     return { cut: { ...cut, cursor }, feed };
   }
 

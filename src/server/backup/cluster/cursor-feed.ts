@@ -5,7 +5,7 @@
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import { openHandovers } from "../../../node/catalog/handovers.ts";
-import { wasRestoring } from "../../../node/catalog/restoring.ts";
+import { incompleteAmong, wasRestoring } from "../../../node/catalog/restoring.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { inParallel } from "../attempts.ts";
 import type { Changes, Cursor } from "../endpoint.ts";
@@ -192,16 +192,31 @@ export class CursorFeed {
       ...(this.troubles.has(name) && { time: this.#timeOf(name) }),
     }));
     const others = keyspaces.flatMap((each) => (isFollowable(each) ? [] : each.name));
+    const { catalog } = accessOf(this.#holder.node);
     // A keyspace that is not part of the moment stays as whole as it last was.
+    const isAbsent = (name: string): boolean => this.troubles.has(name) || others.includes(name);
     const halfRestored = keyspaces
       .map(({ name }) => name)
       .filter((name) =>
-        this.troubles.has(name) || others.includes(name)
-          ? before.halfRestored.includes(name)
-          : wasRestoring(accessOf(this.#holder.node).catalog, name, since),
+        isAbsent(name) ? before.halfRestored.includes(name) : wasRestoring(catalog, name, since),
       );
+    const incomplete = [
+      ...(before.incomplete ?? []).filter(isAbsent),
+      ...incompleteAmong(
+        catalog,
+        halfRestored.filter((name) => !isAbsent(name)),
+      ),
+    ];
     const linked = merged([...(before.linked ?? []), ...this.#links(keyspaces, marks)]);
-    return { ...before, time, followed, others, halfRestored, ...(before.takesCopies && { linked }) };
+    return {
+      ...before,
+      time,
+      followed,
+      others,
+      halfRestored,
+      incomplete,
+      ...(before.takesCopies && { linked }),
+    };
   }
 
   /** Sets of keyspaces that may share transactions, or between which keys have moved (B19). */
