@@ -210,6 +210,8 @@ export interface Store {
 export interface Verification {
   /** Whether this start may leave unchanged files of this total size to the scrubbers. */
   maySkip(bytes: number): boolean;
+  /** Whether a file is as it was when the store was last open. The path begins in the store's folder. */
+  isUnchanged(path: string): boolean;
   /** Lets later starts skip files. Call it once the start's checks have passed, and every read verifies its record. */
   trust(): void;
   /** Makes the next start verify everything. Later calls of `trust` have no effect. */

@@ -212,6 +212,18 @@ test.each<[string, (directory: Directory) => void]>([
   expect(await readProgress(directory.folder)).toBeNull();
 });
 
+test("a value file that was changed while the node was stopped is read", async () => {
+  const directory = await Directory.filled();
+  const watermark = await WatermarkFile.open(directory.folder, true);
+  // The start takes a second off, which leaves the watermark between the files and the change.
+  const newest = Math.max(...directory.tables.map((path) => statSync(path).ctimeMs));
+  await watermark.write({ watermark: newest + 1001, scrubbed: 0 });
+  await watermark.close();
+  await vi.waitUntil(() => Date.now() > newest + 50);
+  fs.truncateSync(directory.valueFile, 100);
+  await expect(directory.start()).rejects.toMatchObject(CORRUPT);
+});
+
 test("the scrubber reaches every table although the node restarts after each step", async () => {
   const directory = await Directory.filled();
   const tables = (await tablesInUse(directory.folder))!.map((name) => Number.parseInt(name));

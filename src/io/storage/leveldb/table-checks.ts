@@ -2,6 +2,7 @@
  * Decides which tables a start verifies, and runs the checks of the open store: the watch and the scrubber. It stores
  * their progress (`watermark.ts`), so that a restart continues them instead of reading all tables again.
  */
+import { statSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import type { Verification } from "../../../core/world.ts";
 import type { FileDamage } from "./errors.ts";
@@ -48,6 +49,15 @@ export class TableChecks implements Verification {
 
   maySkip(bytes: number): boolean {
     return this.#earlier !== null && bytes > this.#alwaysVerifiedBytes;
+  }
+
+  isUnchanged(path: string): boolean {
+    try {
+      return statSync(`${this.#folder}/${path}`).ctimeMs < (this.#earlier?.watermark ?? -Infinity);
+    } catch {
+      // Reading the file then reports what is wrong with it.
+      return false;
+    }
   }
 
   /** The sizes of the tables that this start need not read, by name. */

@@ -191,9 +191,8 @@ export class StateStore {
       return;
     }
     const minBytes = options.limits?.fileBytes ?? STATE_LIMITS.fileBytes;
-    const maySkip = (bytes: number): boolean => verification?.maySkip(bytes) === true;
     openFiledStore(
-      { store, disk, clock, random, minBytes, maySkip, isReadAlone: isIndexed },
+      { store, disk, clock, random, minBytes, verification, isReadAlone: isIndexed },
       (openError, filed) => {
         if (openError !== null) {
           refuse(openError);

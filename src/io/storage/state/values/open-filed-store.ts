@@ -1,15 +1,15 @@
-/** Opens a store's value files: lists them, and verifies them unless the start may skip that. */
+/** Opens a store's value files: lists them, and verifies those that the start may not skip. */
 
 import { binaryString, CodecError } from "../../../../core/bytes.ts";
 import { DiskError } from "../../../../core/world.ts";
-import type { Clock, Done, Random, Store, StoreOperation } from "../../../../core/world.ts";
+import type { Clock, Done, Random, Store, StoreOperation, Verification } from "../../../../core/world.ts";
 import { decodeFormat, encodeFormat, FORMAT_VERSION } from "../control.ts";
 import { FORMAT_KEY, successor, VALUE_FILES_RANGE, VALUE_MARK_KEY } from "../keys.ts";
 import { FileList } from "./file-list.ts";
 import { FiledStore, type FiledStoreOptions } from "./filed-store.ts";
 import { MARK_BYTES, References } from "./reference.ts";
 import type { Reference } from "./reference.ts";
-import { ValueFolder } from "./value-folder.ts";
+import { pathInStore, ValueFolder } from "./value-folder.ts";
 import type { ValueDisk } from "./value-folder.ts";
 
 export interface OpenOptions extends Pick<FiledStoreOptions, "minBytes" | "isReadAlone"> {
@@ -17,8 +17,8 @@ export interface OpenOptions extends Pick<FiledStoreOptions, "minBytes" | "isRea
   readonly disk: ValueDisk;
   readonly clock: Clock;
   readonly random: Random;
-  /** See `Verification`. By default, all files are read. */
-  readonly maySkip?: (bytes: number) => boolean;
+  /** Without it, all files are read. */
+  readonly verification?: Verification | undefined;
 }
 
 const PAGE = 1024;
@@ -30,7 +30,7 @@ const AT_ONCE = 3;
  * store is a newer version's. Background work begins with `start`.
  */
 export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): void {
-  const { store, disk, clock, random } = options;
+  const { store, disk, clock, random, verification } = options;
   let mark: Uint8Array | null;
   try {
     mark = markOf(store);
@@ -64,10 +64,12 @@ export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): vo
         return;
       }
       const leftOver = found.filter((file) => !used.has(file));
-      const isComplete = found.length - leftOver.length === used.size;
       // Each read verifies its value, so a file that is skipped here is never served damaged.
-      const skips = isComplete && options.maySkip?.(list.bytesOf(null)) === true;
-      verify(folder, skips ? [] : [...used.values()], (damage) => {
+      const skips = verification?.maySkip(list.bytesOf(null)) === true;
+      const changed = [...used.values()].filter(
+        ({ file }) => !(skips && verification.isUnchanged(pathInStore(file))),
+      );
+      verify(folder, changed, (damage) => {
         if (damage !== null) {
           done(damage);
           return;

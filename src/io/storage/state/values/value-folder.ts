@@ -19,6 +19,7 @@ const FOLDER = "state/values";
 const PIECE_BYTES = 1024 * 1024;
 
 const nameOf = (file: number): string => `${String(file).padStart(6, "0")}.value`;
+export const pathInStore = (file: number): string => `values/${nameOf(file)}`;
 const pathOf = (file: number): string => `${FOLDER}/${nameOf(file)}`;
 
 export interface WrittenFiles {
