@@ -477,7 +477,7 @@ export function hintFor(
   return message.includes(sentence) ? hint : generalHint;
 }
 
-const NOT_DONE = "It was not done.";
+export const NOT_DONE = "It was not done.";
 
 /**
  * An error reply of Kvorum ends with whether it was done, and then its hint. `hint` is null for any other

@@ -6,7 +6,7 @@ import { call, MapRecords, type Plain, plain, Shard } from "./data.testkit.ts";
 import { MissingRecord } from "./engine/keys/damage.ts";
 import { elementSpace, keySpaceOf } from "./engine/keys/header.ts";
 import { checkRecords } from "./engine/records.testkit.ts";
-import { evaluate } from "./scripts/scripts.testkit.ts";
+import { evaluate, failure } from "./scripts/scripts.testkit.ts";
 
 const KEYS = keySpaceOf(0);
 const isRefused = (reply: Plain | undefined): boolean =>
@@ -188,6 +188,16 @@ describe("a list whose last page is an older one", () => {
       602,
       true,
     ]);
+  });
+
+  test("does not call a script undone that has written before", () => {
+    const push = "return redis.call('rpush', 'k', 'z')";
+    const shard = harmed();
+    expect(evaluate(shard, push)).toEqual(failure(/^DAMAGED .* It was not done/));
+    expect(evaluate(shard, `redis.call('set', 'seen', 1) ${push}`)).toEqual(
+      failure(/^DAMAGED .* disagree\. The script's earlier writes remain\. Run /),
+    );
+    expect(shard.run("get", "seen")).toBe("1");
   });
 
   test("is an error that a script can catch", () => {

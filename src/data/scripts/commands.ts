@@ -2,6 +2,7 @@
  * EVAL and its variants, and `.script`, which a node proposes in their place (`node/requests/scripts.ts`).
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { NOT_DONE } from "../../core/errors.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
@@ -178,7 +179,12 @@ function* runScript(
     }
     const changed = scope.listsChanges === true ? context.shard.history.heldBackKeys() : null;
     yield* workspace.commit();
-    const outcome = [reply, isNew, dispatcher.messages, execution.logged] as const;
+    const outcome = [
+      withWritesAdmitted(reply, workspace, context),
+      isNew,
+      dispatcher.messages,
+      execution.logged,
+    ] as const;
     return changed === null || changed.size > MAX_LISTED_CHANGES
       ? outcome
       : [...outcome, [...changed].map(binaryBytes)];
@@ -191,6 +197,17 @@ function* runScript(
     // Count the script towards the total cost of an enclosing transaction.
     context.meter.charge(workspace.accesses);
   }
+}
+
+/** The error of a refused command says that it was not done, which is not true of a script that has written before. */
+function withWritesAdmitted(
+  reply: Reply,
+  { bufferedBytes }: Workspace,
+  { clusterVersion }: ShardContext,
+): Reply {
+  if (!(reply instanceof Failure) || bufferedBytes === 0 || clusterVersion < SINCE.refusedDamage)
+    return reply;
+  return new Failure(reply.message.replace(NOT_DONE, "The script's earlier writes remain."), reply.code);
 }
 
 /** A single command has its own bounds, so those of scripts do not apply. */
