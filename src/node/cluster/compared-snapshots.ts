@@ -1,5 +1,6 @@
 /** A replica's side of a comparison (comparison.ts): takes a snapshot, digests it, and holds it until the end. */
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
+import type { LogIndex } from "../../core/replication/machine.ts";
 import { DiskError, type TimerHandle } from "../../core/world.ts";
 import type { StateStore } from "../../io/storage/state/state-store.ts";
 import type { NodeContext } from "../context.ts";
@@ -13,6 +14,8 @@ import { SlotCheck } from "../replicas/per-key/slot-store.ts";
 import { shardStateOf } from "../replicas/shard-applier.ts";
 import { RecordDigest } from "./record-digest.ts";
 import { Inspection } from "./repair/inspection.ts";
+
+export type ComparedStore = Pick<StateStore, "exportSnapshot" | "flush" | "copiedAt" | "setCopiedAt">;
 
 /** A snapshot of a replica here, which its leader has asked for. */
 interface Held {
@@ -37,14 +40,14 @@ function checkOf(replica: Replica): RecordCheck | SlotCheck | null {
 
 export class ComparedSnapshots {
   readonly #node: NodeContext;
-  readonly #state: Pick<StateStore, "exportSnapshot" | "flush">;
+  readonly #state: ComparedStore;
   readonly #onWrong: (replica: Replica, problem: DiskError) => void;
   readonly #held = new Map<string, Held>();
   #closed = false;
 
   constructor(
     node: NodeContext,
-    state: Pick<StateStore, "exportSnapshot" | "flush">,
+    state: ComparedStore,
     onWrong: (replica: Replica, problem: DiskError) => void,
   ) {
     this.#node = node;
@@ -119,7 +122,12 @@ export class ComparedSnapshots {
         if (inspection !== null && this.#held.has(snapshot)) this.#awaitStep(snapshot, held);
         if (error !== null) reply({ problem: error.message });
         else if (check === null)
-          reply({ digest: digest.toString(), records: digest.records, selfCheck: inspection?.selfCheck });
+          reply({
+            digest: digest.toString(),
+            records: digest.records,
+            selfCheck: inspection?.selfCheck,
+            ...(this.#state.copiedAt(held.group) > 0 && { isCopy: true }),
+          });
         else if (check.fits) reply({ records: check.items });
         else {
           const problem = `${this.#node.table().titleOf(held.group)}: the replica here has records that contradict each other or their checksums`;
@@ -138,6 +146,13 @@ export class ComparedSnapshots {
     if (!held?.inspection) return reply({ problem: "it has given up its snapshot" });
     this.#awaitStep(snapshot, held);
     held.inspection.onStep(step, reply);
+  }
+
+  /** A copy from before that index has its vote again. */
+  onAllEqual(group: GroupId, index: LogIndex): void {
+    const copiedAt = this.#state.copiedAt(group);
+    // If a full disk keeps the old note, the first comparison after a restart removes it.
+    if (copiedAt > 0 && copiedAt <= index) this.#state.setCopiedAt(group, 0, () => undefined);
   }
 
   #awaitStep(snapshot: string, held: Held): void {

@@ -23,6 +23,8 @@ export type Question =
       readonly snapshot: string;
       readonly verdict: Verdict;
       readonly group?: GroupId | undefined;
+      /** The index at which all replicas of the group were equal, if they were. */
+      readonly equalAt?: LogIndex | undefined;
     }
   | {
       readonly type: "verify";
@@ -47,6 +49,8 @@ export interface Answer extends StepAnswer {
   readonly applied?: LogIndex;
   readonly digest?: string;
   readonly records?: number;
+  /** See `StateStore.copiedAt`. Such a replica has no vote. */
+  readonly isCopy?: boolean;
   readonly selfCheck?: SelfCheck | undefined;
   readonly verification?: Verification;
 }

@@ -10,8 +10,9 @@
  *        '-- again ----'   a replica was busy writing at that moment
  *
  * A replica that differs from a majority is wrong, and its node heals. Without a majority nothing is
- * discarded, and all replicas report the mismatch. Read replicas are compared too, but have no say. Healing
- * discards all replicas of a node, so the node first checks that the others agree on each of its shards.
+ * discarded, and all replicas report the mismatch. Read replicas are compared too, but have no say. Nor has a
+ * replica that has copied another one because of damage, until all have been equal. Healing discards all replicas
+ * of a node, so the node first checks that the others agree on each of its shards.
  *
  * For `kvorum verify`, replicas keep their snapshots after the digest, so that the leader can name the affected
  * keys, and repair them on request (repair/SPEC.md).
@@ -33,7 +34,6 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import { SINCE } from "../../core/versions.ts";
 import { DiskError } from "../../core/world.ts";
-import type { StateStore } from "../../io/storage/state/state-store.ts";
 import type { NodeContext } from "../context.ts";
 import { runBackgroundTask } from "../moving/ranges/background-task.ts";
 import { encodeJsonFrame } from "../network/peers/frames.ts";
@@ -42,7 +42,7 @@ import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
 import type { Replica } from "../replicas/replica.ts";
 import { whyStopped } from "../requests/unanswered.ts";
 import { Examination, type Round } from "./repair/examination.ts";
-import { ComparedSnapshots } from "./compared-snapshots.ts";
+import { ComparedSnapshots, type ComparedStore } from "./compared-snapshots.ts";
 import type { Answer, Message, Question, Verdict } from "./comparison-messages.ts";
 import { Participants } from "./repair/participants.ts";
 
@@ -125,12 +125,7 @@ export class Comparisons {
   #restUntil: Millis = 0;
   #closed = false;
 
-  constructor(
-    node: NodeContext,
-    state: Pick<StateStore, "exportSnapshot" | "flush">,
-    findings: Findings,
-    isOldCopy: boolean,
-  ) {
+  constructor(node: NodeContext, state: ComparedStore, findings: Findings, isOldCopy: boolean) {
     this.#isOldCopy = isOldCopy;
     this.#node = node;
     this.#snapshots = new ComparedSnapshots(node, state, (replica, problem) =>
@@ -314,6 +309,7 @@ export class Comparisons {
               }
               // Before the verdicts: the node that has asked may be the one that stops to heal.
               done(result);
+              const isComplete = this.#neededOf(replica).every((node) => nodes.includes(node));
               // Healing discards all replicas of a node, whose votes the repair of other shards needs.
               for (const [at, { state }] of result.replicas.entries())
                 this.#end(
@@ -321,6 +317,7 @@ export class Comparisons {
                   snapshots,
                   "onlyAsks" in purpose || (state === "wrong" && examination?.order) ? "unknown" : state,
                   group,
+                  result.equal && isComplete ? index : undefined,
                 );
             };
             if (examination === null) return conclude();
@@ -338,6 +335,7 @@ export class Comparisons {
     const members = nodes.map((node) => ({
       name: this.#nameOf(node),
       votes: voters.includes(node),
+      isCopy: digested.get(node)!.isCopy === true,
       leads: node === this.#node.self,
     }));
     const participants = new Participants(members, {
@@ -350,18 +348,20 @@ export class Comparisons {
           (answers) => done(nodes.map((node) => answers.get(node))),
         ),
     });
-    // A view leaves out the replicas that are down, but their votes count here.
-    const needed = new Set([
-      this.#node.self,
-      ...voters,
-      ...(this.#node.table().group(replica.group)?.replicas ?? []),
-    ]);
     return {
       participants,
       checks: nodes.map((node) => digested.get(node)!.selfCheck!),
       digestsDiffer: new Set(nodes.map((node) => digested.get(node)!.digest)).size > 1,
-      absent: [...needed].filter((node) => !nodes.includes(node)).map((node) => this.#nameOf(node)),
+      absent: this.#neededOf(replica)
+        .filter((node) => !nodes.includes(node))
+        .map((node) => this.#nameOf(node)),
     };
+  }
+
+  /** A view leaves out the replicas that are down, but their votes count here. */
+  #neededOf({ group, configuration }: OrderedReplica): readonly NodeId[] {
+    const replicas = this.#node.table().group(group)?.replicas ?? [];
+    return [...new Set([this.#node.self, ...configuration.voters, ...replicas])];
   }
 
   #compareDigests(
@@ -369,8 +369,9 @@ export class Comparisons {
     voters: readonly NodeId[],
     answers: ReadonlyMap<NodeId, Answer | undefined>,
   ): Verification {
+    const witnesses = voters.filter((node) => answers.get(node)?.isCopy !== true);
     const count = (digest: string | undefined): number =>
-      voters.filter((node) => digest !== undefined && answers.get(node)?.digest === digest).length;
+      witnesses.filter((node) => digest !== undefined && answers.get(node)?.digest === digest).length;
     const digests = new Set(voters.flatMap((node) => answers.get(node)?.digest ?? []));
     const right = [...digests].find((digest) => digests.size === 1 || count(digest) * 2 > voters.length);
     const verdictOf = (digest: string | undefined): Verdict => {
@@ -477,10 +478,10 @@ export class Comparisons {
     this.#gather(nodes, question, Infinity, done);
   }
 
-  #end(node: NodeId, snapshots: Snapshots, verdict: Verdict, group?: GroupId): void {
+  #end(node: NodeId, snapshots: Snapshots, verdict: Verdict, group?: GroupId, equalAt?: LogIndex): void {
     this.#ask(
       node,
-      { type: "end", snapshot: snapshots.get(node)!, verdict, group },
+      { type: "end", snapshot: snapshots.get(node)!, verdict, group, equalAt },
       TELL_MS,
       () => undefined,
     );
@@ -567,6 +568,7 @@ export class Comparisons {
         reply({});
         return;
       case "end":
+        if (question.equalAt !== undefined) this.#snapshots.onAllEqual(question.group!, question.equalAt);
         this.#conclude(question.snapshot, question.verdict, question.group);
         reply({});
         return;

@@ -63,6 +63,14 @@ export function encodeApplied(value: Applied): Uint8Array {
 export const decodeApplied = (bytes: Uint8Array): Applied =>
   readWhole(bytes, (reader) => ({ index: reader.varint(), meta: reader.bytes() }));
 
+export function encodeCopied(index: LogIndex): Uint8Array {
+  const writer = new ByteWriter(8);
+  writer.varint(index);
+  return writer.finish();
+}
+
+export const decodeCopied = (bytes: Uint8Array): LogIndex => readWhole(bytes, (reader) => reader.varint());
+
 export function encodeImport(value: ImportProgress): Uint8Array {
   const writer = new ByteWriter(64 + value.meta.length + value.cursor.length);
   writer.binary(value.id);

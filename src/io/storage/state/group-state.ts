@@ -71,6 +71,8 @@ export class GroupState {
   destroyed = false;
   waiters: FlushWaiter[] = [];
   import: ImportProgress | null = null;
+  /** See `StateStore.copiedAt`. */
+  copiedAt: LogIndex = 0;
 
   constructor(group: GroupId, cache: CachePart, generation = 1, nextGeneration = 2) {
     this.group = group;

@@ -9,6 +9,7 @@
  *     01 group:u32 03                        -> import: progress and generation of an incoming snapshot
  *     01 group:u32 04 generation:u32         -> (empty)   a generation that is not fully purged yet
  *     01 group:u32 05 generation:u32 space   -> (empty)   a dropped space that is not fully purged yet
+ *     01 group:u32 06                        -> copied: the index of a copy that has not been compared yet
  *     02 group:u32 generation:u32 length:u8 space id -> the value, or a reference to its file (`values/`)
  *     03 record's key                        -> the same reference, if it is a sample: the list of files
  *     03 "s" file in decimal                 -> a reference to all of a shared file
@@ -34,6 +35,7 @@ const APPLIED = 2;
 const IMPORT = 3;
 const OLD_GENERATION = 4;
 const DROPPED_SPACE = 5;
+const COPIED = 6;
 
 const PURGE = "purge";
 
@@ -120,6 +122,7 @@ function controlKey(group: GroupId, kind: number, extra: number): Uint8Array {
 export const generationsKey = (group: GroupId): Uint8Array => controlKey(group, GENERATIONS, 0);
 export const appliedKey = (group: GroupId): Uint8Array => controlKey(group, APPLIED, 0);
 export const importKey = (group: GroupId): Uint8Array => controlKey(group, IMPORT, 0);
+export const copiedKey = (group: GroupId): Uint8Array => controlKey(group, COPIED, 0);
 
 export function oldGenerationKey(group: GroupId, generation: number): Uint8Array {
   const key = controlKey(group, OLD_GENERATION, 4);
@@ -239,7 +242,7 @@ export type ControlEntry =
   | { readonly kind: "format" }
   | { readonly kind: "value-mark" }
   | { readonly kind: "purge-group"; readonly group: number }
-  | { readonly kind: "generations" | "applied" | "import"; readonly group: number }
+  | { readonly kind: "generations" | "applied" | "import" | "copied"; readonly group: number }
   | { readonly kind: "old-generation"; readonly group: number; readonly generation: number }
   | {
       readonly kind: "dropped-space";
@@ -266,6 +269,7 @@ export function parseControlKey(key: Uint8Array): ControlEntry {
       if (kind === GENERATIONS) return { kind: "generations", group };
       if (kind === APPLIED) return { kind: "applied", group };
       if (kind === IMPORT) return { kind: "import", group };
+      if (kind === COPIED) return { kind: "copied", group };
     } else if (key.length >= 10) {
       const generation = readU32(key, 6);
       if (kind === OLD_GENERATION && key.length === 10) return { kind: "old-generation", group, generation };

@@ -14,7 +14,7 @@ import type { Latency } from "../latency.ts";
 import { Pacer } from "../pacer.ts";
 import type { Demand } from "../pacer.ts";
 import { CheckedStore } from "./checked-store.ts";
-import { decodeApplied, decodeGenerations, decodeImport } from "./control.ts";
+import { decodeApplied, decodeCopied, decodeGenerations, decodeImport, encodeCopied } from "./control.ts";
 import { encodeFormat, FIRST_FORMAT_VERSION } from "./control.ts";
 import { failWaiters, Flusher } from "./flusher.ts";
 import { EMPTY, GroupState } from "./group-state.ts";
@@ -412,6 +412,23 @@ export class StateStore {
     this.#group(group).imports.receive(snapshot, chunk, done);
   }
 
+  /**
+   * The index at which a damaged replica took the state of another one, until a comparison has found all replicas
+   * equal; otherwise 0. Meanwhile it may repeat the errors of its source.
+   */
+  copiedAt(group: GroupId): LogIndex {
+    return this.#groups.get(group)?.state.copiedAt ?? 0;
+  }
+
+  /** Durable when done. Versions before `SINCE.refusedDamage` cannot read the store afterwards. */
+  setCopiedAt(group: GroupId, index: LogIndex, done: Done): void {
+    this.#group(group).state.copiedAt = index;
+    this.#store.write([{ type: "put", key: keys.copiedKey(group), value: encodeCopied(index) }], (error) => {
+      if (error !== null && error.kind !== "full" && !this.#closing) this.#fail(error);
+      done(error);
+    });
+  }
+
   /** Memory of the changes that are not in the store yet. */
   overlayBytes(): number {
     return this.#flusher.overlayBytes + this.#flusher.flushingBytes;
@@ -673,6 +690,9 @@ export class StateStore {
       }
       case "import":
         state.import = decodeImport(value);
+        return;
+      case "copied":
+        state.copiedAt = decodeCopied(value);
         return;
       case "old-generation":
         this.#purgeGeneration(state, entry.generation);

@@ -17,6 +17,8 @@ export class Interrupted extends Error {}
 export interface Member {
   readonly name: string;
   readonly votes: boolean;
+  /** See `StateStore.copiedAt`. It counts as a voter, but not towards a majority. */
+  readonly isCopy: boolean;
   readonly leads: boolean;
 }
 
@@ -115,8 +117,9 @@ export class Participants {
 
   /** A replica that holds what most voters hold; null if there is no majority. */
   majority(held: readonly unknown[]): number | null {
-    const votes = held.filter((_, at) => this.members[at]!.votes);
-    const at = held.findIndex((each) => 2 * votes.filter((vote) => vote === each).length > votes.length);
+    const voters = this.members.filter(({ votes }) => votes).length;
+    const votes = held.filter((_, at) => this.members[at]!.votes && !this.members[at]!.isCopy);
+    const at = held.findIndex((each) => 2 * votes.filter((vote) => vote === each).length > voters);
     return at < 0 ? null : at;
   }
 

@@ -3,7 +3,7 @@ import { extent } from "../../../../../test/extent.ts";
 import type { Replication } from "../../../../core/replication/replications.ts";
 import { Dice } from "../../../../data/damage.testkit.ts";
 import type { Asked } from "../../../../sim/stories.testkit.ts";
-import { Harm, statesOf } from "../../../cluster/repair/harm.testkit.ts";
+import { Harm, header, statesOf } from "../../../cluster/repair/harm.testkit.ts";
 
 const DAMAGED = /^DAMAGED /;
 const PROTOCOLS = ["raft", "primary", "chain", "active"] as const;
@@ -141,6 +141,81 @@ test("damage that was refused before does not hold up a failover", () => {
   story.host("n1").crash();
   expect(story.answers([asked])[0]).toMatch(DAMAGED);
   expect(story.do("n2", "get u:other")).toBe("intact");
+});
+
+test("a copy and its source do not outvote the third replica, until all have been equal", () => {
+  const story = new Harm();
+  story.run(`rpush u:l ${Array.from({ length: 600 }, (_, i) => i).join(" ")}`, "mset u:a old u:b old");
+  story.remember();
+  story.run("rpush u:l x y", "mset u:a new u:b new");
+  story.revert("n1", isLeaf);
+  story.revert("n2", header("u:a"));
+  story.revert("n3", header("u:b"));
+  story.run("rpush u:l z");
+  story.pass(3000);
+  expect(copies(story)).toBe(1);
+  story.host("n1").crash();
+  story.host("n1").start();
+  story.ready();
+  story.pass(3000);
+  // The node of a replica that is called wrong would discard it.
+  expect(story.verify().replicas.map(({ state }) => state)).toEqual(["differs", "differs", "differs"]);
+  expect(statesOf(story.verify({}))).toEqual({ "u:a": "undecided", "u:b": "undecided" });
+  story.run("mset u:a new u:b new");
+  story.expectClean();
+
+  story.revert("n3", header("u:a"));
+  expect(statesOf(story.verify({}))).toEqual({ "u:a": "repaired" });
+});
+
+describe("an intact replica that is up, and behind a damaged majority", () => {
+  /** From now on, n3 takes `delay()` for each entry. */
+  function withSlowReplica(delay: () => number): Harm {
+    const story = harmed(() => ["n1", "n2"]);
+    lead(story, "n1");
+    const { applier, host } = story.host("n3").node!.running!.context.replicas.ordered(story.group)!;
+    const reachedAt = new Map<number, number>();
+    applier.admits = (index) => {
+      if (!reachedAt.has(index)) reachedAt.set(index, host.clock.now());
+      return host.clock.now() >= reachedAt.get(index)! + delay();
+    };
+    return story;
+  }
+
+  function timeOfRefusal(story: Harm): number {
+    const { scheduler } = story.cluster;
+    const start = scheduler.now();
+    expect(story.do("n1", "rpush u:l z")).toMatch(DAMAGED);
+    return scheduler.now() - start;
+  }
+
+  test("is waited for while it advances", () => {
+    let delay = 1000;
+    const story = withSlowReplica(() => delay);
+    for (let i = 0; i < 8; i++) story.run("incr u:count");
+    story.ask("n1", "rpush u:l z");
+    story.pass(12_000);
+    delay = 0;
+    expectServedAndEqual(story);
+    expect(story.do("n1", "lrange u:l -3 -1")).toEqual(["x", "y", "z"]);
+  });
+
+  test("holds up only the first refusal if it stands still", () => {
+    const story = withSlowReplica(() => Infinity);
+    story.ask("n1", "rpush u:l z");
+    story.pass(4500);
+    expect(timeOfRefusal(story)).toBeLessThan(200);
+    story.pass(3000);
+    expect(timeOfRefusal(story)).toBeLessThan(200);
+  });
+
+  test("holds up the shard only once, and not for minutes, if it is far behind", () => {
+    const story = withSlowReplica(() => 1000);
+    for (let i = 0; i < 100; i++) story.run("incr u:count");
+    story.ask("n1", "rpush u:l z");
+    story.pass(22_000);
+    expect(timeOfRefusal(story)).toBeLessThan(200);
+  });
 });
 
 const SEEDS = Array.from({ length: extent({ gate: 4, soak: 120 }) }, (_, i) => i + 1);

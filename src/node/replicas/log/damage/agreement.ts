@@ -18,8 +18,10 @@ import { type DamageMessage, decode, type Outcome, send, type Vote } from "./mes
 import { CopySource, StateCopy } from "./state-copy.ts";
 
 const POLL_MS = 50;
-/** How long a majority waits for a replica that is up, and could not have answered a client. */
-const VOTE_TIMEOUT_MS = 2000;
+/** How long a majority waits for a replica that is up but applies nothing, and could not have answered a client. */
+const VOTE_TIMEOUT_MS = 4000;
+/** How long it waits for one that goes on applying earlier entries. */
+const CATCH_UP_MS = 20_000;
 
 interface Parts extends ReplacedState {
   answer(entry: CommandEntry, replies: readonly Reply[]): void;
@@ -51,7 +53,9 @@ export class DamageAgreement {
   #timer: TimerHandle | null = null;
   /** The latest vote of each peer. */
   readonly #votes = new Map<NodeId, Vote>();
-  /** The peers that the last decision has done without. They are not waited for until they are heard again. */
+  /** What each lagging peer has applied, and since when. */
+  readonly #progress = new Map<NodeId, { readonly applied: LogIndex; readonly at: Millis }>();
+  /** The peers that a decision has done without. They are not waited for until they have caught up. */
   readonly #silent = new Set<NodeId>();
   /** The refusal that was last announced to each peer, until that confirms it. */
   readonly #unconfirmed = new Map<NodeId, LogIndex>();
@@ -144,17 +148,27 @@ export class DamageAgreement {
 
   #handle(from: NodeId, message: DamageMessage, data: Uint8Array): void {
     const copy = this.#copy?.source === from ? this.#copy : null;
+    const { appliedIndex, host } = this.#replica;
     switch (message.type) {
       case "vote":
-        this.#silent.delete(from);
         this.#votes.set(from, message);
+        if (appliedIndex < message.index)
+          send(this.#replica, from, { type: "behind", applied: appliedIndex });
         return this.#isFinal(message.index) ? this.#tellOutcome(from, message.index) : this.#decide();
+      case "behind":
+        if (this.#progress.get(from)?.applied !== message.applied)
+          this.#progress.set(from, { applied: message.applied, at: host.clock.now() });
+        return;
       case "heard":
-        if (this.#unconfirmed.get(from) === message.index) this.#unconfirmed.delete(from);
+        if (this.#unconfirmed.get(from) !== message.index) return;
+        this.#unconfirmed.delete(from);
+        this.#silent.delete(from);
         return;
       case "outcome":
-        if (message.digest !== NO_REFUSAL) send(this.#replica, from, { type: "heard", index: message.index });
-        return this.#onOutcome(from, message);
+        this.#onOutcome(from, message);
+        if (message.digest !== NO_REFUSAL && this.#isFinal(message.index))
+          send(this.#replica, from, { type: "heard", index: message.index });
+        return;
       case "fetch":
         return this.isCopying ? undefined : this.#source.onFetch(from, message);
       case "piece":
@@ -266,14 +280,18 @@ export class DamageAgreement {
     const hasMajority = (digest: number): boolean =>
       2 * voters.filter((voter) => votes.get(voter)?.digest === digest).length > voters.length;
     const missing = this.#peers.filter((peer) => !votes.has(peer));
-    const isLate = host.clock.now() - doubt.since > VOTE_TIMEOUT_MS + 2 * this.#replica.machine.roundTrip;
+    const now = host.clock.now();
+    const timeout = VOTE_TIMEOUT_MS + 2 * this.#replica.machine.roundTrip;
+    const isLate = now - doubt.since > timeout;
+    const isCatchingUp = (peer: NodeId): boolean =>
+      now - (this.#progress.get(peer)?.at ?? -Infinity) <= timeout && now - doubt.since <= CATCH_UP_MS;
     const breaksTie = (): boolean =>
       missing.length === 0 &&
       host.self === Math.min(...voters) &&
       !cast.some(({ digest }) => hasMajority(digest));
     const mayDoWithout = (peer: NodeId): boolean =>
       (doubt.isRepeated || cast.some(({ isProposer }) => isProposer)) &&
-      (isLate || !host.isUp(peer) || this.#silent.has(peer));
+      ((isLate && !isCatchingUp(peer)) || !host.isUp(peer) || this.#silent.has(peer));
     if (hasMajority(doubt.digest) ? missing.every(mayDoWithout) : breaksTie()) {
       for (const peer of missing) this.#silent.add(peer);
       this.#conclude(doubt);

@@ -45,6 +45,9 @@ export interface FetchedPiece {
 export type DamageMessage =
   | Vote
   | Outcome
+  /** Answers a vote on an entry that the sender has yet to reach. */
+  | { readonly type: "behind"; readonly applied: LogIndex }
+  /** Answers the outcome of a refusal, once the sender has gone beyond that entry too. */
   | { readonly type: "heard"; readonly index: LogIndex }
   | Fetch
   | FetchedPiece

@@ -120,14 +120,20 @@ export class StateCopy {
     }
   }
 
-  /** A state must not be ahead of the log on its disk. */
+  /** A state must not be ahead of the log on its disk, nor be there before the note that it is a copy. */
   #install(store: () => void): void {
     const { machine, host, group } = this.#replica;
-    if (machine.commitIndex < this.#snapshot!.index || this.#state.isInUse()) return;
+    const snapshot = this.#snapshot!;
+    if (machine.commitIndex < snapshot.index || this.#state.isInUse()) return;
     this.#last = null;
     this.isStoring = true;
     const onPersisted = (): void => {
-      if (!this.#replica.isStopped) store();
+      if (this.#replica.isStopped) return;
+      this.#snapshots.noteCopy(snapshot, (error) => {
+        if (error === null && !this.#replica.isStopped) return store();
+        this.isStoring = false;
+        this.restart();
+      });
     };
     host.persister.add({ group, onPersisted }, writeId(0), []);
     this.#replica.schedule();
