@@ -3,7 +3,10 @@ import type { RestoreCommand } from "./command-types.ts";
 import { changeRestoring } from "./restoring.ts";
 import { type Catalog, type CatalogKeyspace, EMPTY_CATALOG } from "./state.ts";
 
-/** `RUN close|open PREFIX[,PREFIX] [after RUN[,RUN]]`. With `after`, it is a claim. The run `-` has no owner. */
+/**
+ * `RUN close|open PREFIX[,PREFIX] [after RUN[,RUN]]`. With `after`, it is a claim. The run `-` has no owner, and
+ * names that begin alike restore the same moment.
+ */
 function commandOf(line: string): RestoreCommand {
   const [id, verb, prefixes, after, earlier] = line.split(" ") as [string, string, string, string?, string?];
   return {
@@ -11,7 +14,7 @@ function commandOf(line: string): RestoreCommand {
     keys: prefixes.split(",").map((prefix) => ({
       keyspace: "p",
       prefix,
-      ...(id !== "-" && { owner: { id, command: "", backup: "", time: 0, startedAt: 0 } }),
+      ...(id !== "-" && { owner: { id, command: "", backup: "", time: id.charCodeAt(0), startedAt: 0 } }),
       ...(after !== undefined && { succeeds: earlier?.split(",") ?? [] }),
     })),
   };
@@ -19,6 +22,11 @@ function commandOf(line: string): RestoreCommand {
 
 test.each<[title: string, lines: string[], closed: string[]]>([
   ["runs on different keys go on side by side", ["A close a after", "B close b after", "A open a"], ["b B"]],
+  [
+    "so does one that adds some keys of the same moment",
+    ["A close a after", "A2 close a1 after A", "A2 open a1"],
+    ["a A"],
+  ],
   ["of two first claims, one holds", ["A close a after", "! B close a after"], ["a A"]],
   ["a claim can be repeated", ["A close a after", "B close a after A", "B close a after A"], ["a B"]],
   ["so can an opening", ["A close a after", "A open a", "B close a after", "A open a"], ["a B"]],

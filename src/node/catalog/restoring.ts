@@ -64,9 +64,16 @@ export const isRunning = (restoring: readonly ClosedKeys[], run: string): boolea
 /** Begins the token of each `.restore` that a run sends, so that all nodes can refuse those of a stopped one. */
 export const RUN_TOKEN = "run/";
 
+/** A run that only adds some of the same keys, from the same moment, takes nothing from the other. */
+const takesFrom = (keys: ClosedKeys, closed: ClosedKeys): boolean =>
+  overlaps(keys, closed) &&
+  (covers(keys, closed) || keys.replacedWith !== undefined || keys.owner?.time !== closed.owner?.time);
+
 /** What stays closed once `keys` are closed anew, opened or dropped. Runs that lose any key are stopped (B25). */
 export function closedBesides(restoring: readonly ClosedKeys[], keys: readonly ClosedKeys[]): ClosedKeys[] {
-  const losers = new Set(ownersOf(restoring.filter((closed) => keys.some((each) => overlaps(each, closed)))));
+  const losers = new Set(
+    ownersOf(restoring.filter((closed) => keys.some((each) => takesFrom(each, closed)))),
+  );
   for (const id of ownersOf(keys)) losers.delete(id);
   return restoring
     .filter((closed) => !keys.some((each) => covers(each, closed) && (!each.inUse || closed.inUse)))

@@ -14,7 +14,7 @@
  * - Watches report the deletions, and then the restored keys. A `stale` read at a replica that lags may show a
  *   state between the two.
  */
-import { covers, isIncomplete } from "../../node/catalog/restoring.ts";
+import { covers, isIncomplete, ownersOf } from "../../node/catalog/restoring.ts";
 import type { ClosedKeys, RestoreRun } from "../../node/catalog/state.ts";
 import type { Target } from "./endpoint.ts";
 import { BackupError } from "./errors.ts";
@@ -72,15 +72,22 @@ export function checkUnfinished(
       `a restore of ${closedPatterns.map((each) => `--match '${typed(each)}'`).join(" ")} is unfinished in ${name}; nothing was restored`,
       `Wait for it, or repeat its command, or give it up: kvorum keyspace reopen ${name}`,
     );
+  // A merge into keys that are in use promises no single moment.
+  const merges = ownersOf(unfinished.filter(({ inUse }) => inUse));
   for (const closed of unfinished) {
     const { owner, prefix: start } = closed;
-    if (owner === undefined || !isIncomplete(closed) || isOfCommand(closed, run)) continue;
+    if (
+      owner === undefined ||
+      (merges.includes(owner.id) && !isIncomplete(closed)) ||
+      isOfCommand(closed, run)
+    )
+      continue;
     // Only a restore that finishes all these keys may stop the one that has them.
     if (covers(keys, closed) && (replaces || owner.time === time || closed.replacedWith !== undefined))
       continue;
     throw new BackupError(
       `${start === "" ? `keys of ${name}` : `the keys "${typed(start)}…"`} are being restored as of ${timeText(owner.time)}; nothing was restored`,
-      `Wait for that, or finish it with its command and ${closed.wasEmpty ? "--merge " : ""}--at ${timeText(owner.time)}, or give it up: kvorum keyspace reopen ${name}`,
+      `Wait for that, or finish it with its command and ${closed.replacedWith === undefined ? "--merge " : ""}--at ${timeText(owner.time)}, or give it up: kvorum keyspace reopen ${name}`,
     );
   }
   if (replacedWith === undefined || (replaces && time <= replacedWith)) return;

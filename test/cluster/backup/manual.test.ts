@@ -512,6 +512,25 @@ test("only the same command continues a restore, and one that would leave its ke
   await expect(cli("restore backups --match carts:us:* --replace")).rejects.toThrow('"carts:eu:…" are being');
 });
 
+test("a merge that has closed its keys is not finished from another moment, and one in use lets others pass", async () => {
+  const { cli } = await start();
+  await cli("restore backups --keyspace flags");
+  const [first, second] = [
+    await backUp("backups-merges --keyspace flags"),
+    await backUp("backups-merges --keyspace flags"),
+  ];
+  const line = "restore backups-merges --match flags:a* --merge";
+  vi.spyOn(Restores.prototype, "keys").mockRejectedValueOnce(new BackupError("the disk is full", ""));
+  await expect(cli(line)).rejects.toThrow("incomplete");
+  await expect(cli(`${line} --at ${first.id}`)).rejects.toThrow(`are being restored as of ${second.time}`);
+  await cli(line);
+  vi.spyOn(Restores.prototype, "create").mockImplementationOnce(async (spec) => {
+    await cli("restore backups-merges --prefix flags:a --merge");
+    return spec;
+  });
+  expect(await cli("restore backups-merges --keyspace flags --merge")).toContain("2 already there");
+});
+
 test("a restore that is given up in one keyspace is not continued, nor repeated from a backup of its half", async () => {
   const { cli, send } = await start();
   await cli("restore backups --keyspace events,flags");

@@ -207,7 +207,9 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           await restore.check();
           const exactly = point.time === point.manifest.time ? backup.id : backup.time;
           if (replace && at !== exactly) checkComplete(manifest, halfRestoredNote, exactly);
-          if (!replace && !plan.merges && at === undefined) checkComplete(manifest, incompleteNote, exactly);
+          // After a total loss, a copy that was being restored on the side must not hold up all other keyspaces.
+          if (!replace && !plan.merges && at === undefined && (isSource || !isWhole))
+            checkComplete(manifest, incompleteNote, exactly);
           const { keyspaces: names, pendingWork } = restore;
           const forecast = pendingWork.length > 0 && { pendingWork };
           if (forecast)
