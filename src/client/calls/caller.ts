@@ -9,6 +9,7 @@ import { NullArray, type Reply } from "../../core/reply.ts";
 import type { ClientDriver } from "../driver.ts";
 import type { CallSpec, Target } from "../machine/call.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";
+import { contexts } from "../process/contexts.ts";
 import { encodeText } from "../schema/codec.ts";
 import { fenceCheck } from "../transactions/fence.ts";
 import { abortReason, KEEPS_OUTCOME, onAbort } from "./abort-signal.ts";
@@ -40,14 +41,27 @@ type OfClosed = Pick<CallSpec, "failsIfClosed">;
 export class Caller {
   readonly driver: ClientDriver;
   /** The keyspaces of the database, by name. */
-  readonly handles = new Map<string, object>();
+  readonly handles: Map<string, object>;
   /** What `connect` returns. */
   database: object = {};
   readonly #defaults: CallDefaults;
+  #isOfServer = false;
 
-  constructor(driver: ClientDriver, defaults: CallDefaults) {
+  constructor(driver: ClientDriver, defaults: CallDefaults, handles = new Map<string, object>()) {
     this.driver = driver;
     this.#defaults = defaults;
+    this.handles = handles;
+  }
+
+  /**
+   * The same client, for the requests of a server of objects. They may start in the context of a method, but never wait
+   * for earlier writes as that method's requests do, since they are what commits those writes.
+   */
+  forServer(): Caller {
+    const caller = new Caller(this.driver, this.#defaults, this.handles);
+    caller.database = this.database;
+    caller.#isOfServer = true;
+    return caller;
   }
 
   get defaultTimeout(): number {
@@ -212,6 +226,25 @@ export class Caller {
 
   /** `anew` repeats the call if its keyspace has meanwhile migrated to a merging protocol. */
   #submit(
+    bounds: Bounds & OfTrace,
+    call: Omit<CallSpec, "deadline">,
+    anew: ((timeout: number) => Promise<Reply>) | null,
+  ): Promise<Reply> {
+    const earlierWrites = this.#isOfServer ? undefined : contexts.earlierWrites?.();
+    if (earlierWrites === undefined) return this.#send(bounds, call, anew);
+    const traced = { traceparent: this.traceparent(), ...bounds };
+    return new Promise((resolve) =>
+      earlierWrites((areCommitted) =>
+        resolve(
+          areCommitted
+            ? this.#send(traced, call, anew)
+            : refusal("aborted", "The object whose method makes this request has to be loaded again."),
+        ),
+      ),
+    );
+  }
+
+  #send(
     bounds: Bounds & OfTrace,
     call: Omit<CallSpec, "deadline">,
     anew: ((timeout: number) => Promise<Reply>) | null,

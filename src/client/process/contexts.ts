@@ -13,7 +13,12 @@ interface Shared {
   clean: InContext;
   /** Set by the simulator, whose code has to stay in its simulated process. */
   carry?: <R>(body: () => R) => () => R;
+  /** Set by a server of a class with `batchWrites`. Returns the writes that a request of the running code must follow. */
+  earlierWrites?: () => PendingWrites | undefined;
 }
+
+/** Calls back once their commit has ended. */
+export type PendingWrites = (listener: (areCommitted: boolean) => void) => void;
 
 interface AsyncAtomics {
   waitAsync(cells: Int32Array, index: number, expected: number): { readonly value: unknown };

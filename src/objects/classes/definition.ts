@@ -36,6 +36,12 @@ export interface ClassOptions<T> {
   readonly methods?: readonly MethodName<T>[];
   /** Methods that fail if they write. Served ones store nothing, and do not wait for a method that awaits. */
   readonly readOnly?: readonly MethodName<T>[];
+  /**
+   * For a served class: calls that use `writes(db)` share their commits, so the next method starts before those writes
+   * are stored. Its requests through `connect`'s clients wait for them, but a Redis client or `fetch` does not. If a
+   * write is refused, its call fails, and the methods of the calls around it run again. Default: false.
+   */
+  readonly batchWrites?: boolean;
   /** The classes whose instances may be in the state, in arguments and in results. Their keys are stored. */
   readonly classes?: Readonly<Record<string, ValueClass>>;
   /**
@@ -94,6 +100,7 @@ type StepResult = object & { readonly [Symbol.toStringTag]?: never };
 export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   methods: "callable expose actions",
   readOnly: "reads queries",
+  batchWrites: "batch groupCommit shareCommits",
   classes: "types",
   getters: "computed",
   transient: "ephemeral volatile",
@@ -140,6 +147,7 @@ export class Definition<T extends object = object> {
   readonly maxArgumentBytes: number;
   readonly maxResultBytes: number;
   readonly guard: boolean;
+  readonly batchesWrites: boolean;
   /** The names of the methods that callers may call. */
   readonly methods: readonly string[];
   readonly classes: ValueClasses;
@@ -176,10 +184,14 @@ export class Definition<T extends object = object> {
     this.maxStateBytes = wholeNumber(options, "maxStateBytes", DEFAULT_MAX_STATE_BYTES);
     this.maxArgumentBytes = wholeNumber(options, "maxArgumentBytes", DEFAULT_MAX_ARGUMENT_BYTES);
     this.maxResultBytes = wholeNumber(options, "maxResultBytes", DEFAULT_MAX_RESULT_BYTES);
-    const { migrate, guard = isDevelopment(), schemas = {}, release } = options;
+    const { migrate, guard = isDevelopment(), schemas = {}, release, batchWrites = false } = options;
     if (release !== undefined && (typeof release !== "string" || release.length > MAX_RELEASE_LENGTH))
       throw badRequest(`release is a string of at most ${MAX_RELEASE_LENGTH} characters.`);
     if (typeof guard !== "boolean") throw badRequest("guard is true or false.");
+    if (typeof batchWrites !== "boolean") throw badRequest("batchWrites is true or false.");
+    if (batchWrites && replicated)
+      throw badRequest("batchWrites is for served classes, which have writes(db).");
+    this.batchesWrites = batchWrites;
     this.migrate = migrationOf(options);
     if (migrate !== undefined && options.version === undefined)
       throw badRequest("migrate runs when the version rises, so it needs the option version.");

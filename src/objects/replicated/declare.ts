@@ -31,7 +31,7 @@ interface OwnOptions {
   readonly trace?: TraceHook;
 }
 
-export type ReplicatedOptions<T> = OrderedOptions & ClassOptions<T> & OwnOptions;
+export type ReplicatedOptions<T> = OrderedOptions & Omit<ClassOptions<T>, "batchWrites"> & OwnOptions;
 
 const OWN_OPTIONS: OptionNames<OwnOptions> = {
   previous: "old earlier",

@@ -77,7 +77,8 @@ export interface ServedContext<Db = Untyped> extends CallContext {
   /** Short for `timers.set("onAlarm", { at })`. Null cancels that timer. */
   readonly setAlarm: (at: number | Date | null) => void;
   /**
-   * The keyspaces of `db`, as in a transaction. Their writes and jobs commit with the call, or not at all.
+   * The keyspaces of `db`, as in a transaction. Their writes and jobs commit with the call, or not at all. The
+   * object's next call waits for that commit, unless the class is declared with `batchWrites`.
    */
   readonly writes: <Client extends object>(db: Client) => Writes<Client>;
   /**

@@ -12,6 +12,7 @@ import { checkOptions } from "../../client/calls/check-options.ts";
 import { nameText } from "../../client/calls/name-text.ts";
 import { BOUNDS, type Bounds } from "../../client/calls/options.ts";
 import type { Names } from "../../client/keyspaces/names.ts";
+import { contexts } from "../../client/process/contexts.ts";
 import { KvorumError } from "../../core/errors.ts";
 import {
   ACCESS,
@@ -23,6 +24,7 @@ import {
 import type { Definition } from "../classes/definition.ts";
 import { decodeValue, encodeArguments } from "../classes/encoding.ts";
 import { RECEIVER, type Receiver } from "../classes/receiver.ts";
+import { callerOfServer } from "../compat/served/old-clients.ts";
 import { signatureOfCall } from "../compat/classes/signature.ts";
 import { wellFormed } from "../classes/telemetry/traceparent.ts";
 import type { AnyDependencies, Calls } from "../classes/types.ts";
@@ -165,7 +167,8 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
     containRejections();
     const terms = termsOf(options, this.#names.keyspace);
     const definition = declared.servedWith(terms.dependencies ?? [], (error) => host.report(error));
-    const host: ServerHost = new ServerHost(this.#caller, this.#names, definition, terms);
+    if (definition.batchesWrites) contexts.earlierWrites = () => currentRun()?.earlierWrites();
+    const host: ServerHost = new ServerHost(callerOfServer(this.#caller), this.#names, definition, terms);
     await host.start();
     this.#isServedHere = true;
     this.#onServed();

@@ -10,7 +10,7 @@ import { extent } from "../../extent.ts";
 test("every code block of the guide is in this file", () => {
   const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
   const blocks = [...read("../../../docs/guides/payments.md").matchAll(/^```ts\n([^]*?)^```/gm)];
-  expect(blocks).toHaveLength(4);
+  expect(blocks).toHaveLength(5);
   for (const [, block] of blocks) expect(read(import.meta.url)).toContain(block);
 });
 
@@ -64,7 +64,10 @@ class Show {
 }
 
 const keyspaces = {
-  shows: served(Show, { schemas: { book: z.tuple([z.string().regex(/^[A-Z]\d\d?$/)]) } }),
+  shows: served(Show, {
+    batchWrites: true,
+    schemas: { book: z.tuple([z.string().regex(/^[A-Z]\d\d?$/)]) },
+  }),
   payments: queue<Order & { action: "checkout" | "refund" }>(),
 };
 type Db = Database<typeof keyspaces>;
@@ -91,6 +94,15 @@ async function onWebhook(db: Db, provider: Provider, body: string, signature: st
   if (order === null) return 400;
   await db.shows.get(order.show).call.markPaid(order.booking);
   return 200;
+}
+
+const sectionOf = (show: string, seat: string) => `${show}/${seat[0]}`;
+
+class Section extends Show {
+  override book(seat: string) {
+    if (!servedContext().name.endsWith(sectionOf("", seat))) throw new PublicError("Wrong section.");
+    return super.book(seat);
+  }
 }
 
 /** Carries out each request once for its key, but loses the first answer. */
@@ -159,3 +171,21 @@ test("a payment buys its seat once, and a late one is refunded once", () =>
     await expect(show.call.book("A1")).rejects.toThrow("taken");
     await show.call.book("A2");
   }));
+
+test("each section of a hall sells only its own seats, and its jobs name it", () => {
+  const divided = { ...keyspaces, shows: served(Section, { batchWrites: true }) };
+  return simulate({ keyspaces: divided, nodes: 1, seed: 1, faults: [] }, async ({ db, spawn, visit }) => {
+    const server = spawn("server", async (own) => {
+      await own.shows.serve();
+      return gateway(own, {
+        authenticate: ({ token }) => ({ id: token }),
+        objects: { shows: { expose: ["book"], views: { mine: true }, allow: () => true } },
+      });
+    });
+    const { page } = visit("ada", server, { token: "ada" });
+    for (const seat of ["A1", "B1"]) await page.shows.get(sectionOf("gala", seat), "mine").call.book(seat);
+    await expect(page.shows.get("gala/B", "mine").call.book("A1")).rejects.toThrow("Wrong section");
+    const { jobs } = await db.payments.list("waiting");
+    expect(jobs.map(({ data }) => data?.show).sort()).toEqual(["gala/A", "gala/B"]);
+  });
+});

@@ -4,6 +4,7 @@
 import type { Answer } from "../../../api/objects/messages.ts";
 import type { Progress } from "../../../api/objects/served.ts";
 import type { Operation } from "../../../client/calls/operation.ts";
+import type { PendingWrites } from "../../../client/process/contexts.ts";
 import { sharedTrace } from "../../classes/telemetry/traceparent.ts";
 import type { Task } from "./tasks.ts";
 import type { Extras } from "../storage/commits.ts";
@@ -36,7 +37,9 @@ export interface Ended {
 
 interface Entry {
   readonly ended: Ended;
-  /** How many entries up to this one have written other keys. */
+  /** It writes other keys, and yet the next call does not wait for it. */
+  readonly isBatched: boolean;
+  /** How many entries up to this one have written other keys, and are not batched. */
   readonly writers: number;
   bytes: number;
   isComplete: boolean;
@@ -50,12 +53,7 @@ interface Entry {
 
 const hasWrites = ({ ended }: Entry): boolean => ended.writes.length > 0;
 
-/**
- * The size of an entry's writes, or Infinity if they share no commit. Those of generators do: one that never yields
- * would outrun its commits, and a refusal interrupts them all anyway.
- */
-function sharedBytes({ ended: { task, writes } }: Entry): number {
-  if (task.kind !== "step" || task.passes !== undefined) return Infinity;
+function bytesOfWrites({ ended: { writes } }: Entry): number {
   let bytes = 0;
   for (const { rest } of writes)
     bytes +=
@@ -81,7 +79,7 @@ export class CommitQueue {
   /** Those of the commit under way come first. */
   readonly #entries: Entry[] = [];
   #bytes = 0;
-  /** How many entries that write other keys have been added, and how many of those have left. */
+  /** How many entries that count as `writers` have been added, and how many of those have left. */
   readonly #writing = { added: 0, ended: 0 };
   #isCommitting = false;
   #holds = 0;
@@ -105,7 +103,7 @@ export class CommitQueue {
     return this.isEmpty && this.#holds === 0 && !this.isClosed;
   }
 
-  /** A call waits for the writes of those before, which it may read, and which the cluster may refuse. */
+  /** A call waits for earlier writes that are not batched, since it may read them, and the cluster may refuse them. */
   get admitsCall(): boolean {
     if (this.#holds > 0 || this.#bytes >= 2 * FULL_COMMIT_BYTES) return false;
     // A further refusal is likely, and each one makes all the calls behind it run again.
@@ -151,9 +149,11 @@ export class CommitQueue {
 
   add(ended: Ended): void {
     if (this.isClosed) return;
-    if (ended.writes.length > 0) this.#writing.added++;
+    const isBatched = ended.writes.length > 0 && ended.task.kind !== "step" && this.#store.batchesWrites;
+    if (ended.writes.length > 0 && !isBatched) this.#writing.added++;
     const entry: Entry = {
       ended,
+      isBatched,
       writers: this.#writing.added,
       bytes: 0,
       isComplete: false,
@@ -175,7 +175,7 @@ export class CommitQueue {
 
   #countBytes(entry: Entry): void {
     this.#bytes -= entry.bytes;
-    entry.bytes = 0;
+    entry.bytes = entry.isBatched ? bytesOfWrites(entry) : 0;
     for (const value of entry.ended.fields.values()) entry.bytes += value?.length ?? 0;
     this.#bytes += entry.bytes;
   }
@@ -194,6 +194,12 @@ export class CommitQueue {
     );
   }
 
+  /** Those that are not committed yet, if there are any. */
+  batchedWrites(): PendingWrites | undefined {
+    const last = this.#entries.findLast(({ isBatched }) => isBatched);
+    return last && ((listener) => void (last.listeners ??= []).push(listener));
+  }
+
   /** Commits each of the next `count` calls by itself, before the call after it runs. */
   separate(count: number): void {
     this.#alone = count;
@@ -204,6 +210,16 @@ export class CommitQueue {
     for (let at = from; this.#entries[at]?.isComplete === true && this.#entries[at]!.failure === null; at++)
       if (!this.#entries[at]!.joinsNext) return at + 1;
     return from;
+  }
+
+  /**
+   * The size of an entry's writes, or Infinity if it shares no commit with any. Without `batchWrites` only generators
+   * do: one that never yields would outrun its commits, and a refusal interrupts them all anyway.
+   */
+  #sharedBytes(entry: Entry): number {
+    const { task } = entry.ended;
+    const shares = task.kind === "step" ? task.passes === undefined : this.#store.batchesWrites;
+    return shares ? bytesOfWrites(entry) : Infinity;
   }
 
   /** Why the next commit cannot be completed. */
@@ -226,7 +242,7 @@ export class CommitQueue {
     let traceparent = last.task.measurement?.traceparent;
     let count = 1;
     let shared = 0;
-    for (let at = 0; at < end; at++) shared += sharedBytes(this.#entries[at]!);
+    for (let at = 0; at < end; at++) shared += this.#sharedBytes(this.#entries[at]!);
     const isAlone = this.#alone > 0;
     if (isAlone) this.#alone--;
     for (; ; count++) {
@@ -234,9 +250,8 @@ export class CommitQueue {
         end = this.#groupEnd(count);
         if (end === count || isAlone || bytes >= FULL_COMMIT_BYTES || kept.length >= MAX_KEPT_PER_COMMIT)
           break;
-        // Writes of other keys commit alone, so that their refusal fails no other call.
         const group = this.#entries.slice(count, end);
-        for (const entry of group) shared += sharedBytes(entry);
+        for (const entry of group) shared += this.#sharedBytes(entry);
         if ((writes.length > 0 || group.some(hasWrites)) && shared > FULL_COMMIT_BYTES) break;
       }
       const next = this.#entries[count]!;
@@ -258,6 +273,9 @@ export class CommitQueue {
     this.#bytes = error === null ? this.#bytes - bytes : 0;
     this.#writing.ended = entries.at(-1)?.writers ?? this.#writing.ended;
     if (error !== null) this.#awaited = undefined;
+    // Even if the failure may pass: one call's write to a shard that is down must not hold back the calls before it.
+    if (error !== null && count > 1 && entries.slice(0, count).some(({ isBatched }) => isBatched))
+      this.separate(count);
     this.#isCommitting = false;
     const hasNextFailed = this.#nextFailure !== null;
     if (!hasNextFailed) this.#commit();

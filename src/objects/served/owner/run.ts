@@ -2,6 +2,7 @@
 import { bytesOfText, type Request } from "../../../api/objects/messages.ts";
 import type { RealAbortSignal } from "../../../client/calls/abort-signal.ts";
 import type { Operation } from "../../../client/calls/operation.ts";
+import type { PendingWrites } from "../../../client/process/contexts.ts";
 import { type Transactional, type TransactionScope, WITHIN } from "../../../client/transactions/scope.ts";
 import { guardedController } from "../../../client/user-code.ts";
 import { murmur128 } from "../../../core/encoding/hash64.ts";
@@ -22,6 +23,7 @@ import { MessageDraft, type MessageRefusal } from "../messaging/draft.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import { checkMessage, type ObjectSocket } from "../base/socket.ts";
 import type { Backend } from "../base/backend.ts";
+import type { LoadedState } from "../storage/loaded-state.ts";
 import { TableDraft, type Tables } from "../tables/draft.ts";
 import { OpenTable } from "../tables/open-table.ts";
 import { TimerDraft } from "../timers/draft.ts";
@@ -47,6 +49,8 @@ export interface RunHost {
   readonly name: string;
   readonly keyspace: string;
   readonly backend: Backend;
+  readonly loaded: LoadedState | null;
+  readonly commitQueue: { batchedWrites(): PendingWrites | undefined };
   /** Those of its loaded state. */
   readonly tables: Tables | null;
   /** Commits the time of the run, unless that has ended. */
@@ -319,6 +323,15 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext {
     // The arguments may stem from changes of earlier calls, which must not be seen before they commit.
     if (await this.host.committed()) return made;
     throw new KvorumError("aborted", "The object that makes this call has to be loaded again.");
+  }
+
+  /** What its requests to the cluster wait for (../SPEC.md, S11). */
+  earlierWrites(): PendingWrites | undefined {
+    // Reads and generators run beside later calls, whose commit may fail, or await a schema of this generator.
+    if (!this.definition.batchesWrites || this.isReadOnly || this.beforeEffect !== null) return undefined;
+    // The method is going to run again.
+    if (this.host.loaded === null) return (listener) => listener(false);
+    return this.host.commitQueue.batchedWrites();
   }
 
   #keepTime(): void {

@@ -114,6 +114,10 @@ export class ObjectStore {
     this.#encodedKey = null;
   }
 
+  get batchesWrites(): boolean {
+    return this.#backend.definition.batchesWrites;
+  }
+
   /** The object's count of calls, as committed. */
   get position(): number {
     return this.#progress?.calls ?? 0;
