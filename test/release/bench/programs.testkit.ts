@@ -59,6 +59,10 @@ export const RUNS = {
       prints: /loop +\d[^]*messages +\d[^]*flood +\d/,
     },
     {
+      command: "on-sale.mjs --smoke --callers 4 --rounds 1 --seconds 0.05 --port PORT",
+      prints: /`batchWrites` \| \d/,
+    },
+    {
       command: "tables.mjs --smoke --rows 300 --calls 5 --rounds 1 --port PORT",
       prints:
         /get and change +\d[^]*add a row +\d[^]*wake, [^]*CPU of the nodes[^]*Resharding takes[^]*Erasing takes/,
