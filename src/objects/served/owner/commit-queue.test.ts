@@ -59,8 +59,8 @@ class Show {
   async *lags(): AsyncGenerator<number> {
     yield await this.lag();
   }
-  async bookSlowly(buyer: string, delay: number): Promise<number> {
-    await sleep(delay);
+  async bookIfNew(buyer: string): Promise<number> {
+    if (await this.bookings.get(buyer)) throw new Error("booked already");
     return this.book(buyer);
   }
   async *review(): AsyncGenerator<void> {
@@ -154,9 +154,9 @@ test(
 );
 
 test(
-  "a method that awaits something else does not wait for them",
+  "a method that reads a row from the cluster does not wait for them",
   play(async ({ call, commits }) => {
-    await Promise.all([call.book("ada"), call.book("bob"), call.bookSlowly("cyd", 1)]);
+    await Promise.all([call.book("ada"), call.book("bob"), call.bookIfNew("cyd")]);
     expect(commits).toEqual([2, 4]);
   }),
 );

@@ -2,6 +2,7 @@
  * Served objects whose owners are killed, paused, cut off and drained. Some calls also add a job and set an
  * alarm, and some go through another object. Names change as time passes, so that many objects are left with
  * an alarm and no caller. Callers also read, repeat calls under a key, read streams, and follow objects.
+ * All servers but one have `batchWrites`, as during the deploy that adds it.
  */
 import type { JobPage } from "../../../api/types/queue/replies.ts";
 import type { Database } from "../../../client/connect.ts";
@@ -77,12 +78,12 @@ export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspa
   const effects = queue<Effect>({ shards: 1 });
   const choice = checkedChoice(options) as { readonly replication: "raft" };
 
-  const declared = (own: () => Database<Keyspaces>): ServedOf<ServedJournal> =>
-    served(classOf(own), { ...choice, readOnly: ["read"] });
+  const declared = (own: () => Database<Keyspaces>, batchWrites = false): ServedOf<ServedJournal> =>
+    served(classOf(own), { ...choice, readOnly: ["read"], batchWrites });
 
   function spawnServer({ spawn, sleep }: Simulation<Keyspaces>, name: string, isHealed: () => boolean): void {
     let own: Database<Keyspaces>;
-    const sim = declared(() => own);
+    const sim = declared(() => own, name !== "server 1");
     const serve = async (db: Database<Keyspaces>): Promise<void> => {
       own = db;
       for (;;) {

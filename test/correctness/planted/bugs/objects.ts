@@ -91,6 +91,14 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     scenarios: ["served-objects"],
   },
   {
+    name: "shared-commit-loses-jobs",
+    breaks: "A commit of several calls has only the jobs of the first that enqueued any.",
+    file: "owner/commit-queue.ts",
+    find: `writes = writes.concat(last.writes);`,
+    replace: `writes = writes.length > 0 ? writes : last.writes;`,
+    scenarios: ["served-objects"],
+  },
+  {
     name: "stream-repeats-items",
     breaks: "A reader acknowledges only the first item of each answer.",
     file: "streams/reader.ts",
