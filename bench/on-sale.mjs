@@ -22,6 +22,7 @@ const SEATS = 8000;
 const HOLD_MS = 3_600_000;
 
 class Show {
+  /** @type {import("../dist/entries/client.js").Table<{ seat: number, buyer: string, status: string }>} */
   bookings = table({ by: ["buyer"] });
 
   /**

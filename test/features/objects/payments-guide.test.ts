@@ -173,7 +173,8 @@ test("a payment buys its seat once, and a late one is refunded once", () =>
   }));
 
 test("each section of a hall sells only its own seats, and its jobs name it", () => {
-  const divided = { ...keyspaces, shows: served(Section, { batchWrites: true }) };
+  const schemas = { book: z.tuple([z.string()]) };
+  const divided = { ...keyspaces, shows: served(Section, { batchWrites: true, schemas }) };
   return simulate({ keyspaces: divided, nodes: 1, seed: 1, faults: [] }, async ({ db, spawn, visit }) => {
     const server = spawn("server", async (own) => {
       await own.shows.serve();
