@@ -13,7 +13,7 @@ import { Session } from "../../../src/objects/gateway/session.ts";
 import { Followers } from "../../../src/objects/served/following/followers.ts";
 import { TaskRunner } from "../../../src/objects/served/host/runner.ts";
 import { TaskQueue } from "../../../src/objects/served/owner/task-queue.ts";
-import { ObjectScheduler } from "../../../src/objects/served/owner/scheduler.ts";
+import { ScheduleRunner } from "../../../src/objects/served/owner/schedule-runner.ts";
 import { CommitQueue } from "../../../src/objects/served/owner/commit-queue.ts";
 import { LoadedState } from "../../../src/objects/served/storage/loaded-state.ts";
 import { ObjectStore } from "../../../src/objects/served/owner/store.ts";
@@ -81,7 +81,7 @@ const STEPS = {
   "a call": [
     TaskQueue,
     TaskRunner,
-    ObjectScheduler,
+    ScheduleRunner,
     ObjectState,
     GeneratorRun,
     LoadedState,

@@ -92,7 +92,7 @@ export class BackgroundRunner {
     if (task.verdict !== null || !host.definition.isStream(stored.method)) {
       this.#report(stored, `waits for a server that can run it. ${task.verdict?.message ?? ""}`);
       const reason = task.verdict?.message ?? `The running class has no generator ${stored.method}().`;
-      this.#object.scheduler.onWaiting(task, { cause: "release", reason });
+      this.#object.scheduleRunner.onWaiting(task, { cause: "release", reason });
       queue.settle(task, AGAIN);
       entry.timer = null;
       return this.#plan(stored);
@@ -220,9 +220,9 @@ export class BackgroundRunner {
 
   /** Commits these changes of the state, and those of the schedule. */
   #commit(loaded: LoadedState, { patch, undo }: Committed): void {
-    const { host, runner, scheduler } = this.#object;
+    const { host, runner, scheduleRunner } = this.#object;
     const task = stepTask(host);
-    runner.finish(task, scheduler.beginGenerator(task.id, loaded), loaded, {
+    runner.finish(task, scheduleRunner.beginGenerator(task.id, loaded), loaded, {
       ok: true,
       result: "",
       patch,

@@ -23,7 +23,7 @@ import { CrashGuard } from "../crashes/crash-guard.ts";
 import { PausedError } from "../owner/paused-error.ts";
 import type { Followers } from "../following/followers.ts";
 import { failed, positioned } from "../network/answers.ts";
-import { ObjectScheduler } from "../owner/scheduler.ts";
+import { ScheduleRunner } from "../owner/schedule-runner.ts";
 import { ObjectSockets } from "../sockets/object-sockets.ts";
 import type { SocketIndex } from "../sockets/socket-index.ts";
 import type { ObjectSocket } from "../base/socket.ts";
@@ -90,7 +90,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   #queue: TaskQueue | null = null;
   #runner: TaskRunner | null = null;
   #commitQueue: CommitQueue | null = null;
-  #scheduler: ObjectScheduler | null = null;
+  #scheduleRunner: ScheduleRunner | null = null;
   #connections: ObjectSockets | null = null;
   #permits: Permits | null = null;
   #isLoading = false;
@@ -122,8 +122,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     return (this.#commitQueue ??= new CommitQueue(this.store, this));
   }
 
-  get scheduler(): ObjectScheduler {
-    return (this.#scheduler ??= new ObjectScheduler(this.host, this));
+  get scheduleRunner(): ScheduleRunner {
+    return (this.#scheduleRunner ??= new ScheduleRunner(this.host, this));
   }
 
   get connections(): ObjectSockets {
@@ -141,7 +141,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** Work that only waits for a slot is stored, and the index brings the object back for it. */
   evict(): boolean {
-    if (this.#scheduler?.isFanningOut === true) return false;
+    if (this.#scheduleRunner?.isFanningOut === true) return false;
     const hasTasks = this.#queue?.isIdle === false && this.#permits?.awaitsSlot !== true;
     return !hasTasks && !this.#isBusy && !this.host.pacer.has(this.name) && this.host.evict(this);
   }
@@ -157,7 +157,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (this.#runner?.isIdle) this.#runner = null;
     // Generators and background work keep the schedule with which they began.
     if (this.#runner === null && this.generators === null) this.loaded?.dropEmptySchedule();
-    if (!this.loaded?.schedule) this.#scheduler = null;
+    if (!this.loaded?.schedule) this.#scheduleRunner = null;
     if (this.#connections?.isIdle) this.#connections = null;
     this.store.compact();
     this.loaded?.compact();
@@ -316,7 +316,9 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   /** A method that awaits needs no slot. A timer that is due keeps the one with which its object was loaded. */
   get #needsSlot(): boolean {
     if (this.#isBusy || this.#permits?.reads) return true;
-    return this.runner.running === null && (this.queue.waiting.length > 0 || this.#scheduler?.isDue === true);
+    return (
+      this.runner.running === null && (this.queue.waiting.length > 0 || this.#scheduleRunner?.isDue === true)
+    );
   }
 
   #advance(): void {
@@ -409,12 +411,13 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   #setAside(task: Task, wait: Wait): void {
     (this.queue.aside ??= new TasksAside(this.host, this.name)).add(task, wait, () => this.takeBack());
     if (wait.isLong) this.crashes.clear(task, false);
-    if (wait.cause !== undefined) this.scheduler.onWaiting(task, { cause: wait.cause, reason: wait.reason });
+    if (wait.cause !== undefined)
+      this.scheduleRunner.onWaiting(task, { cause: wait.cause, reason: wait.reason });
   }
 
   #isObsolete(task: Task, loaded: LoadedState): boolean {
     if (task.kind === "call") return task.deadline <= this.host.caller.driver.clock.now();
-    return this.scheduler.isObsolete(task, loaded) || this.connections.isObsolete(task);
+    return this.scheduleRunner.isObsolete(task, loaded) || this.connections.isObsolete(task);
   }
 
   // Commits
@@ -425,7 +428,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (this.loaded?.isBlank === false) this.host.deploys.onStored(this.name);
     for (const { task, answer, progress } of committed) {
       this.connections.onCommitted(task);
-      this.scheduler.onCommitted(task, progress);
+      this.scheduleRunner.onCommitted(task, progress);
       this.queue.settle(task, task.kind === "call" ? positioned(answer, progress.calls) : null);
     }
     // After the replies, so that a page does not show a call's predicted effect beside its real one.
@@ -471,7 +474,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     this.loaded = this.tables = this.#triggers = null;
     if (held.length > 0) this.queue.waiting = [...held, ...this.queue.waiting];
     this.#runner?.requeue();
-    this.#scheduler?.onUnloaded();
+    this.#scheduleRunner?.onUnloaded();
     this.#runner?.background?.onUnloaded(why);
     this.generators?.interruptAll(why);
     this.followers?.close();
@@ -541,7 +544,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     this.tables?.upkeep.resume();
     this.queue.waiting = [...this.connections.onLoaded(loaded), ...this.queue.waiting];
     this.queue.admitAgain();
-    this.scheduler.onLoaded(loaded);
+    this.scheduleRunner.onLoaded(loaded);
     this.runner.reconcileWork(loaded);
     this.#triggers?.resume();
     if (refused?.kind === "step") this.#triggers?.onRefused(refused);

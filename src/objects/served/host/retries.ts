@@ -21,7 +21,7 @@ export function actOn(object: OwnedObject, { schedule }: LoadedState, action: Ac
     throw refusal(new KvorumError("bad-request", `A ${action} takes a list of ids.`));
   if (schedule === null) return 0;
   // Receipts remove messages between two commits.
-  object.scheduler.waiting.prune();
+  object.scheduleRunner.waiting.prune();
   const chosen = ids && new Set<unknown>(ids);
   const notes = schedule.waiting.all().filter(({ id }) => chosen?.has(id) ?? true);
   // Refused messages are sent again in their first order.
@@ -36,7 +36,7 @@ export function actOn(object: OwnedObject, { schedule }: LoadedState, action: Ac
 
 /** The work gets the signature of the running code, as if that had asked for it, so it waits for no other release. */
 function retry(object: OwnedObject, { timers, work, sent, waiting }: Schedule, note: Note): boolean {
-  const { host, scheduler, crashes } = object;
+  const { host, scheduleRunner, crashes } = object;
   const [{ kind, key }, now] = [note, host.time()];
   const signatureOf = (method: string) => host.definition.signatures.get(method)?.text;
   if (kind === "timer") {
@@ -62,8 +62,8 @@ function retry(object: OwnedObject, { timers, work, sent, waiting }: Schedule, n
     const adopted = (each: Message): Message => ({ ...each, signature: receiver.signatureOf(each.method) });
     if (sent.refused.has(message.id)) {
       sent.discard(message.id);
-      scheduler.send(adopted(message));
-    } else scheduler.restart(sent.rewrite(message, adopted));
+      scheduleRunner.send(adopted(message));
+    } else scheduleRunner.restart(sent.rewrite(message, adopted));
   }
   return true;
 }
@@ -77,6 +77,6 @@ function discard(object: OwnedObject, { timers, work, sent }: Schedule, note: No
     if (refused !== undefined) sent.discard(refused);
     timers.remove(key);
   } else if (sent.refused.has(Number(key))) sent.discard(Number(key));
-  else object.scheduler.restart(sent.skip(sent.all.get(Number(key))!, isAll ? Infinity : 1));
+  else object.scheduleRunner.restart(sent.skip(sent.all.get(Number(key))!, isAll ? Infinity : 1));
   return true;
 }

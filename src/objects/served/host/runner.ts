@@ -63,12 +63,12 @@ export class TaskRunner {
   }
 
   start(task: Task, loaded: LoadedState): void {
-    const { host, scheduler, connections, generators, tables } = this.#object;
+    const { host, scheduleRunner, connections, generators, tables } = this.#object;
     generators?.commitOpen();
     if (task.kind === "step") return task.start(loaded);
     if (task.kind === "timer" && task.timer.isWork) return this.background!.start(task, loaded);
     if (task.kind === "call" && this.#endsWithoutRun(task, loaded)) return;
-    const run = scheduler.begin(task, loaded);
+    const run = scheduleRunner.begin(task, loaded);
     if (!(run instanceof Run)) return this.#end(task, loaded, run);
     connections.onStart(task);
     const plan = this.#plan(task, run, loaded);
@@ -151,14 +151,14 @@ export class TaskRunner {
   keepTime(run: Run): void {
     const { running } = this;
     if (running?.run === run && !running.isStale)
-      this.#end(this.#object.scheduler.keepTime(run, running.loaded), running.loaded, AGAIN);
+      this.#end(this.#object.scheduleRunner.keepTime(run, running.loaded), running.loaded, AGAIN);
   }
 
   /** Commits that a timer is running, before nodes would list it as overdue (../schedule/SPEC.md, W5). */
   noteLongRun(): void {
     if (this.running === null || this.running.isStale) return;
     const { task, run, loaded } = this.running;
-    const { host, scheduler } = this.#object;
+    const { host, scheduleRunner } = this.#object;
     if (
       task.kind !== "timer" ||
       host.time() < Math.max(run.startedAt + LONG_RUN_MS, task.timer.at + OVERDUE_MS / 2)
@@ -168,7 +168,7 @@ export class TaskRunner {
     if (loaded.schedule!.running?.until === until) return;
     loaded.schedule!.running = { timer: task.timer.name, server: host.server, until };
     host.pacer.take(run.name);
-    this.#end(scheduler.updateTask(nothing), loaded, AGAIN);
+    this.#end(scheduleRunner.updateTask(nothing), loaded, AGAIN);
   }
 
   /** Fails a queued call for which the running one waits. The failure commits, so that no copy runs later. */
@@ -223,10 +223,10 @@ export class TaskRunner {
   }
 
   #plan(task: Task, run: Run, loaded: LoadedState): Plan {
-    const { host, scheduler, connections } = this.#object;
+    const { host, scheduleRunner, connections } = this.#object;
     if (task.verdict !== null) return failure(task.verdict);
     try {
-      const planned = scheduler.callOf(task, run);
+      const planned = scheduleRunner.callOf(task, run);
       if (planned !== null) return planned;
       if (task.kind === "call") return this.#planCall(task, run, loaded);
       const args =
@@ -263,13 +263,13 @@ export class TaskRunner {
   /** Commits the outcome of a run, or one step of a generator. Returns it, or why it could not be stored. */
   finish(task: Task, run: Run, loaded: LoadedState, applied: Applied): Applied {
     try {
-      const { host, scheduler, connections } = this.#object;
+      const { host, scheduleRunner, connections } = this.#object;
       const fields: Fields = new Map();
       const outcome = applied.ok ? this.#save(run, loaded, applied, fields) : applied;
       run.tableDraft?.release(!outcome.ok);
       let error = outcome.ok ? null : outcome.error;
       if (!outcome.ok && run.delivery !== null) error = withFrames(outcome.error, outcome.thrown);
-      const receipt = scheduler.onEnded(task, run, loaded, error);
+      const receipt = scheduleRunner.onEnded(task, run, loaded, error);
       if (!outcome.ok && task.kind !== "call" && task.kind !== "step") host.report(outcome.thrown);
       if (!outcome.ok) connections.onThrew(task);
       let answer = receipt ?? AGAIN;
@@ -319,9 +319,9 @@ export class TaskRunner {
     answer: Answer,
     { fields = new Map(), run, kept }: Extras = {},
   ): void {
-    const { host, scheduler, connections, commitQueue, tables } = this.#object;
+    const { host, scheduleRunner, connections, commitQueue, tables } = this.#object;
     if (task.kind !== "due" && task.kind !== "update") loaded.calls++;
-    scheduler.save(loaded, fields);
+    scheduleRunner.save(loaded, fields);
     if (task.kind === "call") {
       task.hasRun = true;
       loaded.replies.add(task, answer, loaded.calls, host.time(), fields);

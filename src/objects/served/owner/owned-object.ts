@@ -2,7 +2,7 @@
 import type { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Applied } from "../../state/calls/applied.ts";
-import type { ObjectScheduler } from "./scheduler.ts";
+import type { ScheduleRunner } from "./schedule-runner.ts";
 import type { CommitQueue } from "./commit-queue.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import type { ObjectStore, StoreBackend } from "./store.ts";
@@ -37,7 +37,7 @@ export interface OwnedObject extends RunHost, QueueOwner {
   readonly queue: TaskQueue;
   readonly store: ObjectStore;
   readonly commitQueue: CommitQueue;
-  readonly scheduler: ObjectScheduler;
+  readonly scheduleRunner: ScheduleRunner;
   readonly runner: {
     /** The task whose method has begun and not ended, and that method's name. */
     readonly running: object | null;

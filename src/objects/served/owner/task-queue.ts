@@ -5,7 +5,7 @@ import { isPairedJoin, VISIT_OVER } from "../../classes/visit-calls.ts";
 import { failed, positioned } from "../network/answers.ts";
 import { MAX_QUEUED_CALLS } from "../options.ts";
 import { FairOrder, LONG_QUEUE } from "./fair-order.ts";
-import { needsEntry } from "./scheduler.ts";
+import { needsEntry } from "./schedule-runner.ts";
 import { KeptReplies } from "../storage/kept-replies.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { callId, type CallTask, isCopyOf, mayBeRefused, type ObjectHost, type Task } from "./tasks.ts";

@@ -170,7 +170,7 @@ export class WritingSource implements Source, Writer {
 
   #start(loaded: LoadedState) {
     const { id, method, args, attempt = 0 } = this.#call;
-    const run = this.object.scheduler.beginGenerator(id, loaded);
+    const run = this.object.scheduleRunner.beginGenerator(id, loaded);
     run.attempt = attempt;
     run.setCaller(this.#call);
     this.callerReads.watch(run);

@@ -73,10 +73,10 @@ export class TriggerRunner implements Triggers {
     erased?: ErasedState,
     passes?: StepTask["passes"],
   ): void {
-    const [{ host, scheduler, runner }, loaded] = [this.#object, this.#loaded];
+    const [{ host, scheduleRunner, runner }, loaded] = [this.#object, this.#loaded];
     const task = stepTask(host);
     task.passes = passes;
-    const run = scheduler.beginGenerator(task.id, loaded);
+    const run = scheduleRunner.beginGenerator(task.id, loaded);
     const draft = run.tableDraft!.triggers;
     let outcome!: Applied;
     const settle = (instance: object): null => {
@@ -349,7 +349,7 @@ export class TriggerRunner implements Triggers {
       host.caller.driver.clock.now() + delayAfter(++pace.failures, RETRIES),
     );
     host.report(new Error(`In ${JSON.stringify(name)}, ${problem}`, { cause }));
-    this.#object.scheduler.waiting.noteTrigger({ table, method }, { cause: "failing", reason: problem });
+    this.#object.scheduleRunner.waiting.noteTrigger({ table, method }, { cause: "failing", reason: problem });
     this.#call(this.#loaded.state, (draft) => (draft.stored = stored));
   }
 

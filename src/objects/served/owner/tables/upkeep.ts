@@ -52,7 +52,7 @@ export interface UpkeptObject extends TableOwner {
   readonly name: string;
   readonly host: ObjectHost;
   readonly commitQueue: CommitQueue;
-  readonly scheduler: { save(loaded: LoadedState, fields: Fields): void };
+  readonly scheduleRunner: { save(loaded: LoadedState, fields: Fields): void };
   /** The driver's time at which a step was last refused. */
   upkeepRefusedAt: Millis;
 }
@@ -335,7 +335,7 @@ export class TableMaintenance {
         write.marks = marksFor(stored, write.table, write.key, write.table.version);
     this.#revisions.append(stored, writes, fields, garbage);
     this.#triggers.resume();
-    object.scheduler.save(loaded, fields);
+    object.scheduleRunner.save(loaded, fields);
     const task: StepTask = {
       kind: "step",
       id: uniqueId(driver),

@@ -30,7 +30,7 @@ const NONE: readonly never[] = [];
 
 type ScheduledObject = RunHost & { readonly loaded: LoadedState | null };
 
-export class ObjectScheduler implements SendingObject {
+export class ScheduleRunner implements SendingObject {
   readonly host: ObjectHost;
   readonly #object: ScheduledObject;
   /** That of the loaded state. */
