@@ -80,7 +80,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   "src/objects/served": [
     ["base", "options.ts", "unique-id.ts"],
     ["network", "tables", "timers"],
-    ["caller"],
+    ["caller", "capacity"],
     ["messaging"],
     ["schedule"],
     ["storage", "context.ts"],

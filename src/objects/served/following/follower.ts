@@ -10,7 +10,9 @@ import type { Definition } from "../../classes/definition.ts";
 import { ObjectState } from "../../classes/object-state.ts";
 import { signatureOfVersion } from "../../compat/classes/signature.ts";
 import { followUsage } from "../../state/view-run.ts";
-import { EMPTY_WEIGHT, ObjectMemory, type Resident } from "../base/memory.ts";
+import { EMPTY_WEIGHT } from "../capacity/heap-estimate.ts";
+import { ObjectMemory, type Resident } from "../capacity/memory.ts";
+import { whenHeld } from "../capacity/pool.ts";
 import type { RequestSender } from "../caller/requests.ts";
 import { DEFAULT_CALL_TIMEOUT_MS } from "../options.ts";
 import {
@@ -124,15 +126,18 @@ export class ServedFollower implements ObjectFollower {
   /** The copy shares the heap with the objects of this process's servers. In a full heap, it is asked for again. */
   async #load(update: Update): Promise<void> {
     const [memory, weight] = [this.#memory, EMPTY_WEIGHT + update.snapshot.length];
-    const leave = await memory.decoding.enter(weight);
+    const decoding = await whenHeld((onHeld) => memory.decoding.ask(onHeld, "", weight));
+    const leave = (): void => memory.decoding.giveBack(decoding);
     if (memory.isFull || this.#closing.signal.aborted) return leave();
-    const end = memory.beginLoad();
+    const load = memory.loads.ask(() => undefined);
+    // The snapshot has arrived, so waiting would save nothing.
+    memory.loads.hurry(load);
     memory.add(this.#resident);
     memory.touch(this.#resident, weight);
     try {
       await this.#apply(update);
     } finally {
-      end();
+      memory.endLoad(load);
       // Collections are reported only between turns of the event loop.
       this.#followed.driver.defer(leave);
     }

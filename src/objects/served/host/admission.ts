@@ -1,6 +1,6 @@
 /**
- * Decides when a server starts the requests that it receives (../SPEC.md, "Overload"). What the server cannot work off
- * waits here, where it costs least, and clients take turns.
+ * Keeps the requests that the scheduler does not yet admit (../capacity/SPEC.md, "Calls"). They wait here, where that
+ * costs least, and clients take turns.
  */
 import { AGAIN, type Answer, type Request } from "../../../api/objects/messages.ts";
 import { servedKey } from "../../../api/objects/served.ts";
@@ -12,22 +12,16 @@ import type { TimerHandle } from "../../../core/world.ts";
 import type { Backend } from "../base/backend.ts";
 import { MAX_QUEUED_BYTES } from "../options.ts";
 import { callTask, type Task } from "../owner/tasks.ts";
-import type { TimeSlices } from "../owner/time-slices.ts";
-import type { ObjectMemory } from "../base/memory.ts";
+import type { ServerScheduler } from "../capacity/scheduler.ts";
 
-/** A client may have so many calls under way, however busy the server is. */
-const GUARANTEED_CALLS = 64;
-/** Commits and reads leave in batches at the end of a turn, and only then count towards the backlog. */
-const MAX_STARTS_PER_TURN = 128;
-/** Objects whose calls have been started, but that wait for the directory or a time slice. */
-const MAX_PENDING_OBJECTS = 256;
 /** What a waiting request counts besides its arguments. That bounds their number at 131,072. */
 const REQUEST_BYTES = 2048;
+/** Nothing announces that a shard has caught up. */
 const POLL_MS = 2;
 
 interface AdmittingHost extends Backend {
-  readonly slices: TimeSlices;
-  readonly memory: ObjectMemory;
+  readonly scheduler: ServerScheduler;
+  readonly telemetry: { expired: number };
   readonly objects: ReadonlyMap<string, unknown>;
   /** How many objects have tasks, and have yet to come to this server. */
   readonly arriving: number;
@@ -75,9 +69,17 @@ export class CallAdmission {
     const now = this.#host.caller.driver.clock.now();
     let client = this.#clients.get(address);
     if (client === undefined) this.#clients.set(address, (client = { address, open: 0 }));
-    if (client.open < GUARANTEED_CALLS && !this.#backlogs.has(client) && this.#host.slices.hasTime())
+    if (this.#hasFewOpen(client) && !this.#backlogs.has(client) && this.#host.scheduler.hasTime())
       this.#start(client, request, now);
     else this.#enqueue(client, request, now);
+  }
+
+  /** The object of each request that waits. */
+  *waitingFor(): Generator<string> {
+    for (const { queues } of this.#backlogs.values())
+      for (const queue of queues.values())
+        for (let waiting = queue.first; waiting !== null; waiting = waiting.behind)
+          yield waiting.request.object;
   }
 
   /** Called regularly. */
@@ -139,18 +141,18 @@ export class CallAdmission {
   }
 
   #startWaiting(): void {
-    const { slices, caller } = this.#host;
-    let started = 0;
+    const { scheduler, caller } = this.#host;
     this.#isDeferred = false;
-    slices.begin();
+    let starts = scheduler.beginAdmission();
     // A client that is served moves to the end, where this loop meets it again.
     for (const [client, backlog] of this.#backlogs) {
       const next = this.#takeNext(client, backlog);
       if (next === null) continue;
       this.#backlogs.delete(client);
       if (backlog.queues.size > 0) this.#backlogs.set(client, backlog);
-      if (!this.#isExpired(next)) this.#start(client, next.request, next.receivedAt, next.copies);
-      if (++started === MAX_STARTS_PER_TURN || !slices.hasTime()) return this.#defer();
+      if (this.#isExpired(next)) this.#host.telemetry.expired++;
+      else this.#start(client, next.request, next.receivedAt, next.copies);
+      if (--starts <= 0 || !scheduler.hasTime()) return this.#defer();
     }
     if (this.#backlogs.size > 0) this.#poll = caller.driver.clock.setTimer(POLL_MS, () => this.#defer());
   }
@@ -159,8 +161,7 @@ export class CallAdmission {
   #takeNext(client: Client, backlog: Backlog): Waiting | null {
     for (const [shard, queue] of backlog.queues) {
       const first = queue.first!;
-      if (client.open >= GUARANTEED_CALLS && !this.#hasRoom(shard, first) && !this.#isExpired(first))
-        continue;
+      if (!this.#hasFewOpen(client) && !this.#hasRoom(shard, first) && !this.#isExpired(first)) continue;
       queue.remove(first);
       backlog.queues.delete(shard);
       if (queue.size > 0) backlog.queues.set(shard, queue);
@@ -171,14 +172,13 @@ export class CallAdmission {
     return null;
   }
 
-  /** Methods that await something else do not count, so they run side by side, and may call each other. */
+  #hasFewOpen({ open }: Client): boolean {
+    return open < this.#host.scheduler.limits.callsPerClient;
+  }
+
   #hasRoom(shard: GroupId | null, { request }: Waiting): boolean {
-    const { caller, objects, arriving, slices, memory } = this.#host;
-    const isHere = objects.has(request.object);
-    // Clients take no turns in the queue for memory. In a full heap, calls have to get as far as their refusal.
-    if (!isHere && !memory.isFull && !memory.admits(arriving + 1)) return false;
-    const pending = slices.waiting + (isHere ? 0 : arriving);
-    return pending < MAX_PENDING_OBJECTS && (shard === null || !caller.driver.isBacklogged(shard));
+    const { scheduler, objects, arriving } = this.#host;
+    return scheduler.admitsCall(shard, objects.has(request.object) ? null : arriving);
   }
 
   #isExpired({ request, receivedAt }: Waiting): boolean {

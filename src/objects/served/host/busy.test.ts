@@ -1,4 +1,4 @@
-/** The bounds of a busy server (SPEC.md), by counts and in virtual time. */
+/** The bounds of a busy server (../capacity/SPEC.md), by counts and in virtual time. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { passing } from "../../../client/cluster.testkit.ts";
 import { Serving } from "../../../client/directory/serving.ts";
@@ -8,15 +8,16 @@ import { PEER_VERSION } from "../../../core/world.ts";
 import { served, servedContext, table } from "../../../entries/client.ts";
 import { ACCESS, type ObjectFollower } from "../../classes/access.ts";
 import { ObjectStore } from "../owner/store.ts";
-import { SLOTS } from "../schedule/pacer.ts";
-import { RunningTimers } from "../schedule/running-timers.ts";
+import { DEFAULT_LIMITS } from "../capacity/limits.ts";
+import { ServerScheduler } from "../capacity/scheduler.ts";
 import { LiveObject } from "./live-object.ts";
-import { ObjectMemory } from "../base/memory.ts";
+import { ObjectMemory } from "../capacity/memory.ts";
 
+const SLOTS = DEFAULT_LIMITS.slots;
 const UNIT = 400 * 1024;
 const LARGE = { storedBytes: 600_000, units: 24 };
 
-/** Counts in units. Like V8, it collects when half of the room since the last time is used up. */
+/** Counts in units. Like V8, it collects when it has doubled, or has used up half of its room. */
 class CountedHeap implements Heap {
   readonly limit: number;
   readonly objects = new Map<unknown, number>();
@@ -55,7 +56,7 @@ class CountedHeap implements Heap {
 
   collect(): void {
     this.#used = this.#live;
-    this.#collectsAt = (this.#used + this.limit / UNIT) / 2;
+    this.#collectsAt = Math.min(2 * this.#used, (this.#used + this.limit / UNIT) / 2);
     queueMicrotask(this.#listener);
   }
 }
@@ -255,7 +256,9 @@ test(
     for (const name of large) await user(name).grow();
     await first.drain();
     await serve(heap);
+    const decoded = vi.spyOn(ServerScheduler.prototype, "askDecoding");
     await Promise.all(namesOf(60).map((name) => user(name).add()));
+    expect(decoded).not.toHaveBeenCalled();
     await Promise.all(large.map((name) => user(name).wait(1000)));
     expect(heap.peak).toBeLessThan(400);
   }),
@@ -297,7 +300,7 @@ test(
 );
 
 test(
-  "a program whose own data fills the heap does not thrash",
+  "a program whose own data fills the heap keeps its objects",
   play(async ({ serve, user, counts }) => {
     const heap = new CountedHeap(1000);
     await serve(heap);
@@ -306,7 +309,7 @@ test(
       if (round === 0) for (let unit = 0; unit < 860; unit++) heap.allocate();
       else heap.collect();
     }
-    expect(counts.loads).toBeLessThanOrEqual(30);
+    expect(counts.loads).toBe(20);
   }),
 );
 
@@ -396,7 +399,7 @@ test(
   play(async ({ serve, setTimers, sleep }) => {
     await serve(new CountedHeap(350));
     await setTimers(namesOf(225), "_ringAfter", 2000);
-    const begun = vi.spyOn(RunningTimers.prototype, "onBegun");
+    const begun = vi.spyOn(ServerScheduler.prototype, "takeTimer");
     await sleep(1000);
     expect(begun).toHaveBeenCalledTimes(75);
   }),

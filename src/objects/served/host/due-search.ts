@@ -10,6 +10,7 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
 import { takeFromOldServers } from "../../compat/served/old-servers.ts";
 import { candidatesAmong } from "../caller/targets.ts";
+import type { Grant } from "../capacity/pool.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import { event, type ObjectHost } from "../owner/tasks.ts";
 import { type DueEntry, type DueKind, PAGE } from "../schedule/due-index.ts";
@@ -22,7 +23,11 @@ const NEAR_MS = 2000;
 /** What a sweep leaves is read again after a tick for each of its pages, but after no more than these. */
 const MAX_REST_TICKS = 20;
 
-type Host = ObjectHost & { readonly serving: Serving; readonly objects: ReadonlyMap<string, OwnedObject> };
+type Host = ObjectHost & {
+  readonly serving: Serving;
+  readonly objects: ReadonlyMap<string, OwnedObject>;
+  isArriving(name: string): boolean;
+};
 
 export class DueSearch {
   readonly #host: Host;
@@ -60,7 +65,7 @@ export class DueSearch {
       const began = clock.now();
       this.#ticksUntilRead = TICKS_PER_READ;
       this.#earliest = await host.dueIndex.earliest(this.#kind);
-      host.pacer.onRoundTrip(clock.now() - began, this.#earliest > host.time());
+      host.scheduler.onRoundTrip(clock.now() - began, this.#earliest > host.time());
     }
     const [from, time] = [this.#from, Math.floor(host.time()) - GRACE_MS];
     if (time < this.#earliest - NEAR_MS && time > host.lostAt + NEAR_MS) return;
@@ -89,9 +94,13 @@ export class DueSearch {
     const host = this.#host;
     let last: Promise<void> | undefined;
     for (const { object, id, at } of await this.#ownAmong(entries)) {
-      const take = (): void => host.take(object, { kind: "due", ...event(id, at) });
-      if (host.objects.get(object)?.loaded || host.pacer.tryTake(object, "wake")) take();
-      else last = new Promise((resolve) => host.pacer.enqueue(object, "wake", () => resolve(take())));
+      const take = (slot: Grant | null): void => host.take(object, { kind: "due", slot, ...event(id, at) });
+      if (host.objects.get(object)?.loaded || host.isArriving(object)) take(null);
+      else
+        last = new Promise((resolve) => {
+          const slot: Grant = host.scheduler.askSlot("wake", () => resolve(take(slot)));
+          if (slot.state === "held") resolve(take(slot));
+        });
     }
     await last;
   }

@@ -21,6 +21,7 @@ import { Serving } from "../../../client/directory/serving.ts";
 import { closedError } from "../../../client/errors.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
 import { notifyLater } from "../../../client/process/contexts.ts";
+import { notify } from "../../../client/user-code.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { PendingMap } from "../../../core/algorithms/pending-map.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -37,10 +38,10 @@ import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
 import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
-import { WorkPacer } from "../schedule/pacer.ts";
 import { ALARM } from "../timers/table.ts";
-import { ObjectMemory } from "../base/memory.ts";
-import { FULL_HEAP_HINT } from "./permits.ts";
+import { DEFAULT_LIMITS, LIMITS, type Limits } from "../capacity/limits.ts";
+import { ServerScheduler } from "../capacity/scheduler.ts";
+import { FULL_HEAP_HINT } from "./grants.ts";
 import { DueSearch } from "./due-search.ts";
 import { CLOSE } from "../owner/socket-connection.ts";
 import { SocketIndex } from "../sockets/socket-index.ts";
@@ -53,9 +54,8 @@ import { Deploys } from "../owner/deploys.ts";
 import { LiveObject } from "./live-object.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { RecentCalls } from "../owner/recent-calls.ts";
-import { callTask, mayBeRefused, type Task } from "../owner/tasks.ts";
+import { callTask, isAwaitedCall, mayBeRefused, type Task } from "../owner/tasks.ts";
 import { Telemetry } from "../owner/telemetry.ts";
-import { TimeSlices } from "../owner/time-slices.ts";
 import { CallAdmission } from "./admission.ts";
 import { WaitingSweep } from "./waiting-sweep.ts";
 
@@ -119,9 +119,7 @@ export class ServerHost implements HostServices {
   readonly streams: OpenStreams;
   readonly deploys: Deploys;
   readonly telemetry: Telemetry;
-  readonly slices: TimeSlices;
-  readonly pacer: WorkPacer;
-  readonly memory: ObjectMemory;
+  readonly scheduler: ServerScheduler;
   /** How many objects were unloaded, and how many loads refused, for lack of memory. */
   readonly shortage = { evicted: 0, refused: 0 };
   readonly recentCalls = new RecentCalls();
@@ -160,7 +158,12 @@ export class ServerHost implements HostServices {
   #lastProblem = "";
   #isShutDown = false;
 
-  constructor(caller: Caller, names: Names, definition: Definition, terms: ServerTerms) {
+  constructor(
+    caller: Caller,
+    names: Names,
+    definition: Definition,
+    terms: ServerTerms & { [LIMITS]?: Limits },
+  ) {
     const { driver } = caller;
     this.caller = caller;
     this.names = names;
@@ -177,13 +180,10 @@ export class ServerHost implements HostServices {
     const isStreaming = (name: string): boolean => this.streams.countOf(name) > 0;
     this.deploys = new Deploys(this, isStreaming, (error) => this.#reportOnce(error));
     this.telemetry = new Telemetry(this, terms.trace);
-    this.slices = new TimeSlices(driver);
     this.methodTimeout = terms.methodTimeout;
     this.#terms = terms;
     this.commits = new Commits(caller, names.keyspace, this.dueIndex);
-    this.memory = ObjectMemory.of(driver);
-    this.memory.open();
-    this.pacer = new WorkPacer(driver, this.slices, this.memory);
+    this.scheduler = new ServerScheduler(driver, terms[LIMITS] ?? DEFAULT_LIMITS);
     this.#dueSearches = (definition.has(ALARM) ? (["alarm", "wake"] as const) : (["wake"] as const)).map(
       (kind) => new DueSearch(this, kind, (error) => this.#reportOnce(error)),
     );
@@ -289,7 +289,7 @@ export class ServerHost implements HostServices {
     this.#readLately.delete(name);
     this.active.delete(live);
     this.#activeBefore.delete(live);
-    this.memory.remove(live);
+    this.scheduler.memory.remove(live);
   }
 
   evict(live: LiveObject): boolean {
@@ -309,7 +309,7 @@ export class ServerHost implements HostServices {
 
   #giveUp(live: LiveObject): void {
     if (this.#objects.get(live.name) !== live) return this.#drop(live);
-    this.memory.remove(live);
+    this.scheduler.memory.remove(live);
     live.guard(() => live.compact());
     this.serving.forget(live.name);
   }
@@ -323,6 +323,23 @@ export class ServerHost implements HostServices {
     return this.#arriving.size;
   }
 
+  isArriving(name: string): boolean {
+    return this.#arriving.get(name) !== undefined;
+  }
+
+  /** By object, the calls that wait anywhere in this server. Counted when asked, so that calls pay nothing for it. */
+  waitingCalls(): Map<string, number> {
+    const counts = new Map<string, number>();
+    const add = (name: string, count: number): unknown =>
+      count > 0 && counts.set(name, (counts.get(name) ?? 0) + count);
+    for (const name of this.#admission.waitingFor()) add(name, 1);
+    for (const name of this.#arriving.keys())
+      add(name, this.#arriving.get(name)!.filter(isAwaitedCall).length);
+    for (const objects of [this.#objects, this.#unowned])
+      for (const [name, live] of objects) add(name, live.waitingCalls);
+    return counts;
+  }
+
   abandonCalls(): void {
     for (const live of this.running.keys()) live.abandon();
   }
@@ -330,7 +347,7 @@ export class ServerHost implements HostServices {
   /** Resolves when the last answers have left. */
   shutDown(): Promise<void> {
     this.#timer?.cancel();
-    if (!this.#isShutDown) this.memory.close();
+    if (!this.#isShutDown) this.scheduler.close();
     this.#isShutDown = true;
     for (const live of this.#unowned.values()) this.#drop(live);
     this.#liveness.stop();
@@ -359,9 +376,9 @@ export class ServerHost implements HostServices {
   renew(name: string, token: number): LiveObject {
     const live = new LiveObject(this, name, token);
     const objects = token === UNOWNED ? this.#unowned : this.#objects;
-    if (objects.has(name)) this.memory.remove(objects.get(name)!);
+    if (objects.has(name)) this.scheduler.memory.remove(objects.get(name)!);
     objects.set(name, live);
-    this.memory.add(live);
+    this.scheduler.memory.add(live);
     return live;
   }
 
@@ -416,7 +433,7 @@ export class ServerHost implements HostServices {
       if (task.isRead) (live ?? this.#unowned.get(name) ?? this.renew(name, UNOWNED)).add(task);
       else this.settle(task, AGAIN);
     } else if (live !== undefined) live.add(task);
-    else if (this.#arriving.get(name) !== undefined) this.#arriving.get(name)!.push(task);
+    else if (this.isArriving(name)) this.#arriving.get(name)!.push(task);
     else void this.#await(name, [task]);
   }
 
@@ -433,7 +450,9 @@ export class ServerHost implements HostServices {
         hasWaking(this.caller.driver);
       const asked = mayBeAsleep ? this.serving.askFor(name) : undefined;
       const earlyRead =
-        asked !== undefined && this.memory.admits(this.#arriving.size) ? readFirst(this, name) : null;
+        asked !== undefined && this.scheduler.memory.admits(this.#arriving.size)
+          ? readFirst(this, name)
+          : null;
       const assigned = asked && (await asked);
       await this.serving.handle(name, ({ token }) => {
         const live = this.renew(name, token);
@@ -447,7 +466,6 @@ export class ServerHost implements HostServices {
       if (!(error instanceof KvorumError)) this.report(error);
       const answer = passes || !(error instanceof KvorumError) ? AGAIN : refusal(error);
       for (const task of arrived()) this.settle(task, answer);
-      this.pacer.free(name);
     }
   }
 
@@ -456,6 +474,11 @@ export class ServerHost implements HostServices {
     if (task.kind === "call" && task.client !== null) {
       task.client.open--;
       task.client = null;
+    }
+    if (task.kind === "due" && task.slot !== null) {
+      const { slot } = task;
+      task.slot = null;
+      this.#guard(() => this.scheduler.giveBack(slot));
     }
     this.telemetry.onSettled(task, answer);
     if (answer === null) return;
@@ -480,6 +503,11 @@ export class ServerHost implements HostServices {
   #reportOnce(error: unknown): void {
     if (String(error) !== this.#lastProblem) this.report(error);
     this.#lastProblem = String(error);
+  }
+
+  /** For steps that belong to no object. A violated assertion must not end the user's process. */
+  #guard(step: () => void): void {
+    notify(step, (error) => this.#reportOnce(error));
   }
 
   #tick(): void {
@@ -507,11 +535,16 @@ export class ServerHost implements HostServices {
       const detail = `A method of ${JSON.stringify(live.name)} did not end within methodTimeout (${methodTimeout} ms).`;
       live.runner.abort(new KvorumError("aborted", `${detail} It has changed nothing.`));
     }
-    this.memory.tick();
-    this.pacer.tick();
+    this.#guard(() => this.#tickScheduler());
     if (this.serving.status !== "up") return;
     this.socketIndex.tick();
     for (const search of this.#dueSearches) search.tick();
     this.#waitingSweep.tick();
+  }
+
+  #tickScheduler(): void {
+    this.scheduler.tick();
+    if (this.#objects.size + this.#unowned.size + this.#arriving.size + this.#queuedBytes === 0)
+      this.scheduler.checkIdle();
   }
 }

@@ -1,13 +1,6 @@
 /**
  * An object at its owner, for as long as the directory's token lasts. It loads the object, and moves its tasks
- * from the queue through the runner and the commit queue to their answers.
- *
- * ```
- *              a task comes            claimed
- *   unloaded ───────────────▶ loading ─────────▶ loaded ── stop, and the last commit has ended ──▶ gone
- *      ▲                         │ failed           │ a commit failed, or another server has written
- *      └─────────────────────────┴──────────────────┘
- * ```
+ * from the queue through the runner and the commit queue to their answers. `object-states.ts` has its states.
  */
 import { AGAIN, type Answer, isFollowing, refusal } from "../../../api/objects/messages.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
@@ -15,6 +8,7 @@ import { RETRY_MS } from "../../../client/directory/remote.ts";
 import { isClosedKey } from "../../../client/machine/outcome.ts";
 import { notify } from "../../../client/user-code.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
+import { invariant } from "../../../core/assert.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { recordOf, refusal as ofTheCall } from "../../state/errors.ts";
@@ -38,8 +32,10 @@ import { ObjectTables } from "../owner/tables/tables.ts";
 import { TriggerRunner } from "../triggers/runner.ts";
 import type { Feeds } from "../views/feeds.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
-import { Permits, laneOf } from "./permits.ts";
-import { EMPTY_WEIGHT, type ObjectMemory, type Resident } from "../base/memory.ts";
+import { isUnawaited, ObjectGrants } from "./grants.ts";
+import { EMPTY_WEIGHT } from "../capacity/heap-estimate.ts";
+import type { Resident } from "../capacity/memory.ts";
+import { type MemoryState, nextState, type Tenure } from "./object-states.ts";
 import { serveReads } from "./reads.ts";
 import type { Run } from "../owner/run.ts";
 import { TaskRunner } from "./runner.ts";
@@ -53,12 +49,11 @@ const RELOAD_PAUSE_MS = 10_000;
 const CLOSED_PAUSE_MS = 3000;
 const HAS_LEFT = "its object has left the server";
 
-const nothing = (): void => undefined;
+const NO_NEEDS = { slot: false, load: false, timer: false };
 
 type Host = HostServices & {
   readonly socketIndex: SocketIndex;
   readonly streams: OpenStreams;
-  readonly memory: ObjectMemory;
   /** Gives up an object to free its memory, unless something pins it. */
   evict(object: LiveObject): boolean;
   onLoadRefused(object: LiveObject): void;
@@ -92,12 +87,15 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   #commitQueue: CommitQueue | null = null;
   #scheduleRunner: ScheduleRunner | null = null;
   #connections: ObjectSockets | null = null;
-  #permits: Permits | null = null;
-  #isLoading = false;
+  #grants: ObjectGrants | null = null;
+  /** `loaded` is set shortly before the end of loading, while its parts resume their work. */
+  #state: MemoryState = "unloaded";
+  #tenure: Tenure = "serving";
   /** The indexes do not load the object before this time. */
   #reloadAt: Millis | null = null;
   /** The only task of a commit that was refused, and the version of the hash that the commit expected. */
   #suspect: { readonly task: Task; readonly error: Error; readonly version: number } | null = null;
+  /** Tells `stop` that the object has left. */
   #onGone: (() => void) | null = null;
 
   constructor(host: Host, name: string, token: number) {
@@ -130,30 +128,38 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     return (this.#connections ??= new ObjectSockets(this.host, this.name));
   }
 
-  get permits(): Permits {
-    return (this.#permits ??= new Permits(this));
+  get grants(): ObjectGrants {
+    return (this.#grants ??= new ObjectGrants(this));
+  }
+
+  get waitingCalls(): number {
+    return this.#queue?.waitingCalls ?? 0;
   }
 
   /** Whether a load, a commit or a step of a trigger is under way. */
   get #isBusy(): boolean {
-    return this.#isLoading || this.#commitQueue?.isIdle === false || this.#triggers?.hasTurn === true;
+    return (
+      this.#state === "loading" || this.#commitQueue?.isIdle === false || this.#triggers?.hasTurn === true
+    );
   }
 
   /** Work that only waits for a slot is stored, and the index brings the object back for it. */
   evict(): boolean {
     if (this.#scheduleRunner?.isFanningOut === true) return false;
-    const hasTasks = this.#queue?.isIdle === false && this.#permits?.awaitsSlot !== true;
-    return !hasTasks && !this.#isBusy && !this.host.pacer.has(this.name) && this.host.evict(this);
+    const hasTasks = this.#queue?.isIdle === false && this.#grants?.awaits("slot") !== true;
+    return !hasTasks && !this.#isBusy && this.#grants?.has("slot") !== true && this.host.evict(this);
   }
 
   /** Without tasks, frees what the next one can make again with neither a read nor the class's code. */
   compact(): void {
-    if (this.#queue?.isIdle === false || this.#isBusy) {
+    if (this.#queue?.isIdle === false || this.#isBusy || (this.#grants?.has("slot") && this.#needsSlot)) {
       // A read may end without another step of the object.
-      if (this.#onGone === null) this.host.active.add(this);
+      if (this.#tenure === "serving") this.host.active.add(this);
       return;
     }
-    this.#queue = this.#commitQueue = this.#permits = null;
+    this.#returnGrants();
+    invariant(this.#grants?.isEmpty !== false, "An idle object has a grant.");
+    this.#queue = this.#commitQueue = this.#grants = null;
     if (this.#runner?.isIdle) this.#runner = null;
     // Generators and background work keep the schedule with which they began.
     if (this.#runner === null && this.generators === null) this.loaded?.dropEmptySchedule();
@@ -168,7 +174,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     notify(step, (error) => this.onBroken(error, task));
   }
 
-  /** Any part may be halfway through a change. So none commits or answers again, and a new object takes over (S4). */
+  /** Any part may be halfway through a change. So none commits or answers again, and a new object takes over (SV4). */
   onBroken(cause: unknown, culprit = this.runner.running?.task): void {
     const { host, name, runner } = this;
     const problem = `${JSON.stringify(name)} of "${this.keyspace}" is loaded again after an error: ${recordOf(cause).message}`;
@@ -176,23 +182,25 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (this.commitQueue.isClosed) return;
     this.commitQueue.close();
     runner.requeue();
-    const successor = this.#onGone === null ? host.renew(name, this.#token) : null;
-    (this.#onGone ??= nothing)();
+    const successor = this.#tenure === "serving" ? host.renew(name, this.#token) : null;
+    this.#tenure = "gone";
+    this.#onGone?.();
     this.guard(() => this.queue.handOver(successor && successor.queue, culprit, problem));
     successor?.resume();
     // Later, since the step may still be on the stack.
     queueMicrotask(() => this.guard(() => this.abandon("its object is loaded again after an error")));
     queueMicrotask(() => this.guard(() => this.#turnAway(AGAIN)));
-    queueMicrotask(() => this.#permits?.close());
+    queueMicrotask(() => this.guard(() => this.#returnGrants()));
   }
 
   add(task: Task): void {
     this.guard(() => {
+      if (task.kind === "due") this.grants.adoptSlot(task);
       const open = this.queue.add(task);
       if (open?.kind === "call") this.runner.breakCircle(open);
       if (open?.kind === "call" && open !== task) this.followers?.onRepeated(open);
     }, task);
-    if (this.#permits?.awaitsSlot === true && laneOf(task) === null) this.#permits.hurry();
+    if (this.#grants?.awaits("slot") === true && !isUnawaited(task)) this.#grants.takeSlot();
     this.resume();
   }
 
@@ -202,15 +210,16 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
    */
   stop(isHandover: boolean): Promise<void> | null {
     if ((this.#queue ?? this.#commitQueue ?? this.#runner ?? this.#connections ?? this.generators) === null) {
-      this.#onGone = nothing;
+      this.#tenure = "gone";
       this.guard(() => this.#unload(HAS_LEFT));
       return null;
     }
     if (isHandover) this.connections.onMoving(this.queue.waiting, this);
     this.generators?.interruptAll(HAS_LEFT);
     return new Promise((resolve) => {
+      this.#tenure = "leaving";
       this.#onGone = resolve;
-      this.#permits?.close();
+      if (this.#grants?.awaits("slot") === true) this.#grants.takeSlot();
       this.resume();
     });
   }
@@ -232,25 +241,27 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   }
 
   keepTime(run: Run): void {
-    if (this.#runner?.running?.task.kind === "timer") this.host.pacer.take(this.name);
+    if (this.#runsTimer) this.grants.takeSlot();
     this.guard(() => this.runner.keepTime(run));
+    this.guard(() => this.#returnGrants());
   }
 
   /** Reading rows is part of loading, so a timer holds a slot meanwhile. */
   paceRead<R>(read: Promise<R>): Promise<R> {
-    if (this.#runner?.running?.task.kind !== "timer") return read;
-    const { permits, host, name } = this;
-    host.pacer.take(name);
-    permits.reads++;
+    if (!this.#runsTimer) return read;
+    const { grants } = this;
+    grants.takeSlot();
+    grants.reads++;
     return read.finally(() => {
-      permits.reads--;
-      if (!this.#needsSlot) host.pacer.free(name);
+      grants.reads--;
+      this.guard(() => this.#returnGrants());
     });
   }
 
   /** A timer has ended that gave up its slot while it awaited. Generators and background work share its commit. */
   paceCommit(): void {
-    if ((this.#onGone ?? this.generators ?? this.runner.background) === null) this.permits.delayCommit();
+    if (this.#tenure === "serving" && (this.generators ?? this.runner.background) === null)
+      this.grants.delayCommit();
   }
 
   sockets(): readonly ObjectSocket[] {
@@ -304,18 +315,34 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** Does what can be done now. Whatever delays a task calls this when it no longer does. */
   resume(): void {
-    const { active, memory, pacer } = this.host;
+    const { active, scheduler } = this.host;
     active.add(this);
     this.guard(() => this.#advance());
-    memory.touch(this, this.#permits?.awaitsMemory === true ? 0 : EMPTY_WEIGHT + (this.loaded?.size ?? 0));
+    const weight = this.#grants?.awaits("load") === true ? 0 : EMPTY_WEIGHT + (this.loaded?.size ?? 0);
+    scheduler.memory.touch(this, weight);
+    if (this.#grants !== null) this.guard(() => this.#returnGrants());
+  }
+
+  // Grants
+
+  /** The one place where an object returns grants. What it needs follows from its state, so none can be forgotten. */
+  #returnGrants(needsSlot = this.#needsSlot): void {
+    const grants = this.#grants;
+    if (grants === null) return;
+    if (this.#tenure === "gone") return grants.keepOnly(NO_NEEDS);
+    const wantsLoad = this.#tenure === "serving" && this.queue.waiting.length > 0 && grants.awaits("load");
     // A load counts until its first method has begun, which may fill the object.
-    if (!this.#isLoading && this.#queue?.wait !== WAITS.slice) this.#permits?.endLoad?.();
-    if (pacer.has(this.name) && !this.#needsSlot) pacer.free(this.name);
+    const load = wantsLoad || this.#state === "loading" || this.#queue?.wait === WAITS.slice;
+    grants.keepOnly({ slot: needsSlot, load, timer: this.#runsTimer });
+  }
+
+  get #runsTimer(): boolean {
+    return this.#runner?.running?.task.kind === "timer";
   }
 
   /** A method that awaits needs no slot. A timer that is due keeps the one with which its object was loaded. */
   get #needsSlot(): boolean {
-    if (this.#isBusy || this.#permits?.reads) return true;
+    if (this.#isBusy || this.#grants?.reads) return true;
     return (
       this.runner.running === null && (this.queue.waiting.length > 0 || this.#scheduleRunner?.isDue === true)
     );
@@ -331,8 +358,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
       host.use(name);
     }
     queue.wait = null;
-    while (runner.running === null && !this.#isLoading) {
-      if (this.#onGone !== null) {
+    while (runner.running === null && this.#state !== "loading") {
+      if (this.#tenure !== "serving") {
         const { isEmpty, admitsCall } = commitQueue;
         const last =
           admitsCall && this.loaded !== null && this.connections.takeBeforeMove(queue.waiting, isEmpty);
@@ -355,6 +382,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   /** Takes one task out of the queue, or returns why the queue waits. */
   #startNext(loaded: LoadedState): Wait | null {
     const { waiting } = this.queue;
+    const timer = waiting.length > 1 ? this.#scheduleRunner?.takeDueTimer() : null;
+    if (timer) this.queue.add(timer);
     if (this.#isObsolete(waiting[0]!, loaded)) {
       this.queue.settle(waiting.shift()!, null);
       return null;
@@ -368,6 +397,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   }
 
   #start(task: Task, wait: Wait | null): void {
+    invariant(this.#state === "loaded", "A task starts in an object that is not loaded.");
+    invariant(this.runner.running === null, "A task starts while a method of its object runs.");
     if (wait === null) this.guard(() => this.runner.start(task, this.loaded!), task);
     else this.#setAside(task, wait);
   }
@@ -380,9 +411,9 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (!commitQueue.admitsCall) return WAITS.commit;
     if (this.#token !== UNOWNED && !this.host.use(this.name)) return WAITS.lease;
     if (this.loaded?.state.graph.needsReload === true && !commitQueue.isEmpty) return WAITS.commit;
-    const mayBePaced = laneOf(this.queue.waiting[0]!) !== null || this.#permits?.awaitsSlot === true;
-    if (mayBePaced && this.permits.delaysTasks()) return WAITS.slot;
-    return this.loaded !== null && !this.host.slices.admits(this) ? WAITS.slice : null;
+    const mayBePaced = isUnawaited(this.queue.waiting[0]!) || this.#grants?.awaits("slot") === true;
+    if (mayBePaced && this.grants.delaysTasks()) return WAITS.slot;
+    return this.loaded !== null && !this.host.scheduler.askTime(this) ? WAITS.slice : null;
   }
 
   /** The crash guard comes last, since it marks the task as running. */
@@ -423,7 +454,9 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   // Commits
 
   onCommitted(committed: readonly Ended[]): void {
-    if (this.commitQueue.isEmpty && !this.#permits?.reads) this.host.pacer.free(this.name);
+    // Further work that nobody awaits has to wait for its turn again.
+    if (this.#grants?.has("slot") && this.commitQueue.isEmpty && !this.#grants.reads)
+      this.#returnGrants(false);
     this.tables?.revisions.onCommitted();
     if (this.loaded?.isBlank === false) this.host.deploys.onStored(this.name);
     for (const { task, answer, progress } of committed) {
@@ -472,6 +505,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (this.loaded !== null) this.host.streams.onUnloaded(this.loaded, why);
     const held = this.#queue?.takeAside() ?? [];
     this.loaded = this.tables = this.#triggers = null;
+    if (this.#state === "loaded") this.#state = nextState(this.#state, "unloaded");
     if (held.length > 0) this.queue.waiting = [...held, ...this.queue.waiting];
     this.#runner?.requeue();
     this.#scheduleRunner?.onUnloaded();
@@ -490,11 +524,11 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
       this.queue.wait = WAITS.release;
       return;
     }
-    if (!this.permits.beginLoad()) {
+    if (this.grants.delaysLoad()) {
       this.queue.wait = WAITS.memory;
       return;
     }
-    this.#isLoading = true;
+    this.#state = nextState(this.#state, "loading");
     const { wasAsleep } = this;
     this.wasAsleep = false;
     const first = this.earlyRead ?? readFirst(this.host, this.name);
@@ -507,7 +541,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
           wasAsleep,
           onlyReads: waiting.every(needsNoClaim),
           willCommit: !waiting.every(isRead),
-          beforeDecoding: (stored) => this.permits.awaitDecoding(stored),
+          beforeDecoding: (stored) => this.grants.awaitDecoding(stored),
         },
         (blank) => this.queue.dueDeletion(blank),
         this.crashes.beforeLoad(this.#token !== UNOWNED, first, wasAsleep),
@@ -523,12 +557,15 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
         this.queue.admitAgain();
       } else await this.#onUnloadable(error);
     }
-    this.#isLoading = false;
+    this.#state = nextState(this.#state, this.loaded === null ? "unloaded" : "loaded");
+    // Another attempt has to wait for its turn again.
+    if (this.loaded === null) this.#returnGrants();
     this.resume();
   }
 
   refuseLoad(answer: Answer): void {
     this.#turnAway(answer);
+    this.#returnGrants();
     this.host.onLoadRefused(this);
   }
 
@@ -607,7 +644,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   #leave(): void {
     this.#unload(HAS_LEFT);
-    this.#onGone!();
+    this.#tenure = "gone";
+    this.#onGone?.();
     this.#turnAway(AGAIN);
   }
 }

@@ -1,4 +1,4 @@
-/** A client that floods a server neither blocks it nor starves the others (../SPEC.md, O1 to O4). */
+/** A client that floods a server neither blocks it nor starves the others (../capacity/SPEC.md, CP4 to CP8). */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
 import { served } from "../../../entries/client.ts";

@@ -46,13 +46,13 @@ async function serveConfirmed(
   loaded: LoadedState,
   tasks: readonly CallTask[],
 ): Promise<void> {
-  const { slices } = object.host;
+  const { scheduler } = object.host;
   for (let held; (held = object.tables?.triggers.pending());) await held;
   if (object.loaded !== loaded) return object.retry(tasks);
   for (const [at, task] of tasks.entries()) {
     const resume = (): void => object.guard(() => serveConfirmed(object, loaded, tasks.slice(at)));
     // The end of a slice must not let a read pass the earlier calls of its caller.
-    if (!slices.admits({ resume }, task.request.after === 0 ? undefined : object)) return;
+    if (!scheduler.askTime({ resume }, task.request.after === 0 ? undefined : object)) return;
     const { kind } = task.request;
     const isWaiting =
       kind === "views"

@@ -18,6 +18,7 @@ import { WritingSource } from "../streams/sources.ts";
 import type { StreamingObject } from "../streams/streaming-object.ts";
 import { mustWait } from "../owner/tables/index-waits.ts";
 import { waitOfCall } from "../tables/unbuilt-index.ts";
+import type { ObjectGrants } from "./grants.ts";
 import { Run } from "../owner/run.ts";
 import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
 import { actOn } from "./retries.ts";
@@ -30,7 +31,11 @@ const nothing = (): void => undefined;
 const unchanged = (result: string): Applied => ({ ok: true, result, patch: null, undo: nothing });
 
 type RunningObject = FollowedObject &
-  StreamingObject & { readonly connections: ObjectSockets; paceCommit(): void };
+  StreamingObject & {
+    readonly connections: ObjectSockets;
+    readonly grants: ObjectGrants;
+    paceCommit(): void;
+  };
 
 /** What a task comes to. */
 type Plan = { readonly method: string; readonly args: string | readonly unknown[] } | Applied;
@@ -81,7 +86,6 @@ export class TaskRunner {
       run.hasEnded = true;
       this.running = null;
       const hasAwaited = host.running.delete(this.#object);
-      if (hasAwaited && task.kind === "timer") host.pacer.timers.onEnded();
       if (!running.isStale) {
         if (!outcome.ok && task.measurement !== undefined) task.measurement.error = outcome.error;
         host.recentCalls.add(run, plan.method, startedAt, outcome);
@@ -105,7 +109,7 @@ export class TaskRunner {
     );
     if (this.running !== running) return;
     host.running.set(this.#object, startedAt);
-    if (task.kind === "timer") host.pacer.timers.onBegun();
+    if (task.kind === "timer") this.#object.grants.onTimerAwaits();
     host.awaitingMethods.add(methodOf(task));
     if (generators?.delayMethods !== true) return this.background?.share(loaded, run);
     // It is not declared `async`, and so was taken to end at once. A generator must not see its unfinished changes.
@@ -167,7 +171,7 @@ export class TaskRunner {
     const until = run.startedAt + host.methodTimeout + OVERDUE_MS;
     if (loaded.schedule!.running?.until === until) return;
     loaded.schedule!.running = { timer: task.timer.name, server: host.server, until };
-    host.pacer.take(run.name);
+    this.#object.grants.takeSlot();
     this.#end(scheduleRunner.updateTask(nothing), loaded, AGAIN);
   }
 

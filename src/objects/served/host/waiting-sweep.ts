@@ -36,7 +36,8 @@ export class WaitingSweep {
       (await (this.#pages = host.dueIndex.due("waiting", host.time())).next()).value;
     for (const { object, id } of page ?? []) {
       const progress = await inventory.read(object, servedProgress());
-      if (progress?.waiting?.id !== id) host.take(object, { kind: "due", ...event(id, host.time()) });
+      if (progress?.waiting?.id !== id)
+        host.take(object, { kind: "due", slot: null, ...event(id, host.time()) });
     }
   }
 }

@@ -17,7 +17,6 @@ import { releaseIn, withRelease } from "../../compat/classes/signature.ts";
 import { type ErrorRecord, recordOf } from "../../state/errors.ts";
 import type { Backend } from "../base/backend.ts";
 import { receiverOf } from "./draft.ts";
-import type { SendWindow } from "./send-window.ts";
 import type { Channel, Message, Refused, SentMessages } from "./sent.ts";
 
 /** The messages that are on their way at once. */
@@ -39,8 +38,8 @@ export interface SendingObject {
   update(change: () => void): Promise<void>;
   /** Tells the server of a request, so that it starts timers no faster than their messages are taken. */
   sending<R>(channel: Channel, request: Promise<R>): Promise<R>;
-  /** Null while the object has few channels. */
-  sendWindow(channel: Channel): SendWindow | null;
+  /** Runs a step of the channel. It waits for its turn if the object has very many. */
+  inTurn(channel: Channel, step: () => Promise<void>): Promise<void>;
   onDelayed(channel: Channel, error: ErrorRecord): void;
   onRefused(refused: Refused): void;
   onReleased(channel: Channel): void;
@@ -101,8 +100,7 @@ export class ChannelSender {
   }
 
   #inTurn(step: () => Promise<void>): Promise<void> {
-    const window = this.#object.sendWindow(this.#channel);
-    return window?.run(async () => (this.#isStopped ? undefined : step()), this.#channel.isClosed) ?? step();
+    return this.#object.inTurn(this.#channel, () => (this.#isStopped ? Promise.resolve() : step()));
   }
 
   async #deliver(): Promise<void> {

@@ -1,4 +1,4 @@
-/** Calls that write other keys share their commits if their class has `batchWrites` (../SPEC.md, S11). */
+/** Calls that write other keys share their commits if their class has `batchWrites` (../SPEC.md, SV11). */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { extent } from "../../../../test/extent.ts";

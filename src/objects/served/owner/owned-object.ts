@@ -13,7 +13,6 @@ import type { Run, RunHost } from "./run.ts";
 import type { QueueOwner, TaskQueue } from "./task-queue.ts";
 import type { CallTask, ObjectHost, Task } from "./tasks.ts";
 import type { Telemetry } from "./telemetry.ts";
-import type { TimeSlices } from "./time-slices.ts";
 
 export interface HostServices extends ObjectHost, StoreBackend {
   /** The objects whose method awaits, with the driver's time at its start. */
@@ -22,7 +21,6 @@ export interface HostServices extends ObjectHost, StoreBackend {
   readonly active: Set<OwnedObject>;
   readonly deploys: Deploys;
   readonly telemetry: Telemetry;
-  readonly slices: TimeSlices;
   readonly recentCalls: RecentCalls;
   /** Null if `time` is current. After a suspension of the machine, resolves when a node has answered. */
   pendingTime(): Promise<void> | null;

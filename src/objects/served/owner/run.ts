@@ -325,7 +325,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext {
     throw new KvorumError("aborted", "The object that makes this call has to be loaded again.");
   }
 
-  /** What its requests to the cluster wait for (../SPEC.md, S11). */
+  /** What its requests to the cluster wait for (../SPEC.md, SV11). */
   earlierWrites(): PendingWrites | undefined {
     // Reads and generators run beside later calls, whose commit may fail, or await a schema of this generator.
     if (!this.definition.batchesWrites || this.isReadOnly || this.beforeEffect !== null) return undefined;

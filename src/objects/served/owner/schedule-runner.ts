@@ -7,7 +7,7 @@ import type { TimerHandle } from "../../../core/world.ts";
 import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
-import { CHANNELS_AT_ONCE, SendWindow } from "../messaging/send-window.ts";
+import type { Pool } from "../capacity/pool.ts";
 import type { Channel, Refused, Unsent } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
 import { Run, type RunHost } from "./run.ts";
@@ -30,15 +30,24 @@ const NONE: readonly never[] = [];
 
 type ScheduledObject = RunHost & { readonly loaded: LoadedState | null };
 
+/** What the clock is set for. */
+interface Armed {
+  readonly id: string;
+  readonly at: number;
+  readonly handle: TimerHandle;
+  /** Null for a wake, and once the timer's task has been made. */
+  timer: Timer | null;
+}
+
 export class ScheduleRunner implements SendingObject {
   readonly host: ObjectHost;
   readonly #object: ScheduledObject;
   /** That of the loaded state. */
   #schedule: Schedule | null = null;
-  #armed: { readonly id: string; readonly at: number; readonly handle: TimerHandle } | null = null;
+  #armed: Armed | null = null;
   #senders: Map<Channel, ChannelSender> | null = null;
   /** By the receivers' keyspace. */
-  #windows: Map<string, SendWindow> | null = null;
+  #windows: Map<string, Pool> | null = null;
   /** The timers that are due, but wait for the crash guard or an index. */
   #paused: readonly Timer[] = NONE;
   #surveyAt = 0;
@@ -65,7 +74,17 @@ export class ScheduleRunner implements SendingObject {
 
   /** Whether channels wait for their turn. Loading so many again would cost more than unloading them frees. */
   get isFanningOut(): boolean {
-    return this.#windows !== null && [...this.#windows.values()].some(({ isFull }) => isFull);
+    return this.#windows !== null && [...this.#windows.values()].some(({ waiting }) => waiting > 0);
+  }
+
+  /** The task of the next timer, once, if that is due. A busy object asks, since the clock rings only between turns. */
+  takeDueTimer(): Task | null {
+    const armed = this.#armed;
+    if (armed === null || armed.timer === null || !this.isDue) return null;
+    const { timer, id, at } = armed;
+    armed.timer = null;
+    armed.handle.cancel();
+    return timerTask(timer, id, at);
   }
 
   // The steps of a task
@@ -247,14 +266,15 @@ export class ScheduleRunner implements SendingObject {
   }
 
   sending<R>({ keyspace }: Channel, request: Promise<R>): Promise<R> {
-    return this.host.pacer.sending(keyspace, request);
+    return this.host.scheduler.sending(keyspace, request);
   }
 
-  sendWindow({ keyspace }: Channel): SendWindow | null {
-    if (this.#senders!.size <= CHANNELS_AT_ONCE) return null;
-    const windows = (this.#windows ??= new Map<string, SendWindow>());
-    if (!windows.has(keyspace)) windows.set(keyspace, new SendWindow(this.host));
-    return windows.get(keyspace)!;
+  inTurn({ keyspace, isClosed }: Channel, step: () => Promise<void>): Promise<void> {
+    const { scheduler } = this.host;
+    if (this.#senders!.size <= scheduler.limits.channels) return step();
+    const windows = (this.#windows ??= new Map<string, Pool>());
+    if (!windows.has(keyspace)) windows.set(keyspace, scheduler.newWindow());
+    return scheduler.inWindow(windows.get(keyspace)!, isClosed ? "release" : "deliver", step);
   }
 
   onDelayed(channel: Channel, error: ErrorRecord): void {
@@ -361,11 +381,14 @@ export class ScheduleRunner implements SendingObject {
       } else if (timer === null)
         host.take(
           this.name,
-          this.updateTask(() => this.#disarm(), true),
+          this.updateTask(() => this.#disarm()),
         );
-      else host.take(this.name, { kind: "timer", timer, ...event(`alarm ${id}`, at) });
+      else {
+        this.#armed!.timer = null;
+        host.take(this.name, timerTask(timer, id, at));
+      }
     });
-    this.#armed = { id, at, handle };
+    this.#armed = { id, at, handle, timer };
   }
 
   #disarm(): void {
@@ -377,12 +400,11 @@ export class ScheduleRunner implements SendingObject {
     return (this.#schedule = loaded.needSchedule());
   }
 
-  updateTask(change: () => void, renews = false): Task {
+  updateTask(change: () => void): Task {
     return {
       kind: "update",
       schedule: this.#schedule!,
       change,
-      renews,
       id: this.#newId(),
       stamp: null,
       bytes: 0,
@@ -394,6 +416,14 @@ export class ScheduleRunner implements SendingObject {
     return uniqueId(this.host.caller.driver);
   }
 }
+
+/** It counts no bytes, so that an object can queue it by itself. */
+const timerTask = (timer: Timer, id: string, at: number): Task => ({
+  kind: "timer",
+  timer,
+  ...event(`alarm ${id}`, at),
+  bytes: 0,
+});
 
 /** Whether the index entry with this id is still valid. */
 export const needsEntry = (id: string, { alarm, wake, waiting }: Progress): boolean =>

@@ -4,11 +4,19 @@ import { KvorumError } from "../../../core/errors.ts";
 import { isPairedJoin, VISIT_OVER } from "../../classes/visit-calls.ts";
 import { failed, positioned } from "../network/answers.ts";
 import { MAX_QUEUED_CALLS } from "../options.ts";
-import { FairOrder, LONG_QUEUE } from "./fair-order.ts";
+import { FairOrder, insertTimer, LONG_QUEUE } from "./fair-order.ts";
 import { needsEntry } from "./schedule-runner.ts";
 import { KeptReplies } from "../storage/kept-replies.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { callId, type CallTask, isCopyOf, mayBeRefused, type ObjectHost, type Task } from "./tasks.ts";
+import {
+  callId,
+  type CallTask,
+  isAwaitedCall,
+  isCopyOf,
+  mayBeRefused,
+  type ObjectHost,
+  type Task,
+} from "./tasks.ts";
 import type { TasksAside, Wait } from "./waits.ts";
 
 /** A circle among more calls than this ends by their timeouts. */
@@ -54,6 +62,14 @@ export class TaskQueue {
     return this.#open === null && this.waiting.length === 0 && this.aside === null;
   }
 
+  /** The calls whose method has yet to start, including reads and those that are set aside. */
+  get waitingCalls(): number {
+    let count = 0;
+    for (const task of this.#open?.values() ?? [])
+      if (isAwaitedCall(task) && !task.hasRun && task.measurement === undefined) count++;
+    return count;
+  }
+
   has(task: Task): boolean {
     return this.#open?.has(task.id) ?? false;
   }
@@ -91,10 +107,21 @@ export class TaskQueue {
   }
 
   #enqueue(task: Task): void {
-    if (this.waiting.length >= LONG_QUEUE)
-      return (this.#order ??= new FairOrder()).insert(this.waiting, task);
-    this.#order = null;
-    this.waiting.push(task);
+    const { waiting } = this;
+    if (waiting.length < LONG_QUEUE) this.#order = null;
+    if (task.kind === "timer" && !task.timer.isWork)
+      insertTimer(waiting, task, (other) => this.#cameAfter(task.timer.at, other));
+    else if (task.kind === "call" && waiting.length >= LONG_QUEUE)
+      (this.#order ??= new FairOrder()).insert(waiting, task);
+    else waiting.push(task);
+  }
+
+  /** `time` is the cluster's. Updates have no order, and tasks that run again keep their place. */
+  #cameAfter(time: number, task: Task): boolean {
+    const { host } = this.#object;
+    if (task.kind === "socket") return task.hook === "onMessage" && task.stamp > time;
+    if (task.kind !== "call") return task.kind === "update";
+    return !task.hasRun && host.caller.driver.clock.now() - task.receivedAt < host.time() - time;
   }
 
   /** Queues the task, or settles it if it need not or must not run. An unloaded object cannot tell yet. */

@@ -7,7 +7,8 @@ import type { MethodMetrics } from "../../classes/telemetry/metrics.ts";
 import type { TracedEnd } from "../../classes/telemetry/trace.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
 import type { DueIndex } from "../schedule/due-index.ts";
-import type { WorkPacer } from "../schedule/pacer.ts";
+import type { Grant } from "../capacity/pool.ts";
+import type { ServerScheduler } from "../capacity/scheduler.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import type { SocketConnection, SocketHook } from "./socket-connection.ts";
 import type { Backend } from "../base/backend.ts";
@@ -38,8 +39,8 @@ interface Queued<Stamp = number> {
   verdict: Error | null;
   /** The measurement of its method's latest run. */
   measurement?: Measurement | undefined;
-  /** Its place in a long queue (`fair-order.ts`). */
-  round?: number | undefined;
+  /** How many timers have gone ahead of it (`fair-order.ts`). */
+  passedBy?: number;
 }
 
 export interface CallTask extends Queued, CallIdentity {
@@ -50,7 +51,10 @@ export interface CallTask extends Queued, CallIdentity {
   /** The earlier copies from that sender, which have had no answer. */
   copies: number;
   args: Uint8Array | null;
+  readonly receivedAt: Millis;
   readonly deadline: Millis;
+  /** Its place in a long queue (`fair-order.ts`). */
+  round: number;
   /** It has run here, and its commit has not been confirmed. */
   hasRun: boolean;
   /** A commit of it had no known outcome. */
@@ -115,13 +119,13 @@ interface UpdateTask extends Queued<null> {
   readonly kind: "update";
   readonly schedule: Schedule;
   readonly change: () => void;
-  /** It only moves the object's wake on. */
-  readonly renews: boolean;
 }
 
 /** An index entry that is due. It wakes the object, and is removed unless it is still valid. */
-interface DueTask extends Queued {
+export interface DueTask extends Queued {
   readonly kind: "due";
+  /** The slot with which it wakes its object, until the object takes that over. */
+  slot: Grant | null;
 }
 
 export type Task = CallTask | StepTask | SocketTask | TimerTask | UpdateTask | DueTask;
@@ -132,7 +136,7 @@ export interface ObjectHost extends Backend {
   readonly awaitingMethods: Set<string>;
   readonly methodTimeout: Millis;
   readonly dueIndex: DueIndex;
-  readonly pacer: WorkPacer;
+  readonly scheduler: ServerScheduler;
   pin(name: string): () => void;
   /** The latest time at which a server may have died, as of a second ago. `checkForLoss` asks the directory now. */
   readonly lostAt: number;
@@ -166,6 +170,7 @@ export function callTask(from: string, request: Request, now: Millis, definition
     from,
     copies: 0,
     args,
+    receivedAt: now,
     deadline: now + request.timeout,
     hasRun: false,
     isInDoubt: false,
@@ -175,7 +180,8 @@ export function callTask(from: string, request: Request, now: Millis, definition
         : isFollowing(kind) || kind === "inspect",
     key: null,
     client: null,
-    round: undefined,
+    round: 0,
+    passedBy: 0,
     measurement: undefined,
   };
 }
@@ -218,6 +224,10 @@ export const mayBeRefused = (task: Task): boolean =>
   task.kind !== "update" &&
   task.kind !== "step" &&
   (task.kind !== "socket" || task.hook !== "onClose");
+
+/** The requests of followers stay open until there is news, so their waiting is no delay. */
+export const isAwaitedCall = (task: Task): task is CallTask =>
+  task.kind === "call" && !isFollowing(task.request.kind);
 
 /** Empty for a task that runs none. */
 export function methodOf(task: Task): string {

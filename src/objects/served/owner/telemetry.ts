@@ -1,16 +1,19 @@
 /** Follows each run of a method from its start to its commit, for a server's metrics and the user's spans. */
 import type { Answer } from "../../../api/objects/messages.ts";
 import { inCleanContext } from "../../../client/process/contexts.ts";
-import { MethodMetrics } from "../../classes/telemetry/metrics.ts";
+import { Durations, MethodMetrics } from "../../classes/telemetry/metrics.ts";
 import { traced, type TracedEnd, type TraceHook } from "../../classes/telemetry/trace.ts";
 import { wellFormed } from "../../classes/telemetry/traceparent.ts";
 import { outcomeOf } from "../network/answers.ts";
 import type { Backend } from "../base/backend.ts";
-import type { Measurement, Task } from "./tasks.ts";
+import { isAwaitedCall, type Measurement, type Task } from "./tasks.ts";
 
 export class Telemetry {
   /** Only names that the class has, so that callers cannot make it grow. */
   readonly methods = new Map<string, MethodMetrics>();
+  readonly waits = new Durations();
+  /** The calls whose timeout passed before their answer, whether or not they have run. */
+  expired = 0;
   readonly #host: Backend;
   readonly #trace: TraceHook | undefined;
 
@@ -30,6 +33,7 @@ export class Telemetry {
 
   onSettled(task: Task, answer: Answer | null): void {
     const { measurement } = task;
+    if (isAwaitedCall(task) && task.deadline <= this.#host.caller.driver.clock.now()) this.expired++;
     if (measurement === undefined) return;
     task.measurement = undefined;
     // The commit of a method that has succeeded may have been refused.
@@ -48,6 +52,7 @@ export class Telemetry {
     if (metrics === undefined) this.methods.set(label, (metrics = new MethodMetrics()));
     const traceparent = task.kind === "call" ? wellFormed(task.request.traceparent) : undefined;
     const startedAt = caller.driver.clock.now();
+    if (task.kind === "call") this.waits.observe(startedAt - task.receivedAt);
     const measurement: Measurement = { metrics, startedAt, traceparent, error: null, onEnd: null };
     const trace = this.#trace;
     if (trace === undefined) return inCleanContext(() => body(measurement));

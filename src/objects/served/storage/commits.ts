@@ -125,7 +125,7 @@ export class Commits {
     return hasHashCommit(driver) && driver.groupOfKey(key) === driver.groupOfKey(this.#dueIndex.key);
   }
 
-  /** Adds the index entries before the commit, and removes the former ones after it (../SPEC.md, S7). */
+  /** Adds the index entries before the commit, and removes the former ones after it (../SPEC.md, SV7). */
   #indexApart(commit: Commit, { added, removed }: DueChange): void {
     const done: Committed = (outcome) => {
       if (typeof outcome === "number") this.#dueIndex.prune(removed);

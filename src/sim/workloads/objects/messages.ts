@@ -13,6 +13,7 @@ import { checkedChoice } from "../../checkers/checked-choice.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import type { Simulation } from "../../testing/types.ts";
 import { below, Journal, ON_PURPOSE } from "./journal.ts";
+import { drawLimits } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 import { throwUnlessOfKvorum } from "./served.ts";
 
@@ -111,7 +112,11 @@ export function objectMessages(options: SimulationOptions): ObjectWorkload<Keysp
       for (let i = 1; i <= SERVERS; i++) {
         spawn(`server ${i}`, async (db) => {
           for (;;) {
-            const server = await db.sim.serve({ idle: 300 + below(1_500), ...REPORTING });
+            const server = await db.sim.serve({
+              idle: 300 + below(1_500),
+              ...REPORTING,
+              ...drawLimits(options.seed, `server ${i}`),
+            });
             await sleep(below(4_000));
             if (isHealed()) return;
             await (below(3) === 0 ? server.drain() : server.close()).catch(throwUnlessOfKvorum);

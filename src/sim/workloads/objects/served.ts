@@ -17,6 +17,7 @@ import { checkedChoice } from "../../checkers/checked-choice.ts";
 import type { SimulationOptions } from "../../simulate.ts";
 import type { Simulation } from "../../testing/types.ts";
 import { below, Journal } from "./journal.ts";
+import { drawLimits } from "./limits.ts";
 import type { ObjectWorkload, Recorder } from "./recorder.ts";
 
 type Effect = readonly [kind: "job" | "alarm", object: string, id: number];
@@ -92,6 +93,7 @@ export function servedObjects(options: SimulationOptions): ObjectWorkload<Keyspa
           suspectAfter: 250,
           idle: 500 + below(3_000),
           onError: throwUnlessOfKvorum,
+          ...drawLimits(options.seed, name),
         });
         await sleep(below(8_000));
         if (isHealed()) return;

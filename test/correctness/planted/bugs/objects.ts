@@ -138,4 +138,28 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     replace: `const due = dueChange(this.#name, progress, progress);`,
     scenarios: ["served-objects"],
   },
+  {
+    name: "idle-object-keeps-its-slot",
+    breaks: "An object ends its wait for a slot, but does not return one that it holds.",
+    file: "host/grants.ts",
+    find: `if (!needs.slot) this.#giveBack("slot");`,
+    replace: `if (!needs.slot && this.awaits("slot")) this.#giveBack("slot");`,
+    scenarios: ["served-objects"],
+  },
+  {
+    name: "waking-slot-has-two-holders",
+    breaks: "The task that wakes an object keeps the slot that it has handed over.",
+    file: "host/grants.ts",
+    find: `[task.slot, null];`,
+    replace: `[task.slot, task.slot];`,
+    scenarios: ["served-objects"],
+  },
+  {
+    name: "slot-is-granted-unannounced",
+    breaks: "Work that has waited for a grant is not told when it has one.",
+    file: "capacity/pool.ts",
+    find: `grant.onHeld();`,
+    replace: `void grant.onHeld;`,
+    scenarios: ["object-messages", "served-objects"],
+  },
 ];
