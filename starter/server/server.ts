@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import express, { type Handler } from "express";
 import type { EmbeddedNode } from "kvorum";
 import { createApp, keyspaces } from "./app.ts";
-import { connectTo, serverName } from "./cluster.ts";
+import { connectTo, mayReadMetrics, serverName } from "./cluster.ts";
 
 /** `store` is the address of a cluster, or a node in this process. `pages` serves the page's files. */
 export async function startServer(store: string | EmbeddedNode, pages: Handler) {
@@ -26,11 +26,17 @@ export async function startServer(store: string | EmbeddedNode, pages: Handler) 
       if (state === "serving" && reason === undefined) response.send("ok");
       else response.status(503).type("text").send(problem);
     });
+    // For Prometheus. With more classes, pass their servers too: polls.metrics(rooms).
+    routes.get("/metrics", (request, response) => {
+      if (mayReadMetrics(request.headers.authorization)) response.type("text").send(polls.metrics());
+      else response.sendStatus(404);
+    });
     routes.use(pages);
 
     const http = createServer(routes);
     app.attach(http);
-    const servers = [await db.polls.serve({ name: serverName })];
+    const polls = await db.polls.serve({ name: serverName });
+    const servers = [polls];
 
     /** Hands pages and objects over to the other servers. Streamed replies get `timeout` ms to end. */
     const stop = async (timeout = 20_000): Promise<void> => {

@@ -13,7 +13,7 @@ import { signatureOfCall, withRelease } from "../compat/classes/signature.ts";
 import { errorOf } from "../state/errors.ts";
 import { type Visitor, VisitorIdentity } from "../views/identity.ts";
 import type { Creation, Exposed } from "./exposed.ts";
-import { hasCode, markedIfStored, outdated, Refusal, shownFailure } from "./failures.ts";
+import { hasCode, hiddenFailure, markedIfStored, outdated, Refusal, shownFailure } from "./failures.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import { parseValue } from "./parse.ts";
 import { type Call, type GatewayMessage, STREAM_WINDOW } from "./protocol/messages.ts";
@@ -407,6 +407,7 @@ export class IncomingCalls {
     try {
       const outcome = await (stream === null ? exposed.access.call(made) : this.#pump(exposed, call, made));
       if (outcome === null) return;
+      if (!exposed.definition.isReplicated) this.#session.core.busyObjects.onAnswered(call.key);
       call.creation?.();
       mayHaveRun = outcome.ok || stream !== null;
       if (!outcome.ok) throw errorOf(outcome.error);
@@ -491,7 +492,14 @@ export class IncomingCalls {
 
   #failed(request: Call, thrown: unknown, mayHaveRun: boolean): GatewayMessage {
     const what = `The call ${request.method}() of ${describeObject(request)}`;
-    const error = markedIfStored(this.#session.failureOf(what, thrown), thrown);
+    const isBusy =
+      thrown instanceof KvorumError &&
+      thrown.code === "timeout" &&
+      this.#session.core.busyObjects.onLate(what, request);
+    const error = markedIfStored(
+      isBusy ? hiddenFailure(thrown) : this.#session.failureOf(what, thrown),
+      thrown,
+    );
     return {
       type: "failed",
       sequence: request.sequence,

@@ -11,6 +11,7 @@ import type { ObjectAccess } from "../classes/access.ts";
 import { readClusterTime } from "../served/network/network.ts";
 import { contained, containRejections, logFailure } from "../state/calls/floating.ts";
 import { recordOf } from "../state/errors.ts";
+import { BusyObjects } from "./busy-objects.ts";
 import { type AnyExposure, Exposed } from "./exposed.ts";
 import { forbidden } from "./failures.ts";
 import { type ObjectName, objectKey } from "./object-name.ts";
@@ -79,6 +80,7 @@ export class GatewayCore {
   readonly localQuotas: Quotas;
   readonly revocations: Revocations;
   readonly keyspaces: readonly ObjectAccess[];
+  readonly busyObjects: BusyObjects = new BusyObjects(this);
   readonly #db: object;
   readonly #exposed = new Map<string, Exposed>();
   readonly #presences = new Map<Exposed, Presence>();

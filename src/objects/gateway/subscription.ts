@@ -319,10 +319,13 @@ export class ViewSubscription implements Viewer {
     if (this.#isWaiting()) return;
     if (!this.#isCurrent || core.clock.now() - this.#openedAt < MAX_QUIET_OPENING_MS) return;
     this.#setCurrent(false);
+    const what = `Opening ${describeObject(this.request)}`;
+    const isLoaded = !this.#exposed.definition.isReplicated && this.#object?.follower?.isCurrent === true;
+    if (core.busyObjects.onLate(what, this.request, isLoaded)) return;
     const problem =
       `It is not loaded after ${MAX_QUIET_OPENING_MS} ms. ` +
       "A served class needs a program that calls serve(), and room in the heap.";
-    core.report(`Opening ${describeObject(this.request)}`, new KvorumError("unreachable", problem));
+    core.report(what, new KvorumError("unreachable", problem));
   }
 
   flush(deltas: Deltas): void {

@@ -5,7 +5,11 @@ import { connectTo, serverName } from "./cluster.ts";
 
 export const kvorum = nextGateway({
   connect: () => connectTo(),
-  start: async (db) => ({ app: createApp(db), servers: [await db.polls.serve({ name: serverName })] }),
+  start: async (db) => {
+    const polls = await db.polls.serve({ name: serverName });
+    // With more classes, pass their servers too: polls.metrics(rooms).
+    return { app: Object.assign(createApp(db), { metrics: () => polls.metrics() }), servers: [polls] };
+  },
   // From run.mjs, if that has started a node.
   onStopped: () => (globalThis as { closeNode?: () => Promise<void> }).closeNode?.(),
 });

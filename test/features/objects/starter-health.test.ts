@@ -24,10 +24,20 @@ test("after a withdrawn canary, the starter fails only its deploy check, and bot
       const url = `http://127.0.0.1:${(http.address() as AddressInfo).port}/health`;
       return [(await fetch(url)).status, (await fetch(`${url}/deploy`)).status];
     };
-    return { checks, stop };
+    const metrics = (token: string): Promise<Response> =>
+      fetch(`http://127.0.0.1:${(http.address() as AddressInfo).port}/metrics`, {
+        headers: { authorization: `Bearer ${token}` },
+      });
+    return { checks, metrics, stop };
   }
   const earlier = await start();
   expect(await earlier.checks()).toEqual([200, 200]);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv("METRICS_TOKEN", "");
+  expect((await earlier.metrics("")).status).toBe(404);
+  vi.stubEnv("METRICS_TOKEN", "secret");
+  expect((await earlier.metrics("guess")).status).toBe(404);
+  expect(await (await earlier.metrics("secret")).text()).toContain("kvorum_object_calls_waiting{");
 
   class Canary {
     tries = 0;

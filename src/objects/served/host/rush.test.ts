@@ -1,0 +1,103 @@
+/** A rush of pages at one object starves nobody, and can be seen (../capacity/SPEC.md, CP7 and CP8). */
+import { expect, test } from "vitest";
+import { served, servedContext } from "../../../entries/client.ts";
+import { gateway } from "../../../entries/gateway.ts";
+import { simulate } from "../../../entries/testing.ts";
+
+const PAGES = 24;
+const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
+const times = <T>(length: number, make: (at: number) => T): T[] =>
+  Array.from({ length }, (_, at) => make(at));
+
+/** How long each timer or message has waited. */
+let waits: number[];
+
+class Show {
+  stepMs = 10;
+
+  book(): Promise<void> {
+    return sleep(this.stepMs);
+  }
+  setStep(stepMs: number): void {
+    this.stepMs = stepMs;
+  }
+  hold(count: number): void {
+    const { timers, now } = servedContext();
+    for (let at = 0; at < count; at++)
+      timers.set(`hold ${at}`, { at: now + 300, method: "note", args: [Date.now() + 300] });
+  }
+  tell(count: number): void {
+    const { send, db } = servedContext();
+    for (let at = 0; at < count; at++) send(db.shows, "gala").note(Date.now());
+  }
+  note(dueAt: number): Promise<void> {
+    waits.push(Date.now() - dueAt);
+    return this.book();
+  }
+}
+
+const keyspaces = { shows: served(Show, { shards: 1 }) };
+const world = { keyspaces, nodes: 1, seed: 1, faults: [] };
+const objects = { shows: { expose: ["book"] as const, allow: () => true } };
+const authenticate = ({ token }: { token?: string | undefined }) => ({ id: token! });
+
+test("webhooks, timers and messages wait at most twice as long as a page", () =>
+  simulate(world, async ({ db, spawn, visit, until }) => {
+    const server = spawn("server", async (own) => {
+      await own.shows.serve();
+      return gateway(own, { authenticate, objects });
+    });
+    await server.ready();
+    const pageWaits: number[] = [];
+    const rush = { isOver: false };
+    const buyers = times(PAGES, async (at) => {
+      const { call } = visit(`buyer ${at}`, server, { token: `${at}` }).page.shows.get("gala");
+      for (let began = Date.now(); !rush.isOver; began = Date.now()) {
+        await call.book();
+        pageWaits.push(Date.now() - began);
+      }
+    });
+    await until("the rush is on", () => pageWaits.length >= 2 * PAGES);
+    const ofPage = Math.min(...pageWaits.slice(-PAGES / 2));
+    const { call } = db.shows.get("gala");
+    const work = {
+      webhooks: () => Promise.all(times(12, () => call.note(Date.now()))),
+      timers: () => call.hold(12),
+      messages: () => db.shows.get("shop").call.tell(12),
+    };
+    for (const [kind, begin] of Object.entries(work)) {
+      waits = [];
+      await begin();
+      await until(`the ${kind} have run`, () => waits.length === 12);
+      expect([kind, waits.filter((wait) => wait >= 2 * ofPage)]).toEqual([kind, []]);
+    }
+    rush.isOver = true;
+    await Promise.all(buyers);
+  }));
+
+test("metrics count the calls that wait and expire, and the gateway reports a busy object once", () =>
+  simulate(world, async ({ db, spawn, visit, sleep: pass }) => {
+    const errors: string[] = [];
+    let metrics = (): string => "";
+    const server = spawn("server", async (own) => {
+      const shows = await own.shows.serve();
+      metrics = () => shows.metrics().replaceAll('keyspace="shows",class="Show"', "…");
+      const onError = (error: unknown): unknown => errors.push(String(error));
+      return gateway(own, { authenticate, objects, onError, callTimeout: 2500 });
+    });
+    await server.ready();
+    await db.shows.get("gala").call.setStep(1000);
+    const pages = times(6, (at) => visit(`buyer ${at}`, server, { token: `${at}` }).page);
+    const calls = Promise.allSettled(pages.map(({ shows }) => shows.get("gala").call.book()));
+    await pass(700);
+    expect(metrics()).toContain("kvorum_object_calls_waiting{…} 5\n");
+    expect(metrics()).toContain('kvorum_busiest_object_calls_waiting{…,object="gala"} 5\n');
+
+    expect((await calls).filter(({ status }) => status === "rejected")).toHaveLength(4);
+    await pass(1000);
+    expect(metrics()).toContain("kvorum_object_calls_waiting{…} 0\n");
+    expect(metrics()).toContain("kvorum_object_calls_expired_total{…} 4\n");
+    expect(metrics()).toContain('kvorum_object_wait_seconds_bucket{…,le="0.5"} 2\n');
+    expect(metrics()).toContain("kvorum_object_wait_seconds_count{…} 4\n");
+    expect(errors).toEqual([expect.stringContaining('"gala" in shows is busy')]);
+  }));
