@@ -3,10 +3,7 @@ import type { RestoreCommand } from "./command-types.ts";
 import { changeRestoring } from "./restoring.ts";
 import { type Catalog, type CatalogKeyspace, EMPTY_CATALOG } from "./state.ts";
 
-/**
- * `RUN close|open PREFIX[,PREFIX] [after RUN[,RUN]]`. With `after`, it is a claim. The run `-` has no owner, and
- * names that begin alike restore the same moment.
- */
+/** `RUN close|open PREFIX[,PREFIX] [after RUN[,RUN]]`. With `after`, it is a claim. The run `-` has no owner. */
 function commandOf(line: string): RestoreCommand {
   const [id, verb, prefixes, after, earlier] = line.split(" ") as [string, string, string, string?, string?];
   return {
@@ -14,7 +11,7 @@ function commandOf(line: string): RestoreCommand {
     keys: prefixes.split(",").map((prefix) => ({
       keyspace: "p",
       prefix,
-      ...(id !== "-" && { owner: { id, command: "", backup: "", time: id.charCodeAt(0), startedAt: 0 } }),
+      ...(id !== "-" && { owner: { id, command: "", backup: "", time: 0, startedAt: 0 } }),
       ...(after !== undefined && { succeeds: earlier?.split(",") ?? [] }),
     })),
   };
@@ -22,11 +19,8 @@ function commandOf(line: string): RestoreCommand {
 
 test.each<[title: string, lines: string[], closed: string[]]>([
   ["runs on different keys go on side by side", ["A close a after", "B close b after", "A open a"], ["b B"]],
-  [
-    "so does one that adds some keys of the same moment",
-    ["A close a after", "A2 close a1 after A", "A2 open a1"],
-    ["a A"],
-  ],
+  ["so does a smaller one", ["A close a after", "A2 close a1 after A", "A2 open a1"], ["a A"]],
+  ["whose keys the larger does not open", ["A close a after", "B close a1 after A", "A open a"], ["a1 B"]],
   ["of two first claims, one holds", ["A close a after", "! B close a after"], ["a A"]],
   ["a claim can be repeated", ["A close a after", "B close a after A", "B close a after A"], ["a B"]],
   ["so can an opening", ["A close a after", "A open a", "B close a after", "A open a"], ["a B"]],
@@ -38,8 +32,8 @@ test.each<[title: string, lines: string[], closed: string[]]>([
   ["also after the other has ended", ["A close a after", "B close a after A", "B open a", "! A close a"], []],
   [
     "a run that loses some keys leaves the others closed",
-    ["A close a,b after", "B close a1 after A", "B open a1", "! A open a,b"],
-    ["a A stopped", "b A stopped"],
+    ["A close a,b after", "B close a after A", "B open a", "! A open a,b"],
+    ["b A stopped"],
   ],
   ["the operator's opening stops a run", ["A close a,b after", "- open a", "! A open b"], ["b A stopped"]],
   ["so does a command without an owner", ["A close a after", "- close a", "! A open a"], ["a -"]],

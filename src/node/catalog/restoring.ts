@@ -64,10 +64,12 @@ export const isRunning = (restoring: readonly ClosedKeys[], run: string): boolea
 /** Begins the token of each `.restore` that a run sends, so that all nodes can refuse those of a stopped one. */
 export const RUN_TOKEN = "run/";
 
-/** A run that only adds some of the same keys, from the same moment, takes nothing from the other. */
+/** A smaller run is admitted only beside a merge into keys that are in use, which goes on around it. */
 const takesFrom = (keys: ClosedKeys, closed: ClosedKeys): boolean =>
-  overlaps(keys, closed) &&
-  (covers(keys, closed) || keys.replacedWith !== undefined || keys.owner?.time !== closed.owner?.time);
+  keys.owner === undefined ? overlaps(keys, closed) : covers(keys, closed);
+
+const isOfOtherRun = ({ owner, isStopped }: ClosedKeys, run: string): boolean =>
+  owner !== undefined && owner.id !== run && !isStopped;
 
 /** What stays closed once `keys` are closed anew, opened or dropped. Runs that lose any key are stopped (B25). */
 export function closedBesides(restoring: readonly ClosedKeys[], keys: readonly ClosedKeys[]): ClosedKeys[] {
@@ -109,9 +111,18 @@ export function changeRestoring(catalog: Catalog, { type, keys }: RestoreCommand
   );
   if (type === "restore-close" && coming !== undefined)
     return { code: "contended", message: `The keyspace "${coming.name}" is being created: wait for that.` };
+  if (type === "restore-open") {
+    const isSpared = (closed: ClosedKeys): boolean => run !== undefined && isOfOtherRun(closed, run);
+    const left = closedBesides(
+      restoring.filter((closed) => !isSpared(closed)),
+      keys,
+    );
+    return {
+      ...done,
+      changes: { restoring: [...left, ...restoring.filter(isSpared)], restored: withEnded(catalog, keys) },
+    };
+  }
   const others = closedBesides(restoring, keys);
-  if (type === "restore-open")
-    return { ...done, changes: { restoring: others, restored: withEnded(catalog, keys) } };
   if (others.length + keys.length > MAX_CLOSED)
     return contradiction("Too many restores are unfinished (kvorum doctor).");
   return {
@@ -189,7 +200,10 @@ export function whyRestoreRefuses(
       : "These keys are not closed for a replacement.";
   if (name === ".restore" || name === ".restore-hidden") {
     const token = keyArg(callsOf(operation)[0]!.args, 1);
-    if (token.startsWith(RUN_TOKEN) && closed?.isRunning(token.slice(RUN_TOKEN.length)) !== true)
+    if (
+      token.startsWith(RUN_TOKEN) &&
+      closed?.mayWrite(token.slice(RUN_TOKEN.length), group, operation) !== true
+    )
       return "These keys are not closed for this restore.";
   }
   return closed?.whyClosed(group, operation) ?? null;
@@ -257,8 +271,14 @@ export class ClosedShards {
     return LISTINGS.has(name) ? sentenceOf(this.wholeOf(group)) : null;
   }
 
-  isRunning(run: string): boolean {
-    return isRunning(this.#restoring, run);
+  /** A merge waits while a smaller run fills some of its keys. */
+  mayWrite(run: string, group: GroupId, operation: Operation): boolean {
+    const others =
+      this.#byGroup.get(group)?.filter((each) => isIncomplete(each) && isOfOtherRun(each, run)) ?? [];
+    return (
+      isRunning(this.#restoring, run) &&
+      !others.some(({ selects }) => namedKeys(operation).writes.some(selects))
+    );
   }
 
   isClearing(group: GroupId, key: string): boolean {

@@ -361,6 +361,18 @@ describe("a restore that replaces", () => {
     expect(await write(second)).toMatch("not closed for this");
   });
 
+  test("holds up a merge that is running, until its own keys are whole", async () => {
+    const story = await changed("raft", 1);
+    await expect(story.restore({ merges: true }, "keys")).rejects.toThrow("killed");
+    const { id } = story.host("n1").node!.backup!.catalog.restoring![0]!.owner!;
+    const write = (key: string) => onShard(story, ".restore", "0", RUN_TOKEN + id, key, "no piece");
+    await expect(story.restore({ replaces, prefix: "p:k" }, "open")).rejects.toThrow("killed");
+    expect(await write("p:k")).toMatch("not closed for this");
+    expect(await write("p:gone")).not.toMatch("not closed for this");
+    await story.restore({ replaces, prefix: "p:k" });
+    expect(await write("p:k")).not.toMatch("not closed for this");
+  });
+
   test("ignores a delayed removal command", async () => {
     const story = await changed("raft", 1);
     const remove = (version: number) => onShard(story, ".restore-clear", String(version), "p:k");

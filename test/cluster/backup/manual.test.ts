@@ -525,7 +525,7 @@ test("a merge that has closed its keys is not finished from another moment, and 
   await expect(cli(`${line} --at ${first.id}`)).rejects.toThrow(`are being restored as of ${second.time}`);
   await cli(line);
   vi.spyOn(Restores.prototype, "create").mockImplementationOnce(async (spec) => {
-    await cli("restore backups-merges --prefix flags:a --merge");
+    await cli("restore backups-merges --prefix flags:a --replace");
     return spec;
   });
   expect(await cli("restore backups-merges --keyspace flags --merge")).toContain("2 already there");
@@ -543,7 +543,10 @@ test("a restore that is given up in one keyspace is not continued, nor repeated 
   await send("set flags:new v");
   await expect(cli(line)).rejects.toThrow("nothing was restored");
   await cli("keyspace drop events --yes");
-  await expect(cli("restore backups-h --keyspace events")).rejects.toThrow("had only a part of the keys");
+  for (const flags of ["", " --merge"])
+    await expect(cli(`restore backups-h --keyspace events${flags}`)).rejects.toThrow(
+      "had only a part of the keys",
+    );
   expect(await cli(`restore backups-h --keyspace events --at ${id}`)).toContain("1 key restored");
   expect(await send("get flags:new")).toBe("v");
 });

@@ -59,8 +59,10 @@ export function isExplained(
   const possible = outcomes(before, attempts, addsFields);
   const fits = (keys: Keys, key: string): boolean => isDeepStrictEqual(keys[key], open[key]);
   const names = Object.keys(open);
-  // A merge adds keys one by one, and leaves them open if they are in use.
-  return attempts.some(({ how, hasSucceeded }) => how === "merge" && hasSucceeded !== true)
+  // A merge adds keys one by one, and leaves them open, also to another restore, if they are in use.
+  return attempts.some(
+    ({ how, hasSucceeded }) => how === "merge" && (hasSucceeded !== true || attempts.length > 1),
+  )
     ? names.every((key) => possible.some((keys) => fits(keys, key)))
     : possible.some((keys) => names.every((key) => fits(keys, key)));
 }

@@ -208,7 +208,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           const exactly = point.time === point.manifest.time ? backup.id : backup.time;
           if (replace && at !== exactly) checkComplete(manifest, halfRestoredNote, exactly);
           // After a total loss, a copy that was being restored on the side must not hold up all other keyspaces.
-          if (!replace && !plan.merges && at === undefined && (isSource || !isWhole))
+          if (!replace && unfinished === null && at === undefined && (isSource || !isWhole))
             checkComplete(manifest, incompleteNote, exactly);
           const { keyspaces: names, pendingWork } = restore;
           const forecast = pendingWork.length > 0 && { pendingWork };
