@@ -35,7 +35,7 @@ import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { isUnawaited, ObjectGrants } from "./grants.ts";
 import { EMPTY_WEIGHT } from "../capacity/heap-estimate.ts";
 import type { Resident } from "../capacity/memory.ts";
-import { type MemoryState, nextState, type Tenure } from "./object-states.ts";
+import { type MemoryState, nextState, type Ownership } from "./object-states.ts";
 import { serveReads } from "./reads.ts";
 import type { Run } from "../owner/run.ts";
 import { TaskRunner } from "./runner.ts";
@@ -90,7 +90,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   #grants: ObjectGrants | null = null;
   /** `loaded` is set shortly before the end of loading, while its parts resume their work. */
   #state: MemoryState = "unloaded";
-  #tenure: Tenure = "serving";
+  #ownership: Ownership = "serving";
   /** The indexes do not load the object before this time. */
   #reloadAt: Millis | null = null;
   /** The only task of a commit that was refused, and the version of the hash that the commit expected. */
@@ -154,7 +154,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   compact(): void {
     if (this.#queue?.isIdle === false || this.#isBusy || (this.#grants?.has("slot") && this.#needsSlot)) {
       // A read may end without another step of the object.
-      if (this.#tenure === "serving") this.host.active.add(this);
+      if (this.#ownership === "serving") this.host.active.add(this);
       return;
     }
     this.#returnGrants();
@@ -182,8 +182,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (this.commitQueue.isClosed) return;
     this.commitQueue.close();
     runner.requeue();
-    const successor = this.#tenure === "serving" ? host.renew(name, this.#token) : null;
-    this.#tenure = "gone";
+    const successor = this.#ownership === "serving" ? host.renew(name, this.#token) : null;
+    this.#ownership = "gone";
     this.#onGone?.();
     this.guard(() => this.queue.handOver(successor && successor.queue, culprit, problem));
     successor?.resume();
@@ -210,14 +210,14 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
    */
   stop(isHandover: boolean): Promise<void> | null {
     if ((this.#queue ?? this.#commitQueue ?? this.#runner ?? this.#connections ?? this.generators) === null) {
-      this.#tenure = "gone";
+      this.#ownership = "gone";
       this.guard(() => this.#unload(HAS_LEFT));
       return null;
     }
     if (isHandover) this.connections.onMoving(this.queue.waiting, this);
     this.generators?.interruptAll(HAS_LEFT);
     return new Promise((resolve) => {
-      this.#tenure = "leaving";
+      this.#ownership = "leaving";
       this.#onGone = resolve;
       if (this.#grants?.awaits("slot") === true) this.#grants.takeSlot();
       this.resume();
@@ -260,7 +260,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** A timer has ended that gave up its slot while it awaited. Generators and background work share its commit. */
   paceCommit(): void {
-    if (this.#tenure === "serving" && (this.generators ?? this.runner.background) === null)
+    if (this.#ownership === "serving" && (this.generators ?? this.runner.background) === null)
       this.grants.delayCommit();
   }
 
@@ -329,8 +329,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   #returnGrants(needsSlot = this.#needsSlot): void {
     const grants = this.#grants;
     if (grants === null) return;
-    if (this.#tenure === "gone") return grants.keepOnly(NO_NEEDS);
-    const wantsLoad = this.#tenure === "serving" && this.queue.waiting.length > 0 && grants.awaits("load");
+    if (this.#ownership === "gone") return grants.keepOnly(NO_NEEDS);
+    const wantsLoad = this.#ownership === "serving" && this.queue.waiting.length > 0 && grants.awaits("load");
     // A load counts until its first method has begun, which may fill the object.
     const load = wantsLoad || this.#state === "loading" || this.#queue?.wait === WAITS.slice;
     grants.keepOnly({ slot: needsSlot, load, timer: this.#runsTimer });
@@ -359,7 +359,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     }
     queue.wait = null;
     while (runner.running === null && this.#state !== "loading") {
-      if (this.#tenure !== "serving") {
+      if (this.#ownership !== "serving") {
         const { isEmpty, admitsCall } = commitQueue;
         const last =
           admitsCall && this.loaded !== null && this.connections.takeBeforeMove(queue.waiting, isEmpty);
@@ -644,7 +644,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   #leave(): void {
     this.#unload(HAS_LEFT);
-    this.#tenure = "gone";
+    this.#ownership = "gone";
     this.#onGone?.();
     this.#turnAway(AGAIN);
   }

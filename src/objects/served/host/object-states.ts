@@ -1,5 +1,5 @@
 /**
- * The states of a live object. Its memory and its tenure change independently, since it may have to leave at any time.
+ * The states of a live object. Its memory and its ownership change independently, since it may have to leave at any time.
  *
  * ```
  *                        a task comes            claimed
@@ -7,14 +7,14 @@
  *                ▲                         │ failed           │ a commit failed, or another server has written
  *                └─────────────────────────┴──────────────────┘
  *
- *   tenure    serving ── stop ──▶ leaving ── the last commit has ended ──▶ gone
+ *   ownership serving ── stop ──▶ leaving ── the last commit has ended ──▶ gone
  *                └── one of its own steps has thrown, or it stops while idle ──┘
  * ```
  */
 import { invariant } from "../../../core/assert.ts";
 
 export type MemoryState = "unloaded" | "loading" | "loaded";
-export type Tenure = "serving" | "leaving" | "gone";
+export type Ownership = "serving" | "leaving" | "gone";
 
 const NEXT: Readonly<Record<MemoryState, readonly MemoryState[]>> = {
   unloaded: ["loading"],
