@@ -6,7 +6,7 @@
  *                          |----send-------> transport
  *                          |----apply------> apply queue --> applier --> replies
  *
- * Everything runs on one thread, one step at a time (rules H1-H7 of core/replication/machine.ts).
+ * Everything runs on one thread, one step at a time (rules H1 to H9 of core/replication/machine.ts).
  */
 import { InvariantError } from "../../../core/assert.ts";
 import type { ErrorCode } from "../../../core/errors.ts";

@@ -374,8 +374,9 @@ export function openApi(version: string, more: readonly RouteInfo[] = []): OpenA
       title: "Kvorum",
       version,
       description:
-        "A replicated store in which every keyspace chooses its replication protocol. Every error says whether it is " +
-        "definite: then the operation had no effect and never will. After any other error the outcome is unknown.",
+        "A replicated store that keeps your keys, your jobs and the objects of your own TypeScript classes on several " +
+        "machines. Every error says whether it is definite: then the operation had no effect and never will. After any " +
+        "other error the outcome is unknown.",
       license: { name: "MIT", identifier: "MIT" },
     },
     tags: Object.entries(GROUPS).map(([name, description]) => ({ name, description })),

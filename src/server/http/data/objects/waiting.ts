@@ -64,7 +64,10 @@ export async function unlessMalformed<T>(read: Promise<T>): Promise<T | null> {
   }
 }
 
-const LATE = { cause: "overdue", reason: "It is due, but no server has run it." } as const;
+const LATE = {
+  cause: "overdue",
+  reason: "It is due, but has not run yet. The object or its server may be busy.",
+} as const;
 
 async function whyOverdue(keys: Keys, name: string): Promise<Pick<Note, "cause" | "reason">> {
   const [{ servers }, stored, marks] = await Promise.all([
