@@ -57,7 +57,10 @@ type Indexed<Row, Field> = Row extends unknown
  * changing an object that the call has read or stored changes its row, unless the table has `copy`.
  */
 export interface Table<Row> extends TableRows<Row> {
-  /** Stores the row under a new key, which follows all earlier ones. Copies what belongs to a field or another row. */
+  /**
+   * Stores the row under a new key, which follows all earlier ones. Copies what belongs to a field or another row.
+   * Keys come again after a restore, so use `set` with a random id for a key that other systems keep.
+   */
   add(row: Row): string;
   set(key: string, row: Row): void;
   delete(key: string): void;

@@ -233,6 +233,11 @@ export class Restore {
     return this.#forecast.work;
   }
 
+  /** After `check`, like `pendingWork`: the tables whose `add` can repeat keys. */
+  get countingTables(): string[] {
+    return [...this.#forecast.countingTables];
+  }
+
   /** Matching keys in a keyspace that the backup lacks would stay as they are, beside others of an earlier time. */
   async #checkUnsaved(): Promise<void> {
     const { matchEverywhere: match } = this.#plan;

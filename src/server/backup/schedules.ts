@@ -20,7 +20,12 @@ const progressSchema = z.object({
   alarm: wakeSchema.nullable(),
   wake: wakeSchema.optional(),
   waiting: wakeSchema.optional(),
-  tables: z.object({ backlog: z.array(z.unknown()).optional() }).optional(),
+  tables: z
+    .object({
+      backlog: z.array(z.unknown()).optional(),
+      tables: z.array(z.object({ name: z.string(), rows: z.number(), next: z.number() })).optional(),
+    })
+    .optional(),
 });
 const taskSchema = z.object({ method: z.string(), at: z.number().default(0) });
 
@@ -77,6 +82,8 @@ export class Forecast {
   readonly #work = new Map<string, PendingWork>();
   /** The methods of the current object's messages, by their numbers. */
   readonly #messages = new Map<string, string>();
+  /** The tables that use `add`, or may have begun to since the backup, as KEYSPACE.TABLE. */
+  readonly countingTables = new Set<string>();
 
   get work(): PendingWork[] {
     return [...this.#work.values()];
@@ -95,6 +102,8 @@ export class Forecast {
         const { alarm, tables } = parsed(progressSchema, value) ?? {};
         if (alarm) this.#count(keyspace, "timer", "onAlarm", alarm.at);
         tables?.backlog?.forEach(() => this.#count(keyspace, "trigger", null));
+        for (const { name, rows, next } of tables?.tables ?? [])
+          if (next > 1 || rows === 0) this.countingTables.add(`${keyspace}.${name}`);
       }
     }
     if (header === null) return;

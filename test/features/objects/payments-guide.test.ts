@@ -1,4 +1,4 @@
-/** The code of docs/guides/payments.md, under faults and with a provider that fails and repeats itself. */
+/** The code of docs/guides/payments.md, under faults, deploys and restores, with a provider that fails and repeats itself. */
 import { readFileSync } from "node:fs";
 import { context, type Database, PublicError, queue, served, servedContext, table } from "kvorum-client";
 import { gateway } from "kvorum-client/gateway";
@@ -6,18 +6,19 @@ import { simulate } from "kvorum/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { extent } from "../../extent.ts";
+import { simulateOperations } from "./operations.testkit.ts";
 
 test("every code block of the guide is in this file", () => {
   const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
   const blocks = [...read("../../../docs/guides/payments.md").matchAll(/^```ts\n([^]*?)^```/gm)];
-  expect(blocks).toHaveLength(5);
+  expect(blocks).toHaveLength(6);
   for (const [, block] of blocks) expect(read(import.meta.url)).toContain(block);
 });
 
 type Booking = {
   seat: string;
   buyer: string;
-  status: "held" | "paid" | "expired" | "refunded";
+  status: "held" | "paid" | "expired" | "refunding" | "refunded";
   url?: string;
 };
 type Order = { show: string; booking: string };
@@ -30,26 +31,38 @@ class Show {
     const { db, name, timers, writes } = servedContext<Db>();
     if (this.taken.has(seat)) throw new PublicError("This seat is taken.");
     this.taken.add(seat);
-    const id = this.bookings.add({ seat, buyer: context().caller!.id, status: "held" });
+    const id = `${context().now}-${crypto.randomUUID()}`;
+    this.bookings.set(id, { seat, buyer: context().caller!.id, status: "held" });
     timers.set(`hold ${id}`, { after: 10 * 60_000, method: "_expire", args: [id] });
     writes(db).payments.enqueue({ action: "checkout", show: name, booking: id });
     return id;
   }
 
   async setCheckout(id: string, url: string) {
-    (await this.bookings.get(id))!.url = url;
+    const booking = await this.bookings.get(id);
+    if (booking) booking.url = url;
   }
 
   async markPaid(id: string) {
     const { db, name, timers, writes } = servedContext<Db>();
-    const booking = (await this.bookings.get(id))!;
-    if (booking.status === "held") {
+    const booking = await this.bookings.get(id);
+    if (booking?.status === "paid" || booking?.status === "refunded") return;
+    if (booking?.status === "held" || (booking?.status === "expired" && !this.taken.has(booking.seat))) {
       booking.status = "paid";
+      this.taken.add(booking.seat);
       timers.cancel(`hold ${id}`);
-    } else if (booking.status === "expired") {
-      booking.status = "refunded";
+    } else {
+      if (booking) booking.status = "refunding";
       writes(db).payments.enqueue({ action: "refund", show: name, booking: id });
     }
+  }
+
+  async markRefunded(id: string) {
+    const booking = await this.bookings.get(id);
+    if (!booking) return;
+    if (booking.status === "held" || booking.status === "paid") this.taken.delete(booking.seat);
+    booking.status = "refunded";
+    servedContext().timers.cancel(`hold ${id}`);
   }
 
   async _expire(id: string) {
@@ -72,28 +85,44 @@ const keyspaces = {
 };
 type Db = Database<typeof keyspaces>;
 
+type Payment = Order & { status: "paid" | "refunded" };
+
 interface Provider {
-  /** Returns the address of a page on which the buyer pays. */
+  /** Returns the address of a page on which the buyer can pay once. */
   checkout(order: Order, idempotencyKey: string): Promise<string>;
+  /** Refunds the whole payment. Succeeds too if it is already refunded. */
   refund(order: Order, idempotencyKey: string): Promise<void>;
-  /** Returns the order that was paid, or null if the signature is wrong. */
-  verify(body: string, signature: string): Order | null;
+  /** Returns the payment that a webhook reports, or null if the signature is wrong. */
+  verify(body: string, signature: string): Payment | null;
+  /** Lists the payments that were made or refunded since then, with their present status. */
+  payments(since: Date): AsyncIterable<Payment>;
 }
 
-async function runPayments(db: Db, provider: Provider) {
-  for await (const job of db.payments.consume({ concurrency: 20 }))
+async function runPayments(db: Db, provider: Provider, signal: AbortSignal) {
+  for await (const job of db.payments.consume({ concurrency: 20, signal }))
     await job.run(async ({ action, ...order }) => {
-      if (action === "refund") return provider.refund(order, job.idempotencyKey);
-      const url = await provider.checkout(order, job.idempotencyKey);
-      await db.shows.get(order.show).call.setCheckout(order.booking, url);
+      const { call } = db.shows.get(order.show);
+      const key = `${action}-${order.booking}`;
+      if (action === "checkout") return call.setCheckout(order.booking, await provider.checkout(order, key));
+      await provider.refund(order, key);
+      await call.markRefunded(order.booking);
     });
 }
 
+function record(db: Db, { show, booking, status }: Payment) {
+  const { call } = db.shows.get(show);
+  return status === "paid" ? call.markPaid(booking) : call.markRefunded(booking);
+}
+
 async function onWebhook(db: Db, provider: Provider, body: string, signature: string) {
-  const order = provider.verify(body, signature);
-  if (order === null) return 400;
-  await db.shows.get(order.show).call.markPaid(order.booking);
+  const payment = provider.verify(body, signature);
+  if (payment === null) return 400;
+  await record(db, payment);
   return 200;
+}
+
+async function settle(db: Db, provider: Provider, since: Date) {
+  for await (const payment of provider.payments(since)) await record(db, payment);
 }
 
 const sectionOf = (show: string, seat: string) => `${show}/${seat[0]}`;
@@ -108,73 +137,172 @@ class Section extends Show {
 /** Carries out each request once for its key, but loses the first answer. */
 class FlakyProvider implements Provider {
   readonly done = new Map<string, string>();
+  readonly paid = new Map<string, Payment>();
 
+  get refunds(): string[] {
+    return [...this.done.values()].flatMap((what) => /^refund (.*)/.exec(what)?.[1] ?? []).sort();
+  }
   async #request(key: string, what: string): Promise<void> {
     const isFirst = !this.done.has(key);
     this.done.set(key, what);
-    await new Promise((resolve) => setTimeout(resolve, 500));
+    await new Promise((resolve) => setTimeout(resolve, 200));
     if (isFirst) throw new Error("fetch failed");
   }
   async checkout({ booking }: Order, key: string): Promise<string> {
     await this.#request(key, `checkout ${booking}`);
     return `/pay/${booking}`;
   }
-  refund({ booking }: Order, key: string): Promise<void> {
-    return this.#request(key, `refund ${booking}`);
+  async refund(order: Order, key: string): Promise<void> {
+    this.report(order.booking, "refunded");
+    await this.#request(key, `refund ${order.booking}`);
   }
-  verify(booking: string, signature: string): Order | null {
-    return signature === "right" ? { show: "gala", booking } : null;
+  verify(body: string, signature: string): Payment | null {
+    return signature === "right" ? (JSON.parse(body) as Payment) : null;
+  }
+  async *payments(): AsyncIterable<Payment> {
+    yield* this.paid.values();
+  }
+  /** Changes a payment, and returns the body of its webhook. */
+  report(booking: string, status: Payment["status"]): string {
+    this.paid.set(booking, { show: SHOW, booking, status });
+    return JSON.stringify(this.paid.get(booking));
   }
 }
 
-test("a payment buys its seat once, and a late one is refunded once", () =>
-  simulate({ keyspaces, seeds: extent({ gate: 1, soak: 10 }) }, async (simulation) => {
-    const { db, spawn, run, visit, until, fastForward, heal } = simulation;
+const SHOW = "acme/gala";
+const seeds = extent({ gate: 1, soak: 10 });
+
+/** The worker logs each failed attempt. */
+function muteErrors(): void {
+  const logged = vi.spyOn(console, "error").mockReturnValue();
+  onTestFinished(() => logged.mockRestore());
+}
+
+const gatewayOf = (db: Db) =>
+  gateway(db, {
+    authenticate: ({ token }) => ({ id: token }),
+    onError: () => {},
+    objects: { shows: { expose: ["book"], views: { mine: true }, allow: () => true } },
+  });
+
+test("a payment buys its seat once, and a late one is refunded once if its seat is gone", () => {
+  muteErrors();
+  return simulate({ keyspaces, seeds }, async ({ db, spawn, run, visit, until, fastForward, heal }) => {
     const provider = new FlakyProvider();
-    // The worker logs each failed attempt.
-    const logged = vi.spyOn(console, "error").mockReturnValue();
-    onTestFinished(() => logged.mockRestore());
-    spawn("worker", (own) => runPayments(own, provider));
+    spawn("worker", (own) => runPayments(own, provider, new AbortController().signal));
     const server = spawn("server", async (own) => {
       await own.shows.serve({ onError: () => {} });
-      return gateway(own, {
-        authenticate: ({ token }) => ({ id: token }),
-        onError: () => {},
-        objects: { shows: { expose: ["book"], views: { mine: true }, allow: () => true } },
-      });
+      return gatewayOf(own);
     });
-    const pay = (id: string) =>
+    const pay = (id: string, body = provider.report(id, "paid")) =>
       Promise.all(
-        [1, 2].map((copy) => run(`webhook ${id} ${copy}`, (own) => onWebhook(own, provider, id, "right"))),
+        [1, 2].map((copy) => run(`webhook ${id} ${copy}`, (own) => onWebhook(own, provider, body, "right"))),
       );
-    const show = visit("ada", server, { token: "ada" }).page.shows.get("gala", "mine");
+    const show = visit("ada", server, { token: "ada" }).page.shows.get(SHOW, "mine");
     show.subscribe(() => {});
     const shows = (statuses: string) =>
       until(statuses, () => show.view?.map(({ value }) => value.url && value.status).join() === statuses);
 
-    const [early, late] = await Promise.all([show.call.book("A1"), show.call.book("A2")]);
+    const [early, late] = [await show.call.book("A1"), await show.call.book("A2")];
     await shows("held,held");
-    expect(await onWebhook(db, provider, late, "wrong")).toBe(400);
+    expect(await onWebhook(db, provider, "{}", "wrong")).toBe(400);
     expect(await pay(early)).toEqual([200, 200]);
     await fastForward(10 * 60_000);
     await shows("paid,expired");
+    await show.call.book("A2");
     await pay(late);
     await heal();
-    await shows("paid,refunded");
-    await fastForward(60_000);
+    await shows("paid,refunded,held");
 
-    expect([...provider.done.values()].sort()).toEqual([
-      `checkout ${early}`,
-      `checkout ${late}`,
-      `refund ${late}`,
-    ]);
-    await expect(show.call.book("A1")).rejects.toThrow("taken");
-    await show.call.book("A2");
-  }));
+    expect([provider.done.size, provider.refunds]).toEqual([4, [late]]);
+    for (const seat of ["A1", "A2"]) await expect(show.call.book(seat)).rejects.toThrow("taken");
+  });
+});
+
+class NextShow extends Show {
+  override bookings = table<Booking>({ by: ["buyer"], migrations: { 2: (old) => ({ ...old, note: "" }) } });
+}
+const options = { batchWrites: true, schemas: { book: z.tuple([z.string()]) } } as const;
+const next = { ...keyspaces, shows: served(NextShow, { ...options, version: 2, migrations: { 2: null } }) };
+
+test.each([
+  ["one tenant", { match: ["*:acme/*"] }],
+  ["the objects and the queue", { keyspace: ["shows", "payments"] }],
+])("after a deploy and a restore of %s, each payment has its seat or one refund", (_, selection) => {
+  muteErrors();
+  return simulateOperations({ keyspaces, seeds }, async (simulation) => {
+    const { db, until, fastForward, backUp, deploy } = simulation;
+    const provider = new FlakyProvider();
+    const start = async (own: Db, signal: AbortSignal) => [
+      await own.shows.serve({ onError: () => {} }),
+      runPayments(own, provider, signal),
+    ];
+    await deploy(keyspaces, start);
+    const app = gatewayOf(db);
+    const book = (seat: string) => app.as({ id: "ada" }).shows.get(SHOW).call.book(seat);
+    const send = (body: string) => onWebhook(db, provider, body, "right");
+    const pay = (id: string) => send(provider.report(id, "paid"));
+    const statuses = async () => {
+      const rows = await db.shows.get(SHOW).call.mine({ id: "ada" });
+      return Object.fromEntries(rows.map(({ key, value }) => [key, value.status]));
+    };
+    const expired = (id: string) =>
+      until("the hold expires", async () => (await statuses())[id] === "expired");
+    const jobsDone = () =>
+      until("all jobs are done", async () => {
+        const { totals } = await db.payments.stats();
+        return totals.added === totals.completed;
+      });
+
+    const [returned, paid, outrun] = [await book("A1"), await book("A2"), await book("A3")];
+    const [late, stuck] = [await book("A4"), await book("A5")];
+    await pay(returned);
+    const restore = await backUp();
+
+    // The restore undoes all this. Old and new servers run side by side meanwhile.
+    const deploying = deploy(next, start);
+    const [undone, unpaid] = [await book("B1"), await book("B2")];
+    for (const id of [paid, outrun, undone]) await pay(id);
+    await send(provider.report(returned, "refunded"));
+    await deploying;
+    await jobsDone();
+    await fastForward(10 * 60_000);
+    await Promise.all([expired(late), expired(stuck)]);
+    await Promise.all([book("A4"), book("A5")]);
+    const repeatedWebhook = provider.report(late, "paid");
+    await send(repeatedWebhook);
+    await jobsDone();
+    await db.payments.pause();
+    await pay(stuck);
+    await book("B3");
+    await restore(selection);
+
+    await expired(outrun);
+    const newcomers = [await book("A3"), await book("B1"), await book("B2")];
+    await pay(unpaid);
+    await send(repeatedWebhook);
+    for (let round = 0; round < 2; round++) await settle(db, provider, new Date(0));
+    await db.payments.resume();
+    await jobsDone();
+
+    // A refund that still waits in the queue is made. If it was rolled back, the buyer gets the free seat.
+    const keepsJobs = "match" in selection;
+    expect(await statuses()).toEqual({
+      [returned]: "refunded",
+      [paid]: "paid",
+      [outrun]: "refunded",
+      [late]: "refunded",
+      [stuck]: keepsJobs ? "refunded" : "paid",
+      ...Object.fromEntries(newcomers.map((id) => [id, "held"])),
+    });
+    expect(provider.refunds).toEqual([outrun, late, undone, unpaid, ...(keepsJobs ? [stuck] : [])].sort());
+    for (const seat of ["A2", "A3"]) await expect(book(seat)).rejects.toThrow("taken");
+    for (const seat of ["A1", "A4"]) await book(seat);
+  });
+});
 
 test("each section of a hall sells only its own seats, and its jobs name it", () => {
-  const schemas = { book: z.tuple([z.string()]) };
-  const divided = { ...keyspaces, shows: served(Section, { batchWrites: true, schemas }) };
+  const divided = { ...keyspaces, shows: served(Section, options) };
   return simulate({ keyspaces: divided, nodes: 1, seed: 1, faults: [] }, async ({ db, spawn, visit }) => {
     const server = spawn("server", async (own) => {
       await own.shows.serve();

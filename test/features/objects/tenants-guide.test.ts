@@ -109,7 +109,7 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
         .map((word) => (/backups?$|\.jsonl$/.test(word) && word !== "backup" ? join(directory, word) : word));
       if ((await run(...args)) !== 0) throw new Error(`${line}: ${out()}${err()}`);
     }
-    return out();
+    return out() + err();
   }
   const [listing, restoring, checking, moving] = blocksOf("sh");
   const { db } = old;
@@ -133,7 +133,9 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
   await shell("kvorum backup backups");
   await removeTenant(db, "acme");
   expect((await shell("kvorum object ls")).match(/\w+:acme\S*/g)).toEqual(["tickets:acme2/1"]);
-  await shell(restoring!.replaceAll(/ --at \S+/g, ""));
+  const [dryRun, restore] = restoring!.replaceAll(/ --at \S+/g, "").split("\n");
+  expect(await shell(dryRun!)).toMatch(/add\(\) will repeat the keys .* in the tables tickets.comments$/m);
+  await shell(restore!);
   expect(await db.inboxes.get("acme/main").call.count()).toBe(2);
 
   await db.tickets.get("acme/1").call.forget(ERASED);

@@ -4,9 +4,12 @@
  */
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import type { PoolClient } from "pg";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { deferred } from "../../../src/client/calls/batcher.ts";
 import { lock as locks, queue } from "../../../src/entries/client.ts";
 import { Fences, Inbox, Outbox } from "../../../src/entries/postgres.ts";
@@ -198,6 +201,55 @@ describe.skipIf(lacksPostgres())("effects in PostgreSQL", () => {
     await expect(fences.check(old, { key: "report", token: 3 })).rejects.toThrow("BEGIN");
     await begin(next, 2);
     await begin(old, 1, "another");
+  });
+
+  test("through a deploy and a restore of the queue, each order is paid once", async () => {
+    const { outbox, inbox, jobs, session, column, effects, url } = await given();
+    const directory = mkdtempSync(join(tmpdir(), "kvorum-postgres-restore-"));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const { run, err } = fakeProcess({ env: { KVORUM_URL: url, XDG_STATE_HOME: directory } });
+    const kvorum = async (command: string, ...flags: string[]): Promise<void> => {
+      const code = await run(command, join(directory, "backups"), "--keyspace", "jobs", ...flags);
+      if (code !== 0) throw new Error(err());
+    };
+    const sql = await session();
+    const order = async (n: number): Promise<void> => {
+      await outbox.enqueue(sql, jobs, n);
+      await expect.poll(() => outbox.stats()).toMatchObject([{ waiting: 0 }]);
+    };
+    /** Starts a relay and a worker, and returns the function that stops them. */
+    function start(): () => Promise<unknown> {
+      const [relay, consumer] = [outbox.relay(jobs), jobs.consume()];
+      const working = (async () => {
+        for await (const job of consumer) await job.run((n) => inbox.commit(job, write(n)));
+      })();
+      return () => Promise.all([relay.stop(), consumer.stop(), working]);
+    }
+    const resume = async (): Promise<void> => {
+      await jobs.resume();
+      await expect.poll(() => jobs.stats().then(({ totals }) => totals.added - totals.completed)).toBe(0);
+    };
+
+    const stopOld = start();
+    await jobs.pause();
+    await order(1);
+    await kvorum("backup");
+    await jobs.resume();
+    const stopNew = start();
+    await Promise.all([order(2), stopOld()]);
+    await resume();
+    await jobs.pause();
+    await order(3);
+    await kvorum("restore", "--replace");
+    await order(4);
+    await resume();
+    expect(await effects()).toEqual([1, 2, 4]);
+
+    for (const n of await column("SELECT generate_series(1, 4) EXCEPT SELECT n FROM effects"))
+      await order(n as number);
+    await resume();
+    await stopNew();
+    expect(await effects()).toEqual([1, 2, 4, 3]);
   });
 
   test("the manual's examples of outbox, inbox and fences work", async () => {

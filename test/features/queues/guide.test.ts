@@ -1,8 +1,10 @@
-/** The code and the commands of docs/guides/queues.md, on a real node. */
+/** The code and the commands of docs/guides/queues.md, on a real node, and through a simulated restore. */
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connect, counter, queue } from "../../../src/entries/client.ts";
+import { connect, counter, type Database, queue } from "../../../src/entries/client.ts";
 import { TestCluster } from "../../cluster/cluster.testkit.ts";
+import { extent } from "../../extent.ts";
+import { simulateOperations } from "../objects/operations.testkit.ts";
 
 interface Order {
   readonly item: string;
@@ -128,4 +130,39 @@ test("a blocked take gets the next job, and an acknowledgement guards its MULTI"
   await commit();
   await expect(commit()).rejects.toThrow("FENCED");
   expect(await worker.get("effects")).toBe("1");
+});
+
+test("through a deploy and a restore, a service that knows the jobs' keys ships each order once", () => {
+  const keyspaces = { jobs: queue<Order>({ shards: 1 }) };
+  const seeds = extent({ gate: 1, soak: 10 });
+  return simulateOperations({ keyspaces, seeds }, async ({ db, until, backUp, deploy }) => {
+    const shipped = new Map<string, string>();
+    let requests = 0;
+    const ship = ({ item }: Order, { key }: { signal: AbortSignal; key: string }): void => {
+      if (item === "saved") requests++;
+      if (!shipped.has(key)) shipped.set(key, item);
+    };
+    async function work(own: Database<typeof keyspaces>, stop: AbortSignal): Promise<void> {
+      for await (const job of own.jobs.consume({ concurrency: 8, signal: stop, onError: () => {} }))
+        await job.run(async (order, signal) => ship(order, { signal, key: job.idempotencyKey }));
+    }
+    const deployWorkers = () => deploy(keyspaces, (own, stop) => [work(own, stop)]);
+    const finish = async (item: string): Promise<void> => {
+      await db.jobs.enqueue({ item, count: 1 });
+      await until("all jobs are done", async () => {
+        const { totals } = await db.jobs.stats();
+        return totals.added === totals.completed;
+      });
+    };
+
+    await db.jobs.enqueue({ item: "saved", count: 1 });
+    const restore = await backUp();
+    await deployWorkers();
+    await Promise.all([deployWorkers(), finish("undone")]);
+    await restore({ keyspace: ["jobs"] });
+    await finish("then");
+
+    expect(requests).toBeGreaterThan(1);
+    expect([...shipped.values()].sort()).toEqual(["saved", "then", "undone"]);
+  });
 });

@@ -210,12 +210,17 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           // After a total loss, a copy that was being restored on the side must not hold up all other keyspaces.
           if (!replace && unfinished === null && at === undefined && (isSource || !isWhole))
             checkComplete(manifest, incompleteNote, exactly);
-          const { keyspaces: names, pendingWork } = restore;
+          const { keyspaces: names, pendingWork, countingTables } = restore;
           const forecast = pendingWork.length > 0 && { pendingWork };
           if (forecast)
             session.say(
               forecastOf(pendingWork, plan.merges),
               match && !flags.json ? context.stdout : context.stderr,
+            );
+          if (countingTables.length > 0)
+            session.warn(
+              `note: ${plan.merges ? "in the objects that are missing, " : ""}add() will repeat the keys that it ` +
+                `has returned since the backup, in the tables ${countingTables.join(", ")}`,
             );
           const selected = (match ?? object ?? prefix)?.map((each) => `"${each}"`).join(", ");
           if (flags.dryRun === true)

@@ -32,7 +32,10 @@ interface Endpoints extends Omit<Server, "runtime"> {
 /** A node has one holder, whoever asks it. */
 const servers = new WeakMap<Node, Server>();
 
-export function simulatedEndpoints({ cluster, application }: SwarmContext): Endpoints {
+export function simulatedEndpoints({
+  cluster,
+  application,
+}: Pick<SwarmContext, "cluster" | "application">): Endpoints {
   const random = cluster.random.fork("backups");
   let asked = 0;
   const supervision: Supervision = {
