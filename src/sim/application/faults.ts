@@ -87,7 +87,7 @@ export class ApplicationFaults {
   #turnsLeft = Infinity;
   #strikes = 0;
   #suspendedUntil: Millis = 0;
-  #isHealed = false;
+  #healedAt: Millis = Infinity;
 
   /** Without a nemesis, only the application's processes and their connections are affected. */
   constructor(application: Application, kinds: readonly FaultKind[], nemesis: Nemesis | null) {
@@ -99,7 +99,7 @@ export class ApplicationFaults {
   }
 
   get isHealed(): boolean {
-    return this.#isHealed;
+    return this.#healedAt !== Infinity;
   }
 
   add(process: Faultable): void {
@@ -136,7 +136,7 @@ export class ApplicationFaults {
   }
 
   start(): void {
-    if (this.#isHealed) return;
+    if (this.isHealed) return;
     if (this.#kinds.includes("lost-replies")) this.#application.network = lossyNetwork(this.#random);
     this.#nemesis?.start();
     this.#application.afterTurn.add(() => {
@@ -147,8 +147,8 @@ export class ApplicationFaults {
 
   /** Ends the drawn faults for good. */
   heal(): void {
-    if (this.#isHealed) return;
-    this.#isHealed = true;
+    if (this.isHealed) return;
+    this.#healedAt = this.#application.elapsed;
     this.#disarm();
     this.#application.network = NO_CLIENT_FAULTS;
     this.#nemesis?.heal();
@@ -158,6 +158,13 @@ export class ApplicationFaults {
   /** Draws no fault for `duration`, and then until the application has had time to recover. */
   suspend(duration: Millis = 0): void {
     this.#suspendedUntil = Math.max(this.#suspendedUntil, this.#application.elapsed + duration + RECOVERY_MS);
+  }
+
+  /** Draws no fault until the application has recovered from those so far, and returns how long that takes. */
+  settle(): Millis {
+    if (this.#kinds.length === 0) return 0;
+    this.suspend();
+    return RECOVERY_MS - Math.max(0, this.#application.elapsed - this.#healedAt);
   }
 
   #arm(): void {

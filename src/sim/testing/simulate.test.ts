@@ -286,3 +286,17 @@ test("fastForward moves the clocks of processes and nodes alike, beyond timeLimi
     await expect(fastForward(Infinity)).rejects.toMatchObject({ code: "bad-request" });
   });
 });
+
+test("fastForward lets killed processes start again before the clocks jump, beyond timeLimit", async () => {
+  const options = { ...CALM, faults: ["process-crashes"], seeds: 3, timeLimit: 16_000 } as const;
+  await simulate(options, async ({ spawn, fastForward }) => {
+    for (const name of ["first", "second"])
+      spawn(name, async (db) => {
+        // A start that takes a second, with a call under way all the time.
+        for (const end = Date.now() + 1000; Date.now() < end;) await db.hits.increment(name);
+      });
+    const end = Date.now() + 600_000;
+    await fastForward(600_000);
+    expect(Date.now()).toBeCloseTo(end, -2);
+  });
+});

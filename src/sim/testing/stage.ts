@@ -57,6 +57,7 @@ export class Stage<K extends Keyspaces> {
   #clients = 0;
   #db: Database<K> | null = null;
   #hasEnded = false;
+  #recoveryMs = 0;
 
   /** Begins to create the keyspaces. */
   constructor(cluster: SimulatedCluster, { seed, client, faults, nemesis }: StageOptions<K>) {
@@ -75,6 +76,11 @@ export class Stage<K extends Keyspaces> {
 
   get hasEnded(): boolean {
     return this.#hasEnded;
+  }
+
+  /** For how long `fastForward` has waited for faults to end, which does not count towards the time limit. */
+  get recoveryMs(): number {
+    return this.#recoveryMs;
   }
 
   /** Starts the faults and the test, if the stage is ready. */
@@ -132,10 +138,13 @@ export class Stage<K extends Keyspaces> {
   async #fastForward(milliseconds: number): Promise<void> {
     if (!Number.isFinite(milliseconds) || milliseconds < 0)
       throw new KvorumError("bad-request", `fastForward takes milliseconds from 0, not ${milliseconds}.`);
-    const skipped = milliseconds - BEFORE_SKIP_MS - AFTER_SKIP_MS;
-    if (skipped <= 0) return this.#sleep(milliseconds);
-    await this.#sleep(BEFORE_SKIP_MS);
-    this.application.cluster.scheduler.skip(skipped);
+    const left = milliseconds - BEFORE_SKIP_MS - AFTER_SKIP_MS;
+    if (left <= 0) return this.#sleep(milliseconds);
+    // The jump would stretch a fault of seconds beyond every timeout, also that of a process which is starting again.
+    const recovery = Math.min(left, Math.max(0, this.faults.settle() - BEFORE_SKIP_MS));
+    this.#recoveryMs += recovery;
+    await this.#sleep(BEFORE_SKIP_MS + recovery);
+    this.application.cluster.scheduler.skip(left - recovery);
     await this.#sleep(AFTER_SKIP_MS);
   }
 
