@@ -77,7 +77,7 @@ export function withOwedMigrations(
     const migrate = (_row: unknown, from: number): void => {
       if (from < to)
         throw new MissingStepError(
-          `A row of ${name} still has version ${from}. Put the table's migrate to version ${to} back, until upgrade() has succeeded.`,
+          `A row of ${name} still has version ${from}. Put the table's migration to version ${to} back, until upgrade() has succeeded.`,
         );
     };
     all.set(name, { ...declaration, migrate });

@@ -50,6 +50,9 @@ class Stock {
   _either(_key: string, row?: Row, old?: Row, from?: number): void {
     this.total += (row?.units ?? 0) - ((from === 1 ? old?.boxes : old?.units) ?? 0);
   }
+  _withDefault(key: string, row?: Row, old?: Row, from = 2): void {
+    this._either(key, row, old && { ...old }, from);
+  }
   _tally(key: string): void {
     for (let at = 0; at < (key === "b" ? 1_100 : 1); at++) tally(key, Number.MAX_SAFE_INTEGER);
   }
@@ -114,9 +117,16 @@ test("a trigger that reads a renamed field of an old row fails until it takes th
       [expect.stringContaining("old.units had another shape"), [{ table: "rows", key: "a" }]],
     ]);
     expect(await deploy({ onChange: "_units" }, 2)).toEqual([
-      [expect.stringContaining("migrate to version 2 back"), [{ table: "rows", key: "a" }]],
+      [expect.stringContaining("migration to version 2 back"), [{ table: "rows", key: "a" }]],
     ]);
     expect(await deploy({ onChange: "_either", migrate }, 2)).toEqual([]);
+    expect(await call.read()).toBe(36);
+  }));
+
+test("a trigger's parameter for the version may have a default", () =>
+  play(async ({ call, deploy }) => {
+    const migrations = { 2: ({ boxes }: Row): Row => ({ units: 12 * boxes! }) };
+    expect(await deploy({ onChange: "_withDefault", migrations }, 2)).toEqual([]);
     expect(await call.read()).toBe(36);
   }));
 

@@ -34,8 +34,10 @@ export function oldRow(
 ): unknown {
   const [{ definition }, from] = [backend, versionOfRow(text)];
   const old = decodeRow(backend, { migrate: undefined }, text);
-  if (migrate === undefined || from >= definition.version || definition.functionOf(method).length > 3)
-    return old;
+  if (migrate === undefined || from >= definition.version) return old;
+  // Unlike a function's `length`, its signature counts the parameters that have defaults.
+  const [, parameters] = definition.signatures.get(method)!.signature;
+  if (parameters > 3) return old;
   let migrated: unknown;
   try {
     migrated = decodeRow(backend, { migrate }, text);
@@ -46,7 +48,8 @@ export function oldRow(
   }
   const refuse = (what: string): never => {
     throw badRequest(
-      `${what} had another shape in version ${from}. Declare ${method}(key, row, old, from), and handle it.`,
+      `${what} had another shape in version ${from}. Declare ${method}(key, row, old, from), and handle it. ` +
+        "A wrapper hides that parameter, and so may a compiler if it has a default.",
     );
   };
   if (!isObject(old) || isCollection(old) || typeOf(old) !== typeOf(migrated))
