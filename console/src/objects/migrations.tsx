@@ -32,7 +32,7 @@ export function Migrations({ keyspace }: { readonly keyspace: string }): ReactNo
   return (
     <Card
       title="Migrations"
-      description={`Whether any object in ${keyspace} still needs migrate.`}
+      description={`Whether any object in ${keyspace} still needs migrations.`}
       actions={button}
     >
       {query.isFetched && (

@@ -127,7 +127,8 @@ function Details({ heading, at }: Keyed): ReactNode {
                   Way: way(object),
                   Owner: object.way === "served" ? <Owner keyspace={keyspace} name={object.owner} /> : null,
                   Version: object.version,
-                  "Needs no migrate": (object.migrated ?? 1) > 1 ? `up to version ${object.migrated}` : null,
+                  "Needs no migrations":
+                    (object.migrated ?? 1) > 1 ? `up to version ${object.migrated}` : null,
                   Size: known(object.size, formatBytes),
                   Calls: known(object.calls),
                   Alarm: known(object.alarm, formatTime),

@@ -12,6 +12,6 @@ export function migrationsText(objects: readonly Versions[]): string | null {
   const behind = objects.filter(({ migrated }) => migrated !== latest).length;
   if (latest === 1) return null;
   return behind === 0
-    ? `migrate up to version ${latest} can go, once no older server is left, and no backup holds an earlier version.`
-    : `${plural(behind, "object")} may still need migrate. Keep it until upgrade() has succeeded.`;
+    ? `migrations up to version ${latest} can go, once no older server is left, and no backup holds an earlier version.`
+    : `${plural(behind, "object")} may still need migrations. Keep them until upgrade() has succeeded.`;
 }

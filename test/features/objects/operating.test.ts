@@ -228,7 +228,7 @@ test("HTTP and the command line name the work that crashed an object's servers",
   );
 });
 
-test("the command line names the rows that cannot be migrated, and says when migrate can go", async () => {
+test("the command line names the rows that cannot be migrated, and says when migrations can go", async () => {
   class Shop {
     orders = table<{ item?: string }>({ migrate: ({ item }) => ({ item: item.trim() }) });
     put(key: string, order: { item?: string }): void {
@@ -247,11 +247,11 @@ test("the command line names the rows that cannot be migrated, and says when mig
   const { shops } = await deploy(2);
   await shops.upgrade();
   expect(await cli("object ls shops")).toMatch(
-    /shops:a: 1 row of orders cannot be migrated, such as empty: .*\nshops: 1 object may still need migrate/,
+    /shops:a: 1 row of orders cannot be migrated, such as empty: .*\nshops: 1 object may still need migrations/,
   );
   await shops.get("a").call.put("empty", { item: "tea" });
   await shops.upgrade();
-  expect(await cli("object ls shops")).toContain("shops: migrate up to version 2 can go");
+  expect(await cli("object ls shops")).toContain("shops: migrations up to version 2 can go");
   expect(await show("shops", "a")).toMatchObject({ migrated: 2, upkeep: [] });
 });
 

@@ -294,7 +294,7 @@ test("a table is paged and searched, a call names a visitor, and migrations are 
   await fill("Value", "ada");
   await expect.poll(keys).toEqual([61]);
   await press("Check all objects");
-  await see("migrate up to version 2 can go");
+  await see("migrations up to version 2 can go");
   await expectAccessible();
 });
 

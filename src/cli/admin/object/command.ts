@@ -78,7 +78,8 @@ export function defineObject(parent: Command, context: CliContext): void {
       if (found.length > limit) stderr.write("There are more: raise --limit.\n");
       const migrations = flags.json ? "" : migrationLines(found);
       if (found.length <= limit && flags.prefix === undefined) stdout.write(migrations);
-      else if (migrations !== "") stderr.write("Only a list of all objects says whether migrate can go.\n");
+      else if (migrations !== "")
+        stderr.write("Only a list of all objects says whether migrations can go.\n");
     });
   subcommand("show <object>", "Show its state, and its timers and messages or its recent log.").action(
     async (name: string, flags: Flags) => {
@@ -287,7 +288,7 @@ function objectText(object: ShownObject, style: Style): string {
   if (object.tables?.some(({ rows, last }) => rows > last.length))
     parts.push("For all rows: kvorum object rows\n");
   if (object.exists === false) parts.push("It is not listed: it was erased, or no call has changed it.\n");
-  if ((object.migrated ?? 1) > 1) parts.push(`It needs no migrate up to version ${object.migrated}.\n`);
+  if ((object.migrated ?? 1) > 1) parts.push(`It needs no migrations up to version ${object.migrated}.\n`);
   if (object.alarm !== null) parts.push(`Its alarm is due at ${moment(object.alarm)}.\n`);
   parts.push(...scheduleParts(object, style));
   const rows = object.log.map(({ time, inState, call }) => [

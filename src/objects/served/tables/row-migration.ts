@@ -18,7 +18,9 @@ export function withMigrated<R>(
   use: (row: unknown) => R,
 ): R | { readonly cause: unknown } {
   try {
-    return contained("the migrate of a table", logFailure, () => use(decodeRow(backend, declaration, text)));
+    return contained("the migration of a table", logFailure, () =>
+      use(decodeRow(backend, declaration, text)),
+    );
   } catch (cause) {
     return { cause };
   }

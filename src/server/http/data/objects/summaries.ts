@@ -40,14 +40,14 @@ export const summary = z.strictObject({
     .number()
     .nullable()
     .describe("Since when work of a served object has been failing or held up: see `/waiting-work`."),
-  migrated: count("The version up to which a served object and its rows are known to need no `migrate`."),
+  migrated: count("The version up to which a served object and its rows are known to need no `migrations`."),
   upkeep: z
     .array(
       z.strictObject({
         table: z.string(),
         rows: z.int(),
         done: count("The rows that are indexed and migrated so far. Null once all were tried."),
-        migratesTo: count("Null unless rows wait for the table's `migrate`."),
+        migratesTo: count("Null unless rows wait for the table's `migrations`."),
         failed: z
           .strictObject({ count: z.int(), first: z.string(), problem: z.string() })
           .nullable()
