@@ -172,8 +172,7 @@ export class Followers {
     const calls = cursor.wantsCalls
       ? this.#loaded.replies.lastCalls(cursor.position, position, MAX_CALLERS)
       : [];
-    const uses = cursor.wantsUsage ? this.#loaded.state.graph.links?.uses : undefined;
-    return { calls, usage: uses?.usage(this.#loaded.calls === position) };
+    return { calls, usage: cursor.wantsUsage ? this.#loaded.state.graph.links?.uses.usage() : undefined };
   }
 
   #nextHeartbeat(delay: Millis = HEARTBEAT_MS): TimerHandle {
