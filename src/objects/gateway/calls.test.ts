@@ -1,7 +1,6 @@
 /** Calls, streams and views through lost connections, failures and deploys. */
 import { expect, test } from "vitest";
 import { z } from "zod";
-import { expectOutput } from "../../../test/output.ts";
 import { extent } from "../../../test/extent.ts";
 import { replicated, served } from "../../entries/client.ts";
 import { gateway } from "../../entries/gateway.ts";
@@ -221,7 +220,6 @@ test("a gateway whose class is outdated disconnects the page, which repeats its 
     const board = sim.visit("ada", [process, next as never], { token: "ada" }).page.replicated.get("b");
     board.subscribe(() => undefined);
     await board.call.say("old");
-    expectOutput(/"b" has version 2 of its class, and this program has 1/);
     next.restore();
     await sim.visit("bob", next, { token: "bob" }).page.replicated.get("b").call.say("new");
     expect(await board.call.say("moved")).toBe(3);
@@ -298,6 +296,29 @@ test("after a canary of a served class is withdrawn, a page keeps its other view
     other.subscribe(({ status }) => void seen.add(status));
     await sim.sleep(15_000);
     expect([other.status, seen.has("offline")]).toEqual(["live", false]);
+  }));
+
+test("calls wait, in order, for a gateway of the version that a replicated object has got", () =>
+  scene({}, async ({ sim }) => {
+    const objects = { replicated: { expose: ["say"], allow: () => true } } as const;
+    const keyspacesOf = (version: number) => ({ replicated: replicated(Board, { version, schemas }) });
+    const start = (version: number, delay: number) =>
+      sim.spawn(
+        `version ${version}`,
+        async (db) => {
+          await sim.sleep(delay);
+          return gateway(db, { authenticate: ({ token }) => ({ id: token }), objects, onError() {} });
+        },
+        { keyspaces: keyspacesOf(version) },
+      );
+    const { page } = sim.visit("ada", [start(1, 0), start(2, 25_000)], { token: "ada" });
+    const [migrated, other] = [page.replicated.get("b").call, page.replicated.get("c").call];
+    await migrated.say("before");
+    await (await sim.connect({ keyspaces: keyspacesOf(2) })).replicated.upgrade();
+    const waiting = Promise.all([migrated.say("first"), migrated.say("second")]);
+    await sim.sleep(15_000);
+    expect([await other.say("meanwhile"), page.pending]).toEqual([1, 2]);
+    expect(await waiting).toEqual([2, 3]);
   }));
 
 test("calls that wait for a join while no server is up time out without running, and their queue is bounded", () =>

@@ -28,6 +28,8 @@ const VIEW_CHECK_MS = 1_000;
 /** How long a view waits for the first item of a predicted stream. */
 const MAX_ITEM_WAIT_MS = 1_000;
 const MAX_VIEW_WAIT_MS = 30_000;
+/** So often, a call that waits for a gateway of a later version looks for one. */
+const GATEWAY_CHECK_MS = 1_000;
 
 interface OpenCall {
   readonly request: Call;
@@ -86,6 +88,8 @@ interface PageView {
 
 const notAdmitted = (): KvorumError =>
   new KvorumError("overloaded", "The call's time passed before it was admitted.");
+
+const describeCall = (request: Call): string => `The call ${request.method}() of ${describeObject(request)}`;
 
 export class IncomingCalls {
   readonly #session: Session;
@@ -418,10 +422,24 @@ export class IncomingCalls {
       stream?.controller.abort();
       const failsEverywhere =
         !exposed.definition.isReplicated ||
-        (hasCode(error, "outdated") &&
-          (await this.#session.core.failsEverywhere(exposed, request.name, error)));
+        (hasCode(error, "outdated") && (await this.#findsNoGateway(exposed, call, error)));
       this.#settle(call, this.#failed(request, this.#forPage(call, error, failsEverywhere), mayHaveRun));
     }
+  }
+
+  /**
+   * For a replicated object of a later version. Its gateway may be yet to start, so the call waits until its deadline.
+   * The page stays connected meanwhile, and keeps its other objects.
+   */
+  async #findsNoGateway(exposed: Exposed, { request, deadline }: OpenCall, error: unknown): Promise<boolean> {
+    const { core, link } = this.#session;
+    while (await core.failsEverywhere(exposed, request.name, error)) {
+      const left = deadline - core.clock.now();
+      const isAwaited = this.#open.has(request.sequence) && !link.isEnded;
+      if (left <= 0 || !isAwaited || link.isLocal || link.isOneWay) return true;
+      await core.driver.sleep(Math.min(left, GATEWAY_CHECK_MS));
+    }
+    return false;
   }
 
   /** Turns what is refused because of a deploy into a `Refusal`, if any other gateway would hear the same. */
@@ -429,7 +447,7 @@ export class IncomingCalls {
     if (invalid !== undefined && hasCode(thrown, "invalid-value", "incompatible")) return invalid;
     const error = thrown instanceof RefusedCopy ? thrown.refusal : thrown;
     if (!failsEverywhere || !hasCode(error, "outdated")) return thrown;
-    this.#session.core.report(`The call ${request.method}() of ${describeObject(request)}`, error);
+    this.#session.core.reportRequest(describeCall(request), request.keyspace, error);
     return outdated();
   }
 
@@ -491,13 +509,13 @@ export class IncomingCalls {
   }
 
   #failed(request: Call, thrown: unknown, mayHaveRun: boolean): GatewayMessage {
-    const what = `The call ${request.method}() of ${describeObject(request)}`;
+    const what = describeCall(request);
     const isBusy =
       thrown instanceof KvorumError &&
       thrown.code === "timeout" &&
       this.#session.core.busyObjects.onLate(what, request);
     const error = markedIfStored(
-      isBusy ? hiddenFailure(thrown) : this.#session.failureOf(what, thrown),
+      isBusy ? hiddenFailure(thrown) : this.#session.failureOf(what, request.keyspace, thrown),
       thrown,
     );
     return {

@@ -13,7 +13,7 @@ import { contained, containRejections, logFailure } from "../state/calls/floatin
 import { recordOf } from "../state/errors.ts";
 import { BusyObjects } from "./busy-objects.ts";
 import { type AnyExposure, Exposed } from "./exposed.ts";
-import { forbidden } from "./failures.ts";
+import { forbidden, hasCode } from "./failures.ts";
 import { type ObjectName, objectKey } from "./object-name.ts";
 import { OpenObject, type Viewer } from "./open-object.ts";
 import type { Presence } from "./presence/contract.ts";
@@ -30,6 +30,7 @@ const MAX_CUT_OFF_MS = 8_000;
 const STALLED_TICKS = 4;
 /** Pages can cause errors at will, which must not fill the server's log. */
 const REPORTS_PER_SECOND = 10;
+const REPORT_OUTDATED_EVERY_MS = 60_000;
 const READ_TIME_EVERY_MS = 15_000;
 
 /** These guard the gateway against the network, and not against its own server. JSON has no Infinity. */
@@ -70,6 +71,11 @@ class ClusterClock {
   }
 }
 
+function reportOf(what: string, thrown: unknown): Error {
+  const cause = readable(thrown);
+  return new Error(`${what} failed: ${recordOf(cause).message}`, { cause });
+}
+
 export class GatewayCore {
   readonly settings: Settings;
   readonly driver: ClientDriver;
@@ -88,6 +94,8 @@ export class GatewayCore {
   readonly #laterObjects = new Map<Exposed, LaterObjects>();
   readonly #versionChecks: readonly (VersionCheck | LaterObjects)[];
   readonly #reports = new TokenBucket(REPORTS_PER_SECOND);
+  /** By keyspace: when a request was last reported as `outdated`. */
+  readonly #outdatedAt = new Map<string, Millis>();
   /** When the first of the reads began that have failed since the cluster last answered. */
   #failingSince: Millis = Infinity;
   /** Ticks are counted, not time, so that a process that was busy itself does not blame the cluster. */
@@ -233,12 +241,31 @@ export class GatewayCore {
   }
 
   readonly report = (what: string, thrown: unknown): void => {
-    // Closing the client fails all that is under way.
-    if (this.driver.closed || !this.#reports.take(this.clock.now())) return;
-    const cause = readable(thrown);
-    const error = new Error(`${what} failed: ${recordOf(cause).message}`, { cause });
-    notify(() => contained("onError", logFailure, () => this.settings.onError(error)), logError);
+    if (this.#mayReport()) this.#tell(reportOf(what, thrown));
   };
+
+  /** As `report`, for a page's request. In a deploy, each attempt of each page may be `outdated`, which is no defect. */
+  reportRequest(what: string, keyspace: string, thrown: unknown): void {
+    if (!hasCode(thrown, "outdated")) return this.report(what, thrown);
+    const now = this.clock.now();
+    if (now - (this.#outdatedAt.get(keyspace) ?? -Infinity) < REPORT_OUTDATED_EVERY_MS || !this.#mayReport())
+      return;
+    this.#outdatedAt.set(keyspace, now);
+    const error = reportOf(what, thrown);
+    // A log gets one line, without the stacks of the error and its cause.
+    const line =
+      (error.stack = `${error.message} That is usual during a deploy, and reported once a minute.`);
+    this.#tell(Object.defineProperty(error, Symbol.for("nodejs.util.inspect.custom"), { value: () => line }));
+  }
+
+  #mayReport(): boolean {
+    // Closing the client fails all that is under way.
+    return !this.driver.closed && this.#reports.take(this.clock.now());
+  }
+
+  #tell(error: Error): void {
+    notify(() => contained("onError", logFailure, () => this.settings.onError(error)), logError);
+  }
 
   async revoke(visitorId: string): Promise<void> {
     if (typeof visitorId !== "string" || visitorId === "") refuseOption("revoke takes the id of a visitor.");

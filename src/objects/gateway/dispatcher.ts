@@ -182,7 +182,7 @@ export class PageDispatcher {
       this.session.link.send({
         type: "dropped",
         id,
-        error: this.session.failureOf(`The schema presence.${option}`, thrown),
+        error: this.session.failureOf(`The schema presence.${option}`, subscription.request.keyspace, thrown),
       });
     try {
       this.session.checkRate("presence", isThrottled);

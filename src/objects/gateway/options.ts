@@ -119,7 +119,7 @@ export interface GatewayOptions<V extends Visitor, Objects> {
   readonly callTimeout?: Millis;
   /**
    * Receives the errors that are hidden from pages. Default: `console.error`. Gets at most ten a second, with
-   * the original as `cause`.
+   * the original as `cause`, and of the `outdated` requests in a deploy one a minute for each class.
    */
   readonly onError?: (error: Error) => void;
 }

@@ -140,12 +140,12 @@ export class Session {
   }
 
   /** Returns what the page may know of an error, and reports what it may not. */
-  failureOf(what: string, thrown: unknown): Failure {
+  failureOf(what: string, keyspace: string, thrown: unknown): Failure {
     const shown = shownFailure(thrown);
     if (shown !== null) return shown;
     const hidden = hiddenFailure(thrown);
     // The page repeats the calls of an ended connection on its next one, and learns their outcomes there.
-    if (!this.link.isEnded || hidden.code !== "unknown") this.core.report(what, thrown);
+    if (!this.link.isEnded || hidden.code !== "unknown") this.core.reportRequest(what, keyspace, thrown);
     if (this.link.isLocal) return hidden;
     // Another gateway may have the newer class, or reach the cluster. The page keeps its calls for that one.
     if (hidden.code === "outdated") this.link.end(hidden, true);

@@ -499,7 +499,11 @@ export class ViewSubscription implements Viewer {
     if (this.#isClosed()) return;
     if (hasCode(thrown, "outdated") && !(thrown instanceof Refusal))
       return this.#session.link.guard(() => this.#closeOutdated(what, thrown));
-    const error = this.#session.failureOf(`${what} ${describeObject(this.request)}`, thrown);
+    const error = this.#session.failureOf(
+      `${what} ${describeObject(this.request)}`,
+      this.request.keyspace,
+      thrown,
+    );
     const retry = shownFailure(thrown) === null;
     this.#session.link.send({ type: "closed", id: this.request.id, error, retry });
     this.close(retry);
@@ -509,7 +513,7 @@ export class ViewSubscription implements Viewer {
   async #closeOutdated(what: string, thrown: unknown): Promise<void> {
     const session = this.#session;
     this.close(true);
-    session.core.report(`${what} ${describeObject(this.request)}`, thrown);
+    session.core.reportRequest(`${what} ${describeObject(this.request)}`, this.request.keyspace, thrown);
     const isOwnersRefusal = this.#args !== undefined;
     const stays =
       (await session.core.failsEverywhere(this.#exposed, this.request.name, thrown)) ||

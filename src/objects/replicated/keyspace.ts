@@ -50,7 +50,9 @@ const OPTIMISTIC_TIMEOUT_MS = 600_000;
 const log = (error: Error): void => console.error(error);
 
 type Use = Pick<FollowerOptions, "onError" | "onDiverged" | "isShared">;
-const SHARED: Use = { onError: log, onDiverged: logDivergence, isShared: true };
+/** A later version stops all of a gateway's copies in a deploy. Those who still use one get that error themselves. */
+const logUnlessMigrated = (error: Error): void => ("storedVersion" in error ? undefined : log(error));
+const SHARED: Use = { onError: logUnlessMigrated, onDiverged: logDivergence, isShared: true };
 
 /** Lists the keys of logs. */
 class Logs extends Keyspace<KeyOperations> {}

@@ -128,6 +128,13 @@ export function stepsFor(
   return steps;
 }
 
+/** Whether data of the version `from` may have another shape in `version`. A deleted step may have changed it too. */
+export function mayReshape(migration: Migration | undefined, from: number, version: number): boolean {
+  if (typeof migration !== "object") return migration !== undefined && from < version;
+  while (version > from && migration.get(version) === null) version--;
+  return version > from;
+}
+
 /** Changes when the code of the migration does. */
 export const codeOfMigration = (migration: Migration | undefined): string =>
   String(typeof migration === "object" ? [...migration] : migration);

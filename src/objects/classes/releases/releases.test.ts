@@ -293,7 +293,7 @@ test("a schema with a random default and a circle has one digest", () => {
 
 test.each([
   ["the class's release", named("1"), named("2"), {}, {}],
-  ["the version", plain("1"), plain("2", { version: 2 }), {}, {}],
+  ["the release and the version", named("1"), plain("2", { release: "2", version: 2 }), {}, {}],
   ["the gateway's release", plain("1"), rebuilt("2"), { release: "1" }, { release: "2" }],
 ])("a page gets no named view from a server that differs in %s", (_what, old, next, oldPages, nextPages) =>
   play(async ({ sim, serve, watch }) => {

@@ -4,16 +4,20 @@
 import { getOrInsert, pushAt } from "../../../core/algorithms/maps.ts";
 import { AGAIN, type Answer, type Request } from "../../../api/objects/messages.ts";
 import { RETRY_MS } from "../../../client/directory/remote.ts";
+import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
+import { releaseIn } from "../../compat/classes/signature.ts";
+import { recordOf, refusal } from "../../state/errors.ts";
 import type { Graph } from "../../state/graph.ts";
 import { Slots } from "../../state/parts/slots.ts";
+import { mayReshape } from "../../state/steps.ts";
 import { diff } from "../../views/diff.ts";
 import { type Visitor, VisitorIdentity } from "../../views/identity.ts";
 import { Instances } from "../../views/instances.ts";
 import { sizeOf } from "../../views/tree.ts";
 import { HEARTBEAT_MS, MAX_CALLERS } from "../network/follow-wire.ts";
-import { returned } from "../network/answers.ts";
+import { returned, threw } from "../network/answers.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -58,6 +62,8 @@ interface Watch {
 class Feed {
   readonly watches = new Map<number, Watch>();
   readonly name: string;
+  /** The tables whose rows have been migrated since the version of the gateway's class. */
+  readonly #reshaped: readonly string[];
   task: CallTask | null = null;
   serial = 0;
   updates = 0;
@@ -68,8 +74,16 @@ class Feed {
   isDue = true;
   wasAsked = true;
 
-  constructor(name: string) {
+  constructor(name: string, reshaped: readonly string[]) {
     this.name = name;
+    this.#reshaped = reshaped;
+  }
+
+  /** A table that its views have read, and whose rows its gateway's version does not know. */
+  get unknownTable(): string | undefined {
+    return this.#reshaped.find((table) =>
+      [...this.watches.values()].some(({ view }) => view?.query.tables.has(table)),
+    );
   }
 
   get mark(): string {
@@ -79,6 +93,12 @@ class Feed {
 
 const answerOf = (update: Partial<ViewUpdate>): Answer => returned(JSON.stringify(update));
 const REPLACED = answerOf({ after: null });
+
+/** A view may pass rows on as they are, so that a step changes its result without any change of its code. */
+function reshapedRows(view: string, table: string): Answer {
+  const problem = `The view ${view} reads the table ${table}, whose rows have been migrated to a later version than this program's.`;
+  return threw(recordOf(refusal(new KvorumError("outdated", problem))));
+}
 
 export class Feeds {
   readonly #object: ViewedObject;
@@ -111,7 +131,11 @@ export class Feeds {
     const poll = pollOf(task.args!);
     if (!this.#feeds.has(poll.feed) && poll.after === "") {
       if (!isConfirmed) return false;
-      this.#feeds.set(poll.feed, new Feed(uniqueId(host.caller.driver)));
+      const { version } = releaseIn(task.request.signature);
+      const reshaped = [...(this.#object.tables?.declared ?? [])].flatMap(([name, { migrate }]) =>
+        mayReshape(migrate, version, host.definition.version) ? name : [],
+      );
+      this.#feeds.set(poll.feed, new Feed(uniqueId(host.caller.driver), reshaped));
     }
     const feed = this.#feeds.get(poll.feed);
     if (feed !== undefined && poll.serial < feed.serial) queue.settle(task, REPLACED);
@@ -259,6 +283,11 @@ export class Feeds {
     const { task, mark: after } = feed;
     const position = this.#position;
     if (task === null || position < 0) return;
+    const { unknownTable } = feed;
+    if (unknownTable !== undefined) {
+      feed.task = null;
+      return this.#object.queue.settle(task, reshapedRows(task.request.method, unknownTable));
+    }
     const isDue = feed.isDue || position !== feed.position;
     const changes = changesOf(feed.watches);
     if (changes.length === 0 && !isDue) return;

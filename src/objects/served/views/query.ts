@@ -60,6 +60,8 @@ export class QueryReader {
 }
 
 export class Query {
+  /** The tables that any run has read. */
+  readonly tables = new Set<string>();
   readonly #terms: QueryTerms;
   readonly #copier: Copier;
   readonly #onUnused: () => void;
@@ -128,8 +130,8 @@ export class Query {
   #newShared(identity: VisitorIdentity): Shared {
     const { method, args, kind, maxBytes } = this.#terms;
     const visitor = identity.withGetters((field) => this.#onField(field));
-    const compute = (snapshot: Snapshot, ...page: unknown[]): Promise<Computation> =>
-      snapshot.compute(
+    const compute = async (snapshot: Snapshot, ...page: unknown[]): Promise<Computation> => {
+      const computation = await snapshot.compute(
         method,
         visitor,
         (instance, definition) =>
@@ -140,6 +142,9 @@ export class Query {
                 .call(instance, visitor, ...page, decodeValue(args, definition.classes)),
         (result) => this.#copy(result),
       );
+      for (const table of computation.rows?.tables ?? []) this.tables.add(table);
+      return computation;
+    };
     return {
       identity,
       result: kind === "list" ? new PagedResult(compute, maxBytes) : new Single(compute),

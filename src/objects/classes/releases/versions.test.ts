@@ -1,0 +1,101 @@
+/** Pages at an old gateway, after a server without traffic has migrated their object (SPEC.md, D4). */
+import { inspect } from "node:util";
+import { expect, test } from "vitest";
+import { served, table, type TablePage } from "../../../entries/client.ts";
+import { gateway, paged } from "../../../entries/gateway.ts";
+import { simulate } from "../../../entries/testing.ts";
+import type { TableOptions } from "../table.ts";
+
+type Order = { price?: number; cents?: number };
+
+function build(version: number, release: string | undefined, ofOrders: TableOptions<Order> = {}) {
+  class Show {
+    sold = 0;
+    orders = table<Order>(ofOrders);
+    notes = table<string>({ ...(version > 1 && { migrations: { 2: null } }) });
+
+    sell(): number {
+      this.orders.add({ price: 25 });
+      this.notes.add("sold");
+      return ++this.sold;
+    }
+    mayOpen(): boolean {
+      return true;
+    }
+    total(): number {
+      return this.sold;
+    }
+    async lastNotes(_visitor: unknown, page: TablePage): Promise<string[]> {
+      return (await this.notes.last(9, page)).map(({ value }) => value);
+    }
+    async lastOrders(): Promise<Order[]> {
+      return (await this.orders.last(9)).map(({ value }) => value);
+    }
+  }
+  const steps = version > 1 && { version, migrations: { 2: null } };
+  return { shows: served(Show, { shards: 1, ...(release && { release }), ...steps }) };
+}
+
+const toCents = ({ price }: Order): Order => ({ cents: 100 * price! });
+const EXPOSED = {
+  allow: "mayOpen",
+  expose: ["sell"],
+  view: "total",
+  views: { total: true, lastNotes: paged(), lastOrders: true },
+  presence: { views: ["total"] },
+} as const;
+
+test.each<[string, string | undefined, TableOptions<Order>, string]>([
+  ["no rows change", "1", {}, "live"],
+  ["no rows change, without a release", undefined, {}, "live"],
+  ["a step reshapes rows", "1", { migrations: { 2: toCents } }, "offline"],
+  ["migrate reshapes rows", "1", { migrate: toCents }, "offline"],
+])(
+  "named views stay live at a higher version, except those of reshaped rows: %s",
+  (_, release, rows, status) =>
+    simulate({ keyspaces: build(1, release), nodes: 1, seed: 1, faults: [] }, async (sim) => {
+      const errors: unknown[] = [];
+      const onError = (error: unknown): void => void errors.push(error);
+      const start = (version: number) =>
+        sim.spawn(
+          `version ${version}`,
+          async (db) => {
+            await db.shows.serve({ onError });
+            if (version > 1) await db.shows.get("gala").call.sell();
+            const objects = { shows: EXPOSED };
+            return gateway(db, { release, authenticate: ({ token }) => ({ id: token }), objects, onError });
+          },
+          { keyspaces: build(version, release, version > 1 ? rows : {}) },
+        );
+      const old = start(1);
+      const outdated = new Set<string>();
+      const pageOf = (token: string) =>
+        sim.visit(token, old, { token, ...(release && { release }), onOutdated: () => outdated.add(token) })
+          .page.shows;
+      const [ada, bob, eve] = [pageOf("ada"), pageOf("bob"), pageOf("eve")];
+      const [total, notes] = [ada.get("gala", "total"), ada.get("gala", "lastNotes")];
+      const [orders, single] = [bob.get("gala", "lastOrders"), eve.get("gala")];
+      for (const each of [total, notes, orders, single]) each.subscribe(() => undefined);
+      await total.call.sell();
+      await sim.sleep(1000);
+      const seen = new Set<string>();
+      for (const each of [total, notes]) each.subscribe(({ status }) => void seen.add(status));
+
+      await start(2).ready();
+      await sim.sleep(12_000);
+      expect(await total.call.sell()).toBe(3);
+      await sim.sleep(1000);
+      expect([total.view, notes.view?.length, [...seen], outdated.has("ada")]).toEqual([
+        3,
+        3,
+        ["live"],
+        false,
+      ]);
+      expect([orders.error?.code ?? "live", orders.view]).toEqual([
+        status === "live" ? "live" : "outdated",
+        Array.from({ length: status === "live" ? 3 : 1 }, () => ({ price: 25 })),
+      ]);
+      expect([single.status, single.view]).toEqual(["offline", 1]);
+      expect(errors.map((error) => inspect(error))).toEqual([expect.stringMatching(/^.*during a deploy.*$/)]);
+    }),
+);
