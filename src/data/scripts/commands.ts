@@ -112,13 +112,7 @@ const commandsFor = (names: CommandNames): readonly CommandSpec[] => [
     arity: -7,
     peerVersion: SINCE.scripts,
     run: () => NOT_PLACED,
-    *task(records, args, context) {
-      // The host looks at its clock between pauses, and serves others once a turn has been long.
-      yield PAUSE;
-      const outcome = yield* runScript(records, args, context as ShardContext, names);
-      yield PAUSE;
-      return outcome;
-    },
+    task: (records, args, context) => runScript(records, args, context as ShardContext, names),
   }),
   ...managingCommands,
 ];
@@ -129,6 +123,8 @@ function* runScript(
   context: ShardContext,
   names: CommandNames,
 ): Task<Outcome | Failure> {
+  // The host looks at its clock between pauses, and serves others once a turn has been long.
+  yield PAUSE;
   const form = names(idOf(all[3]!)).spec;
   const args = all.slice(4);
   const given = decodeScope(all[1]!, all[0]!);
@@ -159,7 +155,7 @@ function* runScript(
   // Compiling may have taken long.
   yield PAUSE;
 
-  const workspace = new Workspace(records, context, scope);
+  const workspace = new Workspace(context, scope);
   const dispatcher = new Dispatcher(workspace, scope, names);
   const execution = new Execution(
     {

@@ -3,7 +3,13 @@
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import { fnv1a } from "../../core/encoding/fnv.ts";
-import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
+import type {
+  LoadedRange,
+  LoadedRecord,
+  RangeRequest,
+  RecordReader,
+  RecordWriter,
+} from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import { OperationContext } from "../commands/operation-context.ts";
 import { OLD_LIMITS } from "../compat/scripts.ts";
@@ -17,10 +23,11 @@ import {
 } from "../engine/keys/header.ts";
 import { countRead } from "../engine/keys/key-counts.ts";
 import { idOf } from "../engine/keys/record-ids.ts";
+import type { Meter } from "../engine/limits/meter.ts";
 import type { BatchHeader } from "../engine/state/batch.ts";
+import { firstByteOf, OpenRecords } from "../engine/state/open-records.ts";
 import type { Scope } from "../engine/state/scope.ts";
 import type { ShardContext, ShardState } from "../engine/state/shard-state.ts";
-import { TrialRecords } from "../engine/transactions/trial-records.ts";
 import { isTask, isWork, PAUSE, PIECE, type Task, type Work } from "../engine/work.ts";
 import { MAX_ORDERED_FIELDS, orderOf } from "../types/hash/field-order.ts";
 import { HASH } from "../types/hash/hashes.ts";
@@ -29,35 +36,15 @@ import { BUFFERED_RECORD_BYTES, LIMITS, type Limits, MAX_BUFFERED_BYTES, ScriptL
 const ACCESSES_PER_LOAD = 200;
 const EMPTY_RANGE: LoadedRange = { entries: [], more: false };
 
-/** Does not ask the store for collections that the script itself has created. */
-class EarlierRecords implements RecordReader {
-  readonly #records: RecordReader;
-  readonly #lastSpace: string;
-
-  constructor(records: RecordReader, version: number) {
-    this.#records = records;
-    this.#lastSpace = newElementSpace(version);
-  }
-
-  lacks(space: string): boolean {
-    return space.charCodeAt(0) === this.#lastSpace.charCodeAt(0) && space > this.#lastSpace;
-  }
-
-  get(space: string, id: string): Uint8Array | undefined {
-    return this.lacks(space) ? undefined : this.#records.get(space, id);
-  }
-
-  firstByte(space: string, id: string): number {
-    return this.lacks(space) ? -1 : this.#records.firstByte(space, id);
-  }
-}
-
 export class Workspace implements RecordWriter {
   readonly conditions: BatchHeader;
   readonly limits: Limits;
-  readonly #records: RecordWriter;
-  readonly #earlier: EarlierRecords;
-  readonly #trial: TrialRecords;
+  /** The meter of the operation. It counts the reads of what was there before the script, and the final writes. */
+  readonly #meter: Meter;
+  readonly #open: OpenRecords;
+  /** Later element spaces are those of collections that the script itself has created. */
+  readonly #lastSpace: string;
+  #dropped: string[] | null = null;
   readonly #context: OperationContext;
   readonly #counts: Pick<ShardState, "keys" | "collections" | "expiring">;
   /** Spaces that were loaded as a whole, as they were before the script. */
@@ -73,15 +60,15 @@ export class Workspace implements RecordWriter {
   #nextPause: number;
 
   /** Must end in `commit` or `discard`. */
-  constructor(records: RecordWriter, context: ShardContext, scope: Scope) {
-    const { shard, time, maxValueBytes, clusterVersion } = context;
+  constructor(context: ShardContext, scope: Scope) {
+    const { shard, meter, time, maxValueBytes, clusterVersion } = context;
     this.conditions = { time, maxValueBytes, clusterVersion, seed: Math.floor(context.random() * 2 ** 31) };
-    this.#records = records;
-    this.#earlier = new EarlierRecords(records, shard.version);
-    this.#trial = new TrialRecords(this.#earlier);
+    this.#meter = meter;
+    this.#open = meter.records instanceof OpenRecords ? meter.records : new OpenRecords(meter.records);
+    this.#lastSpace = newElementSpace(shard.version);
     this.#context = new OperationContext(shard, (at) => context.noteExpiry(at));
     this.#context.scope = scope;
-    this.#isMetered = context.meter.inForce;
+    this.#isMetered = meter.inForce;
     this.limits = this.#isMetered ? LIMITS : OLD_LIMITS;
     this.#nextPause = this.limits.accessesPerTurn;
     this.#counts = { keys: shard.keys, collections: shard.collections, expiring: shard.expiring.copy() };
@@ -90,7 +77,10 @@ export class Workspace implements RecordWriter {
   }
 
   *commit(): Task<void> {
-    yield* this.#trial.writeTo(this.#records);
+    const meter = this.#meter;
+    yield* this.#open.accept(meter);
+    if (this.#open !== meter.records) yield* this.#open.writeTo(meter.records);
+    if (this.#dropped !== null) for (const space of this.#dropped) meter.drop(space);
     this.#context.shard.history.release(true);
   }
 
@@ -99,20 +89,35 @@ export class Workspace implements RecordWriter {
    * a recheck.
    */
   discard(): void {
+    this.#open.discard();
     Object.assign(this.#context.shard, this.#counts);
     this.#context.shard.offered.notes.length = this.#earlierNotes;
     this.#context.shard.history.release(false);
   }
 
   get(space: string, id: string): Uint8Array | undefined {
-    const value = this.#trial.get(space, id);
+    const record = this.#open.find(space, id);
+    let value = record?.proposed;
+    if (value === undefined && (record?.value !== undefined || !this.#isOwn(space))) {
+      value = record?.value === undefined ? this.#open.read(space, id, record) : record.value;
+      this.#meter.countRead(space, id, value ?? undefined);
+    }
     this.count(1 + ((value?.length ?? 0) >>> 10));
-    return value;
+    return value ?? undefined;
   }
 
   firstByte(space: string, id: string): number {
     this.count(1);
-    return this.#trial.firstByte(space, id);
+    const proposed = this.#open.find(space, id)?.proposed;
+    return proposed === undefined ? this.#earlierFirstByte(space, id) : firstByteOf(proposed);
+  }
+
+  #earlierFirstByte(space: string, id: string): number {
+    return this.#isOwn(space) ? -1 : this.#meter.firstByte(space, id);
+  }
+
+  #isOwn(space: string): boolean {
+    return space.charCodeAt(0) === this.#lastSpace.charCodeAt(0) && space > this.#lastSpace;
   }
 
   put(space: string, id: string, value: Uint8Array): void {
@@ -126,18 +131,19 @@ export class Workspace implements RecordWriter {
   }
 
   #buffer(space: string, id: string, value: Uint8Array | null): void {
+    const earlier = this.#open.propose(space, id, value);
     // The history keeps every version of a key's header until the script ends.
-    const replaced = space === this.#context.shard.keySpace ? undefined : this.#trial.changed(space, id);
+    const replaced = space === this.#context.shard.keySpace ? undefined : earlier;
     this.#bufferedBytes +=
       (value?.length ?? 0) +
       (replaced === undefined ? BUFFERED_RECORD_BYTES + id.length : -(replaced?.length ?? 0));
     if (this.#bufferedBytes > MAX_BUFFERED_BYTES && this.#isMetered) throw new ScriptLimit("writes");
-    this.#trial.put(space, id, value);
   }
 
   drop(space: string): void {
     this.count(2);
-    this.#trial.drop(space);
+    this.#open.discard(space);
+    (this.#dropped ??= []).push(space);
   }
 
   get isShardFull(): boolean {
@@ -234,17 +240,22 @@ export class Workspace implements RecordWriter {
       elementSpace(header) === request.space;
     const guessed = isWholeHash ? guessFields(this, header) : null;
     if (guessed !== null) return guessed;
-    const widened = this.#trial.widen(request);
+    const widened = this.#open.widen(request, "proposed");
     const stored = yield* this.#stored(widened);
     this.count((stored.entries.length + widened.limit - request.limit) >>> 2);
-    const range = this.#trial.merge(request, stored);
+    const range = this.#open.merge(
+      request,
+      stored,
+      "proposed",
+      (id) => this.#earlierFirstByte(request.space, id) >= 0,
+    );
     if (isWholeHash) noteFields(this, range);
     return range;
   }
 
   *#stored(request: RangeRequest): Task<LoadedRange> {
     const { space, from, limit } = request;
-    if (this.#earlier.lacks(space)) return EMPTY_RANGE;
+    if (this.#isOwn(space)) return EMPTY_RANGE;
     const isFromStart = from === "" && request.ranks === undefined;
     const known = isFromStart ? this.#loaded?.get(space) : undefined;
     if (known !== undefined && known.entries.length <= limit) return known;
@@ -274,7 +285,7 @@ function noteFields(records: RecordWriter, { entries }: LoadedRange): void {
 /** Null unless the notes lead to as many different fields as the hash has. */
 function guessFields(records: RecordReader, hash: Header): LoadedRange | null {
   const space = elementSpace(hash);
-  const entries: { id: string; value: Uint8Array }[] = [];
+  const entries: LoadedRecord[] = [];
   const seen: number[] = [];
   for (const number of orderOf(hash)) {
     if (seen.includes(number & 0xffff)) continue;
@@ -284,8 +295,10 @@ function guessFields(records: RecordReader, hash: Header): LoadedRange | null {
     const id = idOf(name);
     const value = records.get(space, id);
     if (value === undefined) return null;
-    entries.push({ id, value });
+    // Sorted as they come, which takes a fraction of the time of `sort` for so few.
+    let at = entries.length;
+    for (; at > 0 && entries[at - 1]!.id > id; at--) entries[at] = entries[at - 1]!;
+    entries[at] = { id, value, idBytes: name };
   }
-  if (entries.length !== elementCount(hash)) return null;
-  return { entries: entries.sort((a, b) => (a.id < b.id ? -1 : 1)), more: false };
+  return entries.length === elementCount(hash) ? { entries, more: false } : null;
 }

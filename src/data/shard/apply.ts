@@ -44,6 +44,7 @@ import {
   type Transaction,
 } from "../engine/state/batch.ts";
 import type { History, HistoryLimits } from "../engine/state/history.ts";
+import { OpenRecords } from "../engine/state/open-records.ts";
 import { NOT_HERE, type Ownership } from "../engine/state/ownership.ts";
 import { ANY_PREFIXES, type Prefixes } from "../engine/state/prefixes.ts";
 import { declaredKeysOf } from "../engine/state/scope.ts";
@@ -348,9 +349,15 @@ function answered({ spec, args }: CommandCall, reply: Reply, context: OperationC
   return { type: "done", reply };
 }
 
+const isScript = (operation: Operation | undefined): boolean =>
+  operation?.kind === "command" && operation.spec.task !== undefined;
+
 /** A batch being applied. */
 export class BatchRun {
+  readonly #stored: RecordWriter;
   #records: RecordWriter;
+  /** Stands in for the records while scripts follow each other, which mostly use the same keys. */
+  #open: OpenRecords | null = null;
   /** Stands in for the records once the shard has a size limit. */
   #counted: CountedRecords | null = null;
   /** They are wrapped likewise once the shard tracks collections. */
@@ -372,8 +379,8 @@ export class BatchRun {
   #task: Task<Reply> | null = null;
   /** A script that has paused, or waits for ranges. */
   #script: Task<Reply> | null = null;
-  /** The service of waiters that follows an operation, if it has paused. */
-  #serving: Work<void> | null = null;
+  /** What follows an operation, if it has paused: the service of waiters, and the writing of open records. */
+  #serving: Generator<unknown, void> | null = null;
   /** What the last command answered. */
   #reply: Reply = null;
   #done = false;
@@ -386,7 +393,7 @@ export class BatchRun {
     observer: BatchObserver | undefined,
     finished: () => void,
   ) {
-    this.#records = records;
+    this.#stored = this.#records = records;
     this.#state = state;
     this.#context = context;
     this.#batch = batch;
@@ -414,12 +421,18 @@ export class BatchRun {
           this.#records = new TrackedRecords(this.#records, this.#state.ownership);
           this.#isTracked = true;
         }
+        if (isScript(operation) && this.#records === this.#stored)
+          this.#records = this.#open = new OpenRecords(this.#stored);
         const step = this.#advance(operation);
+        // Ranges are loaded from the store. So little is open that writing it needs no pause.
+        if (step?.type === "load" && this.#open !== null) Array.from(this.#open.writeTo(this.#stored));
         if (step !== null) return step;
         this.#counted?.settle();
         if (operation.serial !== undefined) this.#rememberNumbered(operation, operation.serial);
         this.#state.history.commit(this.#state.version);
         this.#serving = this.#serveWaiters(operation);
+        if (this.#open !== null && (this.#open.isFull || !isScript(operations[this.#replies.length])))
+          this.#serving = this.#closeAfter(this.#serving, this.#open);
       }
       if (this.#serving !== null) {
         if (this.#serving.next().done !== true) return PAUSE;
@@ -433,6 +446,13 @@ export class BatchRun {
     this.#done = true;
     this.#finished();
     return { type: "done", replies: this.#replies };
+  }
+
+  *#closeAfter(serving: Generator<unknown, void> | null, open: OpenRecords): Generator<unknown, void> {
+    if (serving !== null) yield* serving;
+    yield* open.writeTo(this.#stored);
+    this.#records = this.#stored;
+    this.#open = null;
   }
 
   #serveWaiters(after: Operation): Work<void> | null {

@@ -368,17 +368,26 @@ export class Meter implements RecordWriter, Account {
     throw new OverLimit(REPLY_TOO_LARGE);
   }
 
+  /** Those below the meter, for a script. It buffers its accesses, and counts those that would reach them. */
+  get records(): RecordWriter {
+    return this.#records!;
+  }
+
   get(space: string, id: string): Uint8Array | undefined {
-    const large = this.#large;
-    if (large !== null && large.id === id && large.space === space) {
-      this.charge(1 + stepsOfName(id.length));
-      return large.value;
-    }
-    const value = this.#records!.get(space, id);
-    const length = value === undefined ? 0 : value.length;
+    const value = this.#keptLarge(space, id) ?? this.#records!.get(space, id);
+    this.countRead(space, id, value);
+    return value;
+  }
+
+  countRead(space: string, id: string, value: Uint8Array | undefined): void {
+    const length = value === undefined || this.#keptLarge(space, id) !== undefined ? 0 : value.length;
     if (length >= LARGE_RECORD_BYTES) this.#large = { space, id, value: value! };
     this.charge(1 + stepsOfName(id.length) + stepsOfBytes(length));
-    return value;
+  }
+
+  #keptLarge(space: string, id: string): Uint8Array | undefined {
+    const large = this.#large;
+    return large !== null && large.id === id && large.space === space ? large.value : undefined;
   }
 
   firstByte(space: string, id: string): number {
@@ -387,27 +396,28 @@ export class Meter implements RecordWriter, Account {
   }
 
   put(space: string, id: string, value: Uint8Array): void {
-    const bytes = id.length + value.length;
-    this.#change(id, value.length);
-    if (this.#written === "collection") this.#countWritten(RECORD_BYTES + bytes);
-    else if (this.#written === "value" && bytes > SMALL_VALUE_BYTES) this.#countRewritten(space + id, bytes);
+    this.countWrite(space, id, value);
     this.#records!.put(space, id, value);
   }
 
   delete(space: string, id: string): void {
-    this.#change(id, 0);
+    this.countWrite(space, id, null);
     this.#records!.delete(space, id);
   }
 
   drop(space: string): void {
-    this.#change("", 0);
+    this.countWrite(space, "", null);
     this.#records!.drop(space);
   }
 
-  #change(id: string, bytes: number): void {
+  countWrite(space: string, id: string, value: Uint8Array | null): void {
     this.#mayStop = false;
     if (this.#large !== null && this.#large.id === id) this.#large = null;
-    this.charge(1 + stepsOfName(id.length) + stepsOfBytes(bytes));
+    this.charge(1 + stepsOfName(id.length) + stepsOfBytes(value?.length ?? 0));
+    if (value === null) return;
+    const bytes = id.length + value.length;
+    if (this.#written === "collection") this.#countWritten(RECORD_BYTES + bytes);
+    else if (this.#written === "value" && bytes > SMALL_VALUE_BYTES) this.#countRewritten(space + id, bytes);
   }
 
   #countRewritten(record: string, bytes: number): void {
