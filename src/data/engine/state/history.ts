@@ -81,6 +81,9 @@ const SUPERSEDED = 0x80;
 /** An event keeps at most this share of the history's number of changes as superseded ones. */
 const SUPERSEDED_SHARE = 1 / 2;
 
+/** So many changes are searched faster than a map is made. */
+const SEARCHED_CHANGES = 24;
+
 /** Enough for the length, revision and count of an event, and for kind and lengths of a change. */
 const EVENT_HEADER_BYTES = 20;
 const CHANGE_HEADER_BYTES = 14;
@@ -110,13 +113,13 @@ interface Block {
 interface Noted {
   readonly key: string;
   /** A header means that the key was set. */
-  readonly state: Header | "delete" | "expire";
+  state: Header | "delete" | "expire";
   /** Twice the id of its command, plus 1 if the key was given a time to live. */
   readonly cause: number;
   /** Tells apart the runs of commands. */
   readonly run: number;
-  /** Its place among the operation's changes. */
-  readonly order: number;
+  /** Once its key has changed again, it stays for watchers of causes, or is dropped. */
+  role: "last" | "superseded" | "dropped";
 }
 
 export class History {
@@ -126,13 +129,14 @@ export class History {
   #head = 0;
   #bytes = 0;
   #changes = 0;
-  /** The last change of each key in the current operation, in the order of those changes. */
-  #pending = new Map<string, Noted>();
-  /** The changes that later commands of the operation have replaced. */
-  #superseded: Noted[] = [];
-  #notes = 0;
+  /** The changes of the current operation, in order. */
+  #pending: Noted[] = [];
+  /** The last of them for each key, once they are too many to search. */
+  #lastByKey: Map<string, Noted> | null = null;
+  #changedKeys = 0;
+  #superseded = 0;
   /**
-   * Fast path for operations that set a single key, which need no map. Unused while `#pending` is not empty.
+   * Fast path for operations that set a single key, which need no list. Unused while `#pending` is not empty.
    */
   #onlyKey = "";
   #onlyHeader: Header | null = null;
@@ -216,7 +220,7 @@ export class History {
     const cause = this.command * 2 + (expires ? 1 : 0);
     if (
       this.#heldBack === null &&
-      this.#pending.size === 0 &&
+      this.#pending.length === 0 &&
       (this.#onlyHeader === null || (this.#onlyRun === this.#run && this.#onlyKey === key))
     ) {
       this.#onlyKey = key;
@@ -285,20 +289,15 @@ export class History {
 
   #keepOnly(): void {
     if (this.#onlyHeader === null) return;
-    const key = this.#onlyKey;
-    this.#pending.set(key, {
-      key,
-      state: this.#onlyHeader,
-      cause: this.#onlyCause,
-      run: this.#onlyRun,
-      order: 0,
-    });
+    const [key, state] = [this.#onlyKey, this.#onlyHeader];
+    this.#pending.push({ key, state, cause: this.#onlyCause, run: this.#onlyRun, role: "last" });
+    this.#changedKeys++;
     this.#onlyHeader = null;
   }
 
   #note(key: string, state: Noted["state"], cause: number): void {
     if (this.#overflows) return;
-    const change = { key, state, cause, run: this.#run, order: ++this.#notes };
+    const change: Noted = { key, state, cause, run: this.#run, role: "last" };
     if (this.#heldBack === null) this.#keep(change);
     else this.#heldBack.push(change);
   }
@@ -306,24 +305,35 @@ export class History {
   #keep(change: Noted): void {
     if (this.#overflows) return;
     this.#keepOnly();
-    const earlier = this.#pending.get(change.key);
-    if (earlier !== undefined) {
-      this.#pending.delete(change.key);
+    const earlier = this.#lastChangeOf(change.key);
+    if (earlier === undefined) this.#changedKeys++;
+    else {
       const isOwnEvent = earlier.run !== change.run || earlier.state === "expire";
-      if (isOwnEvent && this.#superseded.length < this.#limits.changes * SUPERSEDED_SHARE)
-        this.#superseded.push(earlier);
+      const stays = isOwnEvent && this.#superseded < this.#limits.changes * SUPERSEDED_SHARE;
+      earlier.role = stays ? "superseded" : "dropped";
+      if (stays) this.#superseded++;
+      // Lets go of the value.
+      else earlier.state = "delete";
     }
-    this.#pending.set(change.key, change);
-    if (this.#pending.size <= this.#limits.changes) return;
+    this.#pending.push(change);
+    this.#lastByKey?.set(change.key, change);
+    if (this.#changedKeys <= this.#limits.changes) return;
     this.#overflows = true;
     this.#clearPending();
   }
 
+  #lastChangeOf(key: string): Noted | undefined {
+    const pending = this.#pending;
+    if (pending.length > SEARCHED_CHANGES)
+      return (this.#lastByKey ??= new Map(pending.map((change) => [change.key, change]))).get(key);
+    for (let at = pending.length - 1; at >= 0; at--) if (pending[at]!.key === key) return pending[at];
+    return undefined;
+  }
+
   #clearPending(): void {
-    // `clear` would allocate in the old generation, and keep the changes alive there
-    // (`core/algorithms/pending-map.ts`).
-    this.#pending = new Map();
-    if (this.#superseded.length > 0) this.#superseded = [];
+    this.#pending = [];
+    this.#lastByKey = null;
+    this.#changedKeys = this.#superseded = 0;
   }
 
   #forgetAll(): void {
@@ -361,17 +371,18 @@ export class History {
       return;
     }
     if (only !== null) this.#keepOnly();
-    if (this.#pending.size === 0 && !this.#flushed) return;
+    if (this.#pending.length === 0 && !this.#flushed) return;
     let bytes = EVENT_HEADER_BYTES + (this.#flushed ? CHANGE_HEADER_BYTES : 0);
     let valueBytes = 0;
-    for (const { key, state } of this.#pending.values()) {
+    let supersededBytes = 0;
+    for (const { key, state, role } of this.#pending) {
+      if (role === "superseded") supersededBytes += CHANGE_HEADER_BYTES + key.length;
+      if (role !== "last") continue;
       bytes += CHANGE_HEADER_BYTES + key.length;
       valueBytes += carriedBytes(state);
     }
-    let supersededBytes = 0;
-    for (const { key } of this.#superseded) supersededBytes += CHANGE_HEADER_BYTES + key.length;
     if (bytes + supersededBytes <= this.#limits.bytes * LARGEST_SHARE) bytes += supersededBytes;
-    else this.#superseded = [];
+    else this.#superseded = 0;
     // One event must not push out all others.
     const withValues = bytes + valueBytes <= this.#limits.bytes * LARGEST_SHARE;
     this.#write(revision, withValues, withValues ? bytes + valueBytes : bytes);
@@ -383,16 +394,12 @@ export class History {
   #write(revision: number, withValues: boolean, most: number): void {
     const block = this.#blockWithRoom(most);
     const { bytes } = block;
-    const count = this.#pending.size + (this.#flushed ? 1 : 0);
+    const count = this.#changedKeys + (this.#flushed ? 1 : 0);
     let at = putVarint(bytes, putVarint(bytes, block.length + 4, revision), count);
-    const changes =
-      this.#superseded.length === 0
-        ? this.#pending.values()
-        : [...this.#superseded, ...this.#pending.values()].sort((a, b) => a.order - b.order);
     if (this.#flushed) bytes[at++] = KIND.flush;
-    for (const change of changes) {
-      const { key, state, cause } = change;
-      const isLast = this.#superseded.length === 0 || this.#pending.get(key) === change;
+    for (const { key, state, cause, role } of this.#pending) {
+      const isLast = role === "last";
+      if (!isLast && (role === "dropped" || this.#superseded === 0)) continue;
       const begin = at;
       at = putChange(bytes, at, key, state, cause, isLast && withValues && carriedBytes(state) > 0);
       if (!isLast) bytes[begin]! |= SUPERSEDED;
