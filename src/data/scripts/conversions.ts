@@ -15,6 +15,7 @@ import {
 import { replyText } from "../../core/text/double-text.ts";
 import { LONG_MIN } from "../engine/arguments/numbers.ts";
 import { quoted, quotedAtEnd } from "../engine/failures.ts";
+import { bytesOf } from "../engine/keys/slab.ts";
 import {
   allocate,
   charge,
@@ -26,7 +27,6 @@ import {
   type Value,
 } from "../lua/index.ts";
 import { MAX_OUTPUT_BYTES, MAX_REPLY_DEPTH, ScriptLimit } from "./limits.ts";
-import { bytesOf } from "./words.ts";
 
 /** As `redis.setresp` chooses it. */
 export type Protocol = 2 | 3;
@@ -57,10 +57,10 @@ export function messageOf({ value }: LuaError): string {
   return `ERR ${quoted(textOf(value) ?? (typeof value === "boolean" ? String(value) : typeOf(value)))}`;
 }
 
-export function luaString(bytes: Uint8Array): string {
+export function luaString(bytes: Uint8Array, convert = binaryString): string {
   charge(STEPS_PER_VALUE + (bytes.length >>> 3));
   allocate(bytes.length);
-  return binaryString(bytes);
+  return convert(bytes);
 }
 
 export function toLua(reply: Reply, protocol: Protocol): Value {
@@ -86,7 +86,9 @@ export function toLua(reply: Reply, protocol: Protocol): Value {
     for (const [key, value] of reply.pairs) flat.push(toLua(key, 2), toLua(value, 2));
     return new LuaTable(flat);
   }
-  return new LuaTable(reply.map((element) => toLua(element, protocol)));
+  const elements: Value[] = [];
+  for (const element of reply) elements.push(toLua(element, protocol));
+  return new LuaTable(elements);
 }
 
 function keyed(kind: "map" | "set", pairs: MapReply["pairs"]): LuaTable {

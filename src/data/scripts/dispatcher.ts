@@ -12,6 +12,7 @@ import { OLD_LIMITS, refuseBlock } from "../compat/scripts.ts";
 import { admitsArguments, optionName } from "../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, FindCommand } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE, WRONG_ARITY_IN_SCRIPT as WRONG_ARITY } from "../engine/failures.ts";
+import { argumentOf } from "../engine/keys/record-ids.ts";
 import { mayGrow, OUT_OF_MEMORY } from "../engine/limits/bound.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";
 import { refuseKey, type Scope } from "../engine/state/scope.ts";
@@ -29,7 +30,7 @@ import {
   SERVER_COMMANDS,
   type ServerCommand,
 } from "./server-commands.ts";
-import { argumentOf, byCommandName } from "./words.ts";
+import { byCommandName } from "./words.ts";
 import type { Workspace } from "./workspace.ts";
 
 interface Call {
@@ -129,11 +130,11 @@ export class Dispatcher implements Server {
     if (refusal === NOT_HERE) this.lacksKeys = true;
     if (refusal !== null) return refusal;
     const { command, args } = call;
-    if ("name" in command && command.name === "copy" && this.database !== null) {
+    if ("answer" in command) return command.answer(this, args);
+    if (command.name === "copy" && this.database !== null) {
       const copy = copyWithin(this.database, args);
       return copy instanceof Failure ? copy : this.records.perform(copy.spec, copy.args);
     }
-    if ("answer" in command) return command.answer(this, args);
     if (this.refusesGrowth && mayGrow(command)) return OUT_OF_MEMORY;
     if (command.access === "write") this.refusesGrowth = false;
     const started = this.records.perform(command, args);

@@ -8,10 +8,11 @@
  * A resumable run cannot wait in a metamethod, and is abandoned there too. Once starting over would cost too
  * much, the command goes on without its pauses instead. Under `OLD_LIMITS` all passes are direct.
  */
-import { binaryBytes } from "../../core/bytes.ts";
+import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { OLD_LIMITS } from "../compat/scripts.ts";
 import type { Args } from "../engine/contract.ts";
+import { idOf } from "../engine/keys/record-ids.ts";
 import { isTask, type LoadStep, PAUSE, type PauseStep, type Task } from "../engine/work.ts";
 import {
   call,
@@ -285,8 +286,8 @@ export class Execution implements Caller {
   /** Prepares the globals, and returns the call that runs the script. */
   #enter(chunk: LuaFunction): Entry | Failure {
     const { program, name } = this.#invocation;
-    const keys = new LuaTable(this.#invocation.keys.map(luaString));
-    const args = new LuaTable(this.#invocation.args.map(luaString));
+    const keys = tableOf(this.#invocation.keys, idOf);
+    const args = tableOf(this.#invocation.args, binaryString);
     if (typeof program.heading !== "string") {
       this.#keys = keys;
       this.#args = args;
@@ -308,6 +309,12 @@ export class Execution implements Caller {
     if (flags?.includes("allow-oom") === true) this.#dispatcher.refusesGrowth = false;
     return flags !== null && !this.#dispatcher.readOnly && this.#dispatcher.refusesGrowth ? MAY_GROW : null;
   }
+}
+
+function tableOf(args: Args, convert: (bytes: Uint8Array) => string): LuaTable {
+  const values: Value[] = [];
+  for (const arg of args) values.push(luaString(arg, convert));
+  return new LuaTable(values);
 }
 
 /** Also charged when the reply is replayed, so that suspending does not add to the budget. */

@@ -2,11 +2,14 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { binaryString } from "../../core/bytes.ts";
-import { argumentOf, byCommandName } from "./words.ts";
+import { argumentOf, idOf, lowerCaseOf } from "../engine/keys/record-ids.ts";
+import { byCommandName } from "./words.ts";
 
 test("words that share a slot keep their own bytes", () => {
   const words = ["job:1:a", "jab:1:a", "job:1:a", "job:1:a", "", "\xff", "x".repeat(49), "y".repeat(2000)];
-  expect(words.map(argumentOf).map(binaryString)).toEqual(words);
+  const args = words.map(argumentOf);
+  expect([args.map(binaryString), args.map(idOf)]).toEqual([words, words]);
+  expect(["NX", "Nx", "NX"].map(argumentOf).map(lowerCaseOf)).toEqual(["nx", "nx", "nx"]);
 });
 
 test.each([argumentOf, byCommandName((name) => ({ name }))])(
