@@ -211,8 +211,9 @@ export class ByteReader {
   #base = 0;
   #offset = 0;
 
-  constructor(bytes: Uint8Array) {
+  constructor(bytes: Uint8Array, offset = 0) {
     this.#bytes = bytes;
+    this.#offset = offset;
   }
 
   get offset(): number {
@@ -270,6 +271,12 @@ export class ByteReader {
       if (byte < 0x80) return value;
       scale *= 0x80;
     }
+  }
+
+  /** Passes so many bytes, and returns the offset of the first. */
+  skip(length: number): number {
+    this.#need(length);
+    return (this.#offset += length) - length;
   }
 
   /** `length` raw bytes as a view into the source, not a copy. */

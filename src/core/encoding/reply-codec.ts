@@ -88,7 +88,7 @@ function encodeFailure(writer: ByteWriter, { message, code }: Failure): void {
 }
 
 function encodeInteger(writer: ByteWriter, value: number): void {
-  invariant(Number.isSafeInteger(value), `${value} is not an integer reply`);
+  if (!Number.isSafeInteger(value)) invariant(false, `${value} is not an integer reply`);
   writer.u8(value < 0 ? TAG.negative : TAG.integer);
   writer.varint(Math.abs(value));
 }

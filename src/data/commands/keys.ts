@@ -1,5 +1,4 @@
 /** Keys of any type: existence, removal, renaming. */
-import { binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure, OK, type Reply, Status } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments/arguments.ts";
@@ -19,7 +18,7 @@ import {
 } from "../engine/keys/keys.ts";
 import { transfer } from "../engine/plans.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
-import { inPieces } from "../engine/work.ts";
+import { endsPiece } from "../engine/work.ts";
 import { dataTypeOf } from "../types/table.ts";
 
 const NO_TYPE = new Status("none");
@@ -58,12 +57,13 @@ const delCommand = (facts: CommandFacts): CommandSpec =>
     acrossShards: "sum",
     *run(records, args, context) {
       let removed = 0;
-      yield* inPieces(args, (arg) => {
-        const key = binaryString(arg);
+      for (let at = 0; at < args.length; at++) {
+        if (at > 0 && endsPiece(at)) yield;
+        const key = keyArg(args, at);
         const header = findKeyToReplace(records, context, key);
         clearFoundKey(records, context, key, header);
         if (header !== undefined) removed++;
-      });
+      }
       return removed;
     },
   });
@@ -80,9 +80,10 @@ const existsCommand = (facts: CommandFacts): CommandSpec =>
     // A key named twice counts twice, as in Redis.
     *run(records, args, context) {
       let found = 0;
-      yield* inPieces(args, (arg) => {
-        if (findKey(records, context, binaryString(arg)) !== undefined) found++;
-      });
+      for (let at = 0; at < args.length; at++) {
+        if (at > 0 && endsPiece(at)) yield;
+        if (findKey(records, context, keyArg(args, at)) !== undefined) found++;
+      }
       return found;
     },
   });

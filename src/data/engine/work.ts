@@ -26,6 +26,9 @@ export type Work<T = Reply> = Generator<void, T, unknown>;
 /** Work that may need ranges on its way: they are what a `load` step is answered with. */
 export type Task<T> = Generator<LoadStep | PauseStep, T, readonly LoadedRange[] | undefined>;
 
+/** For `yield*`, in place of work that is done already. */
+export const NO_PAUSES: Iterable<void, void> = [];
+
 /** Runs work to completion without pausing; for work known to be small. */
 export function atOnce<T>(work: Work<T>): T {
   for (;;) {

@@ -2,8 +2,9 @@
  * Buffers one command's changes to a key's element space. They are applied atomically, or discarded after a
  * failure or a read.
  */
+import { SmallMap } from "../../../core/algorithms/small-map.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { endsPiece, PIECE, type Work } from "../work.ts";
+import { endsPiece, NO_PAUSES, PIECE, type Work } from "../work.ts";
 import { present } from "./damage.ts";
 
 /** A record that may change several times in a command and is encoded once. */
@@ -21,7 +22,7 @@ export class Draft {
   readonly #records: RecordReader;
   readonly #space: string;
   /** Made by the first change, as most drafts are only read. */
-  #changes: Map<string, Value | null> | undefined;
+  #changes: SmallMap<Value | null> | undefined;
   readonly #isNew: boolean;
 
   constructor(records: RecordReader, space: string, size: number) {
@@ -39,6 +40,11 @@ export class Draft {
     const value = this.#changes?.get(id);
     if (value === undefined) return this.#isNew ? undefined : this.#records.get(this.#space, id);
     return value === null ? undefined : bytesOf(value);
+  }
+
+  /** What this draft will write there, if anything. */
+  written(id: string): Value | null | undefined {
+    return this.#changes?.get(id);
   }
 
   get(id: string): Uint8Array {
@@ -60,18 +66,26 @@ export class Draft {
   }
 
   #set(id: string, value: Value | null): void {
-    (this.#changes ??= new Map()).set(id, value);
+    (this.#changes ??= new SmallMap()).set(id, value);
   }
 
   writeTo(records: RecordWriter): void {
-    this.#changes?.forEach((value, id) => this.#write(records, id, value));
+    for (let change = this.#changes?.first ?? null; change !== null; change = change.next)
+      this.#write(records, change.key, change.value);
   }
 
-  *writeInPieces(records: RecordWriter): Work<void> {
-    if (this.#changes === undefined || this.#changes.size <= PIECE) return this.writeTo(records);
+  /** Most drafts are written at once, which spares a generator. */
+  writeInPieces(records: RecordWriter): Iterable<void, void> {
+    if (this.#changes !== undefined && this.#changes.size > PIECE)
+      return this.#writeMany(records, this.#changes);
+    this.writeTo(records);
+    return NO_PAUSES;
+  }
+
+  *#writeMany(records: RecordWriter, { first }: SmallMap<Value | null>): Work<void> {
     let written = 0;
-    for (const [id, value] of this.#changes) {
-      this.#write(records, id, value);
+    for (let change = first; change !== null; change = change.next) {
+      this.#write(records, change.key, change.value);
       if (endsPiece(++written)) yield;
     }
   }

@@ -216,7 +216,8 @@ export class Page {
   }
 
   encode(): Uint8Array {
-    if (this.length < this.bytes.length) this.bytes = this.bytes.subarray(0, this.length);
+    const { bytes, length } = this;
+    if (length < bytes.length) this.bytes = new Uint8Array(bytes.buffer, bytes.byteOffset, length);
     this.#copied = false;
     return this.bytes;
   }

@@ -26,7 +26,6 @@ export class Pages {
   root: Page;
   readonly #draft: Draft;
   readonly #name: string;
-  #changed: Map<number, Page> | undefined;
 
   constructor(draft: Draft, name: string) {
     invariant(name !== "", "a tree has a name");
@@ -39,9 +38,9 @@ export class Pages {
 
   child(branch: Page, index: number): Page {
     const number = branch.valueNumber(index);
-    const changed = this.#changed?.get(number);
-    if (changed !== undefined) return changed;
     const id = this.#id(number);
+    const changed = this.#draft.written(id);
+    if (changed instanceof Page) return changed;
     const page = new Page(number, id, this.#draft.get(id));
     // Ranks that lead beyond a page would invent entries, or make a removal loop forever.
     if (page.countBefore(page.size) !== branch.count(index))
@@ -73,12 +72,10 @@ export class Pages {
   update(page: Page): void {
     if (page.pending) return;
     page.pending = true;
-    if (page.number !== ROOT) (this.#changed ??= new Map()).set(page.number, page);
     this.#draft.update(page.id, page);
   }
 
   delete(page: Page): void {
-    this.#changed?.delete(page.number);
     this.#draft.delete(page.id);
     if (page.number === ROOT) this.root = Page.empty(ROOT, page.id, true);
   }

@@ -18,7 +18,7 @@ function command(records: MapRecords, change: (tree: Tree) => void, name = "T"):
   const before = Buffer.concat(old);
   const draft = new Draft(records, "e", old.length);
   change(new Tree(draft, name));
-  atOnce(draft.writeInPieces(records));
+  Array.from(draft.writeInPieces(records));
   expect(Buffer.concat(old).equals(before), "no record is changed in place").toBe(true);
   expect(draft.size).toBe(recordCount(records));
 }

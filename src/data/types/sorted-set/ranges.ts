@@ -1,5 +1,5 @@
 /** Reading, counting, removing and storing ranges of ranks, scores and members. */
-import { Failure } from "../../../core/reply.ts";
+import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { failureOrNull } from "../../engine/arguments/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
@@ -11,10 +11,15 @@ import { parseQuery, parseRange, type Query, type QueryForm, type Range } from "
 import { sortedSetRead, sortedSetWrite } from "./define.ts";
 import { entriesReply, storingAnswer } from "./replies.ts";
 import { openSortedSet, replaceBySortedSet, type SortedSet } from "./sorted-set.ts";
-import { spanOfQuery, spanOfRange } from "./spans.ts";
+import { type Span, spanOfQuery, spanOfRange } from "./spans.ts";
 
-function* read(set: SortedSet, query: Query): Work {
-  return yield* entriesReply(yield* set.entries(spanOfQuery(set, query), query.reverse), query.withScores);
+function read(set: SortedSet, query: Query): Reply | Work {
+  const span = spanOfQuery(set, query);
+  return span.count === 0 ? [] : readSpan(set, span, query);
+}
+
+function* readSpan(set: SortedSet, span: Span, { reverse, withScores }: Query): Work {
+  return yield* entriesReply(yield* set.entries(span, reverse), withScores);
 }
 
 const reading = ({ form, ...facts }: CommandFacts & { readonly form: QueryForm }): CommandSpec =>
@@ -49,7 +54,7 @@ const removing = (by: Range["by"], facts: CommandFacts): CommandSpec =>
     parse: (args) => parseRange(by, args[1]!, args[2]!),
     *run(set, range) {
       const span = spanOfRange(set, range);
-      yield* set.removeSpan(span);
+      if (span.count > 0) yield* set.removeSpan(span);
       return span.count;
     },
   });

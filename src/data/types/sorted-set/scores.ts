@@ -55,6 +55,7 @@ export function nearestDouble(bytes: Uint8Array): number | undefined {
   if (whole !== undefined) return Number(whole);
   const text = binaryString(bytes);
   if (DECIMAL.test(text)) return Number(text);
+  if (text === "-inf" || text === "+inf") return text === "+inf" ? Infinity : -Infinity;
   const long = parseLongDouble(bytes);
   if (long === undefined) return undefined;
   if (typeof long === "string") return long === "+inf" ? Infinity : -Infinity;

@@ -2,12 +2,11 @@
  * Trimming with `~` removes whole blocks, which end where the nodes of Redis would: after 100 entries, or at
  * 4 KiB in its encoding. Blocks are not stored, but measured from the first entry on.
  */
-import { binaryString, ByteReader, sameBytes } from "../../../core/bytes.ts";
+import { ByteReader } from "../../../core/bytes.ts";
+import { readU32 } from "../../../core/encoding/big-endian.ts";
 import { parseInteger } from "../../engine/arguments/numbers.ts";
 import type { Cursor } from "../../engine/tree/cursor.ts";
-import { Page } from "../../engine/tree/page.ts";
 import { endsPiece, type Work } from "../../engine/work.ts";
-import { decodeId, type Id, LAST_SEQUENCE } from "./ids.ts";
 import type { Stream, FirstBlock } from "./stream.ts";
 
 export const BLOCK_ENTRIES = 100;
@@ -23,85 +22,73 @@ function integerBytes(value: number): number {
   return size < 2 ** 12 ? 3 : size < 2 ** 15 ? 4 : size < 2 ** 23 ? 5 : size < 2 ** 31 ? 6 : 10;
 }
 
-function wordBytes(word: Uint8Array): number {
-  const value = word.length > 20 ? undefined : parseInteger(word);
+function wordBytes(bytes: Uint8Array, from: number, length: number): number {
+  const value = parseInteger(bytes, from, from + length);
   if (value !== undefined) return integerBytes(Number(value));
-  return word.length + (word.length < 64 ? 2 : word.length < 126 ? 3 : 4);
+  return length + (length < 64 ? 2 : length < 126 ? 3 : 4);
 }
-
-interface Entry {
-  readonly id: Id;
-  readonly names: readonly Uint8Array[];
-  /** The size of its names and values as they were given, and of each in the encoding. */
-  readonly plainBytes: number;
-  readonly nameBytes: number;
-  readonly valueBytes: number;
-  /** Its size in the block that begins with `first`. */
-  encoded: { readonly first: Entry; readonly bytes: number } | null;
-}
-
-interface MeasuredPage {
-  readonly copy: Page;
-  readonly entries: Entry[];
-}
-
-const MEASURED_PAGES = 64;
-/** Fewer entries are measured faster than their page is compared. */
-const MIN_CACHED_ENTRIES = 4;
 
 /**
- * An XTRIM that removes nothing cannot store how far it has measured, so the next one passes the same entries,
- * and BullMQ sends one for each job. Pages are recognised by content, because the store hands out copies.
+ * An entry, measured where it lies. An XTRIM that removes nothing cannot store how far it has come, so the next one
+ * passes the same entries, and BullMQ sends one for each job.
  */
-const measuredPages = new Map<string, MeasuredPage>();
+class Entry {
+  /** The size of its names and values as they were given, and of each in the encoding. */
+  plainBytes = 0;
+  nameBytes = 0;
+  #valueBytes = 0;
+  #names = 0;
+  readonly #page: Uint8Array;
+  readonly #idAt: number;
+  readonly #fields: Uint8Array;
+  readonly #from: number;
 
-function measuredPage(page: Page): MeasuredPage {
-  const firstId = binaryString(page.key(0));
-  const known = measuredPages.get(firstId);
-  if (known !== undefined && sameBytes(known.copy.bytes, page.bytes)) return known;
-  const measured = { copy: new Page(page.number, page.id, new Uint8Array(page.bytes)), entries: [] };
-  if (measuredPages.size === MEASURED_PAGES) measuredPages.clear();
-  measuredPages.set(firstId, measured);
-  return measured;
-}
-
-const measureAt = (at: Cursor): Entry => measure(at.value(), at.key());
-
-/** Like `measureAt`, for one pass through a tree that does not change meanwhile. */
-function cachedMeasuring(): (at: Cursor) => Entry {
-  let page: Page | undefined;
-  let measured: MeasuredPage;
-  return (at) => {
-    const { index } = at;
-    // A value outside the page is read each time, as charges must not depend on a cache.
-    if (at.page.flags(index) !== 0) return measureAt(at);
-    if (at.page !== page) measured = measuredPage((page = at.page));
-    return (measured.entries[index] ??= measure(measured.copy.value(index), measured.copy.key(index)));
-  };
-}
-
-function measure(fields: Uint8Array, key: Uint8Array): Entry {
-  const names: Uint8Array[] = [];
-  let [plainBytes, nameBytes, valueBytes] = [0, 0, 0];
-  // An entry that fills a block need not be read to its end.
-  for (const reader = new ByteReader(fields); reader.remaining > 0 && valueBytes < BLOCK_BYTES;) {
-    const name = reader.bytes();
-    const value = reader.bytes();
-    names.push(name);
-    plainBytes += name.length + value.length;
-    nameBytes += wordBytes(name);
-    valueBytes += wordBytes(value);
+  constructor(at: Cursor) {
+    const { page, index } = at;
+    const isInPage = page.flags(index) === 0;
+    const fields = isInPage ? page.bytes : at.value();
+    const end = isInPage ? page.start(index + 1) : fields.length;
+    this.#page = page.bytes;
+    this.#idAt = page.keyStart(index);
+    this.#fields = fields;
+    this.#from = isInPage ? page.keyEnd(index) : 0;
+    const reader = new ByteReader(fields, this.#from);
+    // An entry that fills a block need not be read to its end.
+    for (; reader.offset < end && this.#valueBytes < BLOCK_BYTES; this.#names++) {
+      const name = reader.varint();
+      this.nameBytes += wordBytes(fields, reader.skip(name), name);
+      const value = reader.varint();
+      this.#valueBytes += wordBytes(fields, reader.skip(value), value);
+      this.plainBytes += name + value;
+    }
   }
-  return { id: decodeId(key), names, plainBytes, nameBytes, valueBytes, encoded: null };
-}
 
-/** An entry has flags, its distance from the block's first id, its size, and its names unless it shares them. */
-function encodedBytes({ id, names, nameBytes, valueBytes }: Entry, first: Entry): number {
-  const shares =
-    names.length === first.names.length && names.every((name, i) => sameBytes(name, first.names[i]!));
-  const milliseconds = Number((id >> 64n) - (first.id >> 64n));
-  const sequence = Number((id & LAST_SEQUENCE) - (first.id & LAST_SEQUENCE));
-  return 4 + integerBytes(milliseconds) + integerBytes(sequence) + valueBytes + (shares ? 0 : 2 + nameBytes);
+  /** It has flags, its distance from the block's first id, its size, and its names unless it shares them. */
+  bytesAfter(first: Entry): number {
+    const distance = integerBytes(this.#distanceFrom(first, 0)) + integerBytes(this.#distanceFrom(first, 8));
+    return 4 + distance + this.#valueBytes + (this.#hasNamesOf(first) ? 0 : 2 + this.nameBytes);
+  }
+
+  /** In the half of the id at this offset. Only a distance that takes the most bytes anyway is rounded. */
+  #distanceFrom(first: Entry, offset: number): number {
+    const [own, other] = [this.#idAt + offset, first.#idAt + offset];
+    const high = readU32(this.#page, own) - readU32(first.#page, other);
+    return high * 2 ** 32 + (readU32(this.#page, own + 4) - readU32(first.#page, other + 4));
+  }
+
+  #hasNamesOf(first: Entry): boolean {
+    if (this.#names !== first.#names || this.nameBytes !== first.nameBytes) return false;
+    const own = new ByteReader(this.#fields, this.#from);
+    const other = new ByteReader(first.#fields, first.#from);
+    for (let left = this.#names; left > 0; left--) {
+      const length = own.varint();
+      if (length !== other.varint()) return false;
+      for (let i = 0; i < length; i++) if (own.u8() !== other.u8()) return false;
+      own.skip(own.varint());
+      other.skip(other.varint());
+    }
+    return true;
+  }
 }
 
 /** How many of the first `most` entries lie in whole blocks, and the block that is the first after them. */
@@ -112,21 +99,19 @@ export function* wholeBlocks(stream: Stream, most: number): Work<[count: number,
     ...NEW_BLOCK,
     room: BLOCK_ENTRIES - ((entriesAdded - tree.size) % BLOCK_ENTRIES),
   };
-  const entryAt = most - entries < MIN_CACHED_ENTRIES ? measureAt : cachedMeasuring();
   let count = 0;
   let first: Entry | undefined;
   for (let at: Cursor | undefined; count + entries <= most; entries++) {
     if (at === undefined) at = tree.at(entries);
     else at.move(1);
-    const entry = entryAt(at);
+    const entry = new Entry(at);
     if (entries > 0 && (entries === room || bytes + entry.plainBytes >= BLOCK_BYTES)) {
       count += entries;
       ({ room, entries } = NEW_BLOCK);
     }
     if (entries === 0) [first, bytes] = [entry, HEADER_BYTES + entry.nameBytes];
-    first ??= entryAt(tree.at(0));
-    if (entry.encoded?.first !== first) entry.encoded = { first, bytes: encodedBytes(entry, first) };
-    bytes += entry.encoded.bytes;
+    first ??= new Entry(tree.at(0));
+    bytes += entry.bytesAfter(first);
     if (endsPiece(count + entries + 1)) yield;
   }
   return [count, { room, entries, bytes }];

@@ -1,5 +1,5 @@
 /** The id of an entry, `milliseconds-sequence`, as one number of 128 bits. */
-import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { binaryString, codeAt } from "../../../core/bytes.ts";
 import { parseInteger } from "../../engine/arguments/numbers.ts";
 import { refuse } from "../../engine/refusal.ts";
 
@@ -27,7 +27,13 @@ export function firstIdAt(time: number): Id {
 
 export function idReply(id: Id): Uint8Array {
   const prefix = id >= latest.firstId && id <= latest.lastId ? latest.prefix : `${id >> 64n}-`;
-  return binaryBytes(`${prefix}${id & LAST_SEQUENCE}`);
+  const low = BigInt.asUintN(64, id);
+  const sequence = String(low < 0x4000_0000n ? Number(low) : low);
+  // Reading the joined text would first make V8 copy it.
+  const bytes = new Uint8Array(prefix.length + sequence.length);
+  for (let i = 0; i < prefix.length; i++) bytes[i] = codeAt(prefix, i);
+  for (let i = 0; i < sequence.length; i++) bytes[prefix.length + i] = codeAt(sequence, i);
+  return bytes;
 }
 
 /** Whether the argument is this one character. */

@@ -1,5 +1,6 @@
 /** A stream as one command sees it (RECORDS.md). Changes reach the shard with `Streams.save`. */
 import { TYPES } from "../../../api/types/table.ts";
+import { SmallMap } from "../../../core/algorithms/small-map.ts";
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
@@ -14,7 +15,6 @@ import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/keys/element
 import { type Header, newCollectionHeader, withCount } from "../../engine/keys/header.ts";
 import { findKeyToReplace, storeCollection, storeKey, storeKeyQuietly } from "../../engine/keys/keys.ts";
 import { idOf } from "../../engine/keys/record-ids.ts";
-import { restOf } from "../../engine/keys/slab.ts";
 import type { Cost } from "../../engine/limits/cost.ts";
 import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
@@ -50,7 +50,7 @@ export class Streams {
   readonly context: ShardContext;
   /** Until all nodes are upgraded, streams behave as in Redis 7.0, and from then on as in Redis 8. */
   readonly upgraded: boolean;
-  readonly #opened = new Map<string, Stream>();
+  readonly #opened = new SmallMap<Stream>();
   #elements = 0;
   #bytes = 0;
 
@@ -83,7 +83,9 @@ export class Streams {
 
   *save(records: RecordWriter): Work<void> {
     const { context } = this;
-    for (const [key, { header, draft, cause }] of this.#opened) {
+    for (let opened = this.#opened.first; opened !== null; opened = opened.next) {
+      const { key } = opened;
+      const { header, draft, cause } = opened.value;
       if (!draft.changed) continue;
       yield* draft.writeInPieces(records);
       if (cause !== null) context.shard.history.command = cause;
@@ -119,7 +121,7 @@ export class Stream {
     const summary = this.draft.get(SUMMARY);
     this.lastId = decodeId(summary);
     this.maxDeletedId = decodeId(summary, ID_BYTES);
-    const reader = new ByteReader(restOf(summary, 2 * ID_BYTES));
+    const reader = new ByteReader(summary, 2 * ID_BYTES);
     this.entriesAdded = reader.varint();
     this.#lastNumber = reader.varint();
     if (reader.remaining > 0)
@@ -151,8 +153,14 @@ export class Stream {
     return tree;
   }
 
-  /** Writes the summary. In a new stream this must precede all other changes. */
+  /** Has the summary written with the draft. In a new stream this must precede all other changes. */
   storeSummary(): void {
+    if (this.exists) this.draft.update(SUMMARY, this);
+    else this.draft.create(SUMMARY, this);
+  }
+
+  /** The summary's record. */
+  encode(): Uint8Array {
     const writer = summaryWriter;
     writer.raw(encodeId(this.lastId));
     writer.raw(encodeId(this.maxDeletedId));
@@ -163,8 +171,7 @@ export class Stream {
       writer.varint(this.firstBlock.entries);
       writer.varint(this.firstBlock.bytes);
     }
-    if (this.exists) this.draft.update(SUMMARY, writer.finish());
-    else this.draft.create(SUMMARY, writer.finish());
+    return writer.finish();
   }
 
   /** Allocates the number that names the trees of a new group or consumer, or orders a released entry. */
