@@ -133,6 +133,41 @@ test("callers take turns at one object, and calls that wait their turn are not r
     expect(received).toHaveBeenCalledTimes(201);
   }));
 
+test("a short queue keeps the order in which calls arrived", () =>
+  play(async (sim) => {
+    const visitor = (await sim.connect()).counters.get("hot").call;
+    await visitor.add();
+    const earlier = times(10, () => sim.db.counters.get("hot").call.addSlowly(50));
+    await earlier[0];
+
+    expect(await visitor.add()).toBe(12);
+    await Promise.all(earlier);
+  }));
+
+test("waiting calls start once there is room, before their callers repeat them", () =>
+  play(async (sim, { scheduler }) => {
+    await sim.db.counters.get("hot").call.add();
+    const admits = vi.spyOn(scheduler, "admitsCall").mockReturnValue(false);
+    const calls = times(100, () => sim.db.counters.get("hot").call.add());
+    await calls[0];
+    admits.mockRestore();
+    await sim.sleep(100);
+
+    expect(runs).toBe(101);
+    await Promise.all(calls);
+  }));
+
+test("a small state does not wait for large ones to be decoded", () =>
+  play(async (sim, { scheduler }) => {
+    const decoded = vi.spyOn(scheduler, "askDecoding");
+    const counter = sim.db.counters.get("small");
+    await counter.call.add();
+    await sim.fastForward(3_600_000);
+
+    expect(await counter.call.add()).toBe(2);
+    expect(decoded).not.toHaveBeenCalled();
+  }));
+
 test("a caller that fills an object's queue does not lock the others out", () =>
   play(async (sim) => {
     const flooder = await sim.connect();
