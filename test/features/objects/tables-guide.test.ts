@@ -157,10 +157,8 @@ test.each([
     await db.channels.get("a").call.post(message("saved"));
     const restore = await backUp();
 
-    const deploying = deploy(next, start);
+    await Promise.all([deploy(next, start), db.channels.get("a").call.post(message("undone"))]);
     const { call } = (await connect({ keyspaces: next })).channels.get("a");
-    await call.postV2(toV2(message("undone")));
-    await deploying;
     await copied("saved,undone");
     await db.changes.pause();
     await call.postV2(toV2(message("queued")));
