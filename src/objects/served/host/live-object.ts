@@ -384,7 +384,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     const { waiting } = this.queue;
     const timer = waiting.length > 1 ? this.#scheduleRunner?.takeDueTimer() : null;
     if (timer) this.queue.add(timer);
-    if (this.#isObsolete(waiting[0]!, loaded)) {
+    if (this.#isObsolete(this.queue.next(), loaded)) {
       this.queue.settle(waiting.shift()!, null);
       return null;
     }
@@ -392,7 +392,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (at < 0) return WAITS.generator;
     const wait = this.#waitOf(waiting[at]!);
     if (wait !== null && !wait.isLong) return wait;
-    this.#start(at === 0 ? waiting.shift()! : waiting.splice(at, 1)[0]!, wait);
+    this.#start(this.queue.take(at), wait);
     return null;
   }
 

@@ -75,6 +75,37 @@ test("webhooks, timers and messages wait at most twice as long as a page", () =>
     await Promise.all(buyers);
   }));
 
+test("pages keep their share beside the program while most of their calls expire", () =>
+  simulate(world, async ({ db, spawn, visit, sleep: pass }) => {
+    const errors: unknown[] = [];
+    const server = spawn("server", async (own) => {
+      await own.shows.serve();
+      const onError = (error: unknown): unknown => errors.push(error);
+      return gateway(own, { authenticate, objects, onError, callTimeout: 2500 });
+    });
+    await server.ready();
+    const { call } = db.shows.get("gala");
+    await call.setStep(200);
+    const rush = { isOver: false, ofProgram: 0 };
+    const workers = times(20, async () => {
+      for (; !rush.isOver; rush.ofProgram++) await call.book();
+    });
+    const buyers = times(PAGES, async (at) => {
+      await pass(100 * at);
+      const show = visit(`buyer ${at}`, server, { token: `${at}` }).page.shows.get("gala");
+      while (!rush.isOver) await Promise.allSettled([show.call.book()]);
+    });
+    await pass(10_000);
+    rush.ofProgram = 0;
+    await pass(12_000);
+    rush.isOver = true;
+
+    // Two of every three calls.
+    expect(Math.abs(rush.ofProgram - 40)).toBeLessThan(3);
+    expect(errors).toHaveLength(1);
+    await Promise.all([...workers, ...buyers]);
+  }));
+
 test("metrics count the calls that wait and expire, and the gateway reports a busy object once", () =>
   simulate(world, async ({ db, spawn, visit, sleep: pass }) => {
     const errors: string[] = [];

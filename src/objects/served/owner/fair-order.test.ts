@@ -8,27 +8,47 @@ const callOf = (id: string): CallTask =>
 const other = (): Task => ({ kind: "timer", id: "." }) as Task;
 const textOf = (queue: readonly Task[]): string => queue.map(({ id }) => id).join("");
 
-/** A dot is a task that is no call, and a minus lets the first task run. */
-function queueAfter(events: string): Task[] {
+/** A dot is a task that is no call. A minus starts the next task, and an exclamation mark lets it expire. */
+function play(events: string): { queue: Task[]; started: string } {
   const [order, queue] = [new FairOrder(), [] as Task[]];
+  let started = "";
   for (const id of events) {
-    if (id === "-") queue.shift();
-    else if (id === ".") queue.push(other());
-    else order.insert(queue, callOf(id));
+    if (id === ".") queue.push(other());
+    else if (id !== "-" && id !== "!") order.insert(queue, callOf(id));
+    else {
+      order.giveTurn(queue);
+      const task = queue.shift()!;
+      if (id === "!") continue;
+      order.onStart(task);
+      started += task.id;
+    }
   }
-  return queue;
+  return { queue, started };
 }
 
+const queueAfter = (events: string): Task[] => play(events).queue;
+
 test.each([
-  ["the program's calls take turns with all pages together", "ABCDEFwww", "AwBwCwDEF"],
+  ["the program's calls take turns with all pages together", "ABCDEFwww", "wwAwBCDEF"],
   ["pages wait for two calls of a flood each", "wwwwwwwABC", "wwAwwBwwCw"],
+  ["a call that expires uses no turn", "ABCDEwwwwww--!!!", "wwDwwEww"],
   ["a flooding client delays itself", "wwwwwx", "wwxwww"],
   ["a flooding page delays itself", "AAAAAB", "AABAAA"],
-  ["a caller that has paused is not behind those who are new", "wwww----xxxxw", "xxwxx"],
-  ["other tasks are passed only with a call before them", "..ABC.Dw", "..AwBC.D"],
+  ["a caller that has paused is not behind those who are new", "wwww----xxxxw", "wwwwxxwxx"],
+  ["other tasks are passed only with a call before them", "..ABC.Dw", "..wABC.D"],
   ["a call that passes no call passes no other task", "..w", "..w"],
 ])("%s", (_, events, order) => {
-  expect(textOf(queueAfter(events))).toBe(order);
+  expect(play(events + "-".repeat(queueAfter(events).length)).started).toBe(order);
+});
+
+test.each([
+  ["w", true],
+  ["B", true],
+  ["A", false],
+])("whether %s passes a flooding page: %s", (id, passes) => {
+  const [order, queue] = [new FairOrder(), [] as Task[]];
+  for (const each of "AAAAAAw") order.insert(queue, callOf(each));
+  expect(order.passes(queue, callOf(id))).toBe(passes);
 });
 
 test("a timer passes only what came after it fell due", () => {

@@ -1,7 +1,8 @@
 /**
- * Where a task enters the queue of a busy object, so that nobody starves (../capacity/SPEC.md, CP7 and CP8). Calls form
- * two groups, which take turns: those of pages, and the program's own. Within its group, each call gets a round: the one
- * after its caller's previous call, or else the one after the present. A group's calls are sorted by rounds.
+ * The order of a busy object's queue, in which nobody starves (../capacity/SPEC.md, CP7 and CP8). Calls form two groups:
+ * those of pages, and the program's own. Within its group, each call gets a round: the one after its caller's previous
+ * call, or else the one after the present. A group's calls are sorted by rounds. The groups take turns as calls start,
+ * so a call that expires uses no turn.
  */
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import { MAX_QUEUED_CALLS } from "../options.ts";
@@ -16,15 +17,23 @@ type Group = "pages" | "program";
 
 const groupOf = ({ request }: CallTask): Group => (request.caller === undefined ? "program" : "pages");
 
+const isOf =
+  (group: Group) =>
+  (task: Task): task is CallTask =>
+    task.kind === "call" && groupOf(task) === group;
+
 export class FairOrder {
   /** By origin, the round of the latest call. */
   readonly #rounds = new RecentMap<string, number>(MAX_QUEUED_CALLS);
   /** The present round of a group of which no call waits. */
   readonly #lastRounds: Record<Group, number> = { pages: 0, program: 0 };
+  /** The program's calls that have started since a page's did. */
+  #sincePage = 0;
 
   /** Whether the call would pass another one. */
   passes(queue: readonly Task[], task: CallTask): boolean {
-    return placeOfCall(queue, task, this.#roundOf(queue, task)) < queue.length;
+    if (placeOfCall(queue, task, this.#roundOf(queue, task)) < queue.length) return true;
+    return (WORK_PER_PAGE + 1) * queue.filter(isOf(groupOf(task))).length < queue.length;
   }
 
   insert(queue: Task[], task: CallTask): void {
@@ -35,26 +44,37 @@ export class FairOrder {
     queue.splice(placeOfCall(queue, task, round), 0, task);
   }
 
+  /** If a call is next, puts first the first call of the group whose turn it is. */
+  giveTurn(queue: Task[]): void {
+    if (queue[0]?.kind !== "call") return;
+    const next = queue.find(isOf(this.#sincePage < WORK_PER_PAGE ? "program" : "pages"));
+    const at = next ? queue.findIndex((other) => other.kind === "call" && other.origin === next.origin) : 0;
+    if (at > 0) queue.unshift(...queue.splice(at, 1));
+  }
+
+  onStart(task: Task): void {
+    if (task.kind === "call") this.#sincePage = groupOf(task) === "pages" ? 0 : this.#sincePage + 1;
+  }
+
   #roundOf(queue: readonly Task[], task: CallTask): number {
     const group = groupOf(task);
-    const first = queue.find((other): other is CallTask => other.kind === "call" && groupOf(other) === group);
-    return Math.max(first?.round ?? this.#lastRounds[group], this.#rounds.get(task.origin) ?? 0) + 1;
+    const present = queue.find(isOf(group))?.round ?? this.#lastRounds[group];
+    return Math.max(present, this.#rounds.get(task.origin) ?? 0) + 1;
   }
 }
 
+/** Before the first call of its group that has a later round, or else at the end. */
 function placeOfCall(queue: readonly Task[], task: CallTask, round: number): number {
-  const group = groupOf(task);
-  // The origins are compared too, since tasks that return to the queue leave it unsorted.
-  const goesFirst = (other: Task): boolean =>
-    other.kind === "call" &&
-    (other.origin === task.origin || (groupOf(other) === group && other.round <= round));
-  let place = queue.findLastIndex(goesFirst) + 1;
-  for (let at = place, turns = group === "pages" ? WORK_PER_PAGE : 1; at < queue.length && turns > 0; at++) {
+  let place = queue.length;
+  for (let at = place - 1; at >= 0; at--) {
     const other = queue[at]!;
-    if (other.kind === "call" && groupOf(other) !== group) [place, turns] = [at + 1, turns - 1];
+    if (other.kind !== "call") continue;
+    // The origins are compared too, since tasks that return to the queue leave it unsorted.
+    if (other.origin === task.origin) break;
+    if (groupOf(other) !== groupOf(task)) continue;
+    if (other.round <= round) break;
+    place = at;
   }
-  // Other tasks are passed only together with a call before them.
-  while (place < queue.length && queue[place]!.kind !== "call") place++;
   return place;
 }
 

@@ -116,6 +116,19 @@ export class TaskQueue {
     else waiting.push(task);
   }
 
+  /** The task whose turn it is, which is then the first. */
+  next(): Task {
+    if (this.waiting.length >= LONG_QUEUE) this.#order?.giveTurn(this.waiting);
+    return this.waiting[0]!;
+  }
+
+  /** Takes out a waiting task in order to start it. */
+  take(at: number): Task {
+    const task = at === 0 ? this.waiting.shift()! : this.waiting.splice(at, 1)[0]!;
+    this.#order?.onStart(task);
+    return task;
+  }
+
   /** `time` is the cluster's. Updates have no order, and tasks that run again keep their place. */
   #cameAfter(time: number, task: Task): boolean {
     const { host } = this.#object;
