@@ -29,7 +29,7 @@ export function checkRecords(shard: Shard): void {
   const headers = [...(records.spaces.get(state.keySpace) ?? [])];
   const collections = headers.filter(([, header]) => isCollection(header));
 
-  // R1: the indexes hold exactly the keys that expire, and those of the indexed types.
+  // RC1: the indexes hold exactly the keys that expire, and those of the indexed types.
   const expiring = headers.filter(([, header]) => expireAt(header) !== 0);
   const index = [...(records.spaces.get(state.expirySpace)?.keys() ?? [])];
   expect(index.sort()).toEqual(expiring.map(([key, header]) => expiryId(expireAt(header), key)).sort());
@@ -47,15 +47,15 @@ export function checkRecords(shard: Shard): void {
     expect(new Set(records.spaces.get(indexSpaceOf(type, state.epoch))?.keys())).toEqual(new Set(listed));
   }
 
-  // R2: collections count their elements and are never empty.
+  // RC2: collections count their elements and are never empty.
   for (const [key, header] of collections) {
     expect([key, elementCount(header)]).toEqual([key, records.spaces.get(elementSpace(header))?.size]);
   }
 
-  // R4: the meta counts the keys.
+  // RC4: the meta counts the keys.
   expect([state.keys, state.collections]).toEqual([headers.length, collections.length]);
 
-  // R6: sessions and idempotency keys are counted, indexed by their expiry, and sessions keep no reply beyond their
+  // RC6: sessions and idempotency keys are counted, indexed by their expiry, and sessions keep no reply beyond their
   // window.
   const space = (name: string): [string, Uint8Array][] => [...(records.spaces.get(name) ?? [])];
   const sessions = space("s").map(([token, value]) => {
@@ -79,11 +79,11 @@ export function checkRecords(shard: Shard): void {
     }
   }
 
-  // R7: the meta lists the records of open transactions.
+  // RC7: the meta lists the records of open transactions.
   const { prepared, committed } = state.transactions;
   expect([prepared.size, committed.size]).toEqual([space("p").length, space("c").length]);
 
-  // R8: a size that has been measured is that of the headers and their elements.
+  // RC8: a size that has been measured is that of the headers and their elements.
   if (state.bound?.size?.isComplete === true) {
     const counted = [...headers, ...collections.flatMap(([, header]) => space(elementSpace(header)))];
     expect(state.bound.size.bytes).toBe(
@@ -92,7 +92,7 @@ export function checkRecords(shard: Shard): void {
     expect(space(state.bound.size.space)).toHaveLength(collections.length);
   }
 
-  // R5 (and R3, because two owners would make the numbers differ): nothing else is there.
+  // RC5 (and RC3, because two owners would make the numbers differ): nothing else is there.
   const garbage = state.garbage.map(({ epoch }) => keySpaceOf(epoch));
   const garbageHeaders = garbage.flatMap((space) => [...(records.spaces.get(space)?.values() ?? [])]);
   const owners = [...collections.map(([, header]) => header), ...garbageHeaders.filter(isCollection)];

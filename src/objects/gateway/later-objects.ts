@@ -1,4 +1,4 @@
-/** Replicated objects that have a later `version` than the gateway's class (../classes/releases/SPEC.md, D9). */
+/** Replicated objects that have a later `version` than the gateway's class (../classes/releases/SPEC.md, DP9). */
 import { isTransient } from "../../client/watch/waiting.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { TimerHandle } from "../../core/world.ts";

@@ -1,4 +1,4 @@
-/** Notices a rollback across a `version`, after which no server can load some objects (../classes/releases/SPEC.md, D9). */
+/** Notices a rollback across a `version`, after which no server can load some objects (../classes/releases/SPEC.md, DP9). */
 import { versionOf } from "../../api/objects/served.ts";
 import * as directoryCalls from "../../api/types/directory/calls.ts";
 import { isTransient } from "../../client/watch/waiting.ts";

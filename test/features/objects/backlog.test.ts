@@ -1,4 +1,4 @@
-/** Nodes report a backlog of served objects truly (src/objects/served/schedule/SPEC.md, W4 and W5). */
+/** Nodes report a backlog of served objects truly (src/objects/served/schedule/SPEC.md, SW4 and SW5). */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ALARMS_KEY, INDEX_OFFSETS } from "../../../src/api/objects/served.ts";
 import { sumUp } from "../../../src/cli/admin/object/waiting-summary.ts";

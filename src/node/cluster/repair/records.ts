@@ -48,7 +48,7 @@ export function indexEntriesOf(key: string, header: Header, epoch: number): Path
 export const isFlat = (header: Header): boolean =>
   headerType(header) === TYPES.hash.code || headerType(header) === TYPES.set.code;
 
-/** The numbers of records that a shard's meta keeps (R4, R6). */
+/** The numbers of records that a shard's meta keeps (RC4, RC6). */
 export const TOTALS = ["keys", "collections", "sessions", "idempotencyKeys"] as const;
 export type Totals = Record<(typeof TOTALS)[number], number>;
 

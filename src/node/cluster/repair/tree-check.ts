@@ -1,5 +1,5 @@
 /**
- * Checks the main tree of a list, sorted set or stream (T2 and T3 of data/engine/tree/RECORDS.md). An older page leaves
+ * Checks the main tree of a list, sorted set or stream (TR2 and TR3 of data/engine/tree/RECORDS.md). An older page leaves
  * the number of records as it is, but contradicts its parent, its children, or a sorted set's member records.
  */
 import { TYPES } from "../../../api/types/table.ts";

@@ -1,5 +1,5 @@
 /**
- * Bounds what a keyspace keeps of its deploys (SPEC.md, D6). Entries that no program renews are deleted. A timer, a
+ * Bounds what a keyspace keeps of its deploys (SPEC.md, DP6). Entries that no program renews are deleted. A timer, a
  * caller or a rollback may still name their release, so the *history* keeps a digest of each, and when it first ran.
  */
 import { bytesOfText } from "../../../api/objects/messages.ts";
@@ -82,7 +82,7 @@ function neededIn(all: readonly Published[], now: number): Set<Published> {
   ]);
 }
 
-/** A server may outlast the gateways that had its build, and D4 compares their pages with those of other builds. */
+/** A server may outlast the gateways that had its build, and DP4 compares their pages with those of other builds. */
 function lastPagesOfServers(all: readonly Published[], recent: readonly Published[]): Published[] {
   const entries = ofKind(all, PAGES).sort((a, b) => b.last - a.last);
   return ofKind(recent, SERVES).flatMap((server) => {

@@ -1,5 +1,5 @@
 /**
- * The highest `version` with which an object of a keyspace is known to be stored (SPEC.md, D9). The record names one
+ * The highest `version` with which an object of a keyspace is known to be stored (SPEC.md, DP9). The record names one
  * such object, so that a reader can check whether it still holds, without a scan.
  */
 import { bytesOfText } from "../../../api/objects/messages.ts";

@@ -1,4 +1,4 @@
-/** Pages at an old gateway, after a server without traffic has migrated their object (SPEC.md, D4). */
+/** Pages at an old gateway, after a server without traffic has migrated their object (SPEC.md, DP4). */
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
 import { served, table, type TablePage } from "../../../entries/client.ts";

@@ -1,6 +1,6 @@
 /**
  * A page can lose IndexedDB for the rest of its life, as in WebKit when the network process ends, while later pages
- * still find its calls there. It then notes in localStorage what it has done with them (../SPEC.md, K9).
+ * still find its calls there. It then notes in localStorage what it has done with them (../SPEC.md, PK9).
  */
 import { type CallStore, idOf, type StoredCall } from "./store.ts";
 

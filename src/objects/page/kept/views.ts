@@ -1,5 +1,5 @@
 /**
- * Keeps the views of one login in the browser, for pages that are offline (../SPEC.md, K7 and K8). A prediction is a
+ * Keeps the views of one login in the browser, for pages that are offline (../SPEC.md, PK7 and PK8). A prediction is a
  * function, which ends with its page, so a view is stored as it was shown.
  */
 import type { ListState } from "../../gateway/protocol/messages.ts";

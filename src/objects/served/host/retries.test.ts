@@ -1,4 +1,4 @@
-/** Waiting work is noted, and an operator's retry or discard takes effect once (../schedule/SPEC.md, W1 to W3). */
+/** Waiting work is noted, and an operator's retry or discard takes effect once (../schedule/SPEC.md, SW1 to SW3). */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
 import { bytesOfText, textOf } from "../../../api/objects/messages.ts";

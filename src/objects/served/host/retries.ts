@@ -1,6 +1,6 @@
 /**
  * An operator's retry or discard of waiting work. It runs as a call of the object, so it commits with its reply, and
- * takes effect once (../schedule/SPEC.md, W3).
+ * takes effect once (../schedule/SPEC.md, SW3).
  */
 import type { Action } from "../../../api/objects/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";

@@ -158,7 +158,7 @@ export class TaskRunner {
       this.#end(this.#object.scheduleRunner.keepTime(run, running.loaded), running.loaded, AGAIN);
   }
 
-  /** Commits that a timer is running, before nodes would list it as overdue (../schedule/SPEC.md, W5). */
+  /** Commits that a timer is running, before nodes would list it as overdue (../schedule/SPEC.md, SW5). */
   noteLongRun(): void {
     if (this.running === null || this.running.isStale) return;
     const { task, run, loaded } = this.running;

@@ -1,6 +1,6 @@
 /**
  * Finds the entries in the index of waiting objects that no longer hold, as a failed commit leaves them. Unlike those
- * of timers, they never become due. The object's owner removes such an entry (../schedule/SPEC.md, W2).
+ * of timers, they never become due. The object's owner removes such an entry (../schedule/SPEC.md, SW2).
  */
 import { servedProgress } from "../../../api/objects/served.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";

@@ -192,7 +192,7 @@ export class Deploys {
     });
   }
 
-  /** The object is stored with this server's version. Gateways of earlier versions learn of the first such (D9). */
+  /** The object is stored with this server's version. Gateways of earlier versions learn of the first such (DP9). */
   onStored(object: string): void {
     const { version } = this.#backend.definition;
     if (version === 1 || this.#hasRecordedVersion) return;
@@ -356,7 +356,7 @@ export class Deploys {
     return error ?? false;
   }
 
-  /** The later builds of this release that suit the task better. It never waits for one (D7). */
+  /** The later builds of this release that suit the task better. It never waits for one (DP7). */
   #betterBuilds(needs: Needs, able: readonly Server[], all: readonly Published[]): Server[] {
     const { definition } = this.#backend;
     const [own, { asked }] = [definition.release, needs];

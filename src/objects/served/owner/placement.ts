@@ -1,5 +1,5 @@
 /**
- * Keeps objects with the release that uses them (../../classes/releases/SPEC.md, D8). The directory gives an object to
+ * Keeps objects with the release that uses them (../../classes/releases/SPEC.md, DP8). The directory gives an object to
  * any server, so a release without traffic would otherwise take objects from the pages of another, and migrate them.
  */
 import type { Published } from "../../../api/objects/published.ts";

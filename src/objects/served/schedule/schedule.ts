@@ -60,7 +60,7 @@ export class Schedule {
     return !this.sent.isEmpty || !this.inbox.isEmpty;
   }
 
-  /** Whether it holds nothing but its inbox's horizon. Work and upkeep have a wake (A2). */
+  /** Whether it holds nothing but its inbox's horizon. Work and upkeep have a wake (SA2). */
   get isEmpty(): boolean {
     return (
       !this.isKept &&

@@ -68,7 +68,7 @@ export class LoadedState {
   format: number;
   readonly #backend: Backend;
   #replies: ReplyTable | string;
-  /** Outlasts a dropped schedule, so that a late copy of a message does not run (../schedule/SPEC.md, M3). */
+  /** Outlasts a dropped schedule, so that a late copy of a message does not run (../schedule/SPEC.md, SM3). */
   #inboxHorizon = 0;
   #token = 0;
   /** As of the last call that ended. */

@@ -1,4 +1,4 @@
-/** The two rules for what `add` and `set` store, and the warnings where they differ (T7). */
+/** The two rules for what `add` and `set` store, and the warnings where they differ (TB7). */
 import { beforeEach, expect, test, vi } from "vitest";
 import { SIGNATURES_KEY } from "../../../api/objects/served.ts";
 import { bytes, map, table } from "../../../entries/client.ts";

@@ -1,4 +1,4 @@
-/** The objects that stand for rows in one run: those that it has read or stored, and may yet change in place (T6). */
+/** The objects that stand for rows in one run: those that it has read or stored, and may yet change in place (TB6). */
 import { currentScope } from "../../state/calls/scope.ts";
 import { isObject } from "../../state/originals/relinking.ts";
 import { partOf } from "../../state/parts/part.ts";
@@ -21,7 +21,7 @@ export interface HeldRow {
   readonly contents: Contents;
   /** The objects that were made by decoding it, and so are not the program's own. Null until the row is read. */
   readonly decoded: Contents | null;
-  /** What the row has in the place of objects that belong elsewhere (T7). */
+  /** What the row has in the place of objects that belong elsewhere (TB7). */
   readonly copies: ReadonlyMap<unknown, unknown> | undefined;
   /** The method that has passed the value to `add` or `set`. Undefined for a value that was read from this row. */
   readonly storedBy?: string | undefined;

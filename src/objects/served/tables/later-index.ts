@@ -1,4 +1,4 @@
-/** Lets a read-only generator use an index that was finished after the revision that it sees (SPEC.md, T1). */
+/** Lets a read-only generator use an index that was finished after the revision that it sees (SPEC.md, TB1). */
 import { isUsable, type StoredTable } from "../../../api/objects/tables.ts";
 import { decodeRow, encodeRow, named } from "./catalog.ts";
 import type { Tables } from "./draft.ts";

@@ -34,7 +34,7 @@ const BYTES_PER_COMMIT = 512 * 1024;
 export interface Migrated {
   readonly state: ObjectState;
   readonly tables: StoredTables | undefined;
-  /** The rows that have come from the state. They are written ahead of the commit that makes them a table (T4). */
+  /** The rows that have come from the state. They are written ahead of the commit that makes them a table (TB4). */
   readonly imported: readonly Fields[];
 }
 

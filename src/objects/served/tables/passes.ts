@@ -1,4 +1,4 @@
-/** When a table needs a pass over its rows, and what the end of one proves (SPEC.md, T9). */
+/** When a table needs a pass over its rows, and what the end of one proves (SPEC.md, TB9). */
 import type { StoredTable, StoredTables } from "../../../api/objects/tables.ts";
 import type { TableDeclaration } from "../../classes/table.ts";
 import { MissingStepError } from "../../state/steps.ts";

@@ -1,4 +1,4 @@
-/** The tables of a loaded object as a series of revisions, each of which can be read while later ones commit (T1). */
+/** The tables of a loaded object as a series of revisions, each of which can be read while later ones commit (TB1). */
 import { bytesOfText, textOf } from "../../../api/objects/messages.ts";
 import {
   fieldRange,
@@ -23,7 +23,7 @@ export const MAX_FIELDS_PER_READ = 100;
 export const MAX_PREFETCHED_PER_CALL = 8;
 /** What one read fetches for waiting calls, judged by the table's average row. */
 const MAX_PREFETCHED_BYTES = 1024 * 1024;
-/** Beyond so many unread old rows, or bytes of new ones, in uncommitted revisions, calls wait for the reads (T11). */
+/** Beyond so many unread old rows, or bytes of new ones, in uncommitted revisions, calls wait for the reads (TB11). */
 const MAX_UNREAD_ROWS = 256;
 const MAX_UNCOMMITTED_BYTES = 2 * 1024 * 1024;
 /** Only the rows that a call replaces are asked for in such numbers. They are in memory until it has committed. */

@@ -1,4 +1,4 @@
-/** Rows of the latest revision that an object keeps while calls wait in its queue (T12). */
+/** Rows of the latest revision that an object keeps while calls wait in its queue (TB12). */
 import type { Text } from "./catalog.ts";
 
 const MAX_BYTES = 4 * 1024 * 1024;

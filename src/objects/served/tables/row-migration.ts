@@ -1,4 +1,4 @@
-/** What a table's `migrate` makes of rows, and which indexes it leaves as they are (SPEC.md, T9). */
+/** What a table's `migrate` makes of rows, and which indexes it leaves as they are (SPEC.md, TB9). */
 import { type StoredIndex, type StoredTable, valueInRow, versionOfRow } from "../../../api/objects/tables.ts";
 import { decodeValue } from "../../classes/encoding.ts";
 import type { TableDeclaration, TableEntry } from "../../classes/table.ts";

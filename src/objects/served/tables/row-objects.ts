@@ -1,6 +1,6 @@
 /**
  * Gives a run that may write one object for each row, which is the same for all runs that hold the row at a time
- * (T6).
+ * (TB6).
  */
 import { versionOfRow } from "../../../api/objects/tables.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -246,7 +246,7 @@ export class RowObjects {
     this.#borrowed.clear();
   }
 
-  // What only generators need (T8)
+  // What only generators need (TB8)
 
   beforeRead(rows: number): void {
     this.#held.largestRead = Math.max(this.#held.largestRead, rows);

@@ -1,4 +1,4 @@
-/** Tells the author of a class where `add` and `set` may store something other than was meant (T7). */
+/** Tells the author of a class where `add` and `set` may store something other than was meant (TB7). */
 import { getOrInsert } from "../../../core/algorithms/maps.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { mayExpectCopies } from "../../compat/classes/copied-rows.ts";

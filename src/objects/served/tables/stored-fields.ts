@@ -1,4 +1,4 @@
-/** Reads the fields of tables from the cluster, and makes sure that this owner wrote or loaded what it finds (T2). */
+/** Reads the fields of tables from the cluster, and makes sure that this owner wrote or loaded what it finds (TB2). */
 import type { StoredTables } from "../../../api/objects/tables.ts";
 import type { Call } from "../../../api/types/call.ts";
 import { RETRY_MS } from "../../../client/directory/remote.ts";

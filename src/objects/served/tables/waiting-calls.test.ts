@@ -1,4 +1,4 @@
-/** The reads and commits of calls that wait at one object (T11 and T12). */
+/** The reads and commits of calls that wait at one object (TB11 and TB12). */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { served, servedContext, table } from "../../../entries/client.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";

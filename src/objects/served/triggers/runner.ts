@@ -98,7 +98,7 @@ export class TriggerRunner implements Triggers {
     if (!outcome.ok) throw outcome.thrown;
   }
 
-  // Commits that are held open (R2)
+  // Commits that are held open (TG2)
 
   get isHolding(): boolean {
     return this.#held.length > 0;
@@ -168,7 +168,7 @@ export class TriggerRunner implements Triggers {
     release(this.failure);
   }
 
-  // The backlog (R3)
+  // The backlog (TG3)
 
   resume(retriesNow = false): void {
     if (retriesNow) for (const pace of this.#paces.values()) pace.retryAt = 0;

@@ -22,7 +22,7 @@ export interface Result {
   /** Forgets what the changes touch, and returns whether there was any. */
   invalidate(changes: Changes): boolean;
   /**
-   * Computes what it lacks, and what is `unseen` by the reader and stems from an earlier snapshot (N7). Never
+   * Computes what it lacks, and what is `unseen` by the reader and stems from an earlier snapshot (NV7). Never
    * rejects.
    */
   outcomeAt(snapshot: Snapshot, extent: Extent, unseen: Unseen): Promise<Outcome>;

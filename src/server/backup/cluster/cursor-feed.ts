@@ -219,7 +219,7 @@ export class CursorFeed {
     };
   }
 
-  /** Sets of keyspaces that may share transactions, or between which keys have moved (B19). */
+  /** Sets of keyspaces that may share transactions, or between which keys have moved (BK19). */
   #links(keyspaces: readonly KeyspaceInfo[], marks: readonly SourceMark[]): string[][] {
     const { followed } = this.#cursor;
     const { groups } = accessOf(this.#holder.node).catalog;

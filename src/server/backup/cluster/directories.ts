@@ -1,4 +1,4 @@
-/** What a restore changes in the directories that the cluster already has (../SPEC.md, B20 and B22). */
+/** What a restore changes in the directories that the cluster already has (../SPEC.md, BK20 and BK22). */
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { servedKey, serversKeyOf } from "../../../api/objects/served.ts";
 import { BATCH } from "../../../api/types/directory/limits.ts";

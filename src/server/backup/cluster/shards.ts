@@ -114,7 +114,7 @@ export function reachableReplicas(
   };
 }
 
-/** A merging replica that lags has a state of the past, with keys that were deleted long ago (B24). */
+/** A merging replica that lags has a state of the past, with keys that were deleted long ago (BK24). */
 export const firstCaughtUp = (
   node: KvorumNode,
   { group }: ShardInfo,

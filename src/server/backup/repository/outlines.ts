@@ -166,7 +166,7 @@ export class Outlines {
     return this.#outlines[index]!.keyspaces.find(({ spec }) => spec.name === name);
   }
 
-  /** The keyspace in the last moment that has it, and lacks none of the needed ones that are linked to it (B19). */
+  /** The keyspace in the last moment that has it, and lacks none of the needed ones that are linked to it (BK19). */
   async #lastKept(name: string, time: number, isNeeded: IsNeeded): Promise<KeptKeyspace | null> {
     const from = this.#indexOf(time);
     const { linkedTo = [] } = this.#entryOf(name, from) ?? {};

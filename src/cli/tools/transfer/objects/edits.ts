@@ -1,7 +1,7 @@
 /**
  * Puts an edited export in the place of an object that has triggers. Its fields are what the triggers have made of the
  * exported rows. If the stored rows are still those, the triggers need only get the rows that differ in the file, as a
- * backlog of changed rows (src/objects/served/triggers/SPEC.md, R3).
+ * backlog of changed rows (src/objects/served/triggers/SPEC.md, TG3).
  */
 import { PROGRESS_FIELD, progressOf } from "../../../../api/objects/served.ts";
 import { rowText, tableField } from "../../../../api/objects/tables.ts";

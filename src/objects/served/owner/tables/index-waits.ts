@@ -1,4 +1,4 @@
-/** What waits for an index that cannot answer yet, without holding up its object (../../tables/SPEC.md, T10). */
+/** What waits for an index that cannot answer yet, without holding up its object (../../tables/SPEC.md, TB10). */
 import type { StoredTables } from "../../../../api/objects/tables.ts";
 import type { Millis } from "../../../../core/replication/machine.ts";
 import { isLeave } from "../../../classes/visit-calls.ts";

@@ -1,5 +1,5 @@
 /**
- * Predicts the keys that waiting calls will read (../../tables/SPEC.md, T12). If `vote("ada", 7)` reads the row
+ * Predicts the keys that waiting calls will read (../../tables/SPEC.md, TB12). If `vote("ada", 7)` reads the row
  * `7/ada`, then a waiting `vote("bob", 9)` will probably read `9/bob`. A wrong prediction changes no result.
  */
 import { textOf } from "../../../../api/objects/messages.ts";

@@ -39,7 +39,7 @@ export interface RowChange {
   readonly writer?: Writer | undefined;
 }
 
-/** Changes whose commit is held open until their old rows are read and their trigger has run (R2). */
+/** Changes whose commit is held open until their old rows are read and their trigger has run (TG2). */
 export interface HeldChanges {
   readonly name: string;
   readonly depth: number;

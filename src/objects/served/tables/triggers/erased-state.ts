@@ -1,4 +1,4 @@
-/** Keeps the fields of an erased object until its triggers have got the removal of all its rows (../../triggers/SPEC.md, R5). */
+/** Keeps the fields of an erased object until its triggers have got the removal of all its rows (../../triggers/SPEC.md, TG5). */
 import { type StoredTables, tableField } from "../../../../api/objects/tables.ts";
 import { ObjectState } from "../../../classes/object-state.ts";
 import type { Backend } from "../../base/backend.ts";

@@ -1,4 +1,4 @@
-/** Keeps a trigger from mistaking a row of an earlier version for one of its own (R6). */
+/** Keeps a trigger from mistaking a row of an earlier version for one of its own (TG6). */
 import { versionOfRow } from "../../../../api/objects/tables.ts";
 import type { TableDeclaration } from "../../../classes/table.ts";
 import { isObject } from "../../../state/originals/relinking.ts";

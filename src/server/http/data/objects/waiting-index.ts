@@ -1,6 +1,6 @@
 /**
  * Finds the objects in which work may wait, in an index that changes while it is read
- * (src/objects/served/schedule/SPEC.md, W4).
+ * (src/objects/served/schedule/SPEC.md, SW4).
  */
 import { textOf } from "../../../../api/objects/messages.ts";
 import { ALARMS_KEY, INDEX_OFFSETS } from "../../../../api/objects/served.ts";
