@@ -11,18 +11,25 @@
  * and synced to a file for each node, and small writes to another. `KVORUM_DIST` names the `dist` folder of another
  * build.
  *
+ *   node bench/large-values.mjs --only documents --sizes 1 --nodes 3 [--writes 350000] [--rounds 3] BUILD BUILD …
+ *
+ * `documents` compares builds on JSON under keys that would hold 1 GiB. `--writes` counts values of 1 KiB; as many
+ * come first, pipelined, to warm up. The builds take turns, and each turn includes the compactions that it leaves
+ * behind. A BUILD is a `dist` folder, with any options of its nodes: "dist --limits-memory-bytes 512MiB".
+ *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { randomFillSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
 import { connect } from "node:net";
-import { join } from "node:path";
+import { join, resolve as absolute } from "node:path";
 import { Cluster, profileFlags, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
+import { generate } from "./lib/generator.mjs";
 import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
-import { mib, table } from "./lib/table.mjs";
+import { mib, table, whole } from "./lib/table.mjs";
 
 /**
  * @import { BenchNode } from "./lib/cluster.mjs"
@@ -38,6 +45,9 @@ const flags = readFlags({
   only: "disk,cpu,load,beside",
   rate: 12,
   prof: undefined,
+  writes: 350_000,
+  rounds: 3,
+  positionals: [],
 });
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -398,3 +408,79 @@ const WAITS = [
   "to the same shard",
 ];
 if (waits.length > 0) console.log(`\n${table(["nodes", `${flags.rate} MB/s of`, ...WAITS], waits)}`);
+
+/** Nodes that take less CPU in this time have ended their compactions. */
+const IDLE = { ms: 500, cpuUs: 120_000 };
+
+/** A cluster under a load of documents, and what that has cost so far. */
+class DocumentLoad {
+  sums = { writes: 0, seconds: 0, cpu: 0, p99: 0, memory: 0, disk: 0, samples: 0 };
+
+  /**
+   * @param {Cluster} cluster
+   * @param {number} bytes
+   */
+  constructor(cluster, bytes) {
+    this.cluster = cluster;
+    this.shape = { keys: Math.ceil((1e6 * KIB) / bytes), valueBytes: bytes, json: true, clients: 64 };
+  }
+
+  /** @type {(writesOfKib: number, pipeline?: number) => ReturnType<typeof generate>} */
+  async write(writesOfKib, pipeline = 1) {
+    const ports = [(await this.cluster.leader()).resp];
+    const requests = Math.ceil((writesOfKib * KIB) / this.shape.valueBytes);
+    const result = await generate({ ...this.shape, ports, requests, pipeline, seconds: Infinity });
+    for (let before = 0; this.cluster.cpuOfAll().all - before > IDLE.cpuUs; await sleep(IDLE.ms))
+      before = this.cluster.cpuOfAll().all;
+    return result;
+  }
+
+  /** Size on disk and memory rise and fall with compactions, so they are sampled throughout. */
+  async turn() {
+    const { cluster, sums } = this;
+    const sample = () => {
+      for (const node of cluster.nodes) {
+        sums.memory = Math.max(sums.memory, cluster.memory(node).own);
+        sums.disk += cluster.disk(node).all;
+        sums.samples++;
+      }
+    };
+    const [before, sampling] = [cluster.cpuOfAll().all, setInterval(sample, 1000)];
+    const { ops, seconds, p99 } = await this.write(flags.writes / flags.rounds);
+    clearInterval(sampling);
+    sample();
+    const cpu = cluster.cpuOfAll().all - before;
+    console.error(`${cluster.main}: ${whole(ops / seconds)} writes/s, ${whole(cpu / ops)} µs`);
+    sums.cpu += cpu;
+    sums.writes += ops;
+    sums.seconds += seconds;
+    sums.p99 = Math.max(sums.p99, p99);
+  }
+
+  cells() {
+    const { writes, seconds, cpu, p99, memory, disk, samples } = this.sums;
+    return [...[writes / seconds, cpu / writes, p99 / 1000].map(whole), mib(disk / samples), mib(memory)];
+  }
+}
+
+/** @type {(nodes: number, bytes: number) => Promise<Cell[][]>} */
+async function compareDocuments(nodes, bytes) {
+  const contenders = flags.positionals.map((build, i) => {
+    const [dist, ...serve] = build.split(" ");
+    const cluster = new Cluster({ nodes, port: flags.port + 50 * i, flags: serve, dist: absolute(dist) });
+    return new DocumentLoad(cluster, bytes);
+  });
+  for (const contender of contenders) {
+    await contender.cluster.start();
+    await contender.write(flags.writes, Math.ceil((16 * KIB) / bytes));
+  }
+  for (let round = 0; round < flags.rounds; round++)
+    for (const contender of round % 2 === 0 ? contenders : contenders.toReversed()) await contender.turn();
+  for (const { cluster } of contenders) await cluster.stop();
+  return contenders.map((each, i) => [flags.positionals[i], nodes, `${bytes / KIB} KiB`, ...each.cells()]);
+}
+
+const DOCUMENTS = ["writes/s", "CPU µs", "p99, ms", "a node's mean disk, MiB", "its peak memory, MiB"];
+for (const nodes of wanted.includes("documents") ? nodeCounts : [])
+  for (const bytes of sizes)
+    console.log(table(["build", "nodes", "JSON of", ...DOCUMENTS], await compareDocuments(nodes, bytes)));

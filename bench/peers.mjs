@@ -2,7 +2,7 @@
  * Kvorum and other stores side by side: three processes of each, which take turns under one load generator.
  *
  *   node bench/peers.mjs [--only redis,etcd,zookeeper,nats] [--loads writes,single,reads,pipelined,documents]
- *     [--rounds 3] [--seconds 5] [--port 8050]
+ *     [--rounds 3] [--seconds 5] [--port 8050] [--document-kib 1]
  *
  * docs/reference/performance.md describes the loads and what each store guarantees. scripts/install-peers.sh installs
  * the stores. `--smoke` only shows that the program works: see lib/smoke.mjs.
@@ -30,6 +30,7 @@ const flags = readFlags({
   rounds: 3,
   seconds: ROUND_SECONDS,
   port: 8050,
+  "document-kib": 1,
 });
 const PORTS_PER_STORE = 30;
 const START_TIMEOUT_MS = 90_000;
@@ -66,9 +67,15 @@ const LOADS = {
     ]);
   },
   async documents() {
+    const kib = flags["document-kib"];
     // The turns are longer, so that they include compactions.
-    const load = { keys: 1_000_000, valueBytes: 1024, json: true, seconds: 2 * flags.seconds };
-    return rateRows("writes/s of 1 KiB", await compare("documents", { ...load, kind: "upsert" }));
+    const load = {
+      keys: Math.ceil(1e6 / kib),
+      valueBytes: kib * 1024,
+      json: true,
+      seconds: 2 * flags.seconds,
+    };
+    return rateRows(`writes/s of ${kib} KiB`, await compare("documents", { ...load, kind: "upsert" }));
   },
 };
 

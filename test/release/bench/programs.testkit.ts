@@ -127,6 +127,11 @@ export const RUNS = {
       prints: /refused or late\n1 +\d/,
     },
     {
+      command:
+        "large-values.mjs dist --smoke --only documents --sizes 1 --nodes 1 --writes 200 --rounds 1 --port PORT",
+      prints: /peak memory, MiB\ndist +1 +1 KiB +\d/,
+    },
+    {
       command: "scale.mjs --smoke --keys 2000 --nodes 1 --rounds 1 --seconds 0.1 --port PORT",
       prints: /of all nodes, s \| \d/,
     },
