@@ -6,7 +6,6 @@
 import type { StoreRange } from "../../../core/world.ts";
 import type { Database } from "./database.ts";
 import { ALL_KEYS, readPage } from "./reads.ts";
-import type { WriteBuffer } from "./write-buffer.ts";
 
 export type Scan = Pick<StoreRange, "from" | "to" | "reverse">;
 
@@ -27,6 +26,10 @@ const MAX_CLEARED = 8192;
 const DRAWN_TABLES = 8;
 const MAX_REPLACED_BYTES = 16 * 1024 * 1024;
 
+/** On average, one of this many written keys is remembered while it may be in the write buffer. */
+const WRITES_PER_SAMPLE = 256;
+/** What the write buffer needs for a record, besides its key and value. */
+const ENTRY_BYTES = 32;
 /** A scan may step over this many dead records in the write buffer, which takes about a millisecond. */
 const MAX_DEAD_RECORDS = 4096;
 /** The same for tables. It exceeds a table's index and filter, which count for a range that spans its end. */
@@ -35,15 +38,30 @@ const MAX_INSPECTED = { records: 1024, bytes: 1024 * 1024 };
 
 export class Compactor {
   readonly #database: Database;
-  readonly #buffer: WriteBuffer;
+  readonly #bufferBytes: number;
   /** Oldest first. */
   #cleared: (Span & { readonly bytes: number })[] = [];
   #unsampledBytes = 0;
   #newlyClearedBytes = 0;
+  /** Oldest first; `at` is in terms of `#writtenBytes`. */
+  readonly #samples: { readonly key: Buffer; readonly at: number }[] = [];
+  #writtenBytes = 0;
+  #untilSample = 0;
 
-  constructor(database: Database, buffer: WriteBuffer) {
+  constructor(database: Database, writeBufferBytes: number) {
     this.#database = database;
-    this.#buffer = buffer;
+    this.#bufferBytes = writeBufferBytes;
+  }
+
+  /** Call for each put and deletion. Sizes on disk say nothing of the write buffer, so it is sampled. */
+  written(key: Uint8Array, valueBytes: number): void {
+    this.#writtenBytes += key.length + valueBytes + ENTRY_BYTES;
+    if (--this.#untilSample > 0) return;
+    // A fixed step could keep missing one part of regular writes.
+    this.#untilSample = WRITES_PER_SAMPLE * (0.5 + Math.random());
+    // A copy of its own, so that it keeps no shared slab alive.
+    this.#samples.push({ key: Buffer.from(new Uint8Array(key).buffer), at: this.#writtenBytes });
+    while (this.#samples[0]!.at < this.#writtenBytes - this.#bufferBytes) this.#samples.shift();
   }
 
   /** Notes a range without records, which takes `bytes` on disk. */
@@ -90,7 +108,7 @@ export class Compactor {
   async freeReplaced(): Promise<boolean> {
     const database = this.#database;
     const sizeOf = ({ from, to }: Span): Promise<number> => database.level.approximateSize(from, to);
-    const written = this.#buffer.writtenBytes;
+    const written = this.#writtenBytes;
     const manifest = await database.manifest();
     for (let i = 0; i < DRAWN_TABLES && database.isWorking; i++) {
       const from = manifest.drawKey(MIN_FREED_BYTES / 2);
@@ -108,7 +126,7 @@ export class Compactor {
       await this.compact(span);
       const freed = bytes - (await sizeOf(span));
       // Where writes replace values as fast as this frees them, they make LevelDB compact anyway.
-      return freed > 4 * (this.#buffer.writtenBytes - written);
+      return freed > 4 * (this.#writtenBytes - written);
     }
     return false;
   }
@@ -131,8 +149,11 @@ export class Compactor {
     const above = { ...ALL_KEYS, from: to, limit: 1, limitBytes: 0, valueless: true };
     const upper = reverse ? (await readPage(level, above)).entries[0]?.key : last;
     const span = { from: reverse ? (last ?? ALL_KEYS.from) : from, to: upper ?? ALL_KEYS.to };
+    const sampled = this.#samples.filter(
+      ({ key }) => key.compare(span.from) >= 0 && key.compare(span.to) < 0,
+    );
     const isDead =
-      this.#buffer.recordsBetween(span.from, span.to) > 2 * live.length + MAX_DEAD_RECORDS ||
+      sampled.length * WRITES_PER_SAMPLE > 2 * live.length + MAX_DEAD_RECORDS ||
       (await level.approximateSize(span.from, span.to)) > 2 * liveBytes + MAX_DEAD_BYTES;
     return isDead ? span : null;
   }
@@ -144,7 +165,8 @@ export class Compactor {
    */
   async compact({ from, to }: Span): Promise<void> {
     const database = this.#database;
-    await this.#buffer.flush();
+    this.#samples.length = 0;
+    await database.flush();
     await database.write((level) => {
       const batch = level.batch();
       for (let key of [from, to]) {

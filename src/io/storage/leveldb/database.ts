@@ -24,8 +24,6 @@ import { damageOfManifest, filesOfUnfinishedStore, findDamage, nullIfMissing, ve
 
 export type Settings = DatabaseOptions<Uint8Array, Uint8Array> & {
   readonly writeBufferSize: number;
-  /** Not an option of LevelDB: the size to which `write-buffer.ts` keeps the buffer while free space is short. */
-  readonly smallBufferSize: number;
   readonly maxFileSize: number;
 };
 
@@ -58,8 +56,8 @@ export class Database {
    */
   failure: DiskError | null = null;
   readonly views = new LevelViews();
-  readonly settings: Settings;
   readonly #path: string;
+  readonly #settings: Settings;
   readonly #tables: TableWatch;
   readonly #readers = new Set<Promise<void>>();
   #lastWriter: Promise<unknown> = Promise.resolve();
@@ -71,7 +69,7 @@ export class Database {
   private constructor(level: Level, path: string, settings: Settings, tables: TableWatch) {
     this.level = level;
     this.#path = path;
-    this.settings = settings;
+    this.#settings = settings;
     this.#tables = tables;
   }
 
@@ -168,7 +166,7 @@ export class Database {
   async removeUnpinned(): Promise<void> {
     const stored = (await readdir(this.#path)).filter((name) => fileNumber(name, "table") !== null);
     if (stored.length <= (await this.manifest()).tables.size) return;
-    if ((await volumeOf(this.#path)).freeBytes >= 2 * this.settings.smallBufferSize) await this.flush();
+    if ((await volumeOf(this.#path)).freeBytes >= 2 * this.#settings.writeBufferSize) await this.flush();
   }
 
   /** Whether work in the background may go on. Closing sets `failure` as well. */
@@ -183,8 +181,8 @@ export class Database {
     return this.#manifest;
   }
 
-  async hasWorkingSpace(bufferBytes = this.settings.smallBufferSize): Promise<boolean> {
-    return (await volumeOf(this.#path)).freeBytes >= WORKING_SPACE * bufferBytes;
+  async hasWorkingSpace(): Promise<boolean> {
+    return (await volumeOf(this.#path)).freeBytes >= WORKING_SPACE * this.#settings.writeBufferSize;
   }
 
   /** Reopens the store if its manifest and `LOG` have doubled, and have grown by `maxHistoryBytes`. */
@@ -194,8 +192,6 @@ export class Database {
     const grown = (await this.#historyBytes()) - this.#openedBytes;
     if (grown < Math.max(maxHistoryBytes, this.#openedBytes)) return;
     if (!(await this.drain()) || !(await this.hasWorkingSpace())) return;
-    // Writes will wait while the log is copied once and replayed twice, so it must not be a large one.
-    if (this.settings.writeBufferSize > this.settings.smallBufferSize) await this.flush();
     const manifest = new Manifest(this.#path);
     try {
       await mkdir(join(this.#path, CHECKPOINT), PRIVATE_FOLDER);
@@ -277,7 +273,7 @@ export class Database {
     const lastSequence = await this.#completeCheckpoint(manifest);
     if (lastSequence === null || !this.isWorking) return;
     const folder = join(this.#path, CHECKPOINT);
-    const settings = { ...this.settings, maxOpenFiles: CHECKPOINT_OPEN_FILES };
+    const settings = { ...this.#settings, maxOpenFiles: CHECKPOINT_OPEN_FILES };
     const original = this.level;
     this.#checkpoint = await openComplete(folder, settings, new Manifest(folder), lastSequence);
     await demandDescriptors(this.#path, OPENING_DESCRIPTORS);
@@ -301,7 +297,7 @@ export class Database {
       if (table !== null && !manifest.tables.has(table)) await rm(join(this.#path, name));
     }
     this.#tables.forgetAllBut(manifest.tables);
-    this.level = await openComplete(this.#path, this.settings, manifest, lastSequence);
+    this.level = await openComplete(this.#path, this.#settings, manifest, lastSequence);
     this.#openedBytes = await this.#historyBytes();
   }
 
@@ -357,7 +353,7 @@ async function demandRoomToCompact(path: string, settings: Settings, manifest: M
   const [levelZero, ...lower] = manifest.levels();
   const bytesOf = (tables = lower.flat()): number => tables.reduce((sum, { size }) => sum + size, 0);
   const merged = Math.min(bytesOf(), COMPACTION_TABLES * settings.maxFileSize);
-  const needed = settings.smallBufferSize + bytesOf(levelZero) + merged;
+  const needed = settings.writeBufferSize + bytesOf(levelZero) + merged;
   const { freeBytes } = await volumeOf(path);
   if (freeBytes >= needed) return;
   const advice = "enlarge the volume, or remove other files from it";

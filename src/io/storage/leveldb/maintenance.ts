@@ -1,7 +1,6 @@
 /** Decides when an open store compacts and reopens, and runs one such task at a time. */
 import type { Compactor, Scan } from "./compactor.ts";
 import type { Database } from "./database.ts";
-import type { WriteBuffer } from "./write-buffer.ts";
 
 export interface MaintenanceOptions {
   /** By how much LevelDB's manifest and `LOG` grow together before both are begun anew. */
@@ -26,7 +25,6 @@ const LONG_PIN_MS = 1000;
 
 export class Maintenance {
   readonly #database: Database;
-  readonly #buffer: WriteBuffer;
   readonly #compactor: Compactor;
   readonly #options: MaintenanceOptions;
   readonly #timer: NodeJS.Timeout;
@@ -37,15 +35,8 @@ export class Maintenance {
   #pausedUntil = 0;
 
   /** `onSplitKey` is called if the first rule of `reads.ts` has not held. */
-  constructor(
-    database: Database,
-    buffer: WriteBuffer,
-    compactor: Compactor,
-    options: MaintenanceOptions,
-    onSplitKey: () => void,
-  ) {
+  constructor(database: Database, compactor: Compactor, options: MaintenanceOptions, onSplitKey: () => void) {
     this.#database = database;
-    this.#buffer = buffer;
     this.#compactor = compactor;
     this.#options = options;
     const removeUnpinned = (): void => void this.run("unpinned", () => database.removeUnpinned());
@@ -58,7 +49,6 @@ export class Maintenance {
       });
       void this.run("history", () => this.#trimHistory());
       removeUnpinned();
-      this.shrinkBufferIfShort();
       this.freeCleared();
       this.#freeReplaced();
     };
@@ -67,7 +57,7 @@ export class Maintenance {
 
   /** Queues a task, unless one of its kind is waiting. Never rejects. */
   run(
-    kind: "history" | "scan" | "cleared" | "replaced" | "reclaim" | "unpinned" | "split" | "buffer",
+    kind: "history" | "scan" | "cleared" | "replaced" | "reclaim" | "unpinned" | "split",
     task: () => Promise<void>,
   ): Promise<void> {
     if (this.#waiting.has(kind)) return Promise.resolve();
@@ -92,10 +82,6 @@ export class Maintenance {
     this.#slowMs = 0;
     this.#pausedUntil = Infinity;
     void this.run("scan", () => this.#inspect(range, count));
-  }
-
-  shrinkBufferIfShort(): void {
-    void this.run("buffer", () => this.#buffer.shrinkIfShort());
   }
 
   freeCleared(): void {

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
 import { SeededRandom } from "../../../core/seeded-random.testkit.ts";
 import type { StoreOperation } from "../../../core/world.ts";
-import { keyOf, TABLE_BYTES, TestStore, valueOf } from "./level.testkit.ts";
+import { keyOf, TestStore, valueOf } from "./level.testkit.ts";
 
 const ROUNDS = extent({ gate: 2, soak: 6 });
 /** Each round has its own keys, which lie between those of the others. Writing a wrong key again would hide it. */
@@ -11,8 +11,6 @@ const KEYS_PER_ROUND = 200;
 const KEYS = (ROUNDS + 1) * KEYS_PER_ROUND;
 const VALUE_BYTES = 40_000;
 const RECORD_BYTES = keyOf(0).length + VALUE_BYTES;
-/** The store flushes the buffer itself while it is small, and leaves that to LevelDB later. */
-const BUFFER = { smallBufferBytes: TABLE_BYTES / 4 };
 
 test.each(seeds(extent({ gate: 1, soak: 8 })))(
   "what is overwritten or deleted beside long and short readers stays so (seed %i)",
@@ -43,7 +41,7 @@ test.each(seeds(extent({ gate: 1, soak: 8 })))(
     };
 
     let hasEverSplit = false;
-    await level.open(BUFFER);
+    await level.open();
     for (let round = 0; round <= ROUNDS; round++) {
       const long = newReader();
       const readers = [long];
@@ -60,7 +58,7 @@ test.each(seeds(extent({ gate: 1, soak: 8 })))(
       expect((await level.scan({ snapshot: long.snapshot })).found).toEqual(long.records);
       for (const { snapshot } of readers) snapshot.release();
       hasEverSplit ||= (await level.manifest()).hasEverSplit;
-      await level.open(BUFFER);
+      await level.open();
       expect((await level.scan()).found).toEqual(sorted());
       const all = Array.from({ length: KEYS }, (_, i) => i);
       expect(all.filter((i) => level.get(i) !== model.get(i))).toEqual([]);

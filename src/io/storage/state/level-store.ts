@@ -8,8 +8,8 @@
  *
  * The remaining cost is compaction, mostly caused by look-ups (see `LEVEL_DEFAULTS`). At 10,000 overwrites a
  * second, each costs 6 us of compaction without look-ups, and 52 us with as many look-ups, which takes a core
- * at full load. For such small records, write buffers of 32 and 64 MiB and tables of 32 MiB did not reduce that;
- * a 4 MiB buffer and a lower thread priority did not improve latencies.
+ * at full load. Write buffers of 32 and 64 MiB and tables of 32 MiB did not reduce that; a 4 MiB buffer and a
+ * lower thread priority did not improve latencies.
  */
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -31,7 +31,6 @@ import { openTablesUnder } from "../leveldb/open-tables.ts";
 import { ALL_KEYS, type Level, readPage, type LevelView } from "../leveldb/reads.ts";
 import { TableChecks } from "../leveldb/table-checks.ts";
 import { noteDamage } from "../leveldb/verify.ts";
-import { WriteBuffer } from "../leveldb/write-buffer.ts";
 import { Pacer, weightOf } from "../pacer.ts";
 import { NodeClock } from "../../world/node-clock.ts";
 import { LEVELDB_FLUSHES_DRIVE } from "../../world/platform/files.ts";
@@ -41,10 +40,8 @@ import { successor } from "./keys.ts";
 export interface LevelOptions extends MaintenanceOptions, OpeningReports {
   /** Uncompressed blocks kept in memory. */
   readonly cacheBytes: number;
-  /** The largest size of LevelDB's write buffer; up to two of them are in memory. */
+  /** LevelDB's write buffer; up to two of them are in memory. Larger ones make fewer, larger tables. */
   readonly writeBufferBytes: number;
-  /** Its size where a larger one does not pay (`write-buffer.ts`). */
-  readonly smallBufferBytes: number;
   readonly maxFileBytes: number;
   /**
    * False: LevelDB's sync leaves data in the drive's cache, so the store flushes the drive after each write.
@@ -69,8 +66,7 @@ export interface LevelOptions extends MaintenanceOptions, OpeningReports {
  */
 export const LEVEL_DEFAULTS: LevelOptions = {
   cacheBytes: 32 * 1024 * 1024,
-  writeBufferBytes: 64 * 1024 * 1024,
-  smallBufferBytes: 16 * 1024 * 1024,
+  writeBufferBytes: 16 * 1024 * 1024,
   maxFileBytes: 2 * 1024 * 1024,
   flushesDrive: LEVELDB_FLUSHES_DRIVE,
   maxHistoryBytes: 4 * 1024 * 1024,
@@ -119,7 +115,6 @@ async function openWatched(path: string, options: LevelOptions): Promise<Store> 
     const settings = {
       cacheSize: options.cacheBytes,
       writeBufferSize: writeBufferBytes,
-      smallBufferSize: Math.min(options.smallBufferBytes, writeBufferBytes),
       maxFileSize: options.maxFileBytes,
       maxOpenFiles: openTablesUnder(descriptorLimit()),
     };
@@ -129,7 +124,7 @@ async function openWatched(path: string, options: LevelOptions): Promise<Store> 
     // What was recovered counts as durable from now on, also a write whose process died before it flushed the
     // drive.
     await folder?.sync();
-    return new LevelStore(db, path, checks, folder, options);
+    return new LevelStore(db, path, checks, folder, { ...options, writeBufferBytes });
   } catch (error) {
     if (diskError(error, path).kind === "corrupt") checks.distrust();
     // Report the first error, which is the cause.
@@ -175,7 +170,6 @@ class LevelSnapshot implements StoreSnapshot {
 class LevelStore implements Store {
   readonly #db: Database;
   readonly #path: string;
-  readonly #buffer: WriteBuffer;
   readonly #compactor: Compactor;
   readonly #maintenance: Maintenance;
   readonly #writes: QueuedWrite[] = [];
@@ -210,11 +204,8 @@ class LevelStore implements Store {
     folder: FileHandle | null,
     options: LevelOptions,
   ) {
-    this.#buffer = new WriteBuffer(db, (error) => {
-      if (db.isWorking) options.onMaintenanceFailed(error);
-    });
-    this.#compactor = new Compactor(db, this.#buffer);
-    this.#maintenance = new Maintenance(db, this.#buffer, this.#compactor, options, () =>
+    this.#compactor = new Compactor(db, options.writeBufferBytes);
+    this.#maintenance = new Maintenance(db, this.#compactor, options, () =>
       this.#unreadable(new DiskError("io", path, SPLIT_KEY)),
     );
     this.#folder = folder;
@@ -311,7 +302,7 @@ class LevelStore implements Store {
 
   #closeNow(done: Done): void {
     this.#closing = null;
-    const closed = Promise.all([this.#checks.close(), this.#maintenance.stop(), this.#buffer.flushed])
+    const closed = Promise.all([this.#checks.close(), this.#maintenance.stop()])
       .then(() => this.#db.close())
       .finally(() => this.#folder?.close());
     this.#db.failure ??= new DiskError("io", this.#path, "the store is closed");
@@ -327,7 +318,6 @@ class LevelStore implements Store {
       return;
     }
     const finish = (error: DiskError | null): void => {
-      this.#maintenance.shrinkBufferIfShort();
       write.done(error);
       this.#startWrite();
     };
@@ -336,9 +326,7 @@ class LevelStore implements Store {
       setImmediate(() => finish(failed));
       return;
     }
-    const written = this.#buffer
-      .makeRoom()
-      .then(() => this.#db.write((level) => this.#feed(level, write.operations)));
+    const written = this.#db.write((level) => this.#feed(level, write.operations));
     void settle(written, this.#path, finish);
   }
 
@@ -356,11 +344,11 @@ class LevelStore implements Store {
           // Read once: a `CheckedPut` computes its value.
           const { key, value } = operation;
           batch.put(key, value);
-          this.#buffer.written(key, value.length);
+          this.#compactor.written(key, value.length);
           left -= weightOf(value);
         } else {
           batch.del(operation.key);
-          this.#buffer.written(operation.key, 0);
+          this.#compactor.written(operation.key, 0);
           this.#noteDeleted(operation.key);
           left--;
         }
