@@ -12,6 +12,7 @@ import { readClusterTime } from "../served/network/network.ts";
 import { contained, containRejections, logFailure } from "../state/calls/floating.ts";
 import { recordOf } from "../state/errors.ts";
 import { BusyObjects } from "./busy-objects.ts";
+import { PageSearches } from "./searches.ts";
 import { type AnyExposure, Exposed } from "./exposed.ts";
 import { forbidden, hasCode } from "./failures.ts";
 import { type ObjectName, objectKey } from "./object-name.ts";
@@ -87,6 +88,7 @@ export class GatewayCore {
   readonly revocations: Revocations;
   readonly keyspaces: readonly ObjectAccess[];
   readonly busyObjects: BusyObjects = new BusyObjects(this);
+  readonly searches: PageSearches = new PageSearches();
   readonly #db: object;
   readonly #exposed = new Map<string, Exposed>();
   readonly #presences = new Map<Exposed, Presence>();

@@ -43,6 +43,9 @@ const READ_AGAIN_MS = 500;
 /** The pauses after which `allow` is asked again for a visitor whom it has refused. */
 const REFUSED_BACKOFF: Backoff = { base: 2_000, cap: 15_000 };
 
+/** A page that is sent on again and again would otherwise never hear the results of its calls. */
+const CALLS_GRACE_MS = 250;
+
 interface SubscriptionOwner {
   readonly calls: IncomingCalls;
   markChanged(subscription: ViewSubscription): void;
@@ -520,6 +523,10 @@ export class ViewSubscription implements Viewer {
       (isOwnersRefusal &&
         session.hasRelease &&
         !(await this.#exposed.releases.runsOtherVersion(session.core.clusterClock.now())));
-    session.closeOutdated(this.request.id, !stays);
+    const { clock, searches } = session.core;
+    const sendsOn = !stays && !session.link.isLocal && searches.sendsOn(session.key, clock.now());
+    if (sendsOn && this.#owner.calls.size > 0)
+      await new Promise<void>((resolve) => void clock.setTimer(CALLS_GRACE_MS, resolve));
+    session.closeOutdated(this.request.id, sendsOn);
   }
 }

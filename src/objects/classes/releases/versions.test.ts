@@ -99,3 +99,41 @@ test.each<[string, string | undefined, TableOptions<Order>, string]>([
       expect(errors.map((error) => inspect(error))).toEqual([expect.stringMatching(/^.*during a deploy.*$/)]);
     }),
 );
+
+test("a page with a view of reshaped rows keeps its calls, and after a search its other views", () =>
+  simulate({ keyspaces: build(1, "1"), nodes: 1, seed: 1, faults: [] }, async ({ spawn, visit, sleep }) => {
+    const quietly = { release: "1", onError: () => undefined };
+    const start = (version: number, rows: TableOptions<Order>) =>
+      spawn(
+        `version ${version}`,
+        async (db) => {
+          await db.shows.serve({ onError: quietly.onError });
+          if (version > 1) await db.shows.get("gala").call.sell();
+          return gateway(db, {
+            ...quietly,
+            authenticate: () => ({ id: "ada" }),
+            objects: { shows: EXPOSED },
+          });
+        },
+        { keyspaces: build(version, "1", rows) },
+      );
+    const { shows } = visit("ada", start(1, {}), { ...quietly, onOutdated: () => undefined }).page;
+    const [total, orders] = [shows.get("gala", "total"), shows.get("gala", "lastOrders")];
+    for (const each of [total, orders]) each.subscribe(() => undefined);
+    await total.call.sell();
+    await start(2, { migrations: { 2: toCents } }).ready();
+
+    const statuses: string[] = [];
+    let slowest = 0;
+    for (let second = 0; second < 30; second++) {
+      const began = Date.now();
+      await total.call.sell();
+      slowest = Math.max(slowest, Date.now() - began);
+      await sleep(1000);
+      statuses.push(total.status);
+    }
+
+    expect(slowest).toBeLessThan(2000);
+    expect(statuses.slice(10).filter((status) => status !== "live").length).toBeLessThan(3);
+    expect(orders.status).toBe("offline");
+  }));
