@@ -121,8 +121,9 @@ async function onWebhook(db: Db, provider: Provider, body: string, signature: st
   return 200;
 }
 
-async function settle(db: Db, provider: Provider, since: Date) {
-  for await (const payment of provider.payments(since)) await record(db, payment);
+async function settle(db: Db, provider: Provider, since: Date, prefix: string) {
+  for await (const payment of provider.payments(since))
+    if (payment.show.startsWith(prefix)) await record(db, payment);
 }
 
 const sectionOf = (show: string, seat: string) => `${show}/${seat[0]}`;
@@ -281,7 +282,7 @@ test.each([
     const newcomers = [await book("A3"), await book("B1"), await book("B2")];
     await pay(unpaid);
     await send(repeatedWebhook);
-    for (let round = 0; round < 2; round++) await settle(db, provider, new Date(0));
+    for (let round = 0; round < 2; round++) await settle(db, provider, new Date(0), "acme/");
     await db.payments.resume();
     await jobsDone();
 
