@@ -2,13 +2,40 @@
 import { isUsable, type Span, type StoredTables } from "../../../api/objects/tables.ts";
 import { named } from "./catalog.ts";
 import { growthIn } from "./counts.ts";
-import { contains } from "./order.ts";
+import { compare, contains, positionOf } from "./order.ts";
 import { type Revision, stepsSince } from "./revisions.ts";
 
 /** Changes when a table is created, cleared or erased, and when an index becomes usable. */
 function shapeOf(stored: StoredTables, name: string): string {
   const table = named(stored, name);
   return JSON.stringify([table?.id, table?.indexes.map(({ field }) => isUsable(table, field))]);
+}
+
+/** What has changed between a revision and the latest. */
+interface Changed {
+  readonly latest: Revision;
+  /** Sorted. */
+  readonly touched: readonly string[];
+  /** The tables whose shape has changed. */
+  readonly reshaped: readonly string[];
+}
+
+/** Shared, so that each of thousands of views does not go through every call of a rush. */
+const changedByRevision = /* @__PURE__ */ new WeakMap<Revision, Changed>();
+
+function changedSince(revision: Revision): Changed {
+  let changed = changedByRevision.get(revision);
+  if (changed?.latest.next === null) return changed;
+  const steps = [...stepsSince(revision)];
+  const latest = steps.at(-1)?.revision ?? revision;
+  const names = [...revision.stored.tables, ...latest.stored.tables].map(({ name }) => name);
+  changed = {
+    latest,
+    reshaped: names.filter((name) => shapeOf(latest.stored, name) !== shapeOf(revision.stored, name)),
+    touched: steps.flatMap(({ touched }) => touched).sort(compare),
+  };
+  changedByRevision.set(revision, changed);
+  return changed;
 }
 
 export class TableReads {
@@ -28,19 +55,30 @@ export class TableReads {
    * kept.
    */
   isStale(): boolean {
-    if (this.#revision === null) return true;
-    const { stored } = this.#revision;
-    const isRead = (field: string): boolean =>
-      this.fields.has(field) || this.spans.some((span) => contains(span, field));
-    for (const { touched, changes, revision } of stepsSince(this.#revision)) {
-      // Until a revision is ready, it is unknown which entries it removes.
-      const isMiscounted = (span: Span): boolean => revision.ready !== null || growthIn(span, changes) !== 0;
-      this.#revision = touched.some(isRead) || this.counted.some(isMiscounted) ? null : revision;
-      if (this.#revision === null) return true;
-    }
-    const latest = this.#revision.stored;
-    if (latest !== stored && [...this.tables].some((name) => shapeOf(latest, name) !== shapeOf(stored, name)))
-      this.#revision = null;
-    return this.#revision === null;
+    const revision = this.#revision;
+    if (revision === null) return true;
+    if (revision.next === null) return false;
+    const { latest, touched, reshaped } = changedSince(revision);
+    const isStale =
+      this.#hasRead(touched) ||
+      this.counted.some((span) => isMiscounted(span, revision)) ||
+      reshaped.some((name) => this.tables.has(name));
+    this.#revision = isStale ? null : latest;
+    return isStale;
   }
+
+  #hasRead(touched: readonly string[]): boolean {
+    for (const field of this.fields) if (touched[positionOf(touched, field)] === field) return true;
+    return this.spans.some((span) => {
+      const first = touched[positionOf(touched, span.from)];
+      return first !== undefined && contains(span, first);
+    });
+  }
+}
+
+function isMiscounted(span: Span, since: Revision): boolean {
+  // Until a revision is ready, it is unknown which entries it removes.
+  for (const { changes, revision } of stepsSince(since))
+    if (revision.ready !== null || growthIn(span, changes) !== 0) return true;
+  return false;
 }
