@@ -76,7 +76,7 @@ export class Caller {
   read(
     target: Target,
     operation: ClientOperation,
-    options: ReadOptions & OfQuorum & OfClosed = {},
+    options: ReadOptions & OfQuorum & OfClosed & Pick<CallSpec, "isUrgent"> = {},
   ): Promise<Reply> {
     const { hedgeAfter } = "hedgeAfter" in options ? options : this.#defaults;
     const merging = this.#mergingKeyspace(target);
@@ -108,6 +108,7 @@ export class Caller {
         idempotency: null,
         hedgeAfter: hedgeAfter ?? null,
         failsIfClosed: options.failsIfClosed,
+        isUrgent: options.isUrgent === true,
       },
       merging ? null : (timeout) => this.read(target, operation, { ...options, timeout }),
     );

@@ -59,7 +59,8 @@ export class Revocations {
   }
 
   async #read(log: Log): Promise<void> {
-    const options = { consistency: "linearizable", timeout: READ_TIMEOUT_MS } as const;
+    // Urgent, since the gateway would take a backlog of its own client for a cluster that does not answer.
+    const options = { consistency: "linearizable", timeout: READ_TIMEOUT_MS, isUrgent: true } as const;
     for (;;) {
       const range = streamCalls.range(streamCalls.idBounds({ after: log.after }), PAGE);
       const entries = range.decode(await log.access.caller.read(...request(log.access, range), options));

@@ -1,8 +1,10 @@
 /** A rush of pages at one object starves nobody, and can be seen (../capacity/SPEC.md, CP7 and CP8). */
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { served, servedContext } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate } from "../../../entries/testing.ts";
+import { Connection } from "../../gateway/connection.ts";
+import { ServerHost } from "./host.ts";
 
 const PAGES = 24;
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
@@ -104,6 +106,34 @@ test("pages keep their share beside the program while most of their calls expire
     expect(Math.abs(rush.ofProgram - 40)).toBeLessThan(3);
     expect(errors).toHaveLength(1);
     await Promise.all([...workers, ...buyers]);
+  }));
+
+test("a gateway keeps its pages while its own client has a backlog of reads", () =>
+  simulate(world, async ({ spawn, visit }) => {
+    onTestFinished(() => void vi.restoreAllMocks());
+    const starts = vi.spyOn(ServerHost.prototype, "start");
+    const server = spawn("server", async (own) => {
+      await own.shows.serve();
+      return gateway(own, { authenticate, objects });
+    });
+    await server.ready();
+    const show = visit("buyer", server, { token: "ada" }).page.shows.get("gala");
+    await show.call.book();
+    const { caller, names } = starts.mock.contexts.at(-1) as ServerHost;
+    const { transport } = caller.driver;
+    const send = transport.send.bind(transport);
+    vi.spyOn(transport, "send").mockImplementation((...args) => void setTimeout(() => send(...args), 900));
+    const ends = vi.spyOn(Connection.prototype, "end");
+
+    const keys = [names.inside("absent")];
+    const read = { kind: "command", name: "exists", args: keys } as const;
+    const target = { kind: "keys", keyspace: names.keyspace, keys } as const;
+    await Promise.all([
+      ...times(3000, () => caller.read(target, read, { timeout: 20_000 })),
+      show.call.book(),
+    ]);
+
+    expect(ends).not.toHaveBeenCalled();
   }));
 
 test("metrics count the calls that wait and expire, and the gateway reports a busy object once", () =>
