@@ -4,7 +4,15 @@ import { FairOrder, insertTimer } from "./fair-order.ts";
 import type { CallTask, Task } from "./tasks.ts";
 
 const callOf = (id: string): CallTask =>
-  ({ kind: "call", id, origin: id, round: 0, request: { caller: id < "a" ? id : undefined } }) as CallTask;
+  ({
+    kind: "call",
+    id,
+    origin: id,
+    round: 0,
+    receivedAt: 0,
+    deadline: 100,
+    request: { caller: id < "a" ? id : undefined },
+  }) as CallTask;
 const other = (): Task => ({ kind: "timer", id: "." }) as Task;
 const textOf = (queue: readonly Task[]): string => queue.map(({ id }) => id).join("");
 
@@ -16,7 +24,7 @@ function play(events: string): { queue: Task[]; started: string } {
     if (id === ".") queue.push(other());
     else if (id !== "-" && id !== "!") order.insert(queue, callOf(id));
     else {
-      order.giveTurn(queue);
+      order.giveTurn(queue, 0);
       const task = queue.shift()!;
       if (id === "!") continue;
       order.onStart(task);
@@ -49,6 +57,25 @@ test.each([
   const [order, queue] = [new FairOrder(), [] as Task[]];
   for (const each of "AAAAAAw") order.insert(queue, callOf(each));
   expect(order.passes(queue, callOf(id))).toBe(passes);
+});
+
+test("a call on behalf of a visitor takes a turn of the pages", () => {
+  const [order, queue] = [new FairOrder(), [] as Task[]];
+  order.insert(queue, { ...callOf("c"), request: { onBehalfOf: "ada" } } as CallTask);
+  order.insert(queue, callOf("w"));
+  order.giveTurn(queue, 0);
+  expect(textOf(queue)).toBe("wc");
+});
+
+test("once a call has expired, those that are about to are passed over", () => {
+  const order = new FairOrder();
+  const queue = [100, 105, 150].map((deadline, at): Task => ({ ...callOf("ABC"[at]!), deadline }));
+  order.giveTurn(queue, 99);
+  expect(textOf(queue)).toBe("ABC");
+  order.giveTurn(queue, 100);
+  expect(queue.shift()!.id).toBe("A");
+  order.giveTurn(queue, 100);
+  expect(textOf(queue)).toBe("CB");
 });
 
 test("a timer passes only what came after it fell due", () => {

@@ -5,6 +5,7 @@
  * so a call that expires uses no turn.
  */
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
+import type { Millis } from "../../../core/replication/machine.ts";
 import { MAX_QUEUED_CALLS } from "../options.ts";
 import type { CallTask, Task } from "./tasks.ts";
 
@@ -13,9 +14,14 @@ export const LONG_QUEUE = 16;
 /** A page's call often causes further work, such as a job's result and a webhook. So much may go before each page. */
 const WORK_PER_PAGE = 2;
 
+/** Where calls expire anyway, one with less than this share of its timeout left would be answered too late. */
+const SPARE_SHARE = 0.1;
+
 type Group = "pages" | "program";
 
-const groupOf = ({ request }: CallTask): Group => (request.caller === undefined ? "program" : "pages");
+/** A page's call may also arrive through another object, such as a cart. */
+const groupOf = ({ request }: CallTask): Group =>
+  (request.caller ?? request.onBehalfOf) === undefined ? "program" : "pages";
 
 const isOf =
   (group: Group) =>
@@ -29,6 +35,7 @@ export class FairOrder {
   readonly #lastRounds: Record<Group, number> = { pages: 0, program: 0 };
   /** The program's calls that have started since a page's did. */
   #sincePage = 0;
+  #hasExpired = false;
 
   /** Whether the call would pass another one. */
   passes(queue: readonly Task[], task: CallTask): boolean {
@@ -44,11 +51,17 @@ export class FairOrder {
     queue.splice(placeOfCall(queue, task, round), 0, task);
   }
 
-  /** If a call is next, puts first the first call of the group whose turn it is. */
-  giveTurn(queue: Task[]): void {
-    if (queue[0]?.kind !== "call") return;
-    const next = queue.find(isOf(this.#sincePage < WORK_PER_PAGE ? "program" : "pages"));
-    const at = next ? queue.findIndex((other) => other.kind === "call" && other.origin === next.origin) : 0;
+  /** If a call is next, puts first the call whose turn it is, or one that has expired. */
+  giveTurn(queue: Task[], now: Millis): void {
+    const head = queue[0];
+    if (head?.kind !== "call") return;
+    const isOfGroup = isOf(this.#sincePage < WORK_PER_PAGE ? "program" : "pages");
+    const first = queue.find(isOfGroup) ?? head;
+    const isInTime = (task: Task): task is CallTask =>
+      isOf(groupOf(first))(task) && task.deadline - now > SPARE_SHARE * (task.deadline - task.receivedAt);
+    if (first.deadline <= now) this.#hasExpired = true;
+    const next = (this.#hasExpired && first.deadline > now ? queue.find(isInTime) : undefined) ?? first;
+    const at = queue.findIndex((other) => other.kind === "call" && other.origin === next.origin);
     if (at > 0) queue.unshift(...queue.splice(at, 1));
   }
 

@@ -118,7 +118,8 @@ export class TaskQueue {
 
   /** The task whose turn it is, which is then the first. */
   next(): Task {
-    if (this.waiting.length >= LONG_QUEUE) this.#order?.giveTurn(this.waiting);
+    if (this.waiting.length >= LONG_QUEUE)
+      this.#order?.giveTurn(this.waiting, this.#object.host.caller.driver.clock.now());
     return this.waiting[0]!;
   }
 
