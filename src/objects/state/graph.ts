@@ -86,6 +86,8 @@ export class Graph implements Tracker, WrittenState {
   #pins: Set<Pin> | null = null;
   /** The pin of the state after the last call that ended, which readers share. */
   #latestPin: Pin | null = null;
+  /** The transient fields that the running call has emptied. */
+  #emptied: Set<unknown> | null = null;
   /** The parts by their ids, from the first `applyPatch` on. */
   #index: Map<number, Part> | null = null;
 
@@ -120,6 +122,7 @@ export class Graph implements Tracker, WrittenState {
   /** Lets the code of this scope write, until `commit` or `rollBack`. */
   begin(scope: Scope): void {
     this.#scope = scope;
+    this.#emptied = null;
     this.#touched = scope.generator?.mirrors ?? null;
     this.#touched?.forgetRemoved();
   }
@@ -173,9 +176,15 @@ export class Graph implements Tracker, WrittenState {
     for (const pin of this.#pins) copy = pin.keep(part, copy);
   }
 
+  onEmptied(name: unknown): void {
+    if (!this.isOpen) return;
+    (this.#emptied ??= new Set()).add(name);
+    for (const pin of this.#pins ?? []) (pin.emptied ??= new Set()).add(name);
+  }
+
   /** Keeps the state of the calls that have ended, until `release`. */
   pin(): Pin {
-    const pin = (this.#latestPin ??= new Pin(this.#changes));
+    const pin = (this.#latestPin ??= new Pin(this.#changes, this.isOpen ? this.#emptied : null));
     (this.#pins ??= new Set()).add(pin);
     pin.users++;
     return pin;

@@ -27,6 +27,8 @@ export interface Tracker {
   usageOf(part: Part): Usage | undefined;
   /** Notes that a transient field is read, or was set. */
   useTransient(name: unknown): void;
+  /** Notes that a transient field was set to null or undefined. */
+  onEmptied(name: unknown): void;
 }
 
 /** Returns its argument from the constructor, so that a subclass adds its private field to that object. */

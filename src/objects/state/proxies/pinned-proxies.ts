@@ -25,6 +25,8 @@ export class PinnedProxies {
   /** The live proxies by the pinned ones, for objects that are used as keys. */
   readonly #originals = new Map<unknown, object>();
   readonly #handler: ProxyHandler<object>;
+  /** What this reader has put into the fields of `Pin.emptied`. */
+  #ownFields: Map<unknown, unknown> | null = null;
 
   /** `reads` collects what is read. */
   constructor(pin: Pin, onTransient?: (name: unknown) => void, reads?: Slots) {
@@ -36,7 +38,8 @@ export class PinnedProxies {
         const part = partOf(raw)!;
         if (part.isTransient(key)) {
           onTransient?.(key);
-          return this.proxyOf(part.tracker.transient!.get(key));
+          const fields = this.#ownFields?.has(key) === true ? this.#ownFields : part.tracker.transient!;
+          return this.proxyOf(fields.get(key));
         }
         if (key === IS_PINNED_ROOT) return part.id === 0;
         const then = this.#atKey(part, key).raw;
@@ -54,7 +57,9 @@ export class PinnedProxies {
       set: (raw, key, value) => {
         const part = partOf(raw)!;
         if (!part.isTransient(key)) refuse();
-        part.tracker.transient!.set(key, this.#originals.get(value) ?? value);
+        const fields =
+          pin.emptied?.has(key) === true ? (this.#ownFields ??= new Map()) : part.tracker.transient!;
+        fields.set(key, this.#originals.get(value) ?? value);
         return true;
       },
       defineProperty: refuse,
