@@ -19,13 +19,25 @@ class Shop {
     this.cache ??= { free: this.stock };
     return this.cache.free;
   }
+  shelves = [{ id: "top", items: 0 }];
+  byId: Map<string, { items: number }> | null = null;
+
+  _shelf(id: string): { items: number } {
+    return (this.byId ??= new Map(this.shelves.map((shelf) => [shelf.id, shelf]))).get(id)!;
+  }
+  shelve(id: string): void {
+    this._shelf(id).items++;
+  }
+  items(id: string): number {
+    return this._shelf(id).items;
+  }
   isCached(): boolean {
     return this.cache !== null;
   }
 }
 
 const keyspaces = {
-  shops: served(Shop, { shards: 1, transient: ["cache"], readOnly: ["free", "isCached"] }),
+  shops: served(Shop, { shards: 1, transient: ["cache", "byId"], readOnly: ["free", "isCached", "items"] }),
 };
 
 test.each(["during", "before"])("a reader that begins %s a call does not undo its invalidation", (when) =>
@@ -43,3 +55,13 @@ test.each(["during", "before"])("a reader that begins %s a call does not undo it
     expect([await reader.free(0), await reader.isCached()]).toEqual([8, true]);
   }),
 );
+
+test("a method can write through an index of stored objects that a reader was the first to build", () =>
+  simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
+    await db.shops.serve();
+    const { call } = db.shops.get("a");
+    await call.buy(0);
+    expect(await call.items("top")).toBe(0);
+    await call.shelve("top");
+    expect(await call.items("top")).toBe(1);
+  }));

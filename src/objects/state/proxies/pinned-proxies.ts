@@ -1,6 +1,7 @@
 /** The proxies through which one read-only method sees a pinned state. Each is made when it is first reached. */
 import { sameBytes } from "../../../core/bytes.ts";
 import { readOnlyError } from "../calls/outside-writes.ts";
+import { entriesOf, isObject, isShared } from "../originals/relinking.ts";
 import { type Part, partOf, undeclaredClassOf } from "../parts/part.ts";
 import type { Pin } from "../parts/pin.ts";
 import type { Slots } from "../parts/slots.ts";
@@ -14,6 +15,9 @@ type Callable = (...args: unknown[]) => unknown;
 
 const MUTATORS = new Set<unknown>(["set", "add", "delete", "clear", "getOrInsert", "getOrInsertComputed"]);
 
+/** A cache of stored objects has one among its first members. The search must not go through all of a library's client. */
+const MAX_SEARCHED = 256;
+
 function refuse(): never {
   throw readOnlyError();
 }
@@ -25,7 +29,7 @@ export class PinnedProxies {
   /** The live proxies by the pinned ones, for objects that are used as keys. */
   readonly #originals = new Map<unknown, object>();
   readonly #handler: ProxyHandler<object>;
-  /** What this reader has put into the fields of `Pin.emptied`. */
+  /** What this reader has put into transient fields, and would be wrong for others, since it belongs to the pin. */
   #ownFields: Map<unknown, unknown> | null = null;
 
   /** `reads` collects what is read. */
@@ -57,9 +61,13 @@ export class PinnedProxies {
       set: (raw, key, value) => {
         const part = partOf(raw)!;
         if (!part.isTransient(key)) refuse();
-        const fields =
-          pin.emptied?.has(key) === true ? (this.#ownFields ??= new Map()) : part.tracker.transient!;
-        fields.set(key, this.#originals.get(value) ?? value);
+        const live = this.#originals.get(value) ?? value;
+        if (pin.emptied?.has(key) === true || this.#holdsProxy(live))
+          (this.#ownFields ??= new Map()).set(key, live);
+        else {
+          this.#ownFields?.delete(key);
+          part.tracker.transient!.set(key, live);
+        }
         return true;
       },
       defineProperty: refuse,
@@ -89,6 +97,20 @@ export class PinnedProxies {
       if (kind === "date" && !Object.is(Number(proxy), Number(raw))) refuse();
       if (kind === "bytes" && !sameBytes(bytesIn(proxy as ArrayBufferView), raw as Uint8Array)) refuse();
     });
+  }
+
+  #holdsProxy(value: unknown): boolean {
+    const found = new Set([value]);
+    for (const holder of found) {
+      if (this.#originals.has(holder)) return true;
+      if (!isObject(holder) || partOf(holder) !== undefined || isShared(holder)) continue;
+      let left = MAX_SEARCHED / 16;
+      for (const entry of entriesOf(holder)) {
+        if (left-- === 0 || found.size >= MAX_SEARCHED) break;
+        for (const member of entry) if (isObject(member)) found.add(member);
+      }
+    }
+    return false;
   }
 
   /** The part as it was, of which only this key is read. */
