@@ -289,8 +289,8 @@ test(
     release();
     expect((await upgrade()).failed[0]!.rows).toHaveLength(20);
     expect(await call.priceOf(addedKey(1))).toBe(1);
-    await expect(call.priceOf(addedKey(ROWS))).rejects.toThrow("migrate to version 2 back");
-    await expect(call.find(-ROWS)).rejects.toThrow("migrate to version 2 back");
+    await expect(call.priceOf(addedKey(ROWS))).rejects.toThrow("migration to version 2 back");
+    await expect(call.find(-ROWS)).rejects.toThrow("migration to version 2 back");
     await deploy(3, negating());
     expect(await call.find(-ROWS)).toBe(1);
   }),
