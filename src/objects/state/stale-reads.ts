@@ -1,57 +1,86 @@
 /**
- * Finds out whether a view is certainly outdated, because of a transient field that only the owner's methods have
- * changed: it reads a changed value, lists a changed collection, or shows its size. A lookup proves nothing, since a
- * miss is harmless in a cache.
+ * Finds out whether a view has read a part of a transient field that differs at the owner. The owner says which parts
+ * do. A miss is harmless in a cache, so it counts only if the owner's answer gives the view another result.
  */
-import { type FieldUsage, growthIn } from "../../core/algorithms/field-watch.ts";
+import { type Difference, differenceIn, digestOfKey } from "../../core/algorithms/field-watch.ts";
+import { assumedDifference } from "../compat/state/old-usage.ts";
 import type { Graph } from "./graph.ts";
 import { isObject } from "./originals/relinking.ts";
 
-/** The inherited methods that a cache needs. Any other shows the contents. */
-const OF_CACHES: ReadonlySet<unknown> = new Set(["get", "has", "hasOwnProperty", "set", "delete", "clear"]);
+/** The inherited methods that do not show the whole contents. */
+const LOOKS_UP: ReadonlySet<unknown> = new Set(["get", "has", "hasOwnProperty"]);
+const WRITES: ReadonlySet<unknown> = new Set(["set", "delete", "clear"]);
 
-/** Observes one run of a view, through proxies around the values that have changed. */
+/** Observes one run of a view, through proxies around the values that differ. */
 class Probe {
   hasRead = false;
-  hasCounted = false;
-  /** The inherited methods that the view has used. */
-  readonly methods = new Set<unknown>();
-  readonly #usage: FieldUsage;
-  readonly #growthOf: (path: string) => number;
+  /** For a size, or for a key that only the owner has. */
+  hasAsked = false;
+  /** The owner has not told what the view has asked for. */
+  lacksAnswer = false;
+  hasFilled = false;
+  #answersAsOwner: boolean;
 
-  /** `growthOf` says what to add to the size of a collection. */
-  constructor(usage: FieldUsage, growthOf: (path: string) => number) {
-    this.#usage = usage;
-    this.#growthOf = growthOf;
+  constructor(answersAsOwner: boolean) {
+    this.#answersAsOwner = answersAsOwner;
   }
 
-  watched(changed: unknown, path: string): unknown {
-    // The proxy of a frozen object may return nothing but its members.
-    if (!isObject(changed) || Object.isFrozen(changed)) {
-      this.hasRead = true;
-      return changed;
+  #answer<T>(own: T, owners: T): T {
+    this.hasAsked = true;
+    return this.#answersAsOwner ? owners : own;
+  }
+
+  watched(value: unknown, difference: Difference | undefined): unknown {
+    if (difference === undefined) return value;
+    if (difference !== "replaced" && difference.added !== undefined) {
+      const [added] = difference.added;
+      // A running total of fractions is rounded otherwise than one that is computed anew.
+      this.lacksAnswer ||= typeof added !== "boolean" && !Number.isInteger(added);
+      return this.#answer(value, added);
     }
-    return new Proxy(changed, {
+    // The proxy of a frozen object may return nothing but its members.
+    if (difference === "replaced" || !isObject(value) || Object.isFrozen(value)) {
+      this.hasRead = true;
+      return value;
+    }
+    const { members, growth = 0 } = difference;
+    const at = (key: unknown): Difference | undefined => {
+      this.lacksAnswer ||= members === undefined;
+      return members?.[digestOfKey(key)];
+    };
+    const tested = <T>(key: unknown, answer: T, ifAdded: T): T => {
+      const member = at(key);
+      this.hasRead ||= member === "replaced";
+      return typeof member === "object" && member.added ? this.#answer(answer, ifAdded) : answer;
+    };
+    return new Proxy(value, {
       ownKeys: (target) => {
         this.hasRead = true;
         return Reflect.ownKeys(target);
       },
+      has: (target, key) => tested(key, Reflect.has(target, key), true),
+      getOwnPropertyDescriptor: (target, key) =>
+        tested(key, Reflect.getOwnPropertyDescriptor(target, key), { configurable: true }),
       set: (target, key, member) => Reflect.set(target, key, member),
       get: (target, key) => {
+        if (key === "size" && (target instanceof Map || target instanceof Set))
+          return this.#answer(target.size, target.size + growth);
         const member: unknown = Reflect.get(target, key);
-        const inner = `${path}.${String(key)}`;
-        if (this.#usage[inner] === true) return this.watched(member, inner);
-        if (key === "size" && (target instanceof Map || target instanceof Set)) {
-          this.hasCounted = true;
-          // A loop that evicts entries until the size is small enough has to end.
-          return target.size + (this.methods.size > 0 ? 0 : this.#growthOf(path));
-        }
         if (Array.isArray(target) && member !== undefined) this.hasRead = true;
-        if (typeof member !== "function" || key === "constructor" || Object.hasOwn(target, key))
-          return member;
-        this.methods.add(key);
-        this.hasRead ||= !OF_CACHES.has(key);
-        return member.bind(target) as unknown;
+        if (typeof member !== "function" || Object.hasOwn(target, key)) return this.watched(member, at(key));
+        if (key === "constructor") return member;
+        return (...args: unknown[]): unknown => {
+          const result: unknown = Reflect.apply(member, target, args);
+          // The owner may have dropped the entry, which is still right in a cache.
+          if (key === "get" && growth < 0 && at(args[0]) === "replaced") return result;
+          if (key === "get") return this.watched(result, at(args[0]));
+          if (LOOKS_UP.has(key)) return tested(args[0], result, true);
+          this.hasFilled ||= key === "set";
+          // A loop that evicts entries until the size is small enough has to end.
+          if (WRITES.has(key)) this.#answersAsOwner = false;
+          else this.hasRead = true;
+          return result;
+        };
       },
     });
   }
@@ -59,26 +88,23 @@ class Probe {
 
 /** Runs the view again, with a proxy in the place of the field. `runAgain` says whether its result differs. */
 export function readsChange({ transient, links }: Graph, name: string, runAgain: () => boolean): boolean {
-  const [usage, value] = [links!.usageAtOwner, transient!.get(name)];
+  const usage = links!.usageAtOwner;
+  const difference = differenceIn(usage, name) ?? assumedDifference(usage, name);
+  const value = transient!.get(name);
   const differsUnder = (probe: Probe): boolean => {
-    transient!.set(name, probe.watched(value, name));
+    transient!.set(name, probe.watched(value, difference));
     return probe.hasRead || runAgain();
   };
-  // A view that also looks into the collection may use its size to decide whether a cache is complete.
-  const dependsOn = (growthOf: (path: string) => number): boolean => {
-    const counting = new Probe(usage, growthOf);
-    return differsUnder(counting) && counting.methods.size === 0;
-  };
-  const probe = new Probe(usage, () => 0);
+  const [probe, asOwner] = [new Probe(false), new Probe(true)];
   try {
-    // As with a view that reads a clock. A further run then proves nothing.
-    const variesAnyway = differsUnder(probe);
-    if (probe.methods.has("set")) return false;
-    if (probe.hasRead || variesAnyway || !probe.hasCounted) return probe.hasRead;
-    return dependsOn(() => 1) && dependsOn((path) => growthIn(usage, path)) && !dependsOn(() => 0);
+    // A view that reads a clock differs in any two runs.
+    const isRepeatable = !differsUnder(probe);
+    if (probe.hasFilled) return false;
+    // A cache reads its size too, to bound itself, but the owner's size then gives the same result.
+    return probe.hasRead || (isRepeatable && probe.hasAsked && differsUnder(asOwner) && !asOwner.lacksAnswer);
   } catch {
-    // Unless a size has misled it, the view has passed the proxy to native code, such as `structuredClone`.
-    return !probe.hasCounted;
+    // The view has just run without the proxy, so it has passed it to native code, such as `structuredClone`.
+    return !asOwner.lacksAnswer;
   } finally {
     transient!.set(name, value);
   }

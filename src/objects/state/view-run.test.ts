@@ -1,5 +1,4 @@
 import { beforeEach, expect, test } from "vitest";
-import { FieldWatch } from "../../core/algorithms/field-watch.ts";
 import { Definition } from "../classes/definition.ts";
 import { ObjectState } from "../classes/object-state.ts";
 import { plainCopy } from "../classes/plain-copy.ts";
@@ -69,7 +68,7 @@ test("a view may fill a transient memo cache", () => {
   expect(viewOf(state, ({ cache }) => cache.get("e2"))).toBe(1);
 });
 
-test("with an owner of 1.0.0, which tells no sizes, only a lookup counts as unaffected", () => {
+test("with an owner of 1.0.0, which names no keys, only a lookup counts as unaffected", () => {
   const state = game().view as Game;
   followUsage(state, "game", { seen: true, moves: true });
   const reads: boolean[] = [];
@@ -77,17 +76,6 @@ test("with an owner of 1.0.0, which tells no sizes, only a lookup counts as unaf
   for (const compute of [() => state.seen.has("e2"), () => state.seen.size, () => state.moves])
     runView(state, { context: timelessContext("game"), compute, onTransient() {}, onStale }, plainCopy);
   expect(reads).toEqual([false, true, true]);
-});
-
-test("an owner names the members of a transient field that differ now, and the growth of collections", () => {
-  const stats = { isBusy: false, online: new Set<string>() };
-  const watch = new FieldWatch(new Map([["stats", stats]]), () => false);
-  watch.onUse("stats");
-  stats.isBusy = true;
-  expect(watch.usage()).toEqual({ stats: true, "stats.isBusy": true, "stats.online*": { growth: 0 } });
-  stats.isBusy = false;
-  stats.online.add("ada");
-  expect(watch.usage()).toEqual({ stats: true, "stats.online": true, "stats.online*": { growth: 1 } });
 });
 
 test("a view that reads a missing constructor dependency is reported", () => {

@@ -59,6 +59,8 @@ export function runView<R>(
     // Copying runs getters and `toJSON`, which may read transient fields too.
     return copy(result);
   };
+  const isAnotherStale = (name: string): boolean =>
+    [...used].some((other) => other !== name && isStale(graph, other));
   return within(scope, () => {
     try {
       const copied = run();
@@ -66,7 +68,8 @@ export function runView<R>(
         if (isStale(graph, name))
           view.onStale?.(
             name,
-            readsChange(graph, name, () => !areEqual(copied, run())),
+            // A run with the owner's answers for only one of several fields proves nothing.
+            readsChange(graph, name, () => !areEqual(copied, run()) && !isAnotherStale(name)),
           );
       return copied;
     } finally {

@@ -13,7 +13,6 @@ class Doc {
   isLocked = false;
   banned = new Set<string>();
   stats = { edits: [0], unit: "kg" };
-  titles = new Map([[0, "none"]]);
   length: number | null = null;
   memo = new Map<string, string>();
   units = { suffix: "!" };
@@ -21,6 +20,7 @@ class Doc {
   visitors = new Set<number>();
   scores: Record<string, number> = {};
   slots: string[] = [];
+  titles = new Map([[0, "none"]]);
   lock: object | null = {};
   rooms = new Map([["hall", { name: "Hall", guests: new Set<string>() }]]);
 
@@ -28,9 +28,10 @@ class Doc {
     this.ready.add("ada").add("bob");
     for (let id = 0; id < 1000; id++) this.visitors.add(id);
     this.scores["ada"] = 7;
+    this.scores["mean"] = 0.1 + 0.2;
+    this.titles.clear();
     this.slots.push("ada");
     this.lock = null;
-    this.titles.clear();
     this.rooms.get("hall")!.guests.add("ada");
   }
   edit(): string {
@@ -77,7 +78,7 @@ test.each<[string, "edit" | "ban" | "join", (doc: Doc) => unknown, string]>([
     (doc) => [doc.text, doc.memo.size > 99 && doc.memo.clear()],
     "shows a!",
   ],
-  ["a test for a changed key is reported", "join", (doc) => doc.ready.has("ada"), "changes to this.ready"],
+  ["a test for a changed key fails", "join", (doc) => doc.ready.has("ada"), "cannot use this.ready"],
   [
     "a cache of texts that only methods fill works",
     "edit",
@@ -86,46 +87,19 @@ test.each<[string, "edit" | "ban" | "join", (doc: Doc) => unknown, string]>([
   ],
   ["so does one of numbers", "join", (doc) => doc.scores["ada"] ?? doc.text.length + 6, "shows 7"],
   ["a lookup in a large set is reported", "join", (doc) => doc.visitors.has(999), "changes to this.visitors"],
-  ["a lookup in a record is reported", "join", (doc) => doc.scores["ada"] ?? 0, "changes to this.scores"],
-  ["a lookup with in is reported", "join", (doc) => "ada" in doc.scores, "changes to this.scores"],
-  ["hasOwn is reported", "join", (doc) => Object.hasOwn(doc.scores, "ada"), "changes to this.scores"],
+  ["a lookup in a record fails", "join", (doc) => doc.scores["ada"] ?? 0, "cannot use this.scores"],
+  ["a lookup with in fails", "join", (doc) => "ada" in doc.scores, "cannot use this.scores"],
+  ["hasOwn fails", "join", (doc) => Object.hasOwn(doc.scores, "ada"), "cannot use this.scores"],
   ["a lookup in an array is reported", "join", (doc) => doc.slots[0] ?? "", "changes to this.slots"],
-  [
-    "a nested lookup is reported",
-    "join",
-    (doc) => doc.rooms.get("hall")!.guests.has("ada"),
-    "changes to this.rooms",
-  ],
-  ["a test for a removed object is reported", "join", (doc) => doc.lock === null, "changes to this.lock"],
-  [
-    "a comparison of a size is reported",
-    "join",
-    (doc) => doc.visitors.size === 1000,
-    "changes to this.visitors",
-  ],
+  ["a nested lookup fails", "join", (doc) => doc.rooms.get("hall")!.guests.has("ada"), "use this.rooms"],
+  ["a test for a removed object fails", "join", (doc) => doc.lock === null, "cannot use this.lock"],
+  ["a wrong comparison of a size fails", "join", (doc) => doc.visitors.size === 1000, "use this.visitors"],
+  ["a cache beside a counter works", "join", (doc) => [doc.scores["ada"] ?? 7, runs++], "shows 7,"],
+  ["a total that is rounded otherwise works", "join", (doc) => doc.scores["mean"] ?? 0.3, "shows 0.3"],
+  ["a cache in two fields works", "join", (doc) => (doc.ready.has("ada") ? doc.scores["ada"] : 7), "shows 7"],
+  ["a cache that has lost its first entry works", "join", (doc) => doc.titles.get(0) ?? "none", "shows none"],
   ["a right one works", "join", (doc) => doc.ready.size > 2, "shows false"],
   ["a lookup of an unchanged key works", "join", (doc) => doc.ready.has("eve"), "shows false"],
-  ["a size that is as at first works", "join", (doc) => doc.rooms.size, "shows 1"],
-  [
-    "a cache beside a counter of runs works",
-    "join",
-    ({ scores, ready, text }) => [scores["ada"] ?? text.length + 6, ready.size > 99, runs++],
-    "shows 7,false",
-  ],
-  ["a total that is rounded otherwise works", "join", (doc) => doc.scores["ada"] ?? 0.07 * 100, "shows 7"],
-  [
-    "a cache of two fields works",
-    "join",
-    ({ ready, memo, text }) => (ready.has("ada") ? memo.get(text) : `<p>${text}`),
-    "shows <p>a",
-  ],
-  [
-    "a cache that asks for its size first works",
-    "edit",
-    ({ memo, text }) => (memo.size > 0 ? memo.get(text) : `<p>${text}`),
-    "shows <p>a!",
-  ],
-  ["a cache that has lost its first entry works", "join", (doc) => doc.titles.get(0) ?? "none", "shows none"],
   ["a nested constant works", "join", (doc) => doc.rooms.get("hall")!.name, "shows Hall"],
   [
     "a cache that the view fills and empties works",

@@ -42,18 +42,10 @@ const SOAKED = extent({ gate: [], soak: ["manual", "starters"] });
 const PART_LIMIT_MS = 900_000;
 
 const SPIES = "It intercepts an internal class of the release's sources, which no package exports.";
-const MAY_BE_CACHE = "A correct view with a cache does the same, so this view now runs, and is reported.";
 
 /** The tests that fail, by part and title, each with the reason why the release's result was wrong or is not public. */
 const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   objects: {
-    "a test for a changed key fails": MAY_BE_CACHE,
-    "a lookup in a record fails": MAY_BE_CACHE,
-    "a lookup with in fails": MAY_BE_CACHE,
-    "hasOwn fails": MAY_BE_CACHE,
-    "a nested lookup fails": MAY_BE_CACHE,
-    "a test for a removed object fails": MAY_BE_CACHE,
-    "a wrong comparison of a size fails": MAY_BE_CACHE,
     "that are lost or unanswered are repeated, later each time": SPIES,
     "a method that a delayed first copy runs again gets unknown for its calls, never a definite error": SPIES,
   },

@@ -172,7 +172,8 @@ export class Followers {
     const calls = cursor.wantsCalls
       ? this.#loaded.replies.lastCalls(cursor.position, position, MAX_CALLERS)
       : [];
-    return { calls, usage: cursor.wantsUsage ? this.#loaded.state.graph.links?.uses.usage() : undefined };
+    const uses = cursor.wantsUsage ? this.#loaded.state.graph.links?.uses : undefined;
+    return { calls, usage: uses?.usage(this.#loaded.calls === position) };
   }
 
   #nextHeartbeat(delay: Millis = HEARTBEAT_MS): TimerHandle {
