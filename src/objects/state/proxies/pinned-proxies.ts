@@ -1,7 +1,6 @@
 /** The proxies through which one read-only method sees a pinned state. Each is made when it is first reached. */
 import { sameBytes } from "../../../core/bytes.ts";
 import { readOnlyError } from "../calls/outside-writes.ts";
-import { entriesOf, isObject, isShared } from "../originals/relinking.ts";
 import { type Part, partOf, undeclaredClassOf } from "../parts/part.ts";
 import type { Pin } from "../parts/pin.ts";
 import type { Slots } from "../parts/slots.ts";
@@ -17,6 +16,14 @@ const MUTATORS = new Set<unknown>(["set", "add", "delete", "clear", "getOrInsert
 
 /** A cache of stored objects has one among its first members. The search must not go through all of a library's client. */
 const MAX_SEARCHED = 256;
+
+/** Runs no getter. */
+function* membersOf(holder: object): Generator {
+  if (holder instanceof Map) for (const entry of holder) yield* entry;
+  else if (holder instanceof Set || Array.isArray(holder)) yield* holder;
+  else if (!ArrayBuffer.isView(holder))
+    for (const key of Object.keys(holder)) yield Object.getOwnPropertyDescriptor(holder, key)?.value;
+}
 
 function refuse(): never {
   throw readOnlyError();
@@ -103,11 +110,11 @@ export class PinnedProxies {
     const found = new Set([value]);
     for (const holder of found) {
       if (this.#originals.has(holder)) return true;
-      if (!isObject(holder) || partOf(holder) !== undefined || isShared(holder)) continue;
+      if (typeof holder !== "object" || holder === null || partOf(holder) !== undefined) continue;
       let left = MAX_SEARCHED / 16;
-      for (const entry of entriesOf(holder)) {
+      for (const member of membersOf(holder)) {
         if (left-- === 0 || found.size >= MAX_SEARCHED) break;
-        for (const member of entry) if (isObject(member)) found.add(member);
+        found.add(member);
       }
     }
     return false;
