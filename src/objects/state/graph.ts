@@ -8,11 +8,11 @@ import { refuseLaterState } from "./calls/later-state.ts";
 import { ALL_KEYS, Overlap } from "./calls/overlap.ts";
 import { currentScope, resumedBy, type Scope } from "./calls/scope.ts";
 import { Audit, wantsAudits } from "./originals/audit.ts";
-import type { Copies } from "./originals/relinking.ts";
+import { type Copies, replaceAll } from "./originals/relinking.ts";
 import type { TransientLinks } from "./originals/transient.ts";
 import { addsData, perform, undo } from "./parts/changes.ts";
 import { Mirrors, type NativeWrites, recordMirror, resetMirror } from "./parts/mirrors.ts";
-import { type Change, type Part, partOf, reachable, type Tracker } from "./parts/part.ts";
+import { type Change, type Part, partOf, type PinnedReader, reachable, type Tracker } from "./parts/part.ts";
 import { Pin } from "./parts/pin.ts";
 import { withdrawRevision } from "./parts/revisions.ts";
 import type { Slots } from "./parts/slots.ts";
@@ -88,6 +88,8 @@ export class Graph implements Tracker, WrittenState {
   #latestPin: Pin | null = null;
   /** The transient fields that the running call has emptied. */
   #emptied: Set<unknown> | null = null;
+  /** The readers that have assigned transient fields, until other code uses those. */
+  #pinnedFields: Map<unknown, PinnedReader> | null = null;
   /** The parts by their ids, from the first `applyPatch` on. */
   #index: Map<number, Part> | null = null;
 
@@ -258,7 +260,20 @@ export class Graph implements Tracker, WrittenState {
     return this.#touched?.reached.get(part);
   }
 
+  setPinnedField(name: unknown, value: unknown, reader: PinnedReader): void {
+    this.transient!.set(name, value);
+    (this.#pinnedFields ??= new Map()).set(name, reader);
+  }
+
+  unpinField(name: unknown, pin: object | null): void {
+    const reader = this.#pinnedFields?.get(name);
+    if (reader === undefined || reader.pin === pin) return;
+    this.#pinnedFields!.delete(name);
+    replaceAll(this.transient!, name, reader.originals);
+  }
+
   useTransient(name: unknown): void {
+    this.unpinField(name, null);
     if (this.links !== null && this.#writer()?.isReadOnly !== true) this.links.onUse(name);
   }
 

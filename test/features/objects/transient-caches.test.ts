@@ -28,8 +28,23 @@ class Shop {
   shelve(id: string): void {
     this._shelf(id).items++;
   }
-  items(id: string): number {
-    return this._shelf(id).items;
+  shelveAll(): void {
+    for (const shelf of this.shelves) shelf.items++;
+  }
+  async items(id: string, delay = 0): Promise<number> {
+    const shelf = this._shelf(id);
+    await sleep(delay);
+    return shelf.items;
+  }
+  ranked: { id: string }[] = [];
+  rankedAt = -1;
+
+  ranking(): string[] {
+    if (this.rankedAt !== this.stock) [this.ranked, this.rankedAt] = [this.shelves.toReversed(), this.stock];
+    return this.ranked.map(({ id }) => id);
+  }
+  placeOf(id: string): number {
+    return this.shelves.findIndex((shelf) => shelf === this._shelf(id));
   }
   isCached(): boolean {
     return this.cache !== null;
@@ -37,7 +52,11 @@ class Shop {
 }
 
 const keyspaces = {
-  shops: served(Shop, { shards: 1, transient: ["cache", "byId"], readOnly: ["free", "isCached", "items"] }),
+  shops: served(Shop, {
+    shards: 1,
+    transient: ["cache", "byId", "ranked", "rankedAt"],
+    readOnly: ["free", "isCached", "items", "ranking"],
+  }),
 };
 
 test.each(["during", "before"])("a reader that begins %s a call does not undo its invalidation", (when) =>
@@ -62,6 +81,26 @@ test("a method can write through an index of stored objects that a reader was th
     const { call } = db.shops.get("a");
     await call.buy(0);
     expect(await call.items("top")).toBe(0);
+    expect(await call.placeOf("top")).toBe(0);
     await call.shelve("top");
     expect(await call.items("top")).toBe(1);
+  }));
+
+test("later readers find the stored objects that a reader has cached, beside the field that marks them as valid", () =>
+  simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
+    await db.shops.serve();
+    const { call } = db.shops.get("a");
+    await call.buy(0);
+    expect([await call.ranking(), await call.ranking()]).toEqual([["top"], ["top"]]);
+  }));
+
+test("an index does not freeze the state of a slow reader that has built it", () =>
+  simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db, connect, sleep: pass }) => {
+    await db.shops.serve();
+    const [{ call }, slow] = [db.shops.get("a"), (await connect()).shops.get("a").call];
+    await call.buy(0);
+    const first = slow.items("top", 1000);
+    await pass(300);
+    await call.shelveAll();
+    expect([await call.items("top"), await first]).toEqual([1, 0]);
   }));

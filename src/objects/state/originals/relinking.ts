@@ -108,6 +108,18 @@ export class Relinking {
   }
 }
 
+/** Replaces these objects wherever the field leads to them. */
+export function replaceAll(fields: AnyMap, name: unknown, replacements: ReadonlyMap<unknown, object>): void {
+  const holders = new Set<object>([fields]);
+  const replacement = (value: unknown): unknown => {
+    const result = replacements.get(value) ?? value;
+    if (isObject(result) && partOf(result) === undefined && !shared.has(result)) holders.add(result);
+    return result;
+  };
+  for (const holder of holders)
+    replaceIn(holder, entriesAt(holder, holder === fields ? [name] : null), replacement);
+}
+
 /** Returns whether there was anything to replace. */
 function replaceIn(
   holder: object,

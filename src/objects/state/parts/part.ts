@@ -29,6 +29,16 @@ export interface Tracker {
   useTransient(name: unknown): void;
   /** Notes that a transient field was set to null or undefined. */
   onEmptied(name: unknown): void;
+  /** Sets a transient field to a value that may hold the reader's proxies, as an index of stored objects does. */
+  setPinnedField(name: unknown, value: unknown, reader: PinnedReader): void;
+  /** Puts live proxies in the place of those, unless the field is about to be used under the same pin. */
+  unpinField(name: unknown, pin: object | null): void;
+}
+
+export interface PinnedReader {
+  readonly pin: object;
+  /** The live proxies by the pinned ones. */
+  readonly originals: ReadonlyMap<unknown, object>;
 }
 
 /** Returns its argument from the constructor, so that a subclass adds its private field to that object. */

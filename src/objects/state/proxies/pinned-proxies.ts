@@ -14,17 +14,6 @@ type Callable = (...args: unknown[]) => unknown;
 
 const MUTATORS = new Set<unknown>(["set", "add", "delete", "clear", "getOrInsert", "getOrInsertComputed"]);
 
-/** A cache of stored objects has one among its first members. The search must not go through all of a library's client. */
-const MAX_SEARCHED = 256;
-
-/** Runs no getter. */
-function* membersOf(holder: object): Generator {
-  if (holder instanceof Map) for (const entry of holder) yield* entry;
-  else if (holder instanceof Set || Array.isArray(holder)) yield* holder;
-  else if (!ArrayBuffer.isView(holder))
-    for (const key of Object.keys(holder)) yield Object.getOwnPropertyDescriptor(holder, key)?.value;
-}
-
 function refuse(): never {
   throw readOnlyError();
 }
@@ -36,7 +25,7 @@ export class PinnedProxies {
   /** The live proxies by the pinned ones, for objects that are used as keys. */
   readonly #originals = new Map<unknown, object>();
   readonly #handler: ProxyHandler<object>;
-  /** What this reader has put into transient fields, and would be wrong for others, since it belongs to the pin. */
+  /** What this reader has put into transient fields that a later call has emptied. */
   #ownFields: Map<unknown, unknown> | null = null;
 
   /** `reads` collects what is read. */
@@ -48,6 +37,7 @@ export class PinnedProxies {
       get: (raw, key, receiver) => {
         const part = partOf(raw)!;
         if (part.isTransient(key)) {
+          part.tracker.unpinField(key, pin);
           onTransient?.(key);
           const fields = this.#ownFields?.has(key) === true ? this.#ownFields : part.tracker.transient!;
           return this.proxyOf(fields.get(key));
@@ -69,12 +59,8 @@ export class PinnedProxies {
         const part = partOf(raw)!;
         if (!part.isTransient(key)) refuse();
         const live = this.#originals.get(value) ?? value;
-        if (pin.emptied?.has(key) === true || this.#holdsProxy(live))
-          (this.#ownFields ??= new Map()).set(key, live);
-        else {
-          this.#ownFields?.delete(key);
-          part.tracker.transient!.set(key, live);
-        }
+        if (pin.emptied?.has(key) === true) (this.#ownFields ??= new Map()).set(key, live);
+        else part.tracker.setPinnedField(key, live, { pin, originals: this.#originals });
         return true;
       },
       defineProperty: refuse,
@@ -104,20 +90,6 @@ export class PinnedProxies {
       if (kind === "date" && !Object.is(Number(proxy), Number(raw))) refuse();
       if (kind === "bytes" && !sameBytes(bytesIn(proxy as ArrayBufferView), raw as Uint8Array)) refuse();
     });
-  }
-
-  #holdsProxy(value: unknown): boolean {
-    const found = new Set([value]);
-    for (const holder of found) {
-      if (this.#originals.has(holder)) return true;
-      if (typeof holder !== "object" || holder === null || partOf(holder) !== undefined) continue;
-      let left = MAX_SEARCHED / 16;
-      for (const member of membersOf(holder)) {
-        if (left-- === 0 || found.size >= MAX_SEARCHED) break;
-        found.add(member);
-      }
-    }
-    return false;
   }
 
   /** The part as it was, of which only this key is read. */
