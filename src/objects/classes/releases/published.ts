@@ -18,7 +18,7 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { mayExpectCopies, signatureOf05 } from "../../compat/classes/copied-rows.ts";
 import { firstPublished, pruningOf } from "./pruning.ts";
-import { idOfName, isOtherBuild, type Release } from "./release.ts";
+import { idOfName, isNamed, isOtherBuild, type Release } from "./release.ts";
 
 const RETRY_MS = 1_000;
 
@@ -54,14 +54,23 @@ export const isLaterBuild = (all: readonly Published[], one: Release, other: Rel
 /** The entry of a gateway that has this release of the class, and takes the pages of the release `pages`. */
 export const pagesEntryOf = ({ id }: Release, pages: string): string => PAGES + id + idOfName(pages);
 
+function pagesOf(all: readonly Published[], release: Release): string[] {
+  const prefix = pagesEntryOf(release, "");
+  return all.flatMap(({ entry }) => (entry.startsWith(prefix) ? entry.slice(prefix.length) : []));
+}
+
 /** Whether gateways have had both releases of the class, but never for the same pages. */
 export function haveOtherPages(all: readonly Published[], one: Release, other: Release): boolean {
-  const pagesOf = (release: Release): string[] => {
-    const prefix = pagesEntryOf(release, "");
-    return all.flatMap(({ entry }) => (entry.startsWith(prefix) ? entry.slice(prefix.length) : []));
-  };
-  const [ones, others] = [pagesOf(one), pagesOf(other)];
+  const [ones, others] = [pagesOf(all, one), pagesOf(all, other)];
   return ones.length > 0 && others.length > 0 && !ones.some((pages) => others.includes(pages));
+}
+
+/** Whether the pages of `asked` have a release, and no gateway is known to take them with the version of `own`. */
+export function mayMisreadVersion(all: readonly Published[], asked: Release, own: Release): boolean {
+  if (asked.version === own.version || isNamed(asked)) return false;
+  // Entries have no version, so those of one digest prove nothing.
+  const [pages, taken] = [pagesOf(all, asked), asked.id === own.id ? [] : pagesOf(all, own)];
+  return pages.length > 0 && !pages.some((each) => taken.includes(each));
 }
 
 /** Keeps the entries of a server or a gateway recent, and prunes those of programs that have gone. */

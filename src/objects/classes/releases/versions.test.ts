@@ -137,3 +137,59 @@ test("a page with a view of reshaped rows keeps its calls, and after a search it
     expect(statuses.slice(10).filter((status) => status !== "live").length).toBeLessThan(3);
     expect(orders.status).toBe("offline");
   }));
+
+class Till {
+  price = 25;
+
+  sell(): void {
+    this.price++;
+  }
+  mayOpen(): boolean {
+    return true;
+  }
+  total(): number {
+    return this.price;
+  }
+}
+
+class NextTill extends Till {}
+
+test.each<[string, typeof Till, string | null, string]>([
+  ["no gateway has the new version", NextTill, null, "offline"],
+  ["its gateway is for other pages, and only the steps have changed", Till, "2", "offline"],
+  ["its gateway is for the same pages", NextTill, "1", "live"],
+])(
+  "pages with a release get named views of a higher version only if it is for them: %s",
+  (_, Next, pages, status) => {
+    const keyspaces = { tills: served(Till, { shards: 1 }) };
+    const migrations = { 2: (till: Till): void => void (till.price *= 100) };
+    return simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ spawn, visit, sleep }) => {
+      const onError = (): void => undefined;
+      const objects = { tills: { allow: "mayOpen", expose: ["sell"], views: { total: true } } } as const;
+      const options = { authenticate: () => ({ id: "ada" }), objects, onError };
+      const old = spawn("old", async (db) => {
+        await db.tills.serve({ onError });
+        return gateway(db, { ...options, release: "1" });
+      });
+      const total = visit("ada", old, { release: "1", onError, onOutdated: onError }).page.tills.get(
+        "a",
+        "total",
+      );
+      total.subscribe(() => undefined);
+      await total.call.sell();
+      await sleep(1000);
+
+      spawn(
+        "new",
+        async (db) => {
+          if (pages !== null) gateway(db, { ...options, release: pages });
+          await db.tills.serve({ onError });
+          await db.tills.get("a").call.sell();
+        },
+        { keyspaces: { tills: served(Next, { shards: 1, version: 2, migrations }) } },
+      );
+      await sleep(3000);
+      expect([total.status, total.view]).toEqual([status, status === "live" ? 2601 : 26]);
+    });
+  },
+);

@@ -17,6 +17,7 @@ import {
   firstServed,
   haveOtherPages,
   isLaterBuild,
+  mayMisreadVersion,
   published,
   Publisher,
 } from "../../classes/releases/published.ts";
@@ -232,7 +233,7 @@ export class Deploys {
     const ignored = ignoredIn(definition, call, forSignatures(asked, own));
     const isView = kind === "views" && method !== "";
     const isForeign = (asked.id !== "" && asked.id !== own.id) || isOtherBuild(asked, own);
-    const hasVersion = asked.version <= own.version;
+    const hasVersion = isView ? asked.version === own.version : asked.version <= own.version;
     if (!lacksMethod && !isForeign && hasVersion && ignored.length === 0) return null;
     const mismatch = isForeign && !isView ? this.#mismatchOf(call) : null;
     const runsAnyway = call.args === NO_ARGUMENTS && (request === undefined || kind === "message");
@@ -339,7 +340,7 @@ export class Deploys {
     // A build that no server has run may be this very source from another compiler.
     const isForOtherPages = firstServed(all, asked) < Infinity && haveOtherPages(all, asked, own);
     const isOtherRelease = asked.id !== own.id && (isNamed(asked) || isForOtherPages);
-    if (isView && (asked.version > own.version || isOtherRelease)) {
+    if (isView && (asked.version > own.version || isOtherRelease || mayMisreadVersion(all, asked, own))) {
       // Background work would bring the object back, and begin again each time.
       if (!loaded?.schedule?.work.all.size && (await this.placement.handsBack(object, asked))) return true;
       return outdated(
