@@ -300,3 +300,10 @@ test("fastForward lets killed processes start again before the clocks jump, beyo
     expect(Date.now()).toBeCloseTo(end, -2);
   });
 });
+
+test("faults do not shorten a short jump of fastForward, with which a test ends a lease", () =>
+  simulate({ ...CALM, faults: ["lost-replies"], seeds: 1 }, async ({ fastForward, sleep }) => {
+    const start = Date.now();
+    const [wokeAt] = await Promise.all([sleep(3000).then(() => Date.now()), fastForward(30_000)]);
+    expect(wokeAt - start).toBeCloseTo(22_000, -2);
+  }));

@@ -41,6 +41,8 @@ const VISIT_OPTIONS: OptionNames<VisitOptions> = {
 /** The ends of a `fastForward` are simulated: first open calls end, and last the processes catch up on what is due. */
 const BEFORE_SKIP_MS = 2_000;
 const AFTER_SKIP_MS = 8_000;
+/** Waiting for faults to end never shortens a jump below this, since a test may rely on it to end a lease. */
+const MIN_SKIP_MS = 60_000;
 
 export class Stage<K extends Keyspaces> {
   readonly application: Application;
@@ -141,7 +143,7 @@ export class Stage<K extends Keyspaces> {
     const left = milliseconds - BEFORE_SKIP_MS - AFTER_SKIP_MS;
     if (left <= 0) return this.#sleep(milliseconds);
     // The jump would stretch a fault of seconds beyond every timeout, also that of a process which is starting again.
-    const recovery = Math.min(left, Math.max(0, this.faults.settle() - BEFORE_SKIP_MS));
+    const recovery = Math.max(0, Math.min(left - MIN_SKIP_MS, this.faults.settle() - BEFORE_SKIP_MS));
     this.#recoveryMs += recovery;
     await this.#sleep(BEFORE_SKIP_MS + recovery);
     this.application.cluster.scheduler.skip(left - recovery);
