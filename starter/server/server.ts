@@ -35,7 +35,7 @@ export async function startServer(store: string | EmbeddedNode, pages: Handler) 
 
     const http = createServer(routes);
     app.attach(http);
-    const polls = await db.polls.serve({ name: serverName });
+    const polls = await db.polls.serve({ name: serverName, namesInMetrics: true });
     const servers = [polls];
 
     /** Hands pages and objects over to the other servers. Streamed replies get `timeout` ms to end. */

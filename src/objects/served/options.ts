@@ -48,6 +48,8 @@ export interface ObjectServerOptions<Dependencies extends unknown[] = never> {
    * rejects. It cannot delay or fail the method, and its own errors go to `onError`.
    */
   readonly trace?: TraceHook;
+  /** Whether `metrics()` names the objects at which most calls wait. Default: false, since names may be private. */
+  readonly namesInMetrics?: boolean;
 }
 
 const SERVER_OPTIONS: OptionNames<ObjectServerOptions> = {
@@ -63,6 +65,7 @@ const SERVER_OPTIONS: OptionNames<ObjectServerOptions> = {
   onError: "error",
   onStatus: "status",
   trace: "tracer tracing span",
+  namesInMetrics: "",
 };
 
 const DEFAULT_SUSPECT_AFTER_MS = 3_000;

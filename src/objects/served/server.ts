@@ -65,7 +65,7 @@ export class ObjectServer {
       objects: objects.size,
       methods: telemetry.methods,
       shortage,
-      backlog: { waiting: this.#host.waitingCalls(), waits: telemetry.waits, expired: telemetry.expired },
+      backlog: this.#host.backlog(),
     };
   }
 

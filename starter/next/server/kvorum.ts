@@ -6,7 +6,7 @@ import { connectTo, serverName } from "./cluster.ts";
 export const kvorum = nextGateway({
   connect: () => connectTo(),
   start: async (db) => {
-    const polls = await db.polls.serve({ name: serverName });
+    const polls = await db.polls.serve({ name: serverName, namesInMetrics: true });
     // With more classes, pass their servers too: polls.metrics(rooms).
     return { app: Object.assign(createApp(db), { metrics: () => polls.metrics() }), servers: [polls] };
   },

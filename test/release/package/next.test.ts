@@ -45,8 +45,8 @@ test.skipIf(lacks("chromium")).each(extent<string[]>({ gate: [], soak: ["a tarba
     await project.run("npm", install);
     edit(
       "server/kvorum.ts",
-      "await db.polls.serve({ name: serverName })",
-      `await db.polls.serve({ name: serverName }).finally(() => console.log("serving polls"))`,
+      "await db.polls.serve({ name: serverName, namesInMetrics: true })",
+      `await db.polls.serve({ name: serverName, namesInMetrics: true }).finally(() => console.log("serving polls"))`,
     );
 
     const [port] = (await freePorts(1)) as [number];

@@ -43,6 +43,7 @@ export class MethodMetrics extends Durations {
 export interface Backlog {
   /** By object, the calls that wait now. */
   readonly waiting: ReadonlyMap<string, number>;
+  readonly namesObjects: boolean;
   readonly waits: Durations;
   readonly expired: number;
 }
@@ -86,7 +87,7 @@ export function metricsText(sources: readonly MetricsSource[]): string {
     if (backlog !== undefined) {
       const byCount = [...backlog.waiting].sort(([, a], [, b]) => b - a);
       waiting.push(`{${ofClass}} ${byCount.reduce((sum, [, count]) => sum + count, 0)}`);
-      for (const [name, count] of byCount.slice(0, BUSIEST_OBJECTS))
+      for (const [name, count] of byCount.slice(0, backlog.namesObjects ? BUSIEST_OBJECTS : 0))
         busiest.push(`{${ofClass},object=${quotedLabel(name)}} ${count}`);
       waits.push(...backlog.waits.histogram(ofClass));
       expired.push(`{${ofClass}} ${backlog.expired}`);

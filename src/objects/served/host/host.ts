@@ -28,6 +28,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import type { Definition } from "../../classes/definition.ts";
+import type { Backlog } from "../../classes/telemetry/metrics.ts";
 import { hasRelay, hasWaking } from "../../compat/served/old-nodes.ts";
 import { writeAnswerTo } from "../../compat/served/old-servers.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
@@ -327,8 +328,8 @@ export class ServerHost implements HostServices {
     return this.#arriving.get(name) !== undefined;
   }
 
-  /** By object, the calls that wait anywhere in this server. Counted when asked, so that calls pay nothing for it. */
-  waitingCalls(): Map<string, number> {
+  /** Counts the calls that wait anywhere in this server only now, so that calls pay nothing for it. */
+  backlog(): Backlog {
     const counts = new Map<string, number>();
     const add = (name: string, count: number): unknown =>
       count > 0 && counts.set(name, (counts.get(name) ?? 0) + count);
@@ -337,7 +338,8 @@ export class ServerHost implements HostServices {
       add(name, this.#arriving.get(name)!.filter(isAwaitedCall).length);
     for (const objects of [this.#objects, this.#unowned])
       for (const [name, live] of objects) add(name, live.waitingCalls);
-    return counts;
+    const { waits, expired } = this.telemetry;
+    return { waiting: counts, namesObjects: this.#terms.namesInMetrics === true, waits, expired };
   }
 
   abandonCalls(): void {

@@ -108,6 +108,27 @@ test("pages keep their share beside the program while most of their calls expire
     await Promise.all([...workers, ...buyers]);
   }));
 
+test("bulk work makes no page's call expire that the object has time for", () =>
+  simulate(world, async ({ db, spawn, visit }) => {
+    const server = spawn("server", async (own) => {
+      await own.shows.serve();
+      return gateway(own, { authenticate, objects, callTimeout: 8000 });
+    });
+    await server.ready();
+    const { call } = db.shows.get("gala");
+    await call.setStep(100);
+    const rush = { isOver: false };
+    const workers = times(4, async () => {
+      while (!rush.isOver) await call.book();
+    });
+    const pages = times(2 * PAGES, (at) => visit(`buyer ${at}`, server, { token: `${at}` }).page);
+    const calls = await Promise.allSettled(pages.map(({ shows }) => shows.get("gala").call.book()));
+    rush.isOver = true;
+
+    expect(calls.filter(({ status }) => status === "rejected")).toEqual([]);
+    await Promise.all(workers);
+  }));
+
 test("a gateway keeps its pages while its own client has a backlog of reads", () =>
   simulate(world, async ({ spawn, visit }) => {
     onTestFinished(() => void vi.restoreAllMocks());
@@ -136,12 +157,21 @@ test("a gateway keeps its pages while its own client has a backlog of reads", ()
     expect(ends).not.toHaveBeenCalled();
   }));
 
+test("metrics name no object unless the server is asked to", () =>
+  simulate(world, async ({ db, until }) => {
+    const server = await db.shows.serve();
+    const calls = Promise.all(times(20, () => db.shows.get("gala").call.book()));
+    await until("calls wait", () => /^kvorum_object_calls_waiting\S* [1-9]/m.test(server.metrics()));
+    expect(server.metrics()).not.toContain("gala");
+    await calls;
+  }));
+
 test("metrics count the calls that wait and expire, and the gateway reports a busy object once", () =>
   simulate(world, async ({ db, spawn, visit, sleep: pass }) => {
     const errors: string[] = [];
     let metrics = (): string => "";
     const server = spawn("server", async (own) => {
-      const shows = await own.shows.serve();
+      const shows = await own.shows.serve({ namesInMetrics: true });
       metrics = () => shows.metrics().replaceAll('keyspace="shows",class="Show"', "…");
       const onError = (error: unknown): unknown => errors.push(String(error));
       return gateway(own, { authenticate, objects, onError, callTimeout: 2500 });

@@ -13,6 +13,8 @@ import type { CallTask, Task } from "./tasks.ts";
 export const LONG_QUEUE = 16;
 /** A page's call often causes further work, such as a job's result and a webhook. So much may go before each page. */
 const WORK_PER_PAGE = 2;
+/** Once a page's call has waited for this share of its timeout, later work no longer passes it, or it might expire. */
+const YIELDING_SHARE = 0.2;
 
 /** Where calls expire anyway, one with less than this share of its timeout left would be answered too late. */
 const SPARE_SHARE = 0.1;
@@ -27,6 +29,9 @@ const isOf =
   (group: Group) =>
   (task: Task): task is CallTask =>
     task.kind === "call" && groupOf(task) === group;
+
+const yields = ({ receivedAt, deadline }: CallTask, work: CallTask, now: Millis): boolean =>
+  work.receivedAt <= receivedAt || now - receivedAt < YIELDING_SHARE * (deadline - receivedAt);
 
 export class FairOrder {
   /** By origin, the round of the latest call. */
@@ -55,8 +60,9 @@ export class FairOrder {
   giveTurn(queue: Task[], now: Millis): void {
     const head = queue[0];
     if (head?.kind !== "call") return;
-    const isOfGroup = isOf(this.#sincePage < WORK_PER_PAGE ? "program" : "pages");
-    const first = queue.find(isOfGroup) ?? head;
+    const work = this.#sincePage < WORK_PER_PAGE ? queue.find(isOf("program")) : undefined;
+    const page = queue.find(isOf("pages"));
+    const first = work && (!page || this.#hasExpired || yields(page, work, now)) ? work : (page ?? head);
     const isInTime = (task: Task): task is CallTask =>
       isOf(groupOf(first))(task) && task.deadline - now > SPARE_SHARE * (task.deadline - task.receivedAt);
     if (first.deadline <= now) this.#hasExpired = true;
