@@ -56,16 +56,17 @@ export const isOfCommand = ({ owner }: ClosedKeys, { command, time }: RestoreRun
   owner?.command === command && owner.time === time;
 
 /**
- * Half-restored keys are finished from the same moment, or all replaced. Half-replaced keys are a mixture of two
+ * Half-restored keys are finished from the same moment, or all replaced. Only their own command may merge another
+ * moment into them, which it chooses once it cannot continue with the first. Half-replaced keys are a mixture of two
  * states, which adding the missing ones does not mend. A later backup may hold that mixture too.
  */
 export function checkUnfinished(
   keys: ClosedKeys,
   { replacedWith, closedPatterns = [], unfinished = [] }: Target,
-  replaces: boolean,
+  how: { readonly replaces: boolean; readonly merges: boolean },
   run: RestoreRun,
 ): void {
-  const [{ keyspace: name, prefix, match }, { time }] = [keys, run];
+  const [{ keyspace: name, prefix, match }, { replaces }, { time }] = [keys, how, run];
   // Other patterns may select some of the same keys, which would stay closed after this restore.
   if (closedPatterns.some((pattern) => prefix !== "" || match?.includes(pattern) === false))
     throw new BackupError(
@@ -83,8 +84,9 @@ export function checkUnfinished(
     )
       continue;
     // Only a restore that finishes all these keys may stop the one that has them.
-    if (covers(keys, closed) && (replaces || owner.time === time || closed.replacedWith !== undefined))
-      continue;
+    const isMergedAgain = how.merges && owner.command === run.command;
+    const mayFinish = replaces || owner.time === time || closed.replacedWith !== undefined || isMergedAgain;
+    if (covers(keys, closed) && mayFinish) continue;
     throw new BackupError(
       `${start === "" ? `keys of ${name}` : `the keys "${typed(start)}…"`} are being restored as of ${timeText(owner.time)}; nothing was restored`,
       `Wait for that, or finish it with its command and ${closed.replacedWith === undefined ? "--merge " : ""}--at ${timeText(owner.time)}, or give it up: kvorum keyspace reopen ${name}`,

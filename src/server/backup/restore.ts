@@ -403,7 +403,12 @@ export class Restore {
         "this cluster cannot replace keys yet",
         "Finish its upgrade to release 0.4 first.",
       );
-    checkUnfinished(keysOf(transfer), target, this.#replaces, this.#run);
+    checkUnfinished(
+      keysOf(transfer),
+      target,
+      { replaces: this.#replaces, merges: this.#plan.merges },
+      this.#run,
+    );
     const aside = `--keyspace ${saved.spec.name} --as NAME restores into a new keyspace.`;
     if (spec !== null && !fits(saved.spec, spec))
       throw new BackupError(

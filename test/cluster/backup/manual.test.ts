@@ -551,6 +551,18 @@ test("a restore that is given up in one keyspace is not continued, nor repeated 
   expect(await send("get flags:new")).toBe("v");
 });
 
+test("a backup that has caught the restore of one prefix still restores another", async () => {
+  const { cli, send } = await start();
+  await cli("restore backups --keyspace flags");
+  const line = "restore backups --prefix flags:a --replace";
+  vi.spyOn(Restores.prototype, "keys").mockRejectedValueOnce(new BackupError("the disk is full", ""));
+  await expect(cli(line)).rejects.toThrow("incomplete");
+  await cli("backup backups-t --keyspace flags");
+  await cli(line);
+  await send("del flags:b");
+  expect(await cli("restore backups-t --prefix flags:b --merge")).toContain("1 key restored");
+});
+
 test("a cluster whose keys have no owner continues by the bookmark, unless they were reopened", async () => {
   const { cli, send } = await start();
   const version = vi.spyOn(catalogState, "clusterVersion").mockReturnValue(SINCE.ownedRestores - 1);
@@ -582,10 +594,8 @@ test("a restore whose backup is removed in spite of its pin says so, and its adv
     rmSync(join(root, `backups-p/manifests/${id}.json`));
     throw new BackupError("a chunk is missing", "");
   });
-  await expect(source.cli(line)).rejects.toThrow(
-    /was removed[^]*keyspace reopen[^]*with --merge and without --at/,
-  );
-  await source.cli("keyspace reopen unpinned");
+  await expect(source.cli(line)).rejects.toThrow(/was removed[^]*with --merge and without --at/);
+  await expect(source.cli(line)).rejects.toThrow("are being restored as of");
   expect(await source.cli(`${line} --merge`)).toContain("unpinned: 1 key restored");
 });
 

@@ -207,8 +207,10 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
           await restore.check();
           const exactly = point.time === point.manifest.time ? backup.id : backup.time;
           if (replace && at !== exactly) checkComplete(manifest, halfRestoredNote, exactly);
-          // After a total loss, a copy that was being restored on the side must not hold up all other keyspaces.
-          if (!replace && unfinished === null && at === undefined && (isSource || !isWhole))
+          // After a total loss, a copy that was being restored on the side must not hold up all other keyspaces. Nor
+          // must one tenant's restore hold up another's: the backup does not say which keys it lacks.
+          const mayLackKeys = (isSource || !isWhole) && (prefix ?? match ?? object) === undefined;
+          if (!replace && unfinished === null && at === undefined && mayLackKeys)
             checkComplete(manifest, incompleteNote, exactly);
           const { keyspaces: names, pendingWork, countingTables } = restore;
           const forecast = pendingWork.length > 0 && { pendingWork };
