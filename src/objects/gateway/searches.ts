@@ -4,10 +4,11 @@
  */
 import { RecentMap } from "../../core/algorithms/bounded-maps.ts";
 import type { Millis } from "../../core/replication/machine.ts";
+import { SEARCH_MS } from "./protocol/messages.ts";
 
 const KNOWN_PAGES = 16_384;
 /** By then the page has called `onOutdated`. Afterwards, it keeps each connection for as long. */
-const SEARCH_MS = 9000;
+const SLOW_AFTER_MS = SEARCH_MS + 500;
 /** A refusal after so long without one begins a new search. */
 const ENDED_MS = 60_000;
 
@@ -18,7 +19,7 @@ export class PageSearches {
   sendsOn(page: string, now: Millis): boolean {
     const known = this.#byPage.peek(page);
     const { began, sentOn } = known && now - known.sentOn < ENDED_MS ? known : { began: now, sentOn: now };
-    if (now - began >= SEARCH_MS && now - sentOn < SEARCH_MS) return false;
+    if (now - began >= SLOW_AFTER_MS && now - sentOn < SLOW_AFTER_MS) return false;
     this.#byPage.set(page, { began, sentOn: now });
     return true;
   }

@@ -13,12 +13,13 @@ import {
   PROTOCOL,
   REVISION,
   type Welcome,
+  SEARCH_MS,
 } from "../gateway/protocol/messages.ts";
 import { PART_LENGTH, Parts } from "../gateway/protocol/parts.ts";
 import { definite, isOutdated, PageError } from "./errors.ts";
 import { Frames } from "./frames.ts";
 import type { PageClock, Socket, Timer } from "./options.ts";
-import { onWindow, type Runtime, SEARCH_MS } from "./runtime.ts";
+import { onWindow, type Runtime } from "./runtime.ts";
 
 export interface ConnectionListener {
   /** Of `welcome` it hears before `connection.welcome` changes. */

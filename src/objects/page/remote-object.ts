@@ -4,7 +4,13 @@
  */
 import type { LiveStatus } from "../../client/watch/status.ts";
 import { applyDelta } from "../gateway/protocol/delta.ts";
-import type { GatewayMessage, ListState, Open, Present } from "../gateway/protocol/messages.ts";
+import {
+  type GatewayMessage,
+  type ListState,
+  type Open,
+  type Present,
+  SEARCH_MS,
+} from "../gateway/protocol/messages.ts";
 import { fromWire, type Wire } from "../gateway/protocol/values.ts";
 import type { GatewayLink } from "./connection.ts";
 import { definite, isOutdated, PageError } from "./errors.ts";
@@ -14,7 +20,7 @@ import { keepIdentity } from "./identity.ts";
 import { loginChanged, type Owner } from "./logins.ts";
 import type { Timer } from "./options.ts";
 import { Predictions } from "./predictions.ts";
-import { type Runtime, SEARCH_MS } from "./runtime.ts";
+import type { Runtime } from "./runtime.ts";
 import { Store, tell } from "./store.ts";
 import { NOT_OPEN, type ObjectSnapshot } from "./types.ts";
 

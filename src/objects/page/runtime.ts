@@ -2,12 +2,6 @@
 import type { Logins } from "./logins.ts";
 import type { OpenSocket, PageClock, PageOptions, Timer } from "./options.ts";
 
-/**
- * For so long, a page that is refused as `outdated` looks for a gateway that suits it. By then, gateways know whether
- * its release has ended.
- */
-export const SEARCH_MS = 8500;
-
 /** The options, with defaults for those that several parts use. */
 export interface Runtime extends PageOptions {
   readonly url: string;

@@ -17,6 +17,12 @@ export const REVISION = 1;
 /** The items of a streamed reply that are sent before the page has asked for `more`. */
 export const STREAM_WINDOW = 32;
 
+/**
+ * For so long, a page that is refused as `outdated` looks for a gateway that suits it. By then, gateways know whether
+ * its release has ended.
+ */
+export const SEARCH_MS = 8500;
+
 export interface Hello {
   readonly type: "hello";
   readonly protocol: number;
