@@ -1,5 +1,5 @@
 /** Up to this size, a search is faster than making a `Map`. */
-const SEARCHED_ENTRIES = 8;
+const SEARCHED_ENTRIES = 16;
 
 interface Entry<Value> {
   readonly key: string;

@@ -213,14 +213,15 @@ export class Dispatcher implements Server {
   #parse(words: readonly Value[]): Call | Failure {
     if (words.length === 0) return NO_WORDS;
     let first = "";
-    const args: Uint8Array[] = [];
+    // An array that grows would take room for 17 words.
+    const args = words.slice(1) as unknown as Uint8Array[];
     for (let i = 0; i < words.length; i++) {
       const word = words[i];
       const text = typeof word === "number" ? formatNumber(word, 17) : word;
       if (typeof text !== "string") return BAD_WORD;
       if (i === 0) first = text;
       else if (text.length > this.records.conditions.maxValueBytes) return VALUE_TOO_LARGE;
-      else args.push(argumentOf(text));
+      else args[i - 1] = argumentOf(text);
     }
     const named = this.#names(first);
     const command = named.ofServer ?? this.#dataCommand(named, args);

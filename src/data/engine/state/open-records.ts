@@ -8,6 +8,7 @@
  *                          │ discard            ▲ put, delete
  * ```
  */
+import { SmallMap } from "../../../core/algorithms/small-map.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
 import type { Meter } from "../limits/meter.ts";
 import { PAUSE, PIECE, type Task } from "../work.ts";
@@ -40,7 +41,7 @@ class OpenRecord {
 
 class OpenSpace {
   readonly name: string;
-  readonly records = new Map<string, OpenRecord>();
+  readonly records = new SmallMap<OpenRecord>();
   /** Both in the order of their first changes, in which a shard with a size limit counts them. */
   changed: OpenRecord[] | null = null;
   proposed: OpenRecord[] | null = null;
@@ -132,8 +133,11 @@ export class OpenRecords implements RecordWriter {
   /** Turns what was proposed into changes, each of which the meter counts. */
   *accept(meter: Pick<Meter, "countWrite">): Task<void> {
     let count = 0;
-    for (const open of this.#proposed) {
-      for (const record of open.proposed ?? NONE) {
+    // In a generator, V8 allocates for each step of `for … of`.
+    for (let nth = 0; nth < this.#proposed.length; nth++) {
+      const open = this.#proposed[nth]!;
+      for (let at = 0; open.proposed !== null && at < open.proposed.length; at++) {
+        const record = open.proposed[at]!;
         meter.countWrite(open.name, record.id, record.proposed!);
         this.#change(open, record, record.proposed!);
         record.proposed = undefined;

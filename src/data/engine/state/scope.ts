@@ -166,8 +166,7 @@ export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
   const { keyspace, others, shard, shards, maxKeyBytes } = scope;
   if (key.length > maxKeyBytes)
     return new Failure(`ERR A key has ${key.length} bytes; the keyspace allows ${maxKeyBytes}.`);
-  const isForeign =
-    keyspace === "" ? others.some((name) => isIn(name, key)) : !isIn(keyspace, key) && !isDatabase(keyspace);
+  const isForeign = keyspace === "" ? isInAny(others, key) : !isIn(keyspace, key) && !isDatabase(keyspace);
   if (isForeign || scope.handedOver?.stateOf(key) !== undefined)
     return nonLocal(key, `is not in the script's keyspace '${keyspace || "default"}'`);
   if (scope.unit !== undefined && unitOf(binaryString(key)) !== scope.unit)
@@ -178,6 +177,11 @@ export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
   return isHere && scope.isKeyGroup !== true
     ? null
     : nonLocal(key, "is in another shard; give the script's keys one {tag}");
+}
+
+function isInAny(keyspaces: readonly string[], key: Uint8Array): boolean {
+  for (const keyspace of keyspaces) if (isIn(keyspace, key)) return true;
+  return false;
 }
 
 function isIn(keyspace: string, key: Uint8Array): boolean {

@@ -9,8 +9,12 @@ import { failOnType, isTable, isTrue, metamethod, toNumber, toText, typeOf } fro
 const MAX_METATABLE_CHAIN = 100;
 
 export function field(frame: Frame, at: number, object: Value, name: string): Value {
-  const value = isTable(object) ? object.getField(name, frame.sites[at]!) : undefined;
-  return value === undefined ? index(frame, at, object, name) : value;
+  if (isTable(object)) {
+    const value = object.getField(name, frame.sites[at]!);
+    if (value !== undefined || object.metatable === undefined) return value;
+  }
+  locate(frame, at);
+  return lookUp(object, name);
 }
 
 export function index(frame: Frame, at: number, object: Value, key: Value): Value {

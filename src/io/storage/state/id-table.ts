@@ -12,8 +12,9 @@ export const NO_NUMBER = -1;
 const SEED = globalThis.crypto?.getRandomValues(new Int32Array(1))[0] ?? 1;
 /** A slot is a hash, and a number plus one; 0 there marks a free slot. */
 const WORDS = 2;
-/** V8 allocates an array of this size in its own heap. */
-const FIRST_SLOTS = 8;
+/** So many ids are searched one by one. Most spaces are small collections, for which slots would cost more. */
+const SEARCHED_IDS = 16;
+const FIRST_SLOTS = 4 * SEARCHED_IDS;
 
 function hashOf(id: string): number {
   let hash = SEED;
@@ -27,11 +28,12 @@ function hashOf(id: string): number {
 export class IdTable {
   /** By number. */
   readonly ids: string[] = [];
-  #slots = new Int32Array(FIRST_SLOTS * WORDS);
+  #slots: Int32Array | null = null;
   #lastHash = 0;
 
   find(id: string): number {
     const slots = this.#slots;
+    if (slots === null) return this.ids.indexOf(id);
     const mask = slots.length - WORDS;
     const hash = (this.#lastHash = hashOf(id));
     for (let at = hash & mask; ; at = (at + WORDS) & mask) {
@@ -43,24 +45,27 @@ export class IdTable {
   /** Adds the id that the last `find` has missed, and returns its number. */
   addMissed(id: string): number {
     const count = this.ids.push(id);
-    if (count * 2 * WORDS > this.#slots.length) this.#grow();
-    this.#occupy(this.#lastHash, count);
+    if (this.#slots !== null) {
+      if (count * 2 * WORDS > this.#slots.length) this.#slots = doubled(this.#slots);
+      occupy(this.#slots, this.#lastHash, count);
+    } else if (count > SEARCHED_IDS) {
+      const slots = (this.#slots = new Int32Array(FIRST_SLOTS * WORDS));
+      this.ids.forEach((each, number) => occupy(slots, hashOf(each), number + 1));
+    }
     return count - 1;
   }
+}
 
-  #occupy(hash: number, word: number): void {
-    const slots = this.#slots;
-    const mask = slots.length - WORDS;
-    let at = hash & mask;
-    while (slots[at + 1] !== 0) at = (at + WORDS) & mask;
-    slots[at] = hash;
-    slots[at + 1] = word;
-  }
+function occupy(slots: Int32Array, hash: number, word: number): void {
+  const mask = slots.length - WORDS;
+  let at = hash & mask;
+  while (slots[at + 1] !== 0) at = (at + WORDS) & mask;
+  slots[at] = hash;
+  slots[at + 1] = word;
+}
 
-  #grow(): void {
-    const old = this.#slots;
-    this.#slots = new Int32Array(old.length * 2);
-    for (let at = 0; at < old.length; at += WORDS)
-      if (old[at + 1] !== 0) this.#occupy(old[at]!, old[at + 1]!);
-  }
+function doubled(old: Int32Array): Int32Array {
+  const slots = new Int32Array(old.length * 2);
+  for (let at = 0; at < old.length; at += WORDS) if (old[at + 1] !== 0) occupy(slots, old[at]!, old[at + 1]!);
+  return slots;
 }

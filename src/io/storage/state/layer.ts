@@ -43,7 +43,7 @@ export class SpaceChanges {
   #lastId: string | null = null;
   #lastPlace = NOWHERE;
   /** For each open view: the values overwritten since it was taken. */
-  readonly #views = new Set<Map<string, Uint8Array | null>>();
+  #views: Set<Map<string, Uint8Array | null>> | undefined;
   bytes = SPACE_OVERHEAD;
   /** Sorted ids, computed on demand. Ids added since then are in `#fresh`. */
   #sorted: string[] | null = null;
@@ -86,7 +86,7 @@ export class SpaceChanges {
       cells.push(value, firstByteOf(value), length);
     } else {
       grown = length - (cells[place + LENGTH] as number);
-      if (this.#views.size > 0) this.#keep(id, this.#valueAt(place));
+      if (this.#views !== undefined) this.#keep(id, this.#valueAt(place));
       cells[place] = value;
       cells[place + FIRST_BYTE] = firstByteOf(value);
       cells[place + LENGTH] = length;
@@ -105,16 +105,16 @@ export class SpaceChanges {
   }
 
   #keep(id: string, before: Uint8Array | null): void {
-    for (const overwritten of this.#views) if (!overwritten.has(id)) overwritten.set(id, before);
+    for (const overwritten of this.#views ?? []) if (!overwritten.has(id)) overwritten.set(id, before);
   }
 
   view(): SpaceView {
     const overwritten = new Map<string, Uint8Array | null>();
-    this.#views.add(overwritten);
+    const views = (this.#views ??= new Set()).add(overwritten);
     return {
       ids: this.#sortedIds(),
       valueOf: (id) => (overwritten.has(id) ? overwritten.get(id)! : this.get(id)!),
-      release: () => this.#views.delete(overwritten),
+      release: () => views.delete(overwritten),
     };
   }
 
