@@ -11,11 +11,14 @@
  * and synced to a file for each node, and small writes to another. `KVORUM_DIST` names the `dist` folder of another
  * build.
  *
- *   node bench/large-values.mjs --only documents --sizes 1 --nodes 3 [--writes 350000] [--rounds 3] BUILD BUILD …
+ *   node bench/large-values.mjs --only documents,restarts --sizes 1 --nodes 3 [--writes 350000] [--rounds 3]
+ *     [--repetitive] BUILD BUILD …
  *
  * `documents` compares builds on JSON under keys that would hold 1 GiB. `--writes` counts values of 1 KiB; as many
  * come first, pipelined, to warm up. The builds take turns, and each turn includes the compactions that it leaves
  * behind. A BUILD is a `dist` folder, with any options of its nodes: "dist --limits-memory-bytes 512MiB".
+ * `--repetitive` writes JSON that compresses far better. `restarts` gives one node `--writes` keys, and in each round
+ * kills it, starts it, and reads a fifth as many at random, which its cache no longer has.
  *
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
@@ -29,10 +32,12 @@ import { readFlags } from "./lib/flags.mjs";
 import { generate } from "./lib/generator.mjs";
 import { present } from "./lib/present.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
+import { median } from "./lib/statistics.mjs";
 import { mib, table, whole } from "./lib/table.mjs";
 
 /**
  * @import { BenchNode } from "./lib/cluster.mjs"
+ * @import { Load } from "./lib/generator.mjs"
  * @import { Cell } from "./lib/table.mjs"
  */
 
@@ -47,6 +52,7 @@ const flags = readFlags({
   prof: undefined,
   writes: 350_000,
   rounds: 3,
+  repetitive: false,
   positionals: [],
 });
 const KIB = 1024;
@@ -422,14 +428,19 @@ class DocumentLoad {
    */
   constructor(cluster, bytes) {
     this.cluster = cluster;
-    this.shape = { keys: Math.ceil((1e6 * KIB) / bytes), valueBytes: bytes, json: true, clients: 64 };
+    const keys = Math.ceil((1e6 * KIB) / bytes);
+    this.shape = { keys, valueBytes: bytes, json: true, repetitive: flags.repetitive, clients: 64 };
   }
 
   /** @type {(writesOfKib: number, pipeline?: number) => ReturnType<typeof generate>} */
-  async write(writesOfKib, pipeline = 1) {
+  write(writesOfKib, pipeline = 1) {
+    return this.run({ requests: Math.ceil((writesOfKib * KIB) / this.shape.valueBytes), pipeline });
+  }
+
+  /** @param {Partial<Load>} load */
+  async run(load) {
     const ports = [(await this.cluster.leader()).resp];
-    const requests = Math.ceil((writesOfKib * KIB) / this.shape.valueBytes);
-    const result = await generate({ ...this.shape, ports, requests, pipeline, seconds: Infinity });
+    const result = await generate({ ...this.shape, ports, seconds: Infinity, ...load });
     for (let before = 0; this.cluster.cpuOfAll().all - before > IDLE.cpuUs; await sleep(IDLE.ms))
       before = this.cluster.cpuOfAll().all;
     return result;
@@ -457,19 +468,38 @@ class DocumentLoad {
     sums.p99 = Math.max(sums.p99, p99);
   }
 
+  /**
+   * Milliseconds until the node serves again, reads a second, and the CPU of each.
+   * @param {number} keys
+   */
+  async restart(keys) {
+    const { cluster } = this;
+    const [node] = cluster.nodes;
+    await cluster.stopNode(node, "SIGKILL");
+    cluster.startNode(node);
+    const startMs = await cluster.untilReady(node);
+    const before = cluster.cpuOfAll().all;
+    const { ops, perSecond } = await this.run({ kind: "read", keys, requests: Math.ceil(keys / 5) });
+    return [startMs, perSecond, (cluster.cpuOfAll().all - before) / ops];
+  }
+
   cells() {
     const { writes, seconds, cpu, p99, memory, disk, samples } = this.sums;
     return [...[writes / seconds, cpu / writes, p99 / 1000].map(whole), mib(disk / samples), mib(memory)];
   }
 }
 
-/** @type {(nodes: number, bytes: number) => Promise<Cell[][]>} */
-async function compareDocuments(nodes, bytes) {
-  const contenders = flags.positionals.map((build, i) => {
+/** @type {(nodes: number, bytes: number) => DocumentLoad[]} */
+const contendersFor = (nodes, bytes) =>
+  flags.positionals.map((build, i) => {
     const [dist, ...serve] = build.split(" ");
     const cluster = new Cluster({ nodes, port: flags.port + 50 * i, flags: serve, dist: absolute(dist) });
     return new DocumentLoad(cluster, bytes);
   });
+
+/** @type {(nodes: number, bytes: number) => Promise<Cell[][]>} */
+async function compareDocuments(nodes, bytes) {
+  const contenders = contendersFor(nodes, bytes);
   for (const contender of contenders) {
     await contender.cluster.start();
     await contender.write(flags.writes, Math.ceil((16 * KIB) / bytes));
@@ -484,3 +514,27 @@ const DOCUMENTS = ["writes/s", "CPU µs", "p99, ms", "a node's mean disk, MiB", 
 for (const nodes of wanted.includes("documents") ? nodeCounts : [])
   for (const bytes of sizes)
     console.log(table(["build", "nodes", "JSON of", ...DOCUMENTS], await compareDocuments(nodes, bytes)));
+
+/** @type {(bytes: number) => Promise<Cell[][]>} */
+async function compareRestarts(bytes) {
+  const keys = Math.ceil((flags.writes * KIB) / Math.max(KIB, bytes));
+  const contenders = contendersFor(1, bytes);
+  for (const contender of contenders) {
+    await contender.cluster.start();
+    await contender.run({ kind: "fill", keys, pipeline: Math.ceil((4 * KIB) / bytes) });
+  }
+  /** @type {number[][][]} */
+  const results = contenders.map(() => []);
+  for (let round = 0; round < flags.rounds; round++)
+    for (const [i, contender] of contenders.entries()) results[i].push(await contender.restart(keys));
+  for (const { cluster } of contenders) await cluster.stop();
+  return results.map((rounds, i) => [
+    flags.positionals[i],
+    `${bytes / KIB} KiB`,
+    ...RESTARTS.map((_, at) => whole(median(rounds.map((round) => round[at])))),
+  ]);
+}
+
+const RESTARTS = ["start, ms", "cold reads/s", "CPU µs"];
+for (const bytes of wanted.includes("restarts") ? sizes : [])
+  console.log(table(["build", "JSON of", ...RESTARTS], await compareRestarts(bytes)));

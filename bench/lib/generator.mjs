@@ -32,6 +32,7 @@ const MAX_WARM_SECONDS = unlessSmoke(Infinity, 0.01);
  * @property {string} [value] What is written.
  * @property {number} [valueBytes] Each write has a new value of this size instead: random, or with `json` like JSON.
  * @property {boolean} [json]
+ * @property {boolean} [repetitive] With `json`: the documents differ in few fields.
  * @property {boolean} [setUp] Does whatever the store needs before its first write.
  * @property {(stop: () => void) => void} [onStart] Called when it begins to count.
  * @property {boolean} [tolerant] Failed requests are no error.

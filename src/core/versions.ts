@@ -241,4 +241,6 @@ export const SINCE = {
   ownedRestores: 11,
   /** A followed backup records how the replica that it follows differs from the join of a merging shard. */
   mergingOrigins: 11,
+  /** Values in the state store may be compressed with symbol tables. */
+  compressedValues: 11,
 } as const;

@@ -24,16 +24,47 @@ function jsonText(bytes) {
   return text;
 }
 
+/**
+ * Settings that are mostly at their defaults, which compress far better.
+ * @param {number} bytes
+ */
+function repetitiveText(bytes) {
+  const names = [
+    "billing",
+    "comments",
+    "digest",
+    "invitations",
+    "mentions",
+    "releases",
+    "security",
+    "surveys",
+  ];
+  let text = "";
+  while (text.length < bytes)
+    text += JSON.stringify({
+      user: randomInt(1e9),
+      locale: "en-GB",
+      notifications: names.map((topic) => ({
+        topic,
+        email: randomInt(8) > 0,
+        push: false,
+        schedule: "daily",
+      })),
+    });
+  return text;
+}
+
 let text = "";
 
 /**
  * The requests that `make` makes for the key of a number.
  * @type {(load: Partial<Load>, make: (key: string, value: string) => string) => Pick<PerKey, "get">}
  */
-export function writesOf({ value = "", valueBytes, json = false }, make) {
+export function writesOf({ value = "", valueBytes, json = false, repetitive = false }, make) {
   if (valueBytes === undefined) return new PerKey((key) => make(key, value));
   const bytes = Math.max(TEXT_BYTES, 2 * valueBytes);
-  if (text.length < bytes) text = json ? jsonText(bytes) : randomBytes(bytes).toString("base64");
+  if (text.length < bytes)
+    text = json ? (repetitive ? repetitiveText : jsonText)(bytes) : randomBytes(bytes).toString("base64");
   return {
     get(number) {
       const at = Math.floor(Math.random() * (text.length - valueBytes));

@@ -128,8 +128,8 @@ export const RUNS = {
     },
     {
       command:
-        "large-values.mjs dist --smoke --only documents --sizes 1 --nodes 1 --writes 200 --rounds 1 --port PORT",
-      prints: /peak memory, MiB\ndist +1 +1 KiB +\d/,
+        "large-values.mjs dist --smoke --only documents,restarts --sizes 1 --nodes 1 --writes 200 --rounds 1 --port PORT",
+      prints: /peak memory, MiB\ndist +1 +1 KiB +\d[^]*CPU µs\ndist +1 KiB +\d/,
     },
     {
       command: "scale.mjs --smoke --keys 2000 --nodes 1 --rounds 1 --seconds 0.1 --port PORT",

@@ -3,14 +3,15 @@
  *
  *     00 "format"                            -> u32 format version
  *     00 "purge" group:u32                   -> (empty)   a destroyed group that is not fully purged yet
- *     00 "values"                            -> the mark of file references, once any value is in a file
+ *     00 "table" number:u32                  -> a symbol table, with which values are compressed
+ *     00 "values"                            -> the mark of references and compressed values, once there are any
  *     01 group:u32 01                        -> generations: which one is current, which one comes next
  *     01 group:u32 02                        -> applied: the records' log index and the host's meta bytes
  *     01 group:u32 03                        -> import: progress and generation of an incoming snapshot
  *     01 group:u32 04 generation:u32         -> (empty)   a generation that is not fully purged yet
  *     01 group:u32 05 generation:u32 space   -> (empty)   a dropped space that is not fully purged yet
  *     01 group:u32 06                        -> copied: the index of a copy that has not been compared yet
- *     02 group:u32 generation:u32 length:u8 space id -> the value, or a reference to its file (`values/`)
+ *     02 group:u32 generation:u32 length:u8 space id -> the value, maybe compressed, or a reference (`values/`)
  *     03 record's key                        -> the same reference, if it is a sample: the list of files
  *     03 "s" file in decimal                 -> a reference to all of a shared file
  *     04                                     -> the key below which values end with a checksum
@@ -38,6 +39,7 @@ const DROPPED_SPACE = 5;
 const COPIED = 6;
 
 const PURGE = "purge";
+const TABLE = "table";
 
 /** Where a record's key goes on after its generation's prefix. */
 export const RECORD_PREFIX_LENGTH = 9;
@@ -80,6 +82,16 @@ export const FORMAT_KEY: Uint8Array = Uint8Array.of(NODE, ...binaryBytes("format
 export const PROBE_KEY: Uint8Array = Uint8Array.of(NODE, ...binaryBytes("probe"));
 
 export const VALUE_MARK_KEY: Uint8Array = Uint8Array.of(NODE, ...binaryBytes("values"));
+
+export const SYMBOL_TABLES_RANGE: KeyRange = withPrefix(Uint8Array.of(NODE, ...binaryBytes(TABLE)));
+
+export function symbolTableKey(number: number): Uint8Array {
+  const key = Uint8Array.of(...SYMBOL_TABLES_RANGE.from, 0, 0, 0, 0);
+  writeU32(key, 1 + TABLE.length, number);
+  return key;
+}
+
+export const symbolTableNumberOf = (key: Uint8Array): number => readU32(key, 1 + TABLE.length);
 
 export const VALUE_FILES_RANGE: KeyRange = {
   from: Uint8Array.of(VALUE_FILES),
@@ -241,6 +253,7 @@ export type ControlEntry =
   /** Read before all others: see `values/open-filed-store.ts`. */
   | { readonly kind: "format" }
   | { readonly kind: "value-mark" }
+  | { readonly kind: "symbol-table" }
   | { readonly kind: "purge-group"; readonly group: number }
   | { readonly kind: "generations" | "applied" | "import" | "copied"; readonly group: number }
   | { readonly kind: "old-generation"; readonly group: number; readonly generation: number }
@@ -259,6 +272,7 @@ export function parseControlKey(key: Uint8Array): ControlEntry {
     const name = binaryString(key.subarray(1));
     if (name === "format") return { kind: "format" };
     if (name === "values") return { kind: "value-mark" };
+    if (name.startsWith(TABLE) && key.length === 1 + TABLE.length + 4) return { kind: "symbol-table" };
     if (name.startsWith(PURGE) && key.length === 1 + PURGE.length + 4) {
       return { kind: "purge-group", group: readU32(key, 1 + PURGE.length) };
     }

@@ -263,6 +263,11 @@ export class StateStore {
     if (this.#failed === null) this.#filed.share({ room, admit }, this.#demand, this.#limits.indexBytes);
   }
 
+  /** Versions before `SINCE.compressedValues` cannot read the store afterwards. */
+  compressValues(): void {
+    this.#filed.compressValues();
+  }
+
   /** See `FiledStore.collectorBytes`. */
   get collectorBytes(): number {
     return this.#filed.collectorBytes;
@@ -667,7 +672,7 @@ export class StateStore {
    */
   #restoreEntry({ key, value }: StoreEntry): void {
     const entry = keys.parseControlKey(key);
-    if (entry.kind === "format" || entry.kind === "value-mark") return;
+    if (entry.kind === "format" || entry.kind === "value-mark" || entry.kind === "symbol-table") return;
     const id = groupId(entry.group);
     if (entry.kind === "purge-group") {
       this.#destroyed.add(id);

@@ -1,6 +1,6 @@
 /**
  * A store wrapper that keeps large values in separate files, so that LevelDB does not rewrite them in every
- * compaction. This is transparent to callers.
+ * compaction, and compresses others (`compressor.ts`). This is transparent to callers.
  *
  *     write:  value -> synced file -> atomic batch (record refers to file, file is listed) -> done
  *     change: atomic batch (record replaced or deleted, file unlisted) -> done
@@ -20,9 +20,10 @@ import type {
   StoreSnapshot,
 } from "../../../../core/world.ts";
 import { type Operation, OperationQueue } from "../../disk/operation-queue.ts";
-import { type Demand, Pacer } from "../../pacer.ts";
+import { type Demand, Pacer, weightOf } from "../../pacer.ts";
 import { isRecordKey, sharedFileKey, spaceOf, valueFileKey } from "../keys.ts";
 import { Collector, type Volume } from "./collector.ts";
+import type { Compressor } from "./compressor.ts";
 import type { FileList } from "./file-list.ts";
 import { PageReader } from "./page-reader.ts";
 import { isWhole, type Reference, type References } from "./reference.ts";
@@ -36,15 +37,16 @@ export interface FiledStoreOptions {
   readonly clock: Clock;
   readonly folder: ValueFolder;
   readonly references: References;
+  readonly compressor: Compressor;
   /** Values from this size on are in files. */
   readonly minBytes: number;
   /**
-   * Spaces whose records are looked up one by one. Only their values share files: the elements of a collection are
-   * read together, and would each lie in another file.
+   * Spaces whose records are looked up one by one. Only their values share files or are compressed: the elements of
+   * a collection are read together, which LevelDB does faster.
    */
   readonly isReadAlone: (space: string) => boolean;
   readonly list: FileList;
-  /** Operations that must accompany the first write of a reference. */
+  /** Operations that must accompany the first write of a reference or a compressed value. */
   readonly announcement: readonly StoreOperation[];
   /** Files that nothing refers to. */
   readonly leftOver: readonly number[];
@@ -54,6 +56,8 @@ type StorePut = Extract<StoreOperation, { type: "put" }>;
 
 /** Listed records that are deleted by one step of `clear`. */
 const CLEAR_FILES = 1024;
+/** A step of training takes about as long as placing so many records. */
+const TRAINING_STEP_WEIGHT = 8;
 
 /** A write, rewritten so that its large values are references to files. */
 class Placement {
@@ -96,6 +100,8 @@ export class FiledStore implements Store {
   readonly #clock: Clock;
   readonly #folder: ValueFolder;
   readonly #references: References;
+  readonly #compressor: Compressor;
+  #compresses = false;
   readonly #minBytes: number;
   readonly #isReadAlone: (key: Uint8Array) => boolean;
   readonly #list: FileList;
@@ -128,6 +134,7 @@ export class FiledStore implements Store {
     this.#placing = new Pacer(this.#clock, { uses: 0 });
     this.#folder = options.folder;
     this.#references = options.references;
+    this.#compressor = options.compressor;
     this.#minBytes = options.minBytes;
     this.#isReadAlone = (key) => options.isReadAlone(spaceOf(key));
     this.#list = options.list;
@@ -141,9 +148,9 @@ export class FiledStore implements Store {
       () => this.#collector?.onRemoved(),
     );
     this.#scrubber = new ValueScrubber(this.#clock, this.#folder, this.#list.files, this.#unneeded, fail);
-    const { store, clock, folder, references } = options;
+    const { store, clock, folder, references, compressor } = options;
     const refusal = (): DiskError | null => (this.#closing === null ? null : closedError());
-    this.#pages = new PageReader({ store, clock, folder, references, refusal, fail });
+    this.#pages = new PageReader({ store, clock, folder, references, compressor, refusal, fail });
     this.#leftOver = options.leftOver;
   }
 
@@ -189,6 +196,11 @@ export class FiledStore implements Store {
     this.#collector.wake();
   }
 
+  /** Lets values be compressed from now on. */
+  compressValues(): void {
+    this.#compresses = true;
+  }
+
   #fail(error: DiskError): void {
     this.#failed ??= error;
     this.#onDamaged(error);
@@ -205,7 +217,10 @@ export class FiledStore implements Store {
 
   get(key: Uint8Array): Uint8Array | undefined {
     const value = this.#store.get(key);
-    const reference = value === undefined ? null : this.#references.decode(value);
+    if (value === undefined) return undefined;
+    const compressed = this.#references.decodeCompressed(value);
+    if (compressed !== null) return this.#compressor.decompress(compressed);
+    const reference = this.#references.decode(value);
     return reference === null ? value : this.#folder.readNow(reference);
   }
 
@@ -332,9 +347,41 @@ export class FiledStore implements Store {
     );
     const files = intoFiles(large, this.#minBytes, sharing, this.#isReadAlone);
     this.#folder.write(files, this.#minBytes, (error, made) => {
-      if (error === null) this.#writeRecords(operations, unlisted, made!, done);
+      if (error === null) this.#trainIfDue(() => this.#writeRecords(operations, unlisted, made!, done));
       else done(error);
     });
+  }
+
+  #trainIfDue(then: () => void): void {
+    if (!this.#compressor.isTrainingDue) return then();
+    const training = this.#compressor.train();
+    const go = (): void =>
+      this.#placing.run((finish, records) => {
+        let isOver = false;
+        for (let left = records; left > 0 && !isOver; left -= TRAINING_STEP_WEIGHT)
+          isOver = training.next().done === true;
+        finish();
+        if (isOver) then();
+        else go();
+      });
+    go();
+  }
+
+  #isCompressible(operation: StoreOperation): operation is StorePut {
+    return (
+      this.#compresses &&
+      operation.type === "put" &&
+      this.#compressor.takes(operation.value) &&
+      isRecordKey(operation.key) &&
+      this.#isReadAlone(operation.key)
+    );
+  }
+
+  #compressed(put: StorePut): StorePut {
+    const compressed = this.#compressor.compress(put.value);
+    return compressed === null
+      ? put
+      : { type: "put", key: put.key, value: this.#references.encodeCompressed(compressed) };
   }
 
   #writeRecords(
@@ -343,28 +390,34 @@ export class FiledStore implements Store {
     made: WrittenFiles,
     done: Done,
   ): void {
-    if (this.#list.files.size === 0 && made.files.length === 0) {
+    const hasFiles = this.#list.files.size > 0 || made.files.length > 0;
+    if (!hasFiles && !operations.some((each) => this.#isCompressible(each))) {
       this.#store.write(operations, done);
       return;
     }
     this.#lastFile = made.files.at(-1) ?? this.#lastFile;
     const placement = new Placement();
-    if (made.files.length > 0) placement.operations.push(...this.#announcement);
+    const table = this.#compressor.unstored;
+    const announces = made.files.length > 0 || table !== null;
+    if (announces) placement.operations.push(...this.#announcement);
+    if (table !== null) placement.operations.push(table);
     for (const key of unlisted) this.#relist(placement, key, null);
     for (const whole of made.shared) this.#relist(placement, sharedFileKey(whole.file), whole);
     let at = 0;
     const go = (): void =>
       this.#placing.run((finish, records) => {
-        for (const end = Math.min(at + records, operations.length); at < end; at++) {
+        for (let left = records; left > 0 && at < operations.length; at++, left--) {
           const operation = operations[at]!;
           const { key } = operation;
           const reference = operation.type === "put" ? made.references.get(operation) : undefined;
-          placement.operations.push(
-            reference === undefined
-              ? operation
-              : { type: "put", key, value: this.#references.encode(reference) },
-          );
-          this.#relist(placement, key, reference !== undefined && reference.weight > 0 ? reference : null);
+          if (reference !== undefined)
+            placement.operations.push({ type: "put", key, value: this.#references.encode(reference) });
+          else if (this.#isCompressible(operation)) {
+            placement.operations.push(this.#compressed(operation));
+            left -= weightOf(operation.value) - 1;
+          } else placement.operations.push(operation);
+          if (hasFiles)
+            this.#relist(placement, key, reference !== undefined && reference.weight > 0 ? reference : null);
         }
         finish();
         if (at < operations.length) {
@@ -372,6 +425,7 @@ export class FiledStore implements Store {
           return;
         }
         this.#store.write(placement.operations, (error) => {
+          if (error === null && announces) [this.#announcement, this.#compressor.unstored] = [[], null];
           this.#written(placement, made, error);
           done(error);
         });
@@ -403,7 +457,6 @@ export class FiledStore implements Store {
       else if (error.kind !== "full") this.#failed ??= error;
       return;
     }
-    if (made.files.length > 0) this.#announcement = [];
     for (const [id, reference] of changes) this.#list.set(id, reference);
     this.#unneeded.add(replaced);
   }

@@ -4,7 +4,8 @@ import { binaryString, CodecError } from "../../../../core/bytes.ts";
 import { DiskError } from "../../../../core/world.ts";
 import type { Clock, Done, Random, Store, StoreOperation, Verification } from "../../../../core/world.ts";
 import { decodeFormat, encodeFormat, FORMAT_VERSION } from "../control.ts";
-import { FORMAT_KEY, successor, VALUE_FILES_RANGE, VALUE_MARK_KEY } from "../keys.ts";
+import { FORMAT_KEY, successor, SYMBOL_TABLES_RANGE, VALUE_FILES_RANGE, VALUE_MARK_KEY } from "../keys.ts";
+import { Compressor, MAX_TABLES } from "./compressor.ts";
 import { FileList } from "./file-list.ts";
 import { FiledStore, type FiledStoreOptions } from "./filed-store.ts";
 import { MARK_BYTES, References } from "./reference.ts";
@@ -74,13 +75,21 @@ export function openFiledStore(options: OpenOptions, done: Done<FiledStore>): vo
           done(damage);
           return;
         }
-        done(null, new FiledStore({ ...options, folder, references, list, announcement, leftOver }));
+        const tables = { ...SYMBOL_TABLES_RANGE, limit: MAX_TABLES, limitBytes: Number.MAX_SAFE_INTEGER };
+        store.range(tables, (error, page) => {
+          if (error !== null) return done(error);
+          const compressor = new Compressor(page!.entries, options.minBytes, random);
+          done(
+            null,
+            new FiledStore({ ...options, folder, references, compressor, list, announcement, leftOver }),
+          );
+        });
       });
     });
   });
 }
 
-/** Null for a store in which no value was ever put into a file. Throws `DiskError`. */
+/** Null for a store in which no value was ever compressed or put into a file. Throws `DiskError`. */
 function markOf(store: Store): Uint8Array | null {
   const format = store.get(FORMAT_KEY);
   if (format === undefined) return null;

@@ -1,11 +1,12 @@
-/** Reads pages of records, and replaces their references by the values. */
+/** Reads pages of records, and replaces their references and compressed values by the values. */
 import type { Millis } from "../../../../core/replication/machine.ts";
 import { DiskError } from "../../../../core/world.ts";
 import type { Clock, Done, Store, StoreEntry, StorePage, StoreRange } from "../../../../core/world.ts";
-import { isWhole, type Reference, type References } from "./reference.ts";
+import type { Compressor } from "./compressor.ts";
+import { type Compressed, isWhole, type Reference, type References } from "./reference.ts";
 import type { ValueFolder } from "./value-folder.ts";
 
-/** Parts of files are read synchronously, for so long in a turn: the thread pool costs more than such a read. */
+/** Decompressing and reading parts of files take so long in a turn. The thread pool costs more than such a read. */
 const TURN_MS: Millis = 2;
 
 /** So many times the records that are expected to fit are asked for. */
@@ -16,6 +17,7 @@ interface Source {
   readonly clock: Clock;
   readonly folder: ValueFolder;
   readonly references: References;
+  readonly compressor: Compressor;
   /** Why reading must end, if it must. */
   refusal(): DiskError | null;
   /** Reports a damaged file. A backup or a comparison only passes its error on, which starts no repair. */
@@ -26,6 +28,11 @@ interface Wanted {
   /** The record's place in the page. */
   readonly at: number;
   readonly reference: Reference;
+}
+
+interface WantedCompressed {
+  readonly at: number;
+  readonly compressed: Compressed;
 }
 
 /** Groups the values that one read can fetch. A value keeps the whole read in memory, so gaps are kept small. */
@@ -45,7 +52,7 @@ function intoReads(wanted: Wanted[]): Wanted[][] {
 
 export class PageReader {
   readonly #source: Source;
-  /** In the last page that its values cut short. The store sees only references, and would return far too many. */
+  /** In the last page that its values cut short. The store sees fewer bytes, and would return far too many. */
   #recordsPerByte: number | null = null;
 
   constructor(source: Source) {
@@ -63,23 +70,26 @@ export class PageReader {
       if (error !== null) return done(error);
       const { entries, more } = page!;
       const wanted: Wanted[] = [];
+      const toDecompress: WantedCompressed[] = [];
       let at = 0;
       let bytes = 0;
       for (; at < entries.length && bytes <= range.limitBytes; at++) {
         const { key, value } = entries[at]!;
         const reference = references.decode(value);
         if (reference !== null) wanted.push({ at, reference });
-        bytes += key.length + (reference ?? value).length;
+        const compressed = references.decodeCompressed(value);
+        if (compressed !== null) toDecompress.push({ at, compressed });
+        bytes += key.length + (reference ?? compressed ?? value).length;
       }
       if (more && limit < range.limit && bytes <= range.limitBytes) {
         this.#recordsPerByte = null;
         return this.read(range, done);
       }
-      if (wanted.length === 0) return done(null, page!);
+      if (wanted.length === 0 && toDecompress.length === 0) return done(null, page!);
       const isCut = at < entries.length;
       if (isCut) this.#recordsPerByte = at / bytes;
       const filled = entries.slice(0, at);
-      readValues(this.#source, wanted, filled, (failure) => {
+      readValues(this.#source, wanted, toDecompress, filled, (failure) => {
         if (failure === null) return done(null, { entries: filled, more: more || isCut });
         done(failure);
         if (failure.kind === "corrupt") this.#source.fail(failure);
@@ -88,8 +98,14 @@ export class PageReader {
   }
 }
 
-function readValues(source: Source, wanted: Wanted[], entries: StoreEntry[], done: Done): void {
-  const { clock, folder } = source;
+function readValues(
+  source: Source,
+  wanted: Wanted[],
+  toDecompress: WantedCompressed[],
+  entries: StoreEntry[],
+  done: Done,
+): void {
+  const { clock, folder, compressor } = source;
   const fill = (read: readonly Wanted[], values: readonly Uint8Array[]): void =>
     read.forEach(({ at }, i) => (entries[at] = { key: entries[at]!.key, value: values[i]! }));
   const reads = intoReads(wanted);
@@ -98,6 +114,16 @@ function readValues(source: Source, wanted: Wanted[], entries: StoreEntry[], don
     const refused = source.refusal();
     if (refused !== null) return done(refused);
     const until = clock.now() + TURN_MS;
+    while (toDecompress.length > 0) {
+      const { at, compressed } = toDecompress.pop()!;
+      try {
+        entries[at] = { key: entries[at]!.key, value: compressor.decompress(compressed) };
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error;
+        return done(error);
+      }
+      if (clock.now() > until) return clock.defer(go);
+    }
     while (next < reads.length) {
       const read = reads[next++]!;
       const parts = read.map(({ reference }) => reference);

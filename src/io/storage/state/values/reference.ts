@@ -3,7 +3,11 @@
  *
  *     mark:16 file:u64 length:u32 crc32:u32 [offset:u32 weight:u32]
  *
- * The mark tells it from every value: 16 random bytes that the store drew for itself, and that nobody ever
+ * Or in a record whose value is compressed (`compressor.ts`). Only `table` has its highest bit set:
+ *
+ *     mark:16 table:u32 length:u16 codes
+ *
+ * The mark tells both from every value: 16 random bytes that the store drew for itself, and that nobody ever
  * sees.
  */
 import { readU32, writeU32 } from "../../../../core/encoding/big-endian.ts";
@@ -12,6 +16,8 @@ import { Slabs } from "../../../../core/encoding/slabs.ts";
 export const MARK_BYTES = 16;
 const WHOLE_BYTES = 32;
 const PART_BYTES = 40;
+export const COMPRESSED_HEADER_BYTES = 22;
+export const FIRST_TABLE = 2 ** 31;
 
 export interface Reference {
   /** Numbers are never used again. */
@@ -23,6 +29,13 @@ export interface Reference {
   readonly offset: number;
   /** The bytes of the file that count as used while this value is; 0 unless it is a sample (`file-list.ts`). */
   readonly weight: number;
+}
+
+export interface Compressed {
+  readonly table: number;
+  /** The length of the value. */
+  readonly length: number;
+  readonly codes: Uint8Array;
 }
 
 export const isWhole = ({ offset }: Reference): boolean => offset === 0;
@@ -49,11 +62,11 @@ export class References {
     return bytes;
   }
 
-  /** Returns null for an inline value. */
+  /** Returns null for a value that is not in a file. */
   decode(value: Uint8Array): Reference | null {
     const isPart = value.length === PART_BYTES;
     if (!isPart && value.length !== WHOLE_BYTES) return null;
-    for (let i = 0; i < MARK_BYTES; i++) if (value[i] !== this.#mark[i]) return null;
+    if (!this.#isMarked(value) || readU32(value, 16) >= FIRST_TABLE) return null;
     const length = readU32(value, 24);
     return {
       file: readU32(value, 16) * 2 ** 32 + readU32(value, 20),
@@ -62,5 +75,28 @@ export class References {
       offset: isPart ? readU32(value, 32) : 0,
       weight: isPart ? readU32(value, 36) : length,
     };
+  }
+
+  encodeCompressed({ table, length, codes }: Compressed): Uint8Array {
+    const bytes = slabs.take(COMPRESSED_HEADER_BYTES + codes.length);
+    bytes.set(this.#mark);
+    writeU32(bytes, 16, table);
+    bytes[20] = length >>> 8;
+    bytes[21] = length;
+    bytes.set(codes, COMPRESSED_HEADER_BYTES);
+    return bytes;
+  }
+
+  /** Returns null for any other value. */
+  decodeCompressed(value: Uint8Array): Compressed | null {
+    if (!this.#isMarked(value) || readU32(value, 16) < FIRST_TABLE) return null;
+    const codes = value.subarray(COMPRESSED_HEADER_BYTES);
+    return { table: readU32(value, 16), length: (value[20]! << 8) | value[21]!, codes };
+  }
+
+  #isMarked(value: Uint8Array): boolean {
+    if (value.length < COMPRESSED_HEADER_BYTES) return false;
+    for (let i = 0; i < MARK_BYTES; i++) if (value[i] !== this.#mark[i]) return false;
+    return true;
   }
 }

@@ -19,6 +19,10 @@ export class Sharing {
   room = Infinity;
   /** Whether the records count as the elements of a collection. */
   isCollection = false;
+  /** From the next restart on. */
+  compresses = false;
+  /** What a value is filled up with. */
+  padding = (): string => " ";
   #writes = 0;
 
   constructor(keys: number, seed = 1, fileBytes = 512) {
@@ -35,13 +39,15 @@ export class Sharing {
 
   restart(): void {
     this.node.restart();
+    if (this.compresses) this.node.state.compressValues();
     this.node.state.shareFiles(() => this.room);
   }
 
   /** A size of 0 deletes. */
   change(keys: readonly number[], size = VALUE_BYTES): void {
     const changes = keys.map(
-      (key) => ["s", idOf(key), size === 0 ? null : String(++this.#writes).padEnd(size)] as const,
+      (key) =>
+        ["s", idOf(key), size === 0 ? null : String(++this.#writes).padEnd(size, this.padding())] as const,
     );
     apply(this.node.state.openGroup(G1), ...changes);
     for (const [, id, value] of changes)
@@ -83,12 +89,14 @@ export class Sharing {
 
 const KEYS = 200;
 
-/** Writes, snapshots, full disks, crashes and a purge meet the collector at any point. Throws what is wrong. */
+/** Writes, snapshots, full disks, crashes and a purge meet the collector and training. Throws what is wrong. */
 export class CollectorFuzz {
   readonly #story: Sharing;
 
   constructor(seed: number) {
     this.#story = new Sharing(KEYS, seed);
+    this.#story.compresses = true;
+    this.#story.restart();
   }
 
   run(): void {
@@ -111,6 +119,8 @@ export class CollectorFuzz {
     const story = this.#story;
     const { node } = story;
     story.room = this.#any(Infinity, Infinity, Infinity, 20_000, -1);
+    const padding = this.#any(" ", " ", "ab", "0123456789");
+    story.padding = () => padding;
     story.change(story.some(KEYS, this.#any(0.05, 0.6)), this.#any(0, 5, 40, 200, 200, 600));
     story.change(story.some(KEYS, 0.01), 5000);
     node.flush();
