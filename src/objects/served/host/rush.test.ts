@@ -129,6 +129,24 @@ test("bulk work makes no page's call expire that the object has time for", () =>
     await Promise.all(workers);
   }));
 
+test("calls keep up beside a backlog of slow timers", () =>
+  simulate(world, async ({ db, sleep: pass }) => {
+    await db.shows.serve();
+    const { call } = db.shows.get("gala");
+    waits = [];
+    await call.setStep(200);
+    await call.hold(100);
+    const delays = times(50, async (at) => {
+      await pass(100 * at);
+      const began = Date.now();
+      await call.setStep(200);
+      return Date.now() - began;
+    });
+
+    expect(Math.max(...(await Promise.all(delays)))).toBeLessThan(500);
+    expect(waits.length).toBeGreaterThan(20);
+  }));
+
 test("a gateway keeps its pages while its own client has a backlog of reads", () =>
   simulate(world, async ({ spawn, visit }) => {
     onTestFinished(() => void vi.restoreAllMocks());

@@ -1,6 +1,6 @@
 /** The order of a busy object's queue (../capacity/SPEC.md, CP7 and CP8). Capital letters are pages. */
 import { expect, test } from "vitest";
-import { FairOrder, insertTimer } from "./fair-order.ts";
+import { endOfTimers, FairOrder, insertTimer } from "./fair-order.ts";
 import type { CallTask, Task } from "./tasks.ts";
 
 const callOf = (id: string): CallTask =>
@@ -85,14 +85,9 @@ test("a timer passes only what came after it fell due", () => {
 });
 
 test.each([
-  ["A", 0],
-  ["ABCD", 6],
-])("a backlog of timers lets %s run after %i of them", (calls, count) => {
-  const queue = queueAfter(calls);
-  let rung = -1;
-  do {
-    insertTimer(queue, other(), () => true);
-    rung++;
-  } while (queue.shift()!.kind === "timer" && rung < 100);
-  expect(rung).toBe(count);
+  ["", 300, 300],
+  [".AB", 300, 600],
+  [".AB", 5000, 6000],
+])("ahead of '%s', timers that begin at %i follow each other until %i", (tasks, now, end) => {
+  expect(endOfTimers(queueAfter(tasks), now)).toBe(end);
 });

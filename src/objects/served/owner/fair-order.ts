@@ -18,6 +18,8 @@ const YIELDING_SHARE = 0.2;
 
 /** Where calls expire anyway, one with less than this share of its timeout left would be answered too late. */
 const SPARE_SHARE = 0.1;
+/** A time and not a number of timers, since each may await a slow service. */
+const MAX_TIMERS_MS = 1000;
 
 type Group = "pages" | "program";
 
@@ -99,13 +101,11 @@ function placeOfCall(queue: readonly Task[], task: CallTask, round: number): num
 
 /** Puts a timer ahead of the tasks that came after it fell due. It must not pass an earlier call, which may cancel it. */
 export function insertTimer(queue: Task[], timer: Task, cameLater: (task: Task) => boolean): void {
-  const most = WORK_PER_PAGE * (queue.length - 1);
-  let place = queue.length;
-  for (; place > 0; place--) {
-    const other = queue[place - 1]!;
-    const passedBy = other.passedBy ?? 0;
-    if (passedBy >= most || !cameLater(other)) break;
-    other.passedBy = passedBy + 1;
-  }
-  queue.splice(place, 0, timer);
+  queue.splice(queue.findLastIndex((other) => !cameLater(other)) + 1, 0, timer);
+}
+
+/** Until when timers that begin now may follow each other ahead of the queue. They at most double a call's wait. */
+export function endOfTimers(queue: readonly Task[], now: Millis): Millis {
+  const first = queue.find((task) => task.kind === "call");
+  return now + Math.min(MAX_TIMERS_MS, now - (first?.receivedAt ?? now));
 }

@@ -4,7 +4,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import { isPairedJoin, VISIT_OVER } from "../../classes/visit-calls.ts";
 import { failed, positioned } from "../network/answers.ts";
 import { MAX_QUEUED_CALLS } from "../options.ts";
-import { FairOrder, insertTimer, LONG_QUEUE } from "./fair-order.ts";
+import { endOfTimers, FairOrder, insertTimer, LONG_QUEUE } from "./fair-order.ts";
 import { needsEntry } from "./schedule-runner.ts";
 import { KeptReplies } from "../storage/kept-replies.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -52,6 +52,8 @@ export class TaskQueue {
   #lastReads: Map<string, number> | null = null;
   /** Null while the queue is short. */
   #order: FairOrder | null = null;
+  /** While timers follow each other: the driver's time after which the next one passes nothing. */
+  #timersEndAt: number | null = null;
   #handedOver: ReadonlySet<Task> | null = null;
 
   constructor(object: QueueOwner) {
@@ -109,7 +111,7 @@ export class TaskQueue {
   #enqueue(task: Task): void {
     const { waiting } = this;
     if (waiting.length < LONG_QUEUE) this.#order = null;
-    if (task.kind === "timer" && !task.timer.isWork)
+    if (task.kind === "timer" && !task.timer.isWork && this.#now <= (this.#timersEndAt ?? Infinity))
       insertTimer(waiting, task, (other) => this.#cameAfter(task.timer.at, other));
     else if (task.kind === "call" && waiting.length >= LONG_QUEUE)
       (this.#order ??= new FairOrder()).insert(waiting, task);
@@ -118,8 +120,7 @@ export class TaskQueue {
 
   /** The task whose turn it is, which is then the first. */
   next(): Task {
-    if (this.waiting.length >= LONG_QUEUE)
-      this.#order?.giveTurn(this.waiting, this.#object.host.caller.driver.clock.now());
+    if (this.waiting.length >= LONG_QUEUE) this.#order?.giveTurn(this.waiting, this.#now);
     return this.waiting[0]!;
   }
 
@@ -127,15 +128,20 @@ export class TaskQueue {
   take(at: number): Task {
     const task = at === 0 ? this.waiting.shift()! : this.waiting.splice(at, 1)[0]!;
     this.#order?.onStart(task);
+    if (task.kind === "timer") this.#timersEndAt ??= endOfTimers(this.waiting, this.#now);
+    else this.#timersEndAt = null;
     return task;
+  }
+
+  get #now(): number {
+    return this.#object.host.caller.driver.clock.now();
   }
 
   /** `time` is the cluster's. Updates have no order, and tasks that run again keep their place. */
   #cameAfter(time: number, task: Task): boolean {
-    const { host } = this.#object;
     if (task.kind === "socket") return task.hook === "onMessage" && task.stamp > time;
     if (task.kind !== "call") return task.kind === "update";
-    return !task.hasRun && host.caller.driver.clock.now() - task.receivedAt < host.time() - time;
+    return !task.hasRun && this.#now - task.receivedAt < this.#object.host.time() - time;
   }
 
   /** Queues the task, or settles it if it need not or must not run. An unloaded object cannot tell yet. */

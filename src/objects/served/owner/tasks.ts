@@ -39,8 +39,6 @@ interface Queued<Stamp = number> {
   verdict: Error | null;
   /** The measurement of its method's latest run. */
   measurement?: Measurement | undefined;
-  /** How many timers have gone ahead of it (`fair-order.ts`). */
-  passedBy?: number;
 }
 
 export interface CallTask extends Queued, CallIdentity {
@@ -181,7 +179,6 @@ export function callTask(from: string, request: Request, now: Millis, definition
     key: null,
     client: null,
     round: 0,
-    passedBy: 0,
     measurement: undefined,
   };
 }
