@@ -22,6 +22,7 @@ const readingOf = ([used, objects, reserved = used]: Step): Reading => ({
   reserved: reserved * MIB,
   weight: objects * EMPTY_WEIGHT,
   removed: 0,
+  hasTransient: false,
 });
 
 /** In a heap of 100 MiB, of which 5 are in use at first. */

@@ -30,6 +30,8 @@ export interface Reading extends Point {
   readonly reserved: number;
   /** The weight of all objects that have ever left. */
   readonly removed: number;
+  /** Whether a served class has `transient` fields, which grow without any change of the weight. */
+  readonly hasTransient: boolean;
 }
 
 export interface HeapEstimate {
@@ -96,7 +98,7 @@ export function afterCollection(before: HeapEstimate, now: Reading): HeapEstimat
   let estimate = measured(before, { used, weight });
   const { limit } = estimate;
   const matter = objectsMatter(estimate, weight);
-  const mark = matter ? HIGH : CRITICAL;
+  const mark = matter || now.hasTransient ? HIGH : CRITICAL;
   if (isPast(estimate, used, mark)) estimate = halved(estimate, now, used);
   // Unloading in steps goes on below the mark, or the next collection would find the heap as full.
   else if (used <= mark * limit && removed >= estimate.unloadUntil) return { ...estimate, ...WITH_ROOM };

@@ -44,6 +44,8 @@ export class ObjectMemory {
   readonly loads: Pool = new Pool(() => this.#hasRoomFor(1));
   /** The stored bytes that are becoming objects. Until then they lie outside the heap. */
   readonly decoding: Pool;
+  /** See `Reading.hasTransient`. */
+  hasTransient = false;
   readonly #heap: Heap;
   readonly #byUse = new LinkedList<Resident>();
   #estimate: HeapEstimate;
@@ -159,7 +161,14 @@ export class ObjectMemory {
   }
 
   #read(): Reading {
-    return { used: this.used, reserved: this.#heap.reserved(), weight: this.#weight, removed: this.#removed };
+    const { used, hasTransient } = this;
+    return {
+      used,
+      hasTransient,
+      reserved: this.#heap.reserved(),
+      weight: this.#weight,
+      removed: this.#removed,
+    };
   }
 
   #hasRoomFor(count: number): boolean {

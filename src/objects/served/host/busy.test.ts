@@ -172,8 +172,9 @@ async function stage(story: ClientStory) {
   }
   const now = (): number => Math.round(story.host("n1").node!.wall());
   const clients: { close(): void }[] = [];
-  async function open(heap?: Heap, version = 1) {
-    const declared = () => served(User, { readOnly: ["get"], version, migrate: (old) => old as User });
+  async function open(heap?: Heap, version = 1, transient: string[] = []) {
+    const declared = () =>
+      served(User, { readOnly: ["get"], version, transient, migrate: (old) => old as User });
     const client = await story.open({ keyspaces: { users: declared(), teams: declared() } }, undefined, heap);
     clients.push(client.db);
     return client;
@@ -310,6 +311,19 @@ test(
       else heap.collect();
     }
     expect(counts.loads).toBe(20);
+  }),
+);
+
+test(
+  "objects whose transient fields grow after their load leave before the heap is nearly full",
+  play(async ({ open, user, sleep }) => {
+    const heap = Object.assign(new CountedHeap(100), { smallUnits: 0.01 });
+    const server = await (await open(heap, 1, ["text"])).db.users.serve();
+    await Promise.all(namesOf(70).map((name) => user(name).add()));
+    for (const object of heap.objects.keys()) heap.allocate(object as object);
+    heap.collect();
+    await sleep(500);
+    expect(server.objects()).toHaveLength(35);
   }),
 );
 
