@@ -4,8 +4,8 @@
  *   npm test                      the gate: types, lint, format, most unit tests, and a sample of each other kind
  *   npm test -- src/io/storage    with any argument for vitest: those checks, and all files that match
  *   npm test -- --checks          all checks, and no tests
- *   npm test -- --ci              all checks, the gate on Node.js 24, and all other files but the slow ones; skips fail
- *   npm run soak                  every file, each with all its cases; arguments go to vitest; with --ci, skips fail
+ *   npm test -- --ci              all checks, the gate, and on Node.js 24 all other files but the slow ones; skips fail
+ *   npm run soak                  every file with all its cases, on Node.js 24; arguments go to vitest; with --ci, skips fail
  *   npm run soak -- --part 3/8    the third of eight parts; --share N is one of 48, counted in a circle from 0
  *   npm run soak -- --resume      leaves out the files that have passed a soak of the same sources
  *   npm run soak -- --since main  the slow tests of what has changed since a commit; --ci takes it too
@@ -19,7 +19,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { availableParallelism, constants, homedir, setPriority } from "node:os";
-import { join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
 import { toolCommand } from "./programs.mjs";
 import { summarize } from "./test-summary.mjs";
@@ -58,6 +58,7 @@ const NODE_24 = join(
   process.env.KVORUM_RUNTIMES ?? join(homedir(), ".cache/kvorum/runtimes"),
   "node24/bin/node",
 );
+const SOAK_NODE = existsSync(NODE_24) ? NODE_24 : process.execPath;
 
 const args = process.argv.slice(2);
 const isSoak = takeFlag("--soak");
@@ -97,8 +98,8 @@ if (isSoak) {
 } else {
   const checked = checks();
   if (isCi) {
-    await tests("the gate on Node.js 24", { TEST_GATE: "1" }, { node: NODE_24 });
-    await tests("the other tests", { TEST_CI: "1" });
+    await tests("the gate", { TEST_GATE: "1" });
+    await tests("the other tests, on Node.js 24", { TEST_CI: "1" }, { node: NODE_24 });
     if (since !== undefined) await soak();
   } else if (!onlyChecks) await tests("tests", args.length > 0 ? {} : { TEST_GATE: "1" });
   await checked;
@@ -144,7 +145,7 @@ function journalPath() {
   const command = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
   const { status, stdout } = spawnSync("git", command, { cwd: ROOT, encoding: "utf8" });
   if (status !== 0) return undefined;
-  const hash = createHash("sha256").update(process.version);
+  const hash = createHash("sha256").update(spawnSync(SOAK_NODE, ["--version"]).stdout);
   for (const name of stdout.split("\0").sort()) {
     const path = join(ROOT, name);
     if (path !== SOAK_SECONDS && statSync(path, { throwIfNoEntry: false })?.isFile())
@@ -173,7 +174,12 @@ async function run(tool, toolArgs, env, place, node = process.execPath) {
   const [, command] = toolCommand(ROOT, tool, toolArgs);
   const child = spawn(node, [...V8_FLAGS, ...command], {
     cwd: ROOT,
-    env: { ...process.env, ...env },
+    // Tests also start `node` and `npm` by name.
+    env: {
+      ...process.env,
+      ...env,
+      ...(node === NODE_24 && { PATH: dirname(node) + delimiter + process.env.PATH }),
+    },
     stdio: ["ignore", output, output],
   });
   if (place === "background" && child.pid !== undefined)
@@ -202,7 +208,7 @@ async function checks() {
 }
 
 /**
- * `env` is read by vitest.config.ts and test/extent.ts.
+ * `env` is read by vitest.config.ts, test/extent.ts and test/requirements.ts.
  *
  * @type {(name: string, env: object, options?: { repeat?: string, node?: string }) => Promise<Step>}
  */
@@ -212,7 +218,13 @@ function tests(name, env, { repeat, node } = {}) {
     const reporter = "TEST_GATE" in env ? "minimal" : "default";
     const shown = args.some((arg) => arg.startsWith("--reporter")) ? [] : [`--reporter=${reporter}`];
     const all = ["run", ...args, ...shown, "--reporter=./test/runner/reporter.ts"];
-    const ok = await run("vitest", all, { ...env, TEST_RESULTS: results }, "foreground", node);
+    const ok = await run(
+      "vitest",
+      all,
+      { ...env, TEST_RESULTS: results, TEST_DEFAULT_NODE: process.execPath },
+      "foreground",
+      node,
+    );
     const outcome = existsSync(results) ? JSON.parse(readFileSync(results, "utf8")) : { files: [] };
     rmSync(results, { force: true });
     // Vitest passes without a file only if --resume or --since has left none.
@@ -226,12 +238,16 @@ function soak() {
     fail("--resume needs git to tell whether the sources have changed", "Run the soak in a clone.");
   if (resumes && journal !== undefined && !existsSync(journal))
     console.log("No soak has run on these sources, so this one starts from the beginning.");
+  if (SOAK_NODE !== NODE_24)
+    console.log(
+      `The soak runs on Node.js ${process.versions.node}. ./scripts/install-runtimes.sh installs 24 for it.`,
+    );
   const choice = [part && `--part ${part}`, since && `--since ${since}`].filter(Boolean).join(" ");
   const env = { TEST_SOAK: "1", TEST_PART: part, TEST_SINCE: since, TEST_JOURNAL: journal };
   return tests(
     resumes ? "the rest of the soak" : "the soak",
     { ...env, ...(resumes && { TEST_RESUME: "1" }) },
-    choice === "" ? {} : { repeat: `npm run soak -- ${choice}` },
+    { node: SOAK_NODE, ...(choice !== "" && { repeat: `npm run soak -- ${choice}` }) },
   );
 }
 

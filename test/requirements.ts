@@ -16,6 +16,9 @@ declare module "vitest" {
   }
 }
 
+/** The Node.js that `npm test` was started with. CI and the soak run the tests themselves on Node.js 24. */
+export const DEFAULT_NODE: string = process.env["TEST_DEFAULT_NODE"] ?? process.execPath;
+
 function onPath(...names: readonly string[]): string | undefined {
   // Debian puts servers where only root's PATH looks.
   const folders = [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"];

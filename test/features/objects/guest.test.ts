@@ -1,7 +1,7 @@
 /** What Kvorum does to the real process that it runs in: to its unhandled errors, and to its end. */
 import { execFile } from "node:child_process";
 import { describe, expect, test } from "vitest";
-import { lacks, pathOf } from "../../requirements.ts";
+import { DEFAULT_NODE, lacks, pathOf } from "../../requirements.ts";
 import { ROOT } from "../../runner/imports.ts";
 import { PASSWORD, served as realNode } from "../queues/served.testkit.ts";
 
@@ -63,7 +63,7 @@ describe.each([undefined, "node22", "node24"] as const)("runtime %s", (runtime) 
   test.skipIf(lacks(...(runtime ? [runtime] : [])))(
     "survives the rejections of methods, and no others",
     async () => {
-      const { stderr, ...ended } = await run(runtime ? pathOf(runtime) : process.execPath, REJECTIONS);
+      const { stderr, ...ended } = await run(runtime ? pathOf(runtime) : DEFAULT_NODE, REJECTIONS);
       expect(ended, `stderr: ${stderr}`).toEqual({ code: 1, lines: [...SURVIVED, "unhandledRejection own"] });
     },
   );

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { bytes, counter, createNode, register } from "../../../src/entries/index.ts";
 import { extent } from "../../extent.ts";
-import { lacks, pathOf } from "../../requirements.ts";
+import { DEFAULT_NODE, lacks, pathOf } from "../../requirements.ts";
 import { EMBEDDED_TYPES, type Output, Project } from "./project.testkit.ts";
 
 const TOOLS = ["jest@30", "jest-environment-jsdom@30", "ts-jest@29", "typescript@5.9", "pg@8"];
@@ -27,8 +27,7 @@ beforeAll(async () => {
 afterAll(() => project.remove());
 
 const NODES = ["the default Node.js", "node22", "node24"] as const;
-const programOf = (name: (typeof NODES)[number]): string =>
-  name === NODES[0] ? process.execPath : pathOf(name);
+const programOf = (name: (typeof NODES)[number]): string => (name === NODES[0] ? DEFAULT_NODE : pathOf(name));
 
 /** A command that goes on until the test ends. `stop` expects the exit code 0, and returns its standard error. */
 function start(node: string, args: readonly string[]): { stop(): Promise<string> } {
@@ -73,8 +72,8 @@ async function proxies(node: string, cluster: string): Promise<void> {
 
 const lacksNodes = lacks("node22", "node24");
 
-/** All other tests run on the default Node.js. */
-const TRIED = extent<readonly (typeof NODES)[number][]>({ gate: NODES.slice(1), soak: NODES });
+/** In CI, the other tests of the packages run on Node.js 24. */
+const TRIED = extent<readonly (typeof NODES)[number][]>({ gate: NODES.slice(0, -1), soak: NODES });
 
 for (const [index, name] of TRIED.entries()) {
   test.skipIf(lacksNodes)(
@@ -85,8 +84,7 @@ for (const [index, name] of TRIED.entries()) {
     },
   );
 
-  // The newest version is the likeliest to have changed what the proxy and the locks rely on.
-  if (name !== NODES.at(-1) && extent({ gate: true, soak: false })) continue;
+  if (name !== NODES[0] && extent({ gate: true, soak: false })) continue;
   test.skipIf(lacksNodes)(
     `on ${name}, a cluster serves clients and a proxy, and other versions see its locks`,
     async () => {

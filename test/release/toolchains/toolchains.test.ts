@@ -7,7 +7,7 @@ import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { createNode } from "../../../src/entries/index.ts";
 import { connectPage } from "../../../src/entries/page.ts";
 import { extent } from "../../extent.ts";
-import { lacks, pathOf } from "../../requirements.ts";
+import { DEFAULT_NODE, lacks, pathOf } from "../../requirements.ts";
 import { Project } from "../package/project.testkit.ts";
 import type { App } from "./server/shop.ts";
 import {
@@ -107,7 +107,7 @@ test
   { timeout: TIMEOUT_MS },
   async (_, toolchain) => {
     const cluster = await startNode();
-    const first = await deploy(toolchain, 1, process.execPath, cluster);
+    const first = await deploy(toolchain, 1, DEFAULT_NODE, cluster);
     const bought = { prices: [100, 250], total: 360 };
     expect(await first.shop.call.buy({ prices: [100, 250] })).toStrictEqual(bought);
     await first.shop.call.buy({ prices: [50], isRefund: true });
