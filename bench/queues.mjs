@@ -3,12 +3,14 @@
  * bytes, and handlers do nothing. For each job that is completed, another is added, so that `--depth` jobs remain.
  *
  *   node bench/queues.mjs [--only bullmq,bullmq3,3] [--rounds 3] [--seconds 5] [--concurrency 64] [--depth 200]
- *     [--commit] [--port 24100] [--profile FOLDER]
+ *     [--commit] [--baseline DIST] [--port 24100] [--profile FOLDER]
  *
  * `bullmq` runs on one Redis with `appendfsync always`, `bullmq3` on three nodes of Kvorum, and `3` is Kvorum's queue
  * on three nodes. With `--commit`, Kvorum's handlers call `job.commit` with a write to another shard.
+ * `--baseline` first runs each part of Kvorum on the nodes of another build, and compares their CPU too.
  * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
+import { resolve as resolvePath } from "node:path";
 import { profileFlags } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
 import { startBullmq, startKvorum } from "./lib/job-queues.mjs";
@@ -25,6 +27,7 @@ const flags = readFlags({
   concurrency: 64,
   depth: 200,
   commit: false,
+  baseline: undefined,
   port: 24100,
   profile: undefined,
 });
@@ -65,20 +68,24 @@ for (const part of flags.only.split(",")) {
     throw new Error(`--only takes bullmq, bullmq1 to bullmq9 and numbers of nodes, not "${part}".`);
   const nodes = Number(part.replace("bullmq", ""));
   const start = part.startsWith("bullmq") ? startBullmq : startKvorum;
-  const started = await start(nodes, port, profileFlags(flags.profile));
-  port += 10 * Math.max(1, nodes);
-  const store = { ...started, jobs: started.open("jobs") };
-  for (let left = flags.depth; left > 0; left -= BATCH)
-    await store.jobs.addMany(Array.from({ length: Math.min(left, BATCH) }, () => DATA));
-  await warmUp(store.title, async (seconds) => (await work(store, seconds)).rate);
-  stores.push(store);
+  const builds = flags.baseline && nodes > 0 ? [{ dist: resolvePath(flags.baseline) }, {}] : [{}];
+  for (const build of builds) {
+    const started = await start(nodes, port, { ...build, nodeFlags: profileFlags(flags.profile) });
+    port += 10 * Math.max(1, nodes);
+    const store = { ...started, jobs: started.open("jobs") };
+    for (let left = flags.depth; left > 0; left -= BATCH)
+      await store.jobs.addMany(Array.from({ length: Math.min(left, BATCH) }, () => DATA));
+    await warmUp(store.title, async (seconds) => (await work(store, seconds)).rate);
+    stores.push(store);
+  }
 }
 const results = await inTurns(flags.rounds, stores, work);
 const rows = stores.map(({ title }, i) => [
   title,
   spreadOf(results[i], "rate", figure),
   i === 0 ? "" : ratioOf(results[i], results[0], "rate"),
-  spreadOf(results[i], "cpu", figure),
+  spreadOf(results[i], "cpu", figure) +
+    (flags.baseline && i > 0 ? `, ${ratioOf(results[i], results[0], "cpu")}` : ""),
 ]);
 console.log(markdown(["queue", "jobs/s", "relative to the first row", "CPU per job, µs"], rows));
 for (const store of stores) await store.stop();

@@ -36,6 +36,8 @@ import { Processes } from "./processes.mjs";
  *   Worker
  */
 
+/** @typedef {{ nodeFlags: string[], dist?: string }} Build */
+
 const HOST = "127.0.0.1";
 
 /** @param {unknown} error */
@@ -43,12 +45,12 @@ function fail(error) {
   throw error;
 }
 
-/** @type {(nodes: number, port: number, nodeFlags: string[]) => Promise<Server & { url: string }>} */
-async function startNodes(nodes, port, nodeFlags) {
-  const cluster = new Cluster({ nodes, port, nodeFlags });
+/** @type {(nodes: number, port: number, build: Build) => Promise<Server & { url: string }>} */
+async function startNodes(nodes, port, build) {
+  const cluster = new Cluster({ nodes, port, ...build });
   await cluster.start();
   return {
-    title: `Kvorum, ${nodes} node${nodes === 1 ? "" : "s"}`,
+    title: `Kvorum, ${nodes} node${nodes === 1 ? "" : "s"}${build.dist === undefined ? "" : ", baseline"}`,
     url: cluster.url,
     port: (await cluster.leader()).resp,
     cpu: () => cluster.cpuOfAll().all,
@@ -56,9 +58,9 @@ async function startNodes(nodes, port, nodeFlags) {
   };
 }
 
-/** @type {(nodes: number, port: number, nodeFlags: string[]) => Promise<JobStore>} */
-export async function startKvorum(nodes, port, nodeFlags) {
-  const { title, url, cpu, stop } = await startNodes(nodes, port, nodeFlags);
+/** @type {(nodes: number, port: number, build: Build) => Promise<JobStore>} */
+export async function startKvorum(nodes, port, build) {
+  const { title, url, cpu, stop } = await startNodes(nodes, port, build);
   const options = {
     keyspaces: { jobs: queue(), effects: counter({ shards: 4 }) },
     ensure: true,
@@ -116,13 +118,13 @@ export function ecosystemPackages() {
 
 /**
  * On `nodes` nodes of Kvorum, or with 0 on Redis.
- * @type {(nodes: number, port: number, nodeFlags: string[]) => Promise<JobStore>}
+ * @type {(nodes: number, port: number, build: Build) => Promise<JobStore>}
  */
-export async function startBullmq(nodes, port, nodeFlags) {
+export async function startBullmq(nodes, port, build) {
   const require = ecosystemPackages();
   /** @type {Bullmq} */
   const { Queue, Worker } = require("bullmq");
-  const server = await (nodes === 0 ? startRedis(port) : startNodes(nodes, port, nodeFlags));
+  const server = await (nodes === 0 ? startRedis(port) : startNodes(nodes, port, build));
   const connection = { host: HOST, port: server.port };
   /** @type {BullQueue[]} */
   const queues = [];
