@@ -10,15 +10,17 @@ test("V8's flags from the command line are left alone, in any spelling", () => {
 });
 
 test("the young generation is collected by one thread only on few cores", () => {
-  expect(v8FlagsFor("20.20.0", 2, "commands", [])).toContain("--no-parallel-scavenge");
-  expect(v8FlagsFor("20.20.0", 4, "commands", [])).not.toContain("--no-parallel-scavenge");
+  for (const version of ["20.20.0", "24.0.0"]) {
+    expect(v8FlagsFor(version, 2, "commands", [])).toContain("--no-parallel-scavenge");
+    expect(v8FlagsFor(version, 4, "commands", [])).not.toContain("--no-parallel-scavenge");
+  }
 });
 
 test("large scripts get V8's own budget for inlining back", () => {
   expect(v8FlagsFor("20.20.0", 2, "scripts", [])).toContain("--max-inlined-bytecode-size-cumulative=920");
 });
 
-test("Node 24 only loses pretenuring, and versions that were not measured keep V8's defaults", () => {
-  expect(v8FlagsFor("24.0.0", 2, "commands", [])).toEqual(["--no-allocation-site-pretenuring"]);
+test("Node 24 keeps its compiler as it is, and versions that were not measured keep V8's defaults", () => {
+  expect(v8FlagsFor("24.0.0", 4, "commands", [])).toEqual(["--no-allocation-site-pretenuring"]);
   for (const version of ["22.12.0", "26.0.0"]) expect(v8FlagsFor(version, 2, "commands", [])).toEqual([]);
 });

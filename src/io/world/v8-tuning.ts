@@ -21,7 +21,8 @@ const NO_PRETENURING = "--no-allocation-site-pretenuring";
 const FEW_CORES = 2;
 
 function tunedFlags(version: string, cores: number, workload: Workload): readonly string[] {
-  if (version.startsWith("24.")) return [NO_PRETENURING];
+  const collecting = [NO_PRETENURING, ...(cores > FEW_CORES ? [] : ["--no-parallel-scavenge"])];
+  if (version.startsWith("24.")) return collecting;
   if (!version.startsWith("20.")) return [];
   return [
     // With V8's own 67,584, per-batch code is optimised only after a minute of load. Until then a new node or
@@ -31,8 +32,7 @@ function tunedFlags(version: string, cores: number, workload: Workload): readonl
     // The young generation shrinks after seconds of rest. So little survives at a follower that doubling takes
     // minutes to restore it.
     "--semi-space-growth-factor=16",
-    NO_PRETENURING,
-    ...(cores > FEW_CORES ? [] : ["--no-parallel-scavenge"]),
+    ...collecting,
   ];
 }
 
