@@ -5,6 +5,9 @@
 import { writeU32 } from "./encoding/big-endian.ts";
 import { type Bytes, joined, Pieces } from "./encoding/pieces.ts";
 
+/** Bytes, or a string with one character for each byte. */
+export type Binary = Uint8Array | string;
+
 /** Malformed bytes from a peer or a disk, never a bug of the caller. The message says where and why. */
 export class CodecError extends Error {
   override readonly name = "CodecError";
@@ -116,11 +119,12 @@ export class ByteWriter {
     this.#partsBytes += before.length + bytes.length;
   }
 
-  /** A binary string (each char code below 256), with its length before it. */
-  binary(text: string): void {
+  /** Like `bytes`, also for a binary string. */
+  binary(text: Binary): void {
     this.varint(text.length);
     this.#reserve(text.length);
-    for (let i = 0; i < text.length; i++) this.#bytes[this.#end++] = text.charCodeAt(i);
+    putBinary(this.#bytes, text, this.#end);
+    this.#end += text.length;
   }
 
   /** Returns the bytes written so far and resets the writer, which never modifies them again. */
@@ -195,6 +199,16 @@ function putLongVarint(bytes: Uint8Array, offset: number, value: number): number
 /** `target.set(bytes, at)` for the path of a request: V8 looks a typed array's method up at each call. */
 export const copyInto = (target: Uint8Array, bytes: Uint8Array, at: number): void =>
   Uint8Array.prototype.set.call(target, bytes, at);
+
+/** Like `copyInto`, for either form. */
+export function putBinary(target: Uint8Array, source: Binary, at: number): void {
+  if (typeof source !== "string") return copyInto(target, source, at);
+  for (let i = 0, { length } = source; i < length; i++) target[at + i] = codeAt(source, i);
+}
+
+/** Undefined beyond the end. */
+export const byteAt = (source: Binary, at: number): number | undefined =>
+  typeof source !== "string" ? source[at] : at < source.length ? codeAt(source, at) : undefined;
 
 function copyOf(bytes: Uint8Array, from: number, to: number): Uint8Array {
   if (to - from > COPIED_ONE_BY_ONE) return bytes.slice(from, to);
@@ -336,6 +350,9 @@ export function binaryString(bytes: Uint8Array): string {
   for (let i = 0; i < bytes.length; i += 4096) out += binaryString(bytes.subarray(i, i + 4096));
   return out;
 }
+
+export const stringOf = (source: Binary): string =>
+  typeof source === "string" ? source : binaryString(source);
 
 /** The first `length` bytes, 64 at most, as a binary string. */
 export function shortBinaryString(bytes: Uint8Array, length: number): string {

@@ -83,6 +83,8 @@ export interface LoadedRange {
   readonly entries: readonly LoadedRecord[];
   /** The range goes on beyond the last entry. */
   readonly more: boolean;
+  /** The fields of a whole hash in their order of insertion, if that is how they were found. */
+  readonly inserted?: readonly LoadedRecord[];
 }
 
 /** Observes every record that is written; null means deleted. */

@@ -243,4 +243,6 @@ export const SINCE = {
   mergingOrigins: 11,
   /** Values in the state store may be compressed with symbol tables. */
   compressedValues: 11,
+  /** A short script leaves no trace in the costs of its log entry, apart from its reply. */
+  shortScripts: 11,
 } as const;

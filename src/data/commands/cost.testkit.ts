@@ -7,7 +7,7 @@ import type { CommandSpec } from "../engine/contract.ts";
 import { Meter } from "../engine/limits/meter.ts";
 import type { Operation } from "../engine/state/batch.ts";
 import { decodeShardState } from "../engine/state/shard-state.ts";
-import { OpenRecords } from "../engine/state/open-records.ts";
+import { TrialRecords } from "../engine/transactions/trial-records.ts";
 import { BatchRun } from "../shard/apply.ts";
 import { OperationContext } from "./operation-context.ts";
 
@@ -167,7 +167,7 @@ class CountingMeter extends Meter {
   }
 }
 
-class CountingRecords extends OpenRecords {
+class CountingRecords extends TrialRecords {
   accesses = 0;
   writtenBytes = 0;
 

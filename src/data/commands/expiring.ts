@@ -1,14 +1,14 @@
 /** Times to live: EXPIRE and its family. A time that has passed already removes the key. */
-import { binaryString } from "../../core/bytes.ts";
 import { Failure } from "../../core/reply.ts";
 import { wouldLoseMessages } from "../compat/kept-objects.ts";
 import { failureOrNull, keyArg, optionName } from "../engine/arguments/arguments.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/arguments/expiry-time.ts";
-import type { Args, CommandSpec } from "../engine/contract.ts";
+import type { BinaryArgs, CommandSpec } from "../engine/contract.ts";
 import { type CommandFacts, readCommand, writeCommand } from "../engine/define.ts";
 import { quotedAtEnd } from "../engine/failures.ts";
 import { expireAt, headerType, withExpiry } from "../engine/keys/header.ts";
 import { expiryInEffect, findKey, findKeyToWrite, removeKey, storeKey } from "../engine/keys/keys.ts";
+import { idOf } from "../engine/keys/record-ids.ts";
 import { dataTypeOf } from "../types/table.ts";
 
 const NX_WITH_OTHERS = new Failure("ERR NX and XX, GT or LT options at the same time are not compatible");
@@ -16,12 +16,12 @@ const GT_WITH_LT = new Failure("ERR GT and LT options at the same time are not c
 
 type Condition = "nx" | "xx" | "gt" | "lt";
 
-export function parseConditions(args: Args): ReadonlySet<Condition> | Failure {
+export function parseConditions(args: BinaryArgs): ReadonlySet<Condition> | Failure {
   const conditions = new Set<Condition>();
   for (const arg of args.slice(2)) {
     const name = optionName(arg);
     if (name !== "nx" && name !== "xx" && name !== "gt" && name !== "lt") {
-      return new Failure(`ERR Unsupported option ${quotedAtEnd(binaryString(arg))}`);
+      return new Failure(`ERR Unsupported option ${quotedAtEnd(idOf(arg))}`);
     }
     conditions.add(name);
   }
@@ -47,6 +47,7 @@ function expireCommand(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
     ...facts,
     cost: { work: "constant", written: "value", reply: "small" },
     arity: -3,
+    takesStrings: true,
     keyFlags: ["RW update"],
     event: "g expire",
     frees: true,
@@ -89,6 +90,7 @@ function ttlCommand(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
     cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key",
     arity: 2,
+    takesStrings: true,
     run(records, args, context) {
       const key = keyArg(args, 0);
       const header = findKey(records, context, key);

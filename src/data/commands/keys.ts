@@ -3,7 +3,7 @@ import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure, OK, type Reply, Status } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments/arguments.ts";
 import { CANNOT_MERGE } from "../engine/cannot-merge.ts";
-import type { Args, CommandSpec } from "../engine/contract.ts";
+import type { Args, BinaryArgs, CommandSpec } from "../engine/contract.ts";
 import { allKeys, type CommandFacts, firstTwoKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { NO_SUCH_KEY } from "../engine/failures.ts";
 import { renames } from "../engine/key-events.ts";
@@ -23,7 +23,7 @@ import { dataTypeOf } from "../types/table.ts";
 
 const NO_TYPE = new Status("none");
 
-function type(records: RecordReader, args: Args, context: ShardContext): Reply {
+function type(records: RecordReader, args: BinaryArgs, context: ShardContext): Reply {
   const header = findKey(records, context, keyArg(args, 0));
   return header === undefined ? NO_TYPE : new Status(typeName(header));
 }
@@ -55,6 +55,7 @@ const delCommand = (facts: CommandFacts): CommandSpec =>
     keyFlags: ["RM delete"],
     frees: true,
     acrossShards: "sum",
+    takesStrings: true,
     *run(records, args, context) {
       let removed = 0;
       for (let at = 0; at < args.length; at++) {
@@ -77,6 +78,7 @@ const existsCommand = (facts: CommandFacts): CommandSpec =>
     keys: allKeys,
     keyFlags: ["RO"],
     acrossShards: "sum",
+    takesStrings: true,
     // A key named twice counts twice, as in Redis.
     *run(records, args, context) {
       let found = 0;
@@ -112,6 +114,7 @@ export const keyspaceCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["generic", "1.0.0", "Names the kind of value that a key holds"],
     arity: 2,
+    takesStrings: true,
     keyFlags: ["RO"],
     run: type,
   }),

@@ -4,9 +4,11 @@ import type { LoadedRange, RecordReader } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import { PEER_VERSION } from "../../core/world.ts";
+import type { BinaryArgs } from "../engine/contract.ts";
 import { refuseDamaged } from "../engine/keys/damage.ts";
 import { STRING } from "../engine/keys/header.ts";
 import { SeededRandom } from "../engine/keys/random.ts";
+import { bytesOf } from "../engine/keys/slab.ts";
 import { Meter } from "../engine/limits/meter.ts";
 import type { BatchHeader } from "../engine/state/batch.ts";
 import type { Scope } from "../engine/state/scope.ts";
@@ -107,12 +109,9 @@ export class OperationContext implements ShardContext {
     return dataTypeOf(type).whyKeyStays?.(records, this, key) ?? null;
   }
 
-  refuseDamaged(error: unknown, keys: readonly Uint8Array[]): Failure {
-    return refuseDamaged(
-      this,
-      error,
-      keys.map((key) => binaryString(key)),
-    );
+  refuseDamaged(error: unknown, keys: BinaryArgs): Failure {
+    // Copies, because the shard keeps them.
+    return refuseDamaged(this, error, keys.map(bytesOf).map(binaryString));
   }
 
   random(): number {

@@ -1,5 +1,5 @@
 /** SORT and SORT_RO. */
-import { binaryBytes, binaryString } from "../../core/bytes.ts";
+import { binaryString } from "../../core/bytes.ts";
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../core/sizes.ts";
@@ -276,7 +276,7 @@ function cellOf(
   const { scope } = context;
   const key = pattern.prefix + binaryString(element) + pattern.suffix;
   if (scope !== null && key.length > scope.maxKeyBytes) return null;
-  const refusal = scope && refuseKey(scope, binaryBytes(key));
+  const refusal = scope && refuseKey(scope, key);
   if (refusal === NOT_HERE) return refusal;
   if (scope === null || refusal !== null)
     return new Failure(

@@ -2,43 +2,49 @@
  * Descriptor helpers for commands on one collection. They parse the arguments, open the key and, for a
  * successful write, save it.
  */
+import type { Binary } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { countArg, failureOrNull } from "./arguments/arguments.ts";
-import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
-import { type CommandFacts, readCommand, writeCommand } from "./define.ts";
+import type { Args, BinaryArgs, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
+import { type CommandFacts, readCommand, type Taking, writeCommand } from "./define.ts";
 import type { Cost } from "./limits/cost.ts";
 import type { ShardContext } from "./state/shard-state.ts";
 import { isWork, type Work } from "./work.ts";
 
 interface Savable {
-  save(records: RecordWriter, context: ShardContext, key: Uint8Array): Work<void>;
+  save(records: RecordWriter, context: ShardContext, key: Binary): Work<void>;
 }
 
-export interface Definition<Collection, Parsed> extends CommandFacts {
+interface Definition<Collection, Parsed, Given> extends CommandFacts {
   readonly arity: number;
   readonly cost: Cost;
-  readonly parse: (args: Args) => Parsed | Failure;
+  readonly parse: (args: Given) => Parsed | Failure;
   readonly run: (collection: Collection, parsed: Parsed, context: ShardContext) => Reply | Work;
 }
 
+type Either<Collection, Parsed> = Taking<
+  Definition<Collection, Parsed, Args>,
+  Definition<Collection, Parsed, BinaryArgs>
+>;
+
 export interface Builders<Collection> {
-  readonly read: <Parsed>(definition: Definition<Collection, Parsed>) => ReadCommand;
-  readonly write: <Parsed>(definition: Definition<Collection, Parsed>) => WriteCommand;
+  readonly read: <Parsed>(definition: Either<Collection, Parsed>) => ReadCommand;
+  readonly write: <Parsed>(definition: Either<Collection, Parsed>) => WriteCommand;
 }
 
 export function commandsOn<Collection extends Savable>(
-  open: (records: RecordReader, context: ShardContext, key: Uint8Array) => Collection | Failure,
+  open: (records: RecordReader, context: ShardContext, key: Binary) => Collection | Failure,
   traits: Partial<CommandTraits>,
 ): Builders<Collection> {
-  const common = <Parsed>(definition: Definition<Collection, Parsed>) => ({
+  const common = <Parsed>(definition: Either<Collection, Parsed>) => ({
     ...traits,
-    ...definition,
+    ...(definition as Definition<Collection, Parsed, Args>),
     validate: (args: Args) => failureOrNull(definition.parse(args)),
   });
 
   function* change<Parsed>(
-    { parse, run }: Definition<Collection, Parsed>,
+    { parse, run }: Either<Collection, Parsed>,
     records: RecordWriter,
     args: Args,
     context: ShardContext,
@@ -72,7 +78,7 @@ export function commandsOn<Collection extends Savable>(
   };
 }
 
-export const afterKey = (args: Args): Args => args.slice(1);
+export const afterKey = (args: BinaryArgs): BinaryArgs => args.slice(1);
 
 /** The positions of the keys whose number stands at `at`. */
 export function countedKeys(args: Args, at: number): number[] {

@@ -3,6 +3,7 @@
  * function of the shard's records, its arguments and a context fixed before the command was ordered. Every
  * replica runs the same commands in the same order, and so gets the same records and replies.
  */
+import type { Binary } from "../../core/bytes.ts";
 import type { Databases } from "../../core/keys/databases.ts";
 import type { NotYet } from "../../core/keys/key-waits.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
@@ -14,6 +15,9 @@ import type { Task, Work } from "./work.ts";
 
 /** Arguments of a command without its name. Views: a command that stores one copies it. */
 export type Args = readonly Uint8Array[];
+
+/** The arguments of a command that `takesStrings`. */
+export type BinaryArgs = readonly Binary[];
 
 /** Inputs fixed by the proposer or by the position in the log. No other input may influence a command. */
 export interface CommandContext {
@@ -59,6 +63,8 @@ type ScriptTask = (
   records: RecordWriter,
   args: Args,
   context: CommandContext,
+  /** The `OpenKeys`, if it may try a short run. */
+  open?: RecordWriter,
 ) => Task<readonly Reply[] | Failure>;
 
 /** Optional parts of a command descriptor; `define.ts` has the defaults. */
@@ -149,6 +155,8 @@ interface CommandBase extends CommandTraits {
   readonly arity: number;
   /** How its work, its writes and its reply grow. The engine meters it, and refuses it, accordingly. */
   readonly cost: Cost;
+  /** `keys`, `ranges` and `run` accept `BinaryArgs`, so the strings of a script need not be converted. */
+  readonly takesStrings: boolean;
   /** Positions in `args` that hold keys. */
   keys(args: Args): readonly number[];
   /** Refuses malformed arguments before the command is ordered. Arity has been checked. */

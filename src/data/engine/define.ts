@@ -4,7 +4,7 @@
  */
 import type { RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
-import type { Args, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
+import type { Args, BinaryArgs, CommandTraits, ReadCommand, WriteCommand } from "./contract.ts";
 import { checkingProtectedKeys, isDestructive } from "./keys/protected-keys.ts";
 import type { Cost } from "./limits/cost.ts";
 import { keyByKey } from "./plans.ts";
@@ -17,37 +17,46 @@ export interface CommandFacts extends Partial<CommandTraits> {
   readonly name: string;
 }
 
-interface Definition extends CommandFacts {
+interface Definition<Given> extends CommandFacts {
   /** Counts the name; negative means "at least". */
   readonly arity: number;
   readonly cost: Cost;
   /** Default: the first argument. */
-  readonly keys?: (args: Args) => readonly number[];
+  readonly keys?: (args: Given) => readonly number[];
   readonly validate?: (args: Args) => Failure | null;
-  readonly ranges?: (records: RecordReader, args: Args, context: ShardContext) => readonly RangeRequest[];
+  readonly ranges?: (records: RecordReader, args: Given, context: ShardContext) => readonly RangeRequest[];
 }
 
-interface ReadDefinition extends Definition {
-  readonly run: (records: RecordReader, args: Args, context: ShardContext) => Reply | Work;
+interface ReadDefinition<Given> extends Definition<Given> {
+  readonly run: (records: RecordReader, args: Given, context: ShardContext) => Reply | Work;
 }
 
-interface WriteDefinition extends Definition {
+interface WriteDefinition<Given> extends Definition<Given> {
   /**
    * Which keys are checked for protection before `run`, indexed like `keyFlags`. Default: those that the
    * command overwrites or removes.
    */
   readonly destroys?: readonly boolean[];
-  readonly run: (records: RecordWriter, args: Args, context: ShardContext) => Reply | Work;
+  readonly run: (records: RecordWriter, args: Given, context: ShardContext) => Reply | Work;
 }
+
+/** Only a definition that is written for `BinaryArgs` can say that it takes strings. */
+export type Taking<ForBytes, ForBoth> =
+  | (ForBytes & { readonly takesStrings?: undefined })
+  | (ForBoth & { readonly takesStrings: true });
 
 // The contract's methods take a plain CommandContext. Only `ShardMachine` runs commands, and its contexts are
 // ShardContexts; TypeScript lets a method's parameter be narrowed in this way.
 
-export function readCommand(definition: ReadDefinition): ReadCommand {
+export function readCommand(
+  definition: Taking<ReadDefinition<Args>, ReadDefinition<BinaryArgs>>,
+): ReadCommand {
   return complete("read", definition) as ReadCommand;
 }
 
-export function writeCommand(definition: WriteDefinition): WriteCommand {
+export function writeCommand(
+  definition: Taking<WriteDefinition<Args>, WriteDefinition<BinaryArgs>>,
+): WriteCommand {
   const { run, keys = firstKey, keyFlags = [], destroys = keyFlags.map(isDestructive) } = definition;
   return complete("write", {
     ...definition,
@@ -56,13 +65,17 @@ export function writeCommand(definition: WriteDefinition): WriteCommand {
 }
 
 /** Sets every field in a fixed order, so that the hot path sees objects of one shape. */
-function complete(access: "read" | "write", given: ReadDefinition | WriteDefinition) {
+function complete(
+  access: "read" | "write",
+  given: WriteDefinition<Args> & { takesStrings?: true | undefined },
+) {
   return {
     access,
     id: given.id,
     name: given.name,
     arity: given.arity,
     cost: given.cost,
+    takesStrings: given.takesStrings ?? false,
     keys: given.keys ?? firstKey,
     validate: given.validate,
     ranges: given.ranges,
@@ -99,13 +112,13 @@ const FIRST_TWO: readonly number[] = [0, 1];
 export const noKeys = (): readonly number[] => NONE;
 export const firstKey = (): readonly number[] => FIRST;
 export const firstTwoKeys = (): readonly number[] => FIRST_TWO;
-export const secondKey = (args: Args): readonly number[] => (args.length > 1 ? [1] : NONE);
-export const allKeys = (args: Args): readonly number[] => (args.length === 1 ? FIRST : every(1, args));
+export const secondKey = (args: BinaryArgs): readonly number[] => (args.length > 1 ? [1] : NONE);
+export const allKeys = (args: BinaryArgs): readonly number[] => (args.length === 1 ? FIRST : every(1, args));
 /** Key, value, key, value, … */
-export const everyOtherKey = (args: Args): readonly number[] => every(2, args);
+export const everyOtherKey = (args: BinaryArgs): readonly number[] => every(2, args);
 
 /** Key positions are requested several times per command, and a command may name 100,000 keys. */
-function every(step: number, { length }: Args): readonly number[] {
+function every(step: number, { length }: BinaryArgs): readonly number[] {
   const positions: number[] = [];
   for (let at = 0; at < length; at += step) positions.push(at);
   return positions;

@@ -4,7 +4,6 @@ import { SESSION_WINDOW } from "../../api/envelope.ts";
 import { ByteReader } from "../../core/bytes.ts";
 import type { Shard } from "../data.testkit.ts";
 import {
-  copyOf,
   elementCount,
   elementSpace,
   expireAt,
@@ -20,6 +19,7 @@ import {
   keySpaceOf,
   u64,
 } from "./keys/header.ts";
+import { copyOf } from "./keys/slab.ts";
 import { sizeOfRecord } from "./limits/shard-size.ts";
 import { decodeShardState } from "./state/shard-state.ts";
 

@@ -16,6 +16,7 @@ import type { Args, CommandCall, CommandSpec, FindCommand, ScriptNaming } from "
 import { readCommand, writeCommand } from "../engine/define.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../engine/failures.ts";
 import { idOf, lowerCaseOf } from "../engine/keys/record-ids.ts";
+import type { OpenKeys } from "../engine/state/open-keys.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";
 import { decodeScope, type Scope } from "../engine/state/scope.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
@@ -29,6 +30,7 @@ import { managingCommands } from "./managing.ts";
 import { refuseWithoutFacts } from "./outside.ts";
 import { libraries, refuseLongSource, scripts } from "./programs.ts";
 import { sha1 } from "./sha1.ts";
+import { runShort } from "./short-run.ts";
 import { hasSource, SHA_LENGTH, sourceOf, storeSource } from "./sources.ts";
 import { Workspace } from "./workspace.ts";
 
@@ -112,7 +114,8 @@ const commandsFor = (names: CommandNames): readonly CommandSpec[] => [
     arity: -7,
     peerVersion: SINCE.scripts,
     run: () => NOT_PLACED,
-    task: (records, args, context) => runScript(records, args, context as ShardContext, names),
+    task: (records, args, context, open) =>
+      runScript(records, args, context as ShardContext, names, open as OpenKeys | undefined),
   }),
   ...managingCommands,
 ];
@@ -122,6 +125,7 @@ function* runScript(
   all: Args,
   context: ShardContext,
   names: CommandNames,
+  open: OpenKeys | undefined,
 ): Task<Outcome | Failure> {
   // The host looks at its clock between pauses, and serves others once a turn has been long.
   yield PAUSE;
@@ -132,6 +136,7 @@ function* runScript(
   const known = prefixes === null ? given : { handedOver: prefixes, ...given };
   const scope = ownership?.bySlot === true ? { slots: ownership, ...known } : known;
   if (form?.undeclaredKeys !== undefined) {
+    open?.close();
     const reply = yield* runInScope(records, { spec: form, args }, context, scope);
     return reply === NOT_HERE ? NOT_HERE : [reply, false, [], []];
   }
@@ -152,21 +157,24 @@ function* runScript(
   if (refusal !== null) return refusal;
   const isNew =
     form.script === "script" && scope.isTransient !== true && storeSource(records, name, args[0]!);
-  // Compiling may have taken long.
+  const invocation = {
+    program,
+    name,
+    readOnly: form.access === "read",
+    keys: args.slice(2, 2 + count),
+    args: args.slice(2 + count),
+  };
+  const { time, maxValueBytes, clusterVersion } = context;
+  const conditions = { time, maxValueBytes, clusterVersion, seed: Math.floor(context.random() * 2 ** 31) };
+  const short = open && runShort({ invocation, conditions, scope, names }, context, open);
+  if (short !== undefined) return [short.reply, isNew, short.messages, short.logged];
+  open?.close();
+  // Compiling, or the short run, may have taken long.
   yield PAUSE;
 
-  const workspace = new Workspace(context, scope);
+  const workspace = new Workspace(records, context, conditions, scope);
   const dispatcher = new Dispatcher(workspace, scope, names);
-  const execution = new Execution(
-    {
-      program,
-      name,
-      readOnly: form.access === "read",
-      keys: args.slice(2, 2 + count),
-      args: args.slice(2 + count),
-    },
-    dispatcher,
-  );
+  const execution = new Execution(invocation, dispatcher);
   try {
     const reply = yield* execution.result();
     if (dispatcher.lacksKeys) {

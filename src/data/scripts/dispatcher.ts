@@ -3,6 +3,7 @@ import { binaryString } from "../../core/bytes.ts";
 import { databaseOfKeyspace } from "../../core/keys/databases.ts";
 import { keyGroupOf } from "../../core/placement/hash-slot.ts";
 import { firstSlotsOf } from "../../core/placement/slots.ts";
+import type { RecordWriter } from "../../core/records.ts";
 import { Failure, flattened, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import { coversChannel } from "../commands/channel-grants.ts";
@@ -10,16 +11,17 @@ import { copyWithin } from "../commands/copy.ts";
 import { OTHER_DATABASE } from "../commands/databases.ts";
 import { OLD_LIMITS, refuseBlock } from "../compat/scripts.ts";
 import { admitsArguments, optionName } from "../engine/arguments/arguments.ts";
-import type { Args, CommandSpec, FindCommand } from "../engine/contract.ts";
+import type { Args, BinaryArgs, CommandSpec, FindCommand } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE, WRONG_ARITY_IN_SCRIPT as WRONG_ARITY } from "../engine/failures.ts";
-import { argumentOf } from "../engine/keys/record-ids.ts";
+import { bytesOf } from "../engine/keys/slab.ts";
 import { mayGrow, OUT_OF_MEMORY } from "../engine/limits/bound.ts";
+import type { BatchHeader } from "../engine/state/batch.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";
 import { refuseKey, type Scope } from "../engine/state/scope.ts";
 import { isTask, type Task } from "../engine/work.ts";
-import { formatNumber, type Value } from "../lua/index.ts";
+import { allocatedBytes, formatNumber, type Value } from "../lua/index.ts";
 import type { Protocol } from "./conversions.ts";
-import { MAX_OUTPUT_BYTES, ScriptLimit } from "./limits.ts";
+import { type Limits, MAX_OUTPUT_BYTES, ScriptLimit } from "./limits.ts";
 import { info, Listeners, NO_LISTENERS } from "./outside.ts";
 import { listOwnKeys } from "./own-keys.ts";
 import {
@@ -31,11 +33,24 @@ import {
   type ServerCommand,
 } from "./server-commands.ts";
 import { byCommandName } from "./words.ts";
-import type { Workspace } from "./workspace.ts";
+
+/** Where the commands of a script run. */
+export interface Runner {
+  readonly records: RecordWriter;
+  readonly conditions: BatchHeader;
+  readonly limits: Limits;
+  readonly isShardFull: boolean;
+  /** What its writes hold in memory. */
+  readonly bufferedBytes: number;
+  count(accesses: number): void;
+  perform(spec: CommandSpec, args: Args): Reply | Task<Reply>;
+}
 
 interface Call {
   readonly command: CommandSpec | ServerCommand;
   readonly args: Args;
+  /** The arguments as the script has them. */
+  readonly given: readonly string[];
 }
 
 const NO_WORDS = new Failure("ERR Please specify at least one argument for this redis lib call");
@@ -66,11 +81,18 @@ const BLOCKING_POPS: ReadonlySet<string> = new Set([
 /** A message is as much work for the node that sends it. */
 const ACCESSES_PER_MESSAGE = 50;
 
+/**
+ * In V8, a part of a string keeps the whole alive, and a key stays in memory until it is flushed. So the words of a
+ * script that has allocated more than this are copied.
+ */
+const MAX_SHARED_BYTES = 32 * 1024;
+
 /** What follows from a command's name alone. */
 interface Named {
   readonly name: string;
   readonly ofServer: ServerCommand | undefined;
   readonly spec: CommandSpec | undefined;
+  readonly takesStrings: boolean;
   readonly isInternal: boolean;
   readonly isForScripts: boolean;
   readonly isBlockingPop: boolean;
@@ -83,13 +105,15 @@ export const commandNames = (find: FindCommand): CommandNames =>
     name: find(name)?.name ?? name,
     ofServer: SERVER_COMMANDS.get(name),
     spec: find(name),
+    takesStrings: find(name)?.takesStrings === true && !SERVER_COMMANDS.has(name),
     isInternal: name.startsWith("."),
     isForScripts: !NOT_FOR_SCRIPTS.has(name),
     isBlockingPop: BLOCKING_POPS.has(name),
   }));
 
 export class Dispatcher implements Server {
-  readonly records: Workspace;
+  readonly runner: Runner;
+  readonly records: RecordWriter;
   readonly time: number;
   readonly messages: (readonly [channel: Uint8Array, message: Uint8Array])[] = [];
   readOnly = false;
@@ -103,16 +127,17 @@ export class Dispatcher implements Server {
   #listeners: Listeners | undefined;
   #publishedBytes = 0;
 
-  constructor(workspace: Workspace, scope: Scope, names: CommandNames) {
-    this.records = workspace;
-    this.time = workspace.conditions.time;
-    this.refusesGrowth = workspace.isShardFull;
+  constructor(runner: Runner, scope: Scope, names: CommandNames) {
+    this.runner = runner;
+    this.records = runner.records;
+    this.time = runner.conditions.time;
+    this.refusesGrowth = runner.isShardFull;
     this.#scope = scope;
     this.#names = names;
   }
 
   get isUpgraded(): boolean {
-    return (this.records.conditions.clusterVersion ?? 1) >= SINCE.scriptNeeds;
+    return (this.runner.conditions.clusterVersion ?? 1) >= SINCE.scriptNeeds;
   }
 
   get database(): number | null {
@@ -133,11 +158,11 @@ export class Dispatcher implements Server {
     if ("answer" in command) return command.answer(this, args);
     if (command.name === "copy" && this.database !== null) {
       const copy = copyWithin(this.database, args);
-      return copy instanceof Failure ? copy : this.records.perform(copy.spec, copy.args);
+      return copy instanceof Failure ? copy : this.runner.perform(copy.spec, copy.args);
     }
     if (this.refusesGrowth && mayGrow(command)) return OUT_OF_MEMORY;
     if (command.access === "write") this.refusesGrowth = false;
-    const started = this.records.perform(command, args);
+    const started = this.runner.perform(command, args);
     if (command.undeclaredKeys !== undefined && this.#scope.isKeyGroup === true)
       return this.#notingLack(started);
     if (!command.pairs || protocol === 3) return started;
@@ -170,7 +195,7 @@ export class Dispatcher implements Server {
     }
     if (unit !== undefined) return NO_WHOLE_SHARD;
     if (slots === undefined) return yield* this.#perform(name, args);
-    if ((this.records.conditions.clusterVersion ?? 1) < SINCE.reshardedScans) return NO_WHOLE_SHARD;
+    if ((this.runner.conditions.clusterVersion ?? 1) < SINCE.reshardedScans) return NO_WHOLE_SHARD;
     if (name !== ".dbsize" || slots.phase !== "idle")
       return yield* list((key) => slots.takesWrites(binaryString(key)));
     // A shard's count ignores moves, so that the sum over all shards is right at any time.
@@ -180,12 +205,12 @@ export class Dispatcher implements Server {
 
   *#perform(name: string, args: Args): Task<Reply> {
     const { spec } = this.#names(name);
-    const started = spec === undefined ? UNKNOWN : this.records.perform(spec, args);
+    const started = spec === undefined ? UNKNOWN : this.runner.perform(spec, args);
     return isTask(started) ? yield* started : started;
   }
 
   publish(channel: Uint8Array, message: Uint8Array): number {
-    this.records.count(ACCESSES_PER_MESSAGE);
+    this.runner.count(ACCESSES_PER_MESSAGE);
     this.#publishedBytes += channel.length + message.length;
     if (this.#publishedBytes > MAX_OUTPUT_BYTES) throw new ScriptLimit("output");
     this.messages.push([channel, message]);
@@ -206,7 +231,7 @@ export class Dispatcher implements Server {
     const counts = this.#scope.facts?.listeners;
     if (counts === undefined) return undefined;
     this.#listeners ??= new Listeners(counts);
-    this.records.count(this.#listeners.size * (1 + (length >>> 6)));
+    this.runner.count(this.#listeners.size * (1 + (length >>> 6)));
     return this.#listeners;
   }
 
@@ -214,32 +239,34 @@ export class Dispatcher implements Server {
     if (words.length === 0) return NO_WORDS;
     let first = "";
     // An array that grows would take room for 17 words.
-    const args = words.slice(1) as unknown as Uint8Array[];
+    const given = words.slice(1) as string[];
     for (let i = 0; i < words.length; i++) {
       const word = words[i];
       const text = typeof word === "number" ? formatNumber(word, 17) : word;
       if (typeof text !== "string") return BAD_WORD;
       if (i === 0) first = text;
-      else if (text.length > this.records.conditions.maxValueBytes) return VALUE_TOO_LARGE;
-      else args[i - 1] = argumentOf(text);
+      else if (text.length > this.runner.conditions.maxValueBytes) return VALUE_TOO_LARGE;
+      else if (typeof word === "number") given[i - 1] = text;
     }
     const named = this.#names(first);
+    const keepsStrings = named.takesStrings && allocatedBytes() < MAX_SHARED_BYTES;
+    const args = (keepsStrings ? given : given.map(bytesOf)) as BinaryArgs as Args;
     const command = named.ofServer ?? this.#dataCommand(named, args);
     if (command instanceof Failure) return command;
     if (!admitsArguments(command.arity, args.length)) return WRONG_ARITY;
     if (named.isBlockingPop) return NOT_ALLOWED;
-    const { clusterVersion = 1 } = this.records.conditions;
-    if (clusterVersion >= SINCE.redis8) return { command, args };
-    return refuseBlock(named.name, words[0] as string, args) ?? { command, args };
+    const { clusterVersion = 1 } = this.runner.conditions;
+    if (clusterVersion >= SINCE.redis8) return { command, args, given };
+    return refuseBlock(named.name, words[0] as string, args) ?? { command, args, given };
   }
 
   #dataCommand({ name, spec, isInternal, isForScripts }: Named, args: Args): Call["command"] | Failure {
     if (name === "move" && this.database !== null) return OTHER_DATABASE;
     if (!isForScripts)
-      return this.records.limits === OLD_LIMITS
+      return this.runner.limits === OLD_LIMITS
         ? NOT_ALLOWED
         : (NEWER_SERVER_COMMANDS.get(name) ?? NOT_ALLOWED);
-    const version = Math.max(SINCE.scripts, this.records.conditions.clusterVersion ?? 1);
+    const version = Math.max(SINCE.scripts, this.runner.conditions.clusterVersion ?? 1);
     if (spec === undefined || isInternal || spec.peerVersion > version) return UNKNOWN;
     // `lasting` and `resolve` commands need preparation before they enter the log, which a script cannot
     // provide.
@@ -253,15 +280,15 @@ export class Dispatcher implements Server {
   #mayPublish(channel: Uint8Array): boolean {
     const { mayPublish, publishesTo } = this.#scope;
     if (publishesTo === undefined) return mayPublish;
-    this.records.count(publishesTo.length * (1 + (channel.length >>> 6)));
+    this.runner.count(publishesTo.length * (1 + (channel.length >>> 6)));
     return coversChannel(publishesTo, "publish", binaryString(channel));
   }
 
-  #refuse({ command, args }: Call): Failure | null {
+  #refuse({ command, args, given }: Call): Failure | null {
     if (this.readOnly && command.access !== "read") return READ_ONLY;
     if (command.access === "publish" && !this.#mayPublish(args[0]!)) return NO_CHANNEL;
     for (const at of command.keys(args)) {
-      const refusal = refuseKey(this.#scope, args[at]!);
+      const refusal = refuseKey(this.#scope, given[at]!);
       if (refusal !== null) return refusal;
     }
     return null;

@@ -1,33 +1,25 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { binaryString } from "../../core/bytes.ts";
-import { argumentOf, idOf, lowerCaseOf } from "../engine/keys/record-ids.ts";
-import { byCommandName } from "./words.ts";
+import { Shard } from "../data.testkit.ts";
+import { evaluate } from "./scripts.testkit.ts";
 
-test("words that share a slot keep their own bytes", () => {
-  const words = ["job:1:a", "jab:1:a", "job:1:a", "job:1:a", "", "\xff", "x".repeat(49), "y".repeat(2000)];
-  const args = words.map(argumentOf);
-  expect([args.map(binaryString), args.map(idOf)]).toEqual([words, words]);
-  expect(["NX", "Nx", "NX"].map(argumentOf).map(lowerCaseOf)).toEqual(["nx", "nx", "nx"]);
+test.each([
+  ["a command's name", "redis.pcall(word)"],
+  ["a key", "redis.call('SET', word, 1)"],
+  ["a field", "redis.call('HSET', 'hash', word, 1)"],
+])("%s does not keep alive the text that a script has cut it from", (_, use) => {
+  setFlagsFromString("--expose-gc");
+  const collect = runInNewContext("gc") as () => void;
+  const heapBytes = (): number => {
+    collect();
+    return process.memoryUsage().heapUsed;
+  };
+  const shard = new Shard();
+  const before = heapBytes();
+  for (let i = 100; i < 200; i++)
+    evaluate(shard, `local word = ARGV[1]:sub(1, 20) ${use}`, `${i}`.repeat(100_000));
+  expect(heapBytes() - before).toBeLessThan(10_000_000);
+  // Keeps the shard alive until here.
+  expect(shard.run("exists", "absent")).toBe(0);
 });
-
-test.each([argumentOf, byCommandName((name) => ({ name }))])(
-  "%o does not keep alive the text that a word was cut from",
-  (keep) => {
-    setFlagsFromString("--expose-gc");
-    const collect = runInNewContext("gc") as () => void;
-    const heapBytes = (): number => {
-      collect();
-      return process.memoryUsage().heapUsed;
-    };
-    const before = heapBytes();
-    for (let i = 100; i < 200; i++)
-      keep(
-        Buffer.alloc(500_000, `${i}`)
-          .toString("latin1")
-          .slice(0, 13 + (i % 20)),
-      );
-    expect(heapBytes() - before).toBeLessThan(5_000_000);
-  },
-);

@@ -22,14 +22,18 @@ const EXPORTS = [
   ["{ PEER_VERSION }", "src/core/world.ts"],
 ] as const;
 
-/** Limits that short commands reach. Each replaces the value after this text, in both builds. */
-const LOW_LIMITS = {
+/** Each replaces the value after this text in the sources. */
+export type Limits = Readonly<Record<string, number>>;
+
+/** Limits that short commands reach. */
+export const LOW_LIMITS: Limits = {
   "const MAX_WORK =": 1500,
   "const MAX_WRITTEN_BYTES =": 20_000,
   "const MAX_REPLY_BYTES =": 30_000,
   "const MAX_ENTRY_BYTES =": 80_000,
   "const MAX_BUFFERED_BYTES =": 25_000,
   "const MAX_DIRECT_STEPS =": 8000,
+  "const PIECE =": 7,
   "  accesses:": 400,
   "  accessesPerTurn:": 150,
 };
@@ -46,13 +50,13 @@ export function extract(folder: string, commit: string): string {
 }
 
 /** Bundles the sources below `root` as `file`, and loads that. */
-export async function load(root: string, file: string, hasLowLimits: boolean): Promise<Build> {
+export async function load(root: string, file: string, limits: Limits): Promise<Build> {
   const lines = EXPORTS.map(([what, path]) => `export ${what} from ${JSON.stringify(join(root, path))};`);
   writeFileSync(`${file}.mjs`, lines.join("\n"));
-  const unmet = new Map(hasLowLimits ? Object.entries(LOW_LIMITS) : []);
+  const unmet = new Map(Object.entries(limits));
   const lower = (code: string): string =>
     [...unmet].reduce((text, [start, value]) => {
-      const changed = text.replace(new RegExp(`(?<=${start} )\\d[^,;]*`), String(value));
+      const changed = text.replace(new RegExp(`(?<=${start} )[^,;]*`), String(value));
       if (changed !== text) unmet.delete(start);
       return changed;
     }, code);
@@ -63,7 +67,10 @@ export async function load(root: string, file: string, hasLowLimits: boolean): P
     plugins: [
       {
         name: "low-limits",
-        transform: { filter: { id: /(limits.cost|scripts.limits)\.ts$/ }, handler: lower },
+        transform: {
+          filter: { id: /(limits.cost|scripts.limits|engine.work|open-keys|short-run)\.ts$/ },
+          handler: lower,
+        },
       },
     ],
     output: { file: `${file}.cjs`, format: "cjs", strict: true },

@@ -15,8 +15,8 @@ import { hasRelease, LAST_RELEASE, RELEASE_IN_HISTORY } from "../../cluster/rele
 import { extent, seeds } from "../../extent.ts";
 import { ROOT } from "../../release/scripts/readme.testkit.ts";
 import { missing } from "../../requirements.ts";
-import { type Build, extract, load } from "./builds.testkit.ts";
-import { anyOperation } from "./operations.testkit.ts";
+import { type Build, extract, load, LOW_LIMITS } from "./builds.testkit.ts";
+import { anyOperation, mostlyScripts } from "./operations.testkit.ts";
 
 const ENTRIES = extent({ gate: 25, soak: 300 });
 
@@ -47,13 +47,22 @@ class Replica {
   }
 
   /** All that the entry has brought about, besides records. */
-  apply(payload: Uint8Array): { readonly replies: Plain[]; readonly rest: Record<string, string> } {
+  apply(
+    payload: Uint8Array,
+    clusterVersion: number,
+    countsScripts: boolean,
+  ): { readonly replies: Plain[]; readonly rest: Record<string, string> } {
     const { machine, records, expiries } = this.#shard;
     const { plain, decodeBatch } = this.#build;
     const { revision } = machine.history;
     const work: number[] = [];
-    const run = machine.start(decodeBatch(payload), {
-      onOperationDone: () => void work.push(this.#meter.work),
+    const batch = { ...decodeBatch(payload), clusterVersion };
+    const run = machine.start(batch, {
+      onOperationDone: () => {
+        const operation = batch.operations[work.length]!;
+        const isScript = operation.kind === "command" && operation.spec.name === ".script";
+        work.push(isScript && !countsScripts ? 0 : this.#meter.work);
+      },
     });
     let step = run.next();
     while (step.type !== "done")
@@ -61,7 +70,8 @@ class Replica {
     const rest = {
       work: work.join(),
       events: JSON.stringify(machine.history.after(revision, "", Infinity, true), withText),
-      expiries: expiries.splice(0).join(),
+      // A script that starts over tells of its expiries again.
+      expiries: [...new Set(expiries.splice(0))].join(),
       meta: textOf(machine.encodeMeta()),
       dropped: [...records.dropped].sort().join(),
     };
@@ -75,25 +85,30 @@ const withText = (_name: string, value: unknown): unknown =>
 
 const command = (...words: Parameters<typeof call>): Operation => ({ kind: "command", ...call(...words) });
 
-/** Returns the texts of all replies. */
-function replay(released: Build, current: Build, seed: number): string {
-  const [old, now] = [new Replica(released), new Replica(current)];
+/** With `isUpgraded`, each build runs at its own cluster version. Returns the texts of all replies. */
+function replay(reference: Build, current: Build, seed: number, isUpgraded = false): string {
+  const [old, now] = [new Replica(reference), new Replica(current)];
   const [dice, builder] = [new Dice(seed), new BatchBuilder()];
   // Version 4 has no meter, and other limits for scripts.
-  const clusterVersion = seed % 4 === 0 ? 4 : released.PEER_VERSION;
+  const clusterVersion = seed % 4 === 0 && !isUpgraded ? 4 : reference.PEER_VERSION;
+  const next = isUpgraded ? mostlyScripts : anyOperation;
   let [time, sequence, texts] = [1_700_000_000_000, 0, ""];
   for (let entry = 0; entry < ENTRIES; entry++) {
     // Under a size limit, every write is counted as it is made.
-    if (seed % 4 === 3 && entry === 5) builder.add(command(".bound", 1, 10_000_000, "allkeys-lru"));
+    if (seed % 4 === 3 && entry === (isUpgraded ? 20 : 5))
+      builder.add(command(".bound", 1, 10_000_000, "allkeys-lru"));
     if (seed % 4 === 3 && entry > 20) builder.add(command(".measure"));
     for (let left = dice.pick([1, 5, 30]); left > 0; left--) {
       const serial = { node: 1, epoch: 1, after: sequence, sequence: sequence + 1, acknowledged: sequence };
-      builder.add(clusterVersion > 4 ? { ...anyOperation(dice), serial } : anyOperation(dice));
+      builder.add(clusterVersion > 4 ? { ...next(dice), serial } : next(dice));
       sequence++;
     }
     time += dice.pick([0, 1, 200]);
     const payload = builder.finish({ time, seed: entry, maxValueBytes: 1 << 16, clusterVersion });
-    const [expected, actual] = [old.apply(payload), now.apply(payload)];
+    const [expected, actual] = [
+      old.apply(payload, clusterVersion, !isUpgraded),
+      now.apply(payload, isUpgraded ? current.PEER_VERSION : clusterVersion, !isUpgraded),
+    ];
     const [wanted, given] = [expected, actual].map(({ replies }) =>
       replies.map((reply) => JSON.stringify(reply, withText)),
     );
@@ -117,16 +132,43 @@ describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))("beside the last rel
   afterAll(() => rmSync(folder, { recursive: true }));
 
   test.each([
-    ["its limits", false, [/nested its calls/, /given up/, /WRONGTYPE/]],
-    ["low limits", true, [/more than 400 records/, /The script wrote more/, /answered [\d.]+ MiB already/]],
-  ])("a shard under %s has the same replies, events and records", async (name, isLow, failures) => {
-    const released = await load(join(folder, "release"), join(folder, `released, ${name}`), isLow);
-    const current = await load(ROOT, join(folder, `current, ${name}`), isLow);
+    ["its limits", {}, [/nested its calls/, /given up/, /WRONGTYPE/]],
+    [
+      "low limits",
+      LOW_LIMITS,
+      [/more than 400 records/, /The script wrote more/, /answered [\d.]+ MiB already/],
+    ],
+  ])("a shard under %s has the same replies, events and records", async (name, limits, failures) => {
+    const released = await load(join(folder, "release"), join(folder, `released, ${name}`), limits);
+    const current = await load(ROOT, join(folder, `current, ${name}`), limits);
     const met = new Set<RegExp>();
     for (const seed of seeds(extent({ gate: 4, soak: 24 }))) {
       const replies = replay(released, current, seed);
       for (const failure of failures) if (failure.test(replies)) met.add(failure);
     }
     expect(met).toEqual(new Set(failures));
+  });
+
+  const ALWAYS_TRIED = { "const MAX_SKIPPED_CALLS =": 0 };
+  const SEEDS = extent({ gate: 3, soak: 24 });
+
+  test("so has an upgraded shard, whose short scripts run on open keys", async () => {
+    const released = await load(join(folder, "release"), join(folder, "released"), {});
+    const current = await load(ROOT, join(folder, "upgraded"), ALWAYS_TRIED);
+    for (const seed of seeds(SEEDS))
+      expect(replay(released, current, seed, true)).toMatch(/nested its calls/);
+  });
+
+  test("under low limits, upgraded replicas agree whether or not they try short runs", async () => {
+    const limits = {
+      ...LOW_LIMITS,
+      ...ALWAYS_TRIED,
+      "const SHORT_SCRIPT_BYTES =": 16_384,
+      "const MAX_ENTRY_BYTES =": 15_000,
+    };
+    const never = await load(ROOT, join(folder, "never short"), { ...limits, "const MAX_SCRIPT_STEPS =": 0 });
+    const current = await load(ROOT, join(folder, "often short"), limits);
+    const replies = [...seeds(SEEDS)].map((seed) => replay(never, current, seed, true));
+    expect(replies.join()).toMatch(/MiB already/);
   });
 });

@@ -65,11 +65,13 @@ function words(dice: Dice, types: readonly string[]): Words {
   ]);
 }
 
-function script(dice: Dice): CommandCall {
-  const commands = Array.from({ length: 1 + dice.below(12) }, () => words(dice, REDIS_TYPES));
-  const end = dice.pick(["", "", "", "", "", "error", "limit"]);
+function script(dice: Dice, most = 12, endsWell = false): CommandCall {
+  const commands = Array.from({ length: 1 + dice.below(most) }, () =>
+    words(dice, endsWell && dice.below(9) === 0 ? Object.keys(COMMANDS) : REDIS_TYPES),
+  );
+  const end = endsWell ? "" : dice.pick(["", "", "", "", "", "error", "limit"]);
   const args = commands.flatMap((command) => [command.length, ...command]);
-  return placed(["eval", RUN_ALL, 0, ...args, end], { listsChanges: dice.below(9) === 0 });
+  return placed(["eval", RUN_ALL, 0, ...args, end], { listsChanges: !endsWell && dice.below(9) === 0 });
 }
 
 function anyCall(dice: Dice): CommandCall {
@@ -79,6 +81,10 @@ function anyCall(dice: Dice): CommandCall {
   const [name, ...args] = words(dice, [...REDIS_TYPES, ...Object.keys(COMMANDS)]);
   return call(name, ...args);
 }
+
+/** Mostly scripts in a row, which share their open keys. */
+export const mostlyScripts = (dice: Dice): Operation =>
+  dice.below(8) === 0 ? anyOperation(dice) : { kind: "command", ...script(dice, 3, dice.below(9) > 0) };
 
 export function anyOperation(dice: Dice): Operation {
   const way = dice.below(400);

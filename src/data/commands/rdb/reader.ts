@@ -38,7 +38,7 @@ const binaryScore = (bytes: Uint8Array): number =>
 type Encoding = readonly [
   type: Exclude<Value["type"], "string" | "stream">,
   layout: Layout,
-  score?: typeof nearestDouble,
+  score?: (bytes: Uint8Array) => number | undefined,
 ];
 
 /** By type byte: what Redis has written since 4.0. */

@@ -6,7 +6,7 @@ import type { Args, Blocking } from "../contract.ts";
 import type { CommandFacts } from "../define.ts";
 import { orFailure, refuse } from "../refusal.ts";
 import { failureOrNull, optionName } from "./arguments.ts";
-import { parseInteger } from "./numbers.ts";
+import { parseInteger, parseIntegerAt } from "./numbers.ts";
 
 /** Ten years. */
 const MAX_BLOCK_MS = 3650 * 86_400_000;
@@ -82,7 +82,7 @@ export class ArgumentReader {
   pair(what: string): readonly [number, number] {
     const bytes = this.bytes(what);
     const dash = bytes.indexOf(0x2d);
-    const [first, second] = [parseInteger(bytes, 0, dash), parseInteger(bytes, dash + 1)];
+    const [first, second] = [parseIntegerAt(bytes, 0, dash), parseIntegerAt(bytes, dash + 1)];
     const end = this.#clusterVersion < SINCE.longJobNumbers ? 2 ** 48 : Infinity;
     if (typeof first === "number" && typeof second === "number" && second >= 0 && second < end)
       return [first, second];

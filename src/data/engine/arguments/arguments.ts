@@ -1,6 +1,7 @@
 /** Reading arguments the way Redis does, with its errors. */
+import type { Binary } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
-import type { Args } from "../contract.ts";
+import type { Args, BinaryArgs } from "../contract.ts";
 import { NOT_AN_INTEGER, NOT_POSITIVE, outsideRange } from "../failures.ts";
 import { idOf, lowerCaseOf } from "../keys/record-ids.ts";
 import { clampToSafe, LONG_MAX, LONG_MIN, parseInteger, type Int } from "./numbers.ts";
@@ -9,7 +10,7 @@ import { clampToSafe, LONG_MAX, LONG_MIN, parseInteger, type Int } from "./numbe
 const MAX_OPTION_BYTES = 16;
 
 /** The argument as an option name, in lower case. */
-export function optionName(arg: Uint8Array): string {
+export function optionName(arg: Binary): string {
   return arg.length > MAX_OPTION_BYTES ? "" : lowerCaseOf(arg);
 }
 
@@ -29,29 +30,29 @@ export function* optionsIn(
 }
 
 /** The argument as a key, member or field. */
-export function keyArg(args: Args, index: number): string {
+export function keyArg(args: BinaryArgs, index: number): string {
   return idOf(args[index]!);
 }
 
-export function integerArg(arg: Uint8Array): Int | Failure {
+export function integerArg(arg: Binary): Int | Failure {
   return parseInteger(arg) ?? NOT_AN_INTEGER;
 }
 
 /** Parses an offset or count, clamped to ±(2^53-1). */
-export function offsetArg(arg: Uint8Array): number | Failure {
+export function offsetArg(arg: Binary): number | Failure {
   const value = parseInteger(arg);
   return value === undefined ? NOT_AN_INTEGER : clampToSafe(value);
 }
 
 /** A count that may be negative; the smallest 64-bit integer, which has no opposite, is refused. */
-export function signedCountArg(arg: Uint8Array): number | Failure {
+export function signedCountArg(arg: Binary): number | Failure {
   const value = parseInteger(arg);
   if (value === undefined) return NOT_AN_INTEGER;
   return value === LONG_MIN ? outsideRange(`-${LONG_MAX}`, `${LONG_MAX}`) : clampToSafe(value);
 }
 
 /** Parses a non-negative count; any other argument yields `otherwise`. */
-export function countArg(arg: Uint8Array, otherwise: Failure = NOT_POSITIVE): number | Failure {
+export function countArg(arg: Binary, otherwise: Failure = NOT_POSITIVE): number | Failure {
   const value = parseInteger(arg);
   return value === undefined || value < 0 ? otherwise : clampToSafe(value);
 }

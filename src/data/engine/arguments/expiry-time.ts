@@ -1,4 +1,5 @@
 /** Converts options such as "EX 10" to an absolute expiry time. */
+import type { Binary } from "../../../core/bytes.ts";
 import type { Failure } from "../../../core/reply.ts";
 import { invalidExpireTime, NOT_AN_INTEGER } from "../failures.ts";
 import { clampToSafe, LONG_MAX, LONG_MIN, parseInteger } from "./numbers.ts";
@@ -24,7 +25,7 @@ const MAX_SAFE_SECONDS = 8e12;
  * 2^53-1. `now` is the log time. The failure names `command`, as Redis does.
  */
 export function expireMoment(
-  arg: Uint8Array,
+  arg: Binary,
   { seconds, absolute }: ExpiryUnit,
   now: number,
   command: string,
@@ -45,7 +46,7 @@ export function expireMoment(
  * duration.
  */
 export function positiveExpireMoment(
-  arg: Uint8Array,
+  arg: Binary,
   unit: ExpiryUnit,
   now: number,
   command: string,

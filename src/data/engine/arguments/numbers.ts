@@ -1,3 +1,5 @@
+import { type Binary, putBinary } from "../../../core/bytes.ts";
+
 /**
  * A 64-bit signed integer: a `number` while that is safe, a `bigint` beyond 2^53, so that counters rarely
  * allocate.
@@ -14,11 +16,21 @@ const ZERO = 0x30;
 const NINE = 0x39;
 const MINUS = 0x2d;
 
+const scratch = new Uint8Array(MAX_DIGITS + 1);
+
+/** Parses a whole argument as `parseIntegerAt` does. */
+export function parseInteger(arg: Binary): Int | undefined {
+  if (typeof arg !== "string") return parseIntegerAt(arg, 0);
+  if (arg.length > scratch.length) return undefined;
+  putBinary(scratch, arg, 0);
+  return parseIntegerAt(scratch, 0, arg.length);
+}
+
 /**
  * Parses the integer in `bytes[start..end)`, or returns undefined. As strict as Redis' string2ll: no plus
  * sign, spaces, leading zeros or minus zero, and nothing outside 64 bits.
  */
-export function parseInteger(bytes: Uint8Array, start = 0, end = bytes.length): Int | undefined {
+export function parseIntegerAt(bytes: Uint8Array, start: number, end = bytes.length): Int | undefined {
   const negative = bytes[start] === MINUS;
   const first = negative ? start + 1 : start;
   const digits = end - first;

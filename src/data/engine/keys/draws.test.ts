@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { tries } from "../../../../test/extent.ts";
 import { call, MapRecords, Shard } from "../../data.testkit.ts";
 import { encodeShardState, ShardState } from "../state/shard-state.ts";
-import { OpenRecords } from "../state/open-records.ts";
+import { TrialRecords } from "../transactions/trial-records.ts";
 import { atOnce } from "../work.ts";
 import { SeededRandom } from "./random.ts";
 import { chooseFromSample, MAX_RANKED_KEYS } from "./sampling.ts";
@@ -96,7 +96,7 @@ test("an overlay answers ranks as the store does after its changes", () => {
     (stored, changed, wanted) => {
       const records = new MapRecords();
       for (const each of stored) records.put("e", each, new Uint8Array(0));
-      const trial = new OpenRecords(records);
+      const trial = new TrialRecords(records);
       for (const [each, exists] of changed) trial.put("e", each, exists ? new Uint8Array(0) : null);
       const request = { space: "e", from: "", limit: wanted.length, ranks: wanted };
       const merged = trial.merge(request, records.load(trial.widen(request)));

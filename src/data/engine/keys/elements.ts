@@ -12,8 +12,9 @@ import type {
 } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { keyArg } from "../arguments/arguments.ts";
-import type { Args } from "../contract.ts";
+import type { BinaryArgs } from "../contract.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../failures.ts";
+import { OpenKeys } from "../state/open-keys.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import type { Work } from "../work.ts";
 import { damageOf } from "./damage.ts";
@@ -65,6 +66,16 @@ export const sizeOf = (header: Header | undefined): number =>
 export const draftOf = (records: RecordReader, context: ShardContext, header: Header | undefined): Draft =>
   new Draft(records, elementSpaceToWrite(context, header), sizeOf(header));
 
+/** Like `draftOf`, for a type that reaches its elements in no other way. Among open keys, the draft stays open. */
+export const openDraftOf = (
+  records: RecordReader,
+  context: ShardContext,
+  header: Header | undefined,
+): Draft =>
+  records instanceof OpenKeys
+    ? records.draft(elementSpaceToWrite(context, header), sizeOf(header))
+    : draftOf(records, context, header);
+
 /** Builds the `run` of a read of the collection under the first key, which refuses keys of other types. */
 export const readsCollection =
   (
@@ -72,11 +83,11 @@ export const readsCollection =
     read: (
       header: Header | undefined,
       records: RecordReader,
-      args: Args,
+      args: BinaryArgs,
       context: ShardContext,
     ) => Reply | Work,
   ) =>
-  (records: RecordReader, args: Args, context: ShardContext): Reply | Work => {
+  (records: RecordReader, args: BinaryArgs, context: ShardContext): Reply | Work => {
     const header = findCollection(records, context, keyArg(args, 0), type);
     return header instanceof Failure ? header : read(header, records, args, context);
   };

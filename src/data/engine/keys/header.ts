@@ -6,7 +6,7 @@
 import { ALL_TYPES, type NamedType, type TypeName, TYPES } from "../../../api/types/table.ts";
 import { readU64, writeU64 } from "../../../core/encoding/big-endian.ts";
 import { elementSpaceOf } from "./record-ids.ts";
-import { allocate, restOf } from "./slab.ts";
+import { allocate, copyOf, restOf } from "./slab.ts";
 
 /** A string is its header alone. All other types are collections, which have their own element space. */
 export const STRING = TYPES.string.code;
@@ -242,13 +242,6 @@ export function splitExpiryId(id: string): { readonly expiry: number; readonly k
   let expiry = 0;
   for (let at = 0; at < 8; at++) expiry = expiry * 256 + id.charCodeAt(at);
   return { expiry, key: id.slice(8) };
-}
-
-/** A copy that shares no memory; `slice` of a Node Buffer would. */
-export function copyOf(bytes: Uint8Array): Uint8Array {
-  const copy = allocate(bytes.length);
-  copy.set(bytes);
-  return copy;
 }
 
 /** Four bytes as a binary string: sorts as the number does. */

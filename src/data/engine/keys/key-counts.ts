@@ -1,7 +1,8 @@
 /** Counts what happens to keys, for INFO and metrics. The replicas of a node share the counters. */
 import { binaryString } from "../../../core/bytes.ts";
-import type { Args, CommandSpec } from "../contract.ts";
+import type { Args, BinaryArgs, CommandSpec } from "../contract.ts";
 import type { ShardContext, ShardState } from "../state/shard-state.ts";
+import { bytesOf } from "./slab.ts";
 
 /** As in Redis, asking about a key is no use of it. */
 const ONLY_ASK: ReadonlySet<string> = new Set(
@@ -18,12 +19,17 @@ const isClientsRead = ({ access, name }: CommandSpec): boolean =>
  * Records the hits, misses and uses of a command that has just run, if it is a client's read. A trial run names
  * the real shard, because its context has a copy.
  */
-export function countRead(spec: CommandSpec, args: Args, context: ShardContext, shard = context.shard): void {
+export function countRead(
+  spec: CommandSpec,
+  args: BinaryArgs,
+  context: ShardContext,
+  shard = context.shard,
+): void {
   if (isClientsRead(spec)) countKeys(spec, args, context, shard);
 }
 
-function countKeys(spec: CommandSpec, args: Args, context: ShardContext, shard: ShardState): void {
-  const keys = spec.keys(args);
+function countKeys(spec: CommandSpec, args: BinaryArgs, context: ShardContext, shard: ShardState): void {
+  const keys = spec.keys(args as Args);
   // A command may look a key up more than once.
   const misses = Math.min(context.misses, keys.length);
   shard.counts.misses += misses;
@@ -31,7 +37,8 @@ function countKeys(spec: CommandSpec, args: Args, context: ShardContext, shard: 
   const isTracked = shard.bound?.tracksUses === true || spec.name === "touch";
   if (!isTracked || misses === keys.length || ONLY_ASK.has(spec.name)) return;
   for (const at of keys) {
-    const key = binaryString(args[at]!);
+    // A copy, because the string of a script may be part of a much longer one.
+    const key = binaryString(bytesOf(args[at]!));
     shard.noteUse(key, context.clock);
     if (context.meter.isOutsideLog && shard.bound?.size && shard.bound.tracksUses) shard.onServed?.(key);
   }

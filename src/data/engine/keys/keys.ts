@@ -3,7 +3,7 @@
  * module, so the invariants of data/RECORDS.md are kept in one place.
  */
 import { TYPES } from "../../../api/types/table.ts";
-import { copyInto } from "../../../core/bytes.ts";
+import { type Binary, putBinary } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import type { ExpiryUnit } from "../arguments/expiry-time.ts";
 import { reachedSince } from "../state/rewinds.ts";
@@ -267,7 +267,7 @@ export function storeString(
   context: ShardContext,
   key: string,
   old: Header | undefined,
-  value: Uint8Array,
+  value: Binary,
   expiry: number,
   givenIn: ExpiryUnit | null = null,
 ): void {
@@ -276,7 +276,7 @@ export function storeString(
     return;
   }
   const header = newHeader(STRING, context.version, expiry, value.length);
-  copyInto(header, value, bodyOffset(header));
+  putBinary(header, value, bodyOffset(header));
   storeKey(records, context, key, old, header, givenIn);
 }
 
@@ -289,8 +289,7 @@ export function storeText(
   text: string,
 ): void {
   const header = newHeader(STRING, context.version, old === undefined ? 0 : expireAt(old), text.length);
-  const from = bodyOffset(header);
-  for (let i = 0; i < text.length; i++) header[from + i] = text.charCodeAt(i);
+  putBinary(header, text, bodyOffset(header));
   storeKey(records, context, key, old, header);
 }
 

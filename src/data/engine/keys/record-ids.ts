@@ -3,8 +3,7 @@
  * string that a map is asked for, and then compares it character by character; a string that it has seen
  * needs neither. An id stays in its slot until another one takes it.
  */
-import { binaryString, codeAt } from "../../../core/bytes.ts";
-import { bytesOf } from "./slab.ts";
+import { type Binary, binaryString } from "../../../core/bytes.ts";
 
 const SLOTS = 1024;
 const MAX_KEPT_BYTES = 48;
@@ -15,54 +14,16 @@ const plainIds = slots();
 const lowerCases = Array.from({ length: SLOTS }, (): string | null => null);
 const plainHashes = new Int32Array(SLOTS);
 
-/** A word that a script has passed to a command, in all the forms that commands ask for. */
-interface Word {
-  readonly text: string;
-  readonly bytes: Uint8Array;
-  lowerCase: string | null;
-}
-
-/** V8 copies a shorter substring. A longer one keeps all of its source alive. */
-const MIN_SHARED_LENGTH = 13;
-
-const words = Array.from({ length: SLOTS }, (): Word => ({ text: "", bytes: bytesOf(""), lowerCase: null }));
-
-const wordSlotOf = (length: number, first: number, middle: number, last: number): number =>
-  (83 * length + first + 7 * middle + 29 * last) & (SLOTS - 1);
-
-/**
- * The bytes of a script's word. Scripts name the same keys, fields and options again and again, so the result may be
- * shared, and leads back to its text without being read. Like any argument, it must not be changed.
- */
-export function argumentOf(text: string): Uint8Array {
-  const { length } = text;
-  if (length === 0 || length > MAX_KEPT_BYTES) return bytesOf(text);
-  const slot = wordSlotOf(length, codeAt(text, 0), codeAt(text, length >> 1), codeAt(text, length - 1));
-  if (words[slot]!.text === text) return words[slot]!.bytes;
-  const bytes = bytesOf(text);
-  words[slot] = { text: length < MIN_SHARED_LENGTH ? text : idOf(bytes), bytes, lowerCase: null };
-  return bytes;
-}
-
-function wordOf(bytes: Uint8Array): Word | null {
-  const { length } = bytes;
-  if (length === 0) return null;
-  const word = words[wordSlotOf(length, bytes[0]!, bytes[length >> 1]!, bytes[length - 1]!)]!;
-  return word.bytes === bytes ? word : null;
-}
-
 /** The same as `binaryString`, for a key or a field. */
-export function idOf(bytes: Uint8Array): string {
-  if (bytes.length > MAX_KEPT_BYTES) return binaryString(bytes);
-  return wordOf(bytes)?.text ?? plainIds[plainSlotOf(bytes)]!;
+export function idOf(arg: Binary): string {
+  if (typeof arg === "string") return arg;
+  return arg.length > MAX_KEPT_BYTES ? binaryString(arg) : plainIds[plainSlotOf(arg)]!;
 }
 
 /** The same in lower case, for an option or the SHA-1 of a script. */
-export function lowerCaseOf(bytes: Uint8Array): string {
-  if (bytes.length > MAX_KEPT_BYTES) return binaryString(bytes).toLowerCase();
-  const word = wordOf(bytes);
-  if (word !== null) return (word.lowerCase ??= word.text.toLowerCase());
-  const slot = plainSlotOf(bytes);
+export function lowerCaseOf(arg: Binary): string {
+  if (typeof arg === "string" || arg.length > MAX_KEPT_BYTES) return idOf(arg).toLowerCase();
+  const slot = plainSlotOf(arg);
   return (lowerCases[slot] ??= plainIds[slot]!.toLowerCase());
 }
 

@@ -2,7 +2,7 @@
  * Slab allocation for short-lived values of a shard. Values written within one second are flushed to the
  * store and dropped within a few more, so a slab outlives its values only briefly.
  */
-import { codeAt, ON_HEAP_BYTES } from "../../../core/bytes.ts";
+import { type Binary, ON_HEAP_BYTES, putBinary } from "../../../core/bytes.ts";
 import { Slabs } from "../../../core/encoding/slabs.ts";
 
 const SLAB_BYTES = 16 * 1024;
@@ -26,10 +26,12 @@ export function allocate(length: number): Uint8Array {
   return length <= ON_HEAP_BYTES ? new Uint8Array(length) : slabs.take(length);
 }
 
-/** Like `binaryBytes`, for bytes that are dropped soon. */
-export function bytesOf(text: string): Uint8Array {
-  const { length } = text;
-  const bytes = allocate(length);
-  for (let i = 0; i < length; i++) bytes[i] = codeAt(text, i);
-  return bytes;
+/** A copy that shares no memory; `slice` of a Node Buffer would. */
+export function copyOf(source: Binary): Uint8Array {
+  const copy = allocate(source.length);
+  putBinary(copy, source, 0);
+  return copy;
 }
+
+/** Like `binaryBytes`, for bytes that are dropped soon. Bytes stay as they are. */
+export const bytesOf = (source: Binary): Uint8Array => (typeof source === "string" ? copyOf(source) : source);

@@ -6,7 +6,8 @@ import { ByteReader, CodecError } from "../../../core/bytes.ts";
 import { ALL_SLOTS, slotNameOf } from "../../../core/placement/slots.ts";
 import type { Span } from "../../../core/placement/spans.ts";
 import type { LoadedRecord, RecordWriter } from "../../../core/records.ts";
-import { copyOf, u64 } from "./header.ts";
+import { u64 } from "./header.ts";
+import { copyOf } from "./slab.ts";
 
 const NO_VALUE = new Uint8Array(0);
 const STOP = Uint8Array.of(1);

@@ -6,6 +6,7 @@
  * These limits and the prices in `meter.ts` decide which writes are rejected, so they are part of the log's
  * semantics: they apply from `SINCE.costs` on, and changing one needs a new cluster version.
  */
+import type { Binary } from "../../../core/bytes.ts";
 import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
 
 const MIB = 1024 * 1024;
@@ -36,7 +37,7 @@ export interface Cost {
    * For commands that return a stored value only with an option: whether these arguments have it. If not, the
    * reply is small.
    */
-  readonly asksForValue?: (args: readonly Uint8Array[]) => boolean;
+  readonly asksForValue?: (args: readonly Binary[]) => boolean;
 }
 
 /**
@@ -67,11 +68,18 @@ export const RECORD_BYTES = 64;
 /** Limit on the replies and such writes of one log entry, which a replica holds in memory all at once. */
 export const MAX_ENTRY_BYTES = 512 * MIB;
 
+/**
+ * The first scripts of a log entry each write so much for free. So those that write less need no exact count, and
+ * can run on open keys.
+ */
+export const SHORT_SCRIPT_BYTES = 256 * 1024;
+export const SHORT_SCRIPTS_PER_ENTRY = 512;
+
 /** Whether a short command may write much. */
 export const amplifiesWrites = ({ written }: Cost): boolean =>
   written === "value" || written === "collection";
 
-export const hasSmallReply = ({ reply, asksForValue }: Cost, args: readonly Uint8Array[]): boolean =>
+export const hasSmallReply = ({ reply, asksForValue }: Cost, args: readonly Binary[]): boolean =>
   reply === "small" || asksForValue?.(args) === false;
 
 /** Upper bound on the bytes that a command adds to its shard, from the descriptor and arguments alone. */

@@ -33,6 +33,7 @@ import {
   MAX_WORK,
   MAX_WRITTEN_BYTES,
   RECORD_BYTES,
+  SHORT_SCRIPT_BYTES,
 } from "./cost.ts";
 
 const MIB = 1024 * 1024;
@@ -254,12 +255,19 @@ export class Meter implements RecordWriter, Account {
     cost: Cost,
     records: RecordWriter,
     start: (records: RecordWriter) => Task<T>,
+    mayBeShort = false,
   ): Task<T | Failure> {
     const refusal = this.#refusalOf(cost, false);
     if (refusal !== null) return this.#refuse(refusal);
     this.#open(cost, records);
     this.#mayStop = false;
+    const before = this.#entryBytes;
     const outcome = yield* start(this);
+    // A short run counts nothing, so a replica that has run the script in a workspace must forget what it counted.
+    if (mayBeShort) {
+      this.#entryBytes = Math.max(before, this.#entryBytes - SHORT_SCRIPT_BYTES);
+      this.#pieceWork = 0;
+    }
     this.#countReply(outcome);
     return outcome;
   }
@@ -368,26 +376,17 @@ export class Meter implements RecordWriter, Account {
     throw new OverLimit(REPLY_TOO_LARGE);
   }
 
-  /** Those below the meter, for a script. It buffers its accesses, and counts those that would reach them. */
-  get records(): RecordWriter {
-    return this.#records!;
-  }
-
   get(space: string, id: string): Uint8Array | undefined {
-    const value = this.#keptLarge(space, id) ?? this.#records!.get(space, id);
-    this.countRead(space, id, value);
-    return value;
-  }
-
-  countRead(space: string, id: string, value: Uint8Array | undefined): void {
-    const length = value === undefined || this.#keptLarge(space, id) !== undefined ? 0 : value.length;
+    const large = this.#large;
+    if (large !== null && large.id === id && large.space === space) {
+      this.charge(1 + stepsOfName(id.length));
+      return large.value;
+    }
+    const value = this.#records!.get(space, id);
+    const length = value === undefined ? 0 : value.length;
     if (length >= LARGE_RECORD_BYTES) this.#large = { space, id, value: value! };
     this.charge(1 + stepsOfName(id.length) + stepsOfBytes(length));
-  }
-
-  #keptLarge(space: string, id: string): Uint8Array | undefined {
-    const large = this.#large;
-    return large !== null && large.id === id && large.space === space ? large.value : undefined;
+    return value;
   }
 
   firstByte(space: string, id: string): number {
@@ -396,28 +395,27 @@ export class Meter implements RecordWriter, Account {
   }
 
   put(space: string, id: string, value: Uint8Array): void {
-    this.countWrite(space, id, value);
+    const bytes = id.length + value.length;
+    this.#change(id, value.length);
+    if (this.#written === "collection") this.#countWritten(RECORD_BYTES + bytes);
+    else if (this.#written === "value" && bytes > SMALL_VALUE_BYTES) this.#countRewritten(space + id, bytes);
     this.#records!.put(space, id, value);
   }
 
   delete(space: string, id: string): void {
-    this.countWrite(space, id, null);
+    this.#change(id, 0);
     this.#records!.delete(space, id);
   }
 
   drop(space: string): void {
-    this.countWrite(space, "", null);
+    this.#change("", 0);
     this.#records!.drop(space);
   }
 
-  countWrite(space: string, id: string, value: Uint8Array | null): void {
+  #change(id: string, bytes: number): void {
     this.#mayStop = false;
     if (this.#large !== null && this.#large.id === id) this.#large = null;
-    this.charge(1 + stepsOfName(id.length) + stepsOfBytes(value?.length ?? 0));
-    if (value === null) return;
-    const bytes = id.length + value.length;
-    if (this.#written === "collection") this.#countWritten(RECORD_BYTES + bytes);
-    else if (this.#written === "value" && bytes > SMALL_VALUE_BYTES) this.#countRewritten(space + id, bytes);
+    this.charge(1 + stepsOfName(id.length) + stepsOfBytes(bytes));
   }
 
   #countRewritten(record: string, bytes: number): void {

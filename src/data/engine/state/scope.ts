@@ -1,9 +1,9 @@
 /**
  * The keys that a script may access. A replica's catalog may be stale, so the scope is part of the log entry.
  */
-import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { binaryBytes, binaryString, byteAt } from "../../../core/bytes.ts";
 import { isDatabase } from "../../../core/keys/databases.ts";
-import { hashSlot, shardOfSlot } from "../../../core/placement/hash-slot.ts";
+import { hashSlotOfText, shardOfSlot } from "../../../core/placement/hash-slot.ts";
 import { unitOf } from "../../../core/placement/spans.ts";
 import { Failure } from "../../../core/reply.ts";
 import { keepingLast } from "../arguments/last-result.ts";
@@ -48,7 +48,7 @@ export interface Scope {
   /**
    * The same information from the shard's own log, since the catalog that gave `others` may have been stale.
    */
-  readonly handedOver?: { stateOf(key: Uint8Array): PrefixState | undefined };
+  readonly handedOver?: { stateOfId(key: string): PrefixState | undefined };
   /** Once slots move, the shard's own log says which it has, in place of `shard` and `shards`. */
   readonly slots?: Pick<Ownership, "takesWrites" | "takesAllWrites" | "phase" | "imported" | "purged">;
   readonly shard: number;
@@ -162,33 +162,30 @@ function scopeOf(text: string): Scope {
 }
 
 /** Null: the key belongs to the script's shard. `NOT_HERE`: it is of the script's key group, which is moving. */
-export function refuseKey(scope: Scope, key: Uint8Array): Failure | null {
+export function refuseKey(scope: Scope, key: string): Failure | null {
   const { keyspace, others, shard, shards, maxKeyBytes } = scope;
   if (key.length > maxKeyBytes)
     return new Failure(`ERR A key has ${key.length} bytes; the keyspace allows ${maxKeyBytes}.`);
   const isForeign = keyspace === "" ? isInAny(others, key) : !isIn(keyspace, key) && !isDatabase(keyspace);
-  if (isForeign || scope.handedOver?.stateOf(key) !== undefined)
+  if (isForeign || scope.handedOver?.stateOfId(key) !== undefined)
     return nonLocal(key, `is not in the script's keyspace '${keyspace || "default"}'`);
-  if (scope.unit !== undefined && unitOf(binaryString(key)) !== scope.unit)
+  if (scope.unit !== undefined && unitOf(key) !== scope.unit)
     return nonLocal(key, "may be in another range; let the script's keys be equal up to the end of a {tag}");
-  const isHashedHere = shards <= 1 || shardOfSlot(hashSlot(key), shards) === shard;
-  const isHere = scope.slots?.takesWrites(binaryString(key)) ?? isHashedHere;
+  const isHashedHere = shards <= 1 || shardOfSlot(hashSlotOfText(key), shards) === shard;
+  const isHere = scope.slots?.takesWrites(key) ?? isHashedHere;
   if (scope.isKeyGroup === true && isHashedHere) return isHere ? null : NOT_HERE;
   return isHere && scope.isKeyGroup !== true
     ? null
     : nonLocal(key, "is in another shard; give the script's keys one {tag}");
 }
 
-function isInAny(keyspaces: readonly string[], key: Uint8Array): boolean {
+function isInAny(keyspaces: readonly string[], key: string): boolean {
   for (const keyspace of keyspaces) if (isIn(keyspace, key)) return true;
   return false;
 }
 
-function isIn(keyspace: string, key: Uint8Array): boolean {
-  if (key[keyspace.length] !== COLON) return false;
-  for (let i = 0; i < keyspace.length; i++) if (key[i] !== keyspace.charCodeAt(i)) return false;
-  return true;
-}
+const isIn = (keyspace: string, key: string): boolean =>
+  byteAt(key, keyspace.length) === COLON && key.startsWith(keyspace);
 
-const nonLocal = (key: Uint8Array, why: string): Failure =>
-  new Failure(`ERR Script attempted to access a non local key: ${textOfKey(binaryString(key))} ${why}.`);
+const nonLocal = (key: string, why: string): Failure =>
+  new Failure(`ERR Script attempted to access a non local key: ${textOfKey(key)} ${why}.`);

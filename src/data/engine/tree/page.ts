@@ -1,4 +1,5 @@
 /** A page of a tree (RECORDS.md): searched in its record, and copied when a command first changes it. */
+import { type Binary, putBinary } from "../../../core/bytes.ts";
 import { readU32, writeU32 } from "../../../core/encoding/big-endian.ts";
 import { Slabs } from "../../../core/encoding/slabs.ts";
 
@@ -80,6 +81,11 @@ export class Page {
 
   get length(): number {
     return this.start(this.size);
+  }
+
+  /** How many entries the leaves from here down have. */
+  get total(): number {
+    return this.countBefore(this.size);
   }
 
   /** In the root page: the last record number allocated in the tree. */
@@ -167,7 +173,7 @@ export class Page {
     return most;
   }
 
-  insert(index: number, flags: number, key: Uint8Array, value: Uint8Array): void {
+  insert(index: number, flags: number, key: Uint8Array, value: Binary): void {
     const added = ENTRY_HEAD + key.length + value.length;
     this.#reserve(added + 2);
     const { bytes, length } = this;
@@ -181,7 +187,7 @@ export class Page {
     bytes[at + 2] = flags;
     bytes[at + 3] = key.length;
     if (key.length > 0) bytes.set(key, at + 2 + ENTRY_HEAD);
-    if (value.length > 0) bytes.set(value, at + 2 + ENTRY_HEAD + key.length);
+    if (value.length > 0) putBinary(bytes, value, at + 2 + ENTRY_HEAD + key.length);
   }
 
   remove(index: number, count: number): void {

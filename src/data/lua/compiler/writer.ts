@@ -101,7 +101,7 @@ export class FunctionWriter {
   /** The first two arguments of a function of the runtime. */
   site(line: number, first?: Origin, second?: Origin, isTailCall = false): string {
     const { name, sites } = this.chunk;
-    return `F,${sites.push({ chunk: name, line, first, second, isTailCall, lastFound: 0 }) - 1}`;
+    return `F,${sites.push({ chunk: name, line, first, second, isTailCall }) - 1}`;
   }
 
   /** Accounts for a list of values that is passed on. */

@@ -10,7 +10,7 @@ const MAX_METATABLE_CHAIN = 100;
 
 export function field(frame: Frame, at: number, object: Value, name: string): Value {
   if (isTable(object)) {
-    const value = object.getField(name, frame.sites[at]!);
+    const value = object.getField(name, 97 * frame.sites.length + at);
     if (value !== undefined || object.metatable === undefined) return value;
   }
   locate(frame, at);

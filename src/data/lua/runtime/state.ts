@@ -16,8 +16,6 @@ export interface Site {
   readonly first: Origin | undefined;
   readonly second: Origin | undefined;
   readonly isTailCall: boolean;
-  /** For `LuaTable.getField`. */
-  lastFound: number;
 }
 
 export interface Frame {
@@ -153,6 +151,8 @@ export function payForReading({ length }: string): void {
   const count = vm.uncopied.get(length) ?? 0;
   if (vm.uncopied.delete(length)) allocate(count * length);
 }
+
+export const allocatedBytes = (): number => vm.options!.memoryBytes - vm.bytes;
 
 export function stepsLeft(): number {
   return vm.steps + vm.laterSteps;

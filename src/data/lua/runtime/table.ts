@@ -1,6 +1,6 @@
 /** Lua values and tables, and errors, which carry any value. */
 import { hashOrder } from "./hash-order.ts";
-import { allocate, charge, payForReading, type Site, SLOT_BYTES, vm, position } from "./state.ts";
+import { allocate, charge, payForReading, SLOT_BYTES, vm, position } from "./state.ts";
 
 /** Strings have one character for each byte; `null` is `cjson.null`. */
 export type Value = undefined | null | boolean | number | string | LuaTable | LuaFunction;
@@ -20,10 +20,12 @@ const TABLE_BYTES = 128;
 const FIRST_GROWTH_BYTES = 144;
 const ENTRY_BYTES = 96;
 /** So many keys are searched faster than a Map is made. */
-const SCANNED_KEYS = 8;
+const SCANNED_KEYS = 16;
 /** V8 hashes longer strings by their length alone, so that a look-up may compare all of them. */
 const MAX_HASHED_LENGTH = 16_383;
 const NO_ENTRIES: Value[] = [];
+/** Where `getField` last found a key. Side by side, the sites of a script take few lines of the processor's cache. */
+const lastFound = new Uint16Array(8192);
 
 /** Traversal visits the array part, then the other keys in the order of their insertion. */
 export class LuaTable {
@@ -67,14 +69,14 @@ export class LuaTable {
     return at < 0 ? undefined : this.entries[at + 1];
   }
 
-  /** Like `get` for a short string, with an inline cache per site. The cache does not affect the charge. */
-  getField(name: string, site: Site): Value {
+  /** Like `get` for a short string, with an inline cache for each `site`. The cache does not affect the charge. */
+  getField(name: string, site: number): Value {
     const { entries } = this;
-    if (site.lastFound < entries.length && entries[site.lastFound] === name)
-      return entries[site.lastFound + 1];
+    const last = lastFound[site & (lastFound.length - 1)]!;
+    if (last < entries.length && entries[last] === name) return entries[last + 1];
     const at = this.find(name);
     if (at < 0) return undefined;
-    site.lastFound = at;
+    if (at <= 0xffff) lastFound[site & (lastFound.length - 1)] = at;
     return entries[at + 1];
   }
 

@@ -10,7 +10,6 @@ import { everyOtherKey, noKeys, readCommand, writeCommand } from "../../engine/d
 import { FATE, linkTo, type Piece, piecesOf } from "../../engine/keys/backup-pieces.ts";
 import {
   bodyOffset,
-  copyOf,
   endOfKey,
   expireAt,
   fieldOrderOffset,
@@ -23,6 +22,7 @@ import {
   withCollectionId,
   withExpiry,
 } from "../../engine/keys/header.ts";
+import { copyOf } from "../../engine/keys/slab.ts";
 import { findKey, findKeyToReplace, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { endsPiece, inPieces, PIECE, type Work } from "../../engine/work.ts";

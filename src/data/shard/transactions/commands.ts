@@ -14,7 +14,6 @@ import { unlessMalformed, VALUE_TOO_LARGE } from "../../engine/failures.ts";
 import { readRecord, writeRecord } from "../../engine/keys/backup-pieces.ts";
 import { isCutShort, MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/keys/elements.ts";
 import {
-  copyOf,
   elementCount,
   elementSpace,
   expireAt,
@@ -25,6 +24,7 @@ import {
   stringValue,
   withNewCollectionId,
 } from "../../engine/keys/header.ts";
+import { copyOf } from "../../engine/keys/slab.ts";
 import { findKey, findKeyToReplace, keyVersion, storeKey, storeString } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { PAGE_BYTES } from "../../engine/tree/page.ts";

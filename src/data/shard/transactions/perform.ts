@@ -17,7 +17,7 @@ import type { BatchHeader, Transaction } from "../../engine/state/batch.ts";
 import { NOT_HERE } from "../../engine/state/ownership.ts";
 import { decodeScope } from "../../engine/state/scope.ts";
 import type { ShardContext, ShardState } from "../../engine/state/shard-state.ts";
-import { OpenRecords } from "../../engine/state/open-records.ts";
+import { TrialRecords } from "../../engine/transactions/trial-records.ts";
 import { isWork, PAUSE, PIECE, type Task } from "../../engine/work.ts";
 import { refusesGrowth } from "../eviction/refusal.ts";
 
@@ -82,7 +82,7 @@ export function* perform(
   calls: readonly VersionedCall[],
   { keeps, stops, isPrepared }: PerformOptions,
 ): Task<Reply[] | Failure> {
-  const trial = keeps ? null : new OpenRecords(site.records);
+  const trial = keeps ? null : new TrialRecords(site.records);
   const records = trial ?? site.records;
   const { meter } = site.context;
   const context = keeps
@@ -123,13 +123,13 @@ export function* perform(
   return replies;
 }
 
-function* load(wanted: readonly RangeRequest[], trial: OpenRecords | null): Task<readonly LoadedRange[]> {
+function* load(wanted: readonly RangeRequest[], trial: TrialRecords | null): Task<readonly LoadedRange[]> {
   const loaded = yield { type: "load", requests: wanted.map((range) => trial?.widen(range) ?? range) };
   return loaded!.map((range, i) => trial?.merge(wanted[i]!, range) ?? range);
 }
 
 /** The ranges that the task asks for show what has been tried before it. */
-function* onTrial<T>(task: Task<T>, trial: OpenRecords | null): Task<T> {
+function* onTrial<T>(task: Task<T>, trial: TrialRecords | null): Task<T> {
   let step = task.next();
   while (step.done !== true)
     step = task.next(step.value.type === "load" ? yield* load(step.value.requests, trial) : yield step.value);

@@ -1,6 +1,7 @@
 /** Hashes: every field is a record of its own. */
 import { TYPES } from "../../../api/types/table.ts";
-import { binaryBytes } from "../../../core/bytes.ts";
+import { SmallMap } from "../../../core/algorithms/small-map.ts";
+import { type Binary, binaryBytes } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter, LoadedRecord } from "../../../core/records.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
@@ -14,7 +15,7 @@ import {
 } from "../../engine/arguments/long-double.ts";
 import { addIntegers, parseInteger } from "../../engine/arguments/numbers.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
+import type { Args, BinaryArgs, CommandSpec } from "../../engine/contract.ts";
 import { type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
 import {
   NOT_A_FLOAT,
@@ -35,13 +36,13 @@ import {
   wholeEntries,
 } from "../../engine/keys/elements.ts";
 import {
-  copyOf,
   elementCount,
   elementSpace,
   hasDeadlines,
   type Header,
   RESERVED_IDS,
 } from "../../engine/keys/header.ts";
+import { copyOf } from "../../engine/keys/slab.ts";
 import { elementSpaceToWrite, storeCollection } from "../../engine/keys/keys.ts";
 import { idOf } from "../../engine/keys/record-ids.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
@@ -54,11 +55,13 @@ export const HASH = TYPES.hash.code;
 
 export const HDEL_ID = 134;
 
+const NONE: readonly string[] = [];
+
 const valueOf = (
   records: RecordReader,
   context: ShardContext,
   hash: Header | undefined,
-  field: Uint8Array,
+  field: Binary,
 ): Uint8Array | undefined => hash && findField(records, context, hash, idOf(field));
 
 /** Stores the field, which keeps its deadline, and counts it if it is new. `value` is kept. */
@@ -80,15 +83,25 @@ export function storeField(
   const space = elementSpaceToWrite(context, hash);
   const added = hash === undefined || records.get(space, field) === undefined ? [field] : [];
   records.put(space, field, value);
-  const count = sizeOf(hash) + added.length;
-  storeCollection(records, context, key, hash, HASH, count, (header) =>
-    withFields(header, context.clusterVersion >= SINCE.hashOrder ? added : [], []),
-  );
+  storeFields(records, context, key, hash, added);
   return null;
 }
 
+/** Stores the header of a hash without deadlines, which has gained these fields. */
+function storeFields(
+  records: RecordWriter,
+  context: ShardContext,
+  key: string,
+  hash: Header | undefined,
+  added: readonly string[],
+): void {
+  storeCollection(records, context, key, hash, HASH, sizeOf(hash) + added.length, (header) =>
+    withFields(header, context.clusterVersion >= SINCE.hashOrder ? added : NONE, NONE),
+  );
+}
+
 /** A field that is overwritten loses its deadline. */
-function* setExpiringFields(records: RecordWriter, args: Args, fields: Fields): Work<number | Failure> {
+function* setExpiringFields(records: RecordWriter, args: BinaryArgs, fields: Fields): Work<number | Failure> {
   let added = 0;
   for (let i = 1; i < args.length; i += 2) {
     const field = keyArg(args, i);
@@ -101,7 +114,7 @@ function* setExpiringFields(records: RecordWriter, args: Args, fields: Fields): 
   return added;
 }
 
-function* deleteExpiringFields(records: RecordWriter, args: Args, fields: Fields): Work<number> {
+function* deleteExpiringFields(records: RecordWriter, args: BinaryArgs, fields: Fields): Work<number> {
   let removed = 0;
   yield* inPieces(args.slice(1), (arg) => {
     const field = idOf(arg);
@@ -116,7 +129,7 @@ function* deleteExpiringFields(records: RecordWriter, args: Args, fields: Fields
 /** How many fields are new, or why nothing was stored. */
 function* setFields(
   records: RecordWriter,
-  args: Args,
+  args: BinaryArgs,
   context: ShardContext,
   name: string,
 ): Work<number | Failure> {
@@ -129,26 +142,26 @@ function* setFields(
     return yield* setExpiringFields(records, args, new Fields(records, context, key, hash));
 
   const space = elementSpaceToWrite(context, hash);
-  const added = new Set<string>();
+  const added: string[] = [];
+  // A new hash is not read, so it needs another way to notice a field that is given twice.
+  const given = hash === undefined && args.length > 3 ? new SmallMap<true>() : null;
   for (let i = 1; i < args.length; i++) {
     if (endsPiece(i)) yield;
     if (i % 2 === 0) continue;
     const field = keyArg(args, i);
-    if (hash === undefined || records.get(space, field) === undefined) added.add(field);
+    if ((hash === undefined ? given?.get(field) : records.get(space, field)) === undefined) added.push(field);
+    given?.set(field, true);
     records.put(space, field, copyOf(args[i + 1]!));
   }
-  const count = sizeOf(hash) + added.size;
-  storeCollection(records, context, key, hash, HASH, count, (header) =>
-    withFields(header, context.clusterVersion >= SINCE.hashOrder ? [...added] : [], []),
-  );
-  return added.size;
+  storeFields(records, context, key, hash, added);
+  return added.length;
 }
 
-export function hset(records: RecordWriter, args: Args, context: ShardContext): Work {
+export function hset(records: RecordWriter, args: BinaryArgs, context: ShardContext): Work {
   return setFields(records, args, context, "hset");
 }
 
-function* hdel(records: RecordWriter, args: Args, context: ShardContext): Work {
+function* hdel(records: RecordWriter, args: BinaryArgs, context: ShardContext): Work {
   const key = keyArg(args, 0);
   const hash = findCollectionToWrite(records, context, key, HASH);
   if (hash instanceof Failure) return hash;
@@ -182,13 +195,14 @@ function wholeHash(reply: (entries: Entries) => Work, facts: CommandFacts): Comm
     cost: { work: "linear", written: "nothing", reply: "values" },
     syntax: "key",
     arity: 2,
+    takesStrings: true,
     ranges: (records, args, context) => loadWhole(records, context, keyArg(args, 0), HASH),
     run(records, args, context) {
       const entries = wholeEntries(records, context, keyArg(args, 0), HASH);
       if (entries instanceof Failure) return entries;
       const hash = findCollection(records, context, keyArg(args, 0), HASH);
       if (hash === undefined || hash instanceof Failure) return reply(entries);
-      const ordered = inOrder(hash, entries);
+      const ordered = context.loaded[0]?.inserted ?? inOrder(hash, entries);
       return hasDeadlines(hash)
         ? replyWhenDone(liveFields(records, context, hash, ordered), reply)
         : reply(ordered);
@@ -214,6 +228,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field value [field value ...]",
     doc: ["hash", "2.0.0", "Writes fields and counts the new ones"],
     arity: -4,
+    takesStrings: true,
     keyFlags: ["RW update"],
     event: "h hset",
     validate: validateFields("hset"),
@@ -226,6 +241,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field value [field value ...]",
     doc: ["hash", "2.0.0", "Like HSET, but answers OK"],
     arity: -4,
+    takesStrings: true,
     keyFlags: ["RW update"],
     event: "h hset",
     validate: validateFields("hmset"),
@@ -241,6 +257,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field value",
     doc: ["hash", "2.0.0", "Writes a field unless it is taken"],
     arity: 4,
+    takesStrings: true,
     keyFlags: ["RW insert"],
     event: "h hset",
     cannotMerge: CANNOT_MERGE.first,
@@ -260,6 +277,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field [field ...]",
     doc: ["hash", "2.0.0", "Removes fields and counts those that were there"],
     arity: -3,
+    takesStrings: true,
     keyFlags: ["RW delete"],
     event: removes("h hdel"),
     frees: true,
@@ -272,6 +290,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field",
     doc: ["hash", "2.0.0", "Reads one field"],
     arity: 3,
+    takesStrings: true,
     run: readsCollection(
       HASH,
       (hash, records, args, context) => valueOf(records, context, hash, args[1]!) ?? null,
@@ -284,6 +303,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field [field ...]",
     doc: ["hash", "2.0.0", "Reads several fields"],
     arity: -3,
+    takesStrings: true,
     run: readsCollection(HASH, (hash, records, args, context) =>
       valuesOf(args.slice(1), (field) => valueOf(records, context, hash, field) ?? null),
     ),
@@ -295,6 +315,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field",
     doc: ["hash", "2.0.0", "Tells whether a field is there"],
     arity: 3,
+    takesStrings: true,
     keyFlags: ["RO"],
     run: readsCollection(HASH, (hash, records, args, context) =>
       valueOf(records, context, hash, args[1]!) === undefined ? 0 : 1,
@@ -307,6 +328,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key field",
     doc: ["hash", "3.2.0", "Counts the bytes in a field"],
     arity: 3,
+    takesStrings: true,
     keyFlags: ["RO"],
     run: readsCollection(
       HASH,
@@ -320,6 +342,7 @@ export const hashCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["hash", "2.0.0", "Counts the fields"],
     arity: 2,
+    takesStrings: true,
     keyFlags: ["RO"],
     run: readsCollection(HASH, (hash, records, _args, context) => countLive(records, context, hash)),
   }),
@@ -354,7 +377,7 @@ const NOT_AN_INTEGER_FIELD = new Failure("ERR hash value is not an integer");
 const NOT_A_FLOAT_FIELD = new Failure("ERR hash value is not a float");
 const INFINITE_INCREMENT = new Failure("ERR value is NaN or Infinity");
 
-function hincrby(records: RecordWriter, args: Args, context: ShardContext): Reply {
+function hincrby(records: RecordWriter, args: BinaryArgs, context: ShardContext): Reply {
   const increment = integerArg(args[2]!);
   if (increment instanceof Failure) return increment;
   const key = keyArg(args, 0);
@@ -402,6 +425,7 @@ export const hashCounterCommands: readonly CommandSpec[] = [
     syntax: "key field amount",
     doc: ["hash", "2.0.0", "Adds a whole number to a field"],
     arity: 4,
+    takesStrings: true,
     event: "h hincrby",
     validate: (args) => failureOrNull(integerArg(args[2]!)),
     run: hincrby,

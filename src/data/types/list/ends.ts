@@ -1,10 +1,10 @@
 /** Pushing, popping, and moving from one list to another. */
-import { binaryBytes } from "../../../core/bytes.ts";
+import { type Binary, binaryBytes } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY } from "../../../core/reply.ts";
 import { countArg, failureOrNull, keyArg, optionName } from "../../engine/arguments/arguments.ts";
 import { afterKey } from "../../engine/collection-commands.ts";
-import type { Args, CommandSpec, Plan } from "../../engine/contract.ts";
+import type { Args, BinaryArgs, CommandSpec, Plan } from "../../engine/contract.ts";
 import { type CommandFacts, firstTwoKeys, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR, VALUE_TOO_LARGE, wrongArity } from "../../engine/failures.ts";
 import { removes } from "../../engine/key-events.ts";
@@ -19,7 +19,7 @@ const ENDS = {
   right: { letter: "r", called: "tail", index: "-1", push: 225, pushx: 227, pop: 229 },
 } as const;
 
-function endArg(arg: Uint8Array | undefined): End | Failure {
+function endArg(arg: Binary | undefined): End | Failure {
   const name = arg === undefined ? "" : optionName(arg);
   return name === "left" || name === "right" ? name : SYNTAX_ERROR;
 }
@@ -40,6 +40,7 @@ function pushCommand(end: End, verb: "push" | "pushx"): CommandSpec {
     arity: -3,
     keyFlags: ["RW insert"],
     event: `l ${letter}push`,
+    takesStrings: true,
     parse: afterKey,
     *run(list, elements, { maxValueBytes }) {
       if (elements.some(({ length }) => length > maxValueBytes)) return VALUE_TOO_LARGE;
@@ -62,6 +63,7 @@ function popCommand(end: End): CommandSpec {
     keyFlags: ["RW access delete"],
     event: removes(`l ${name}`),
     frees: true,
+    takesStrings: true,
     parse: (args) => (args.length === 1 ? null : args.length === 2 ? countArg(args[1]!) : wrongArity(name)),
     *run(list, count) {
       if (list.size === 0) return count === null ? null : NULL_ARRAY;
@@ -73,13 +75,13 @@ function popCommand(end: End): CommandSpec {
 
 type Way = readonly [from: End, to: End];
 
-export function parseWay(args: Args): Way | Failure {
+export function parseWay(args: BinaryArgs): Way | Failure {
   if (args.length === 2) return ["right", "left"];
   const [from, to] = [endArg(args[2]), endArg(args[3])];
   return from instanceof Failure || to instanceof Failure ? SYNTAX_ERROR : [from, to];
 }
 
-function* move(records: RecordWriter, args: Args, context: ShardContext): Work {
+function* move(records: RecordWriter, args: BinaryArgs, context: ShardContext): Work {
   const way = parseWay(args);
   if (way instanceof Failure) return way;
   const source = openList(records, context, args[0]!);
@@ -120,6 +122,7 @@ const moveCommand = (arity: number, facts: CommandFacts): CommandSpec =>
     ...OF_LISTS,
     cost: { work: "constant", written: "value", reply: "value" },
     arity,
+    takesStrings: true,
     keys: firstTwoKeys,
     keyFlags: ["RW access delete", "RW insert"],
     validate: (args) => failureOrNull(parseWay(args)),

@@ -1,10 +1,11 @@
 /** A list is one tree without keys (../../engine/tree/RECORDS.md), named `l`, in its key's element space. */
 import { TYPES } from "../../../api/types/table.ts";
+import type { Binary } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
-import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/keys/elements.ts";
+import { openDraftOf, findCollection, MAX_ELEMENTS } from "../../engine/keys/elements.ts";
 import type { Header } from "../../engine/keys/header.ts";
 import { findKeyToWrite, storeCollection } from "../../engine/keys/keys.ts";
 import { idOf } from "../../engine/keys/record-ids.ts";
@@ -29,15 +30,15 @@ export class List {
   constructor(records: RecordReader, context: ShardContext, key: string, header: Header | undefined) {
     this.#key = key;
     this.#header = header;
-    this.#draft = draftOf(records, context, header);
-    this.elements = new Tree(this.#draft, "l");
+    this.#draft = openDraftOf(records, context, header);
+    this.elements = (this.#draft.decoded ??= new Tree(this.#draft, "l")) as Tree;
   }
 
   get size(): number {
     return this.elements.size;
   }
 
-  push(end: End, element: Uint8Array): void {
+  push(end: End, element: Binary): void {
     this.elements.insertAt(end === "left" ? 0 : this.size, element);
   }
 
@@ -103,7 +104,7 @@ export class List {
 }
 
 /** A missing key is an empty list. */
-export function openList(records: RecordReader, context: ShardContext, key: Uint8Array): List | Failure {
+export function openList(records: RecordReader, context: ShardContext, key: Binary): List | Failure {
   const name = idOf(key);
   const header = findCollection(records, context, name, LIST);
   return header instanceof Failure ? header : new List(records, context, name, header);

@@ -1,10 +1,12 @@
 /** Elements anywhere in a list, by their index or their value. */
+import type { Binary } from "../../../core/bytes.ts";
 import { Failure, OK } from "../../../core/reply.ts";
 import { countArg, offsetArg, optionName } from "../../engine/arguments/arguments.ts";
 import { afterKey } from "../../engine/collection-commands.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
+import type { Args, BinaryArgs, CommandSpec } from "../../engine/contract.ts";
 import { NO_SUCH_KEY, SYNTAX_ERROR, VALUE_TOO_LARGE } from "../../engine/failures.ts";
 import { removes } from "../../engine/key-events.ts";
+import { bytesOf } from "../../engine/keys/slab.ts";
 import { inPieces } from "../../engine/work.ts";
 import { listRead, listWrite } from "./define.ts";
 import type { List } from "./list.ts";
@@ -16,7 +18,7 @@ const ZERO_RANK = new Failure(
 
 type Bounds = readonly [first: number, last: number];
 
-function parseBounds(args: Args): Bounds | Failure {
+function parseBounds(args: BinaryArgs): Bounds | Failure {
   const [first, last] = [offsetArg(args[1]!), offsetArg(args[2]!)];
   if (first instanceof Failure) return first;
   return last instanceof Failure ? last : [first, last];
@@ -30,7 +32,7 @@ function spanOf({ size }: List, [first, last]: Bounds): readonly [from: number, 
 }
 
 /** Null: the list has no such element. */
-function indexIn(list: List, arg: Uint8Array): number | null | Failure {
+function indexIn(list: List, arg: Binary): number | null | Failure {
   const index = offsetArg(arg);
   if (index instanceof Failure) return index;
   const [from, count] = spanOf(list, [index, index]);
@@ -68,6 +70,7 @@ export const positionCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["list", "1.0.0", "Counts the elements"],
     arity: 2,
+    takesStrings: true,
     keyFlags: ["RO"],
     parse: afterKey,
     run: ({ size }) => size,
@@ -79,6 +82,7 @@ export const positionCommands: readonly CommandSpec[] = [
     syntax: "key start stop",
     doc: ["list", "1.0.0", "Lists the elements from one index to another"],
     arity: 4,
+    takesStrings: true,
     parse: parseBounds,
     run: (list, bounds) => list.slice(...spanOf(list, bounds)),
   }),
@@ -89,6 +93,7 @@ export const positionCommands: readonly CommandSpec[] = [
     syntax: "key index",
     doc: ["list", "1.0.0", "Reads the element at an index"],
     arity: 3,
+    takesStrings: true,
     parse: afterKey,
     run(list, [arg]) {
       const index = list.size === 0 ? null : indexIn(list, arg!);
@@ -156,12 +161,13 @@ export const positionCommands: readonly CommandSpec[] = [
     syntax: "key count element",
     doc: ["list", "1.0.0", "Removes so many equal elements: from the tail if negative, all if 0"],
     arity: 4,
+    takesStrings: true,
     keyFlags: ["RW delete"],
     event: removes("l lrem"),
     frees: true,
-    parse([, arg, element]) {
-      const count = offsetArg(arg!);
-      return count instanceof Failure ? count : { count, element: element! };
+    parse(args) {
+      const count = offsetArg(args[1]!);
+      return count instanceof Failure ? count : { count, element: bytesOf(args[2]!) };
     },
     *run(list, { count, element }) {
       const found = yield* list.find(element, count < 0 ? "right" : "left", Math.abs(count) || Infinity);
@@ -177,6 +183,7 @@ export const positionCommands: readonly CommandSpec[] = [
     syntax: "key start stop",
     doc: ["list", "1.0.0", "Keeps only the elements from one index to another"],
     arity: 4,
+    takesStrings: true,
     keyFlags: ["RW delete"],
     event: removes("l ltrim"),
     frees: true,

@@ -7,7 +7,7 @@ import type { Reply } from "../../../core/reply.ts";
 import { type ArgumentReader, noWords, shown } from "../../engine/arguments/argument-reader.ts";
 import { optionName } from "../../engine/arguments/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
-import { copyOf } from "../../engine/keys/header.ts";
+import { copyOf } from "../../engine/keys/slab.ts";
 import { numberedId } from "../../engine/keys/record-ids.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { mapOf } from "../../engine/replies.ts";

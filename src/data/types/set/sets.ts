@@ -1,11 +1,11 @@
 /** Sets: every member is a record of its own. */
 import { TYPES } from "../../../api/types/table.ts";
-import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { binaryBytes, stringOf } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, SetReply } from "../../../core/reply.ts";
 import { countArg, failureOrNull, keyArg } from "../../engine/arguments/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
+import type { Args, BinaryArgs, CommandSpec } from "../../engine/contract.ts";
 import { firstTwoKeys, readCommand, writeCommand } from "../../engine/define.ts";
 import { COUNT_TOO_LARGE, SYNTAX_ERROR, VALUE_TOO_LARGE } from "../../engine/failures.ts";
 import { removes } from "../../engine/key-events.ts";
@@ -32,7 +32,7 @@ export function hasMember(records: RecordReader, set: Header | undefined, member
   return set !== undefined && records.get(elementSpace(set), member) !== undefined;
 }
 
-export function* sadd(records: RecordWriter, args: Args, context: ShardContext): Work {
+export function* sadd(records: RecordWriter, args: BinaryArgs, context: ShardContext): Work {
   const key = keyArg(args, 0);
   const set = findCollectionToWrite(records, context, key, SET);
   if (set instanceof Failure) return set;
@@ -41,7 +41,7 @@ export function* sadd(records: RecordWriter, args: Args, context: ShardContext):
   const space = elementSpaceToWrite(context, set);
   let added = 0;
   yield* inPieces(args.slice(1), (arg) => {
-    const member = binaryString(arg);
+    const member = stringOf(arg);
     if (records.get(space, member) !== undefined) return;
     records.put(space, member, EMPTY);
     added++;
@@ -96,6 +96,7 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key member [member ...]",
     doc: ["set", "1.0.0", "Puts members in and counts the new ones"],
     arity: -3,
+    takesStrings: true,
     keyFlags: ["RW insert"],
     event: "s sadd",
     run: sadd,
@@ -107,6 +108,7 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key member [member ...]",
     doc: ["set", "1.0.0", "Takes members out and counts those that were there"],
     arity: -3,
+    takesStrings: true,
     keyFlags: ["RW delete"],
     event: removes("s srem"),
     frees: true,
@@ -115,7 +117,7 @@ export const setCommands: readonly CommandSpec[] = [
       const set = findCollectionToWrite(records, context, key, SET);
       if (set instanceof Failure) return set;
       if (set === undefined) return 0;
-      return yield* removeMembers(records, context, key, set, args.slice(1).map(binaryString));
+      return yield* removeMembers(records, context, key, set, args.slice(1).map(stringOf));
     },
   }),
   writeCommand({
@@ -139,6 +141,7 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key member",
     doc: ["set", "1.0.0", "Tells whether a member is there"],
     arity: 3,
+    takesStrings: true,
     keyFlags: ["RO"],
     run: readsCollection(SET, (set, records, args) => (hasMember(records, set, keyArg(args, 1)) ? 1 : 0)),
   }),
@@ -149,8 +152,9 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key member [member ...]",
     doc: ["set", "6.2.0", "Tells for each member whether it is there"],
     arity: -3,
+    takesStrings: true,
     run: readsCollection(SET, (set, records, args) =>
-      mapped(args.slice(1), (member) => (hasMember(records, set, binaryString(member)) ? 1 : 0)),
+      mapped(args.slice(1), (member) => (hasMember(records, set, stringOf(member)) ? 1 : 0)),
     ),
   }),
   readCommand({
@@ -160,6 +164,7 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["set", "1.0.0", "Counts the members"],
     arity: 2,
+    takesStrings: true,
     keyFlags: ["RO"],
     run: readsCollection(SET, sizeOf),
   }),
@@ -170,6 +175,7 @@ export const setCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["set", "1.0.0", "Reads a whole set"],
     arity: 2,
+    takesStrings: true,
     ranges: (records, args, context) => loadWhole(records, context, keyArg(args, 0), SET),
     // Members in byte order.
     *run(records, args, context) {

@@ -1,10 +1,12 @@
 /**
  * Parses the arguments of ZADD and of ranges, with Redis' errors in Redis' order. Does not access records.
  */
+import { type Binary, byteAt, stringOf } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { offsetArg, optionName } from "../../engine/arguments/arguments.ts";
-import type { Args } from "../../engine/contract.ts";
+import type { BinaryArgs } from "../../engine/contract.ts";
 import { NOT_A_FLOAT, SYNTAX_ERROR } from "../../engine/failures.ts";
+import { bytesOf } from "../../engine/keys/slab.ts";
 import { nearestDouble, parseDouble } from "./scores.ts";
 
 export interface Scored {
@@ -32,7 +34,7 @@ const SCORES_BY_LEX = new Failure("ERR syntax error, WITHSCORES not supported in
 const [OPEN, CLOSED, MINUS, PLUS, NINE] = [0x28, 0x5b, 0x2d, 0x2b, 0x39];
 
 /** The flags behind the key, and the position of what follows them. */
-export function parseAddFlags(args: Args, known: readonly AddFlag[]): [Addition, number] {
+export function parseAddFlags(args: BinaryArgs, known: readonly AddFlag[]): [Addition, number] {
   const addition: Addition = {
     nx: false,
     xx: false,
@@ -43,7 +45,7 @@ export function parseAddFlags(args: Args, known: readonly AddFlag[]): [Addition,
     entries: [],
   };
   let at = 1;
-  for (; at < args.length && args[at]![0]! > NINE; at++) {
+  for (; at < args.length && byteAt(args[at]!, 0)! > NINE; at++) {
     const name = optionName(args[at]!) as AddFlag;
     if (!known.includes(name)) break;
     addition[name] = true;
@@ -52,7 +54,7 @@ export function parseAddFlags(args: Args, known: readonly AddFlag[]): [Addition,
 }
 
 /** `key [flags] score member [score member ...]` */
-export function parseAddition(args: Args, increments = false): Addition | Failure {
+export function parseAddition(args: BinaryArgs, increments = false): Addition | Failure {
   const [addition, first] = parseAddFlags(args, ADD_FLAGS);
   addition.incr ||= increments;
   const { nx, xx, gt, lt, incr, entries } = addition;
@@ -64,7 +66,7 @@ export function parseAddition(args: Args, increments = false): Addition | Failur
   for (let at = first; at < args.length; at += 2) {
     const score = parseDouble(args[at]!);
     if (score === undefined) return NOT_A_FLOAT;
-    entries.push({ member: args[at + 1]!, score });
+    entries.push({ member: bytesOf(args[at + 1]!), score });
   }
   return addition;
 }
@@ -82,7 +84,7 @@ export type Range =
   | { readonly by: "score"; readonly min: Bound<number>; readonly max: Bound<number> }
   | { readonly by: "lex"; readonly min: Bound<LexValue>; readonly max: Bound<LexValue> };
 
-export function parseRange(by: Range["by"], from: Uint8Array, to: Uint8Array): Range | Failure {
+export function parseRange(by: Range["by"], from: Binary, to: Binary): Range | Failure {
   if (by === "rank") {
     const [min, max] = [offsetArg(from), offsetArg(to)];
     return min instanceof Failure ? min : max instanceof Failure ? max : { by, min, max };
@@ -91,19 +93,21 @@ export function parseRange(by: Range["by"], from: Uint8Array, to: Uint8Array): R
     const [min, max] = [scoreBound(from), scoreBound(to)];
     return min && max ? { by, min, max } : BAD_SCORE_RANGE;
   }
-  const [min, max] = [lexBound(from), lexBound(to)];
+  const [min, max] = [lexBound(bytesOf(from)), lexBound(bytesOf(to))];
   return min && max ? { by, min, max } : BAD_LEX_RANGE;
 }
 
 /** More lenient than a score: it may be empty, begin with spaces, or overflow. */
-function scoreBound(arg: Uint8Array): Bound<number> | null {
-  const open = arg[0] === OPEN;
+function scoreBound(arg: Binary): Bound<number> | null {
+  const open = byteAt(arg, 0) === OPEN;
   let at = open ? 1 : 0;
   if (at === arg.length) return { value: 0, open };
-  while (arg[at] === 0x20 || (arg[at]! >= 0x09 && arg[at]! <= 0x0d)) at++;
-  const value = nearestDouble(at === 0 ? arg : arg.subarray(at));
+  while (isSpace(byteAt(arg, at) ?? 0)) at++;
+  const value = nearestDouble(at === 0 ? arg : stringOf(arg).slice(at));
   return value === undefined ? null : { value, open };
 }
+
+const isSpace = (byte: number): boolean => byte === 0x20 || (byte >= 0x09 && byte <= 0x0d);
 
 function lexBound(arg: Uint8Array): Bound<LexValue> | null {
   const first = arg[0];
@@ -129,7 +133,7 @@ export interface Query {
 }
 
 /** `key from to [options]` */
-export function parseQuery(args: Args, form: QueryForm): Query | Failure {
+export function parseQuery(args: BinaryArgs, form: QueryForm): Query | Failure {
   let { by, reverse } = form;
   let offset = 0;
   let limit = -1;

@@ -1,5 +1,5 @@
 /** Reading, counting, removing and storing ranges of ranks, scores and members. */
-import { Failure, type Reply } from "../../../core/reply.ts";
+import { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { failureOrNull } from "../../engine/arguments/arguments.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
@@ -11,15 +11,12 @@ import { parseQuery, parseRange, type Query, type QueryForm, type Range } from "
 import { sortedSetRead, sortedSetWrite } from "./define.ts";
 import { entriesReply, storingAnswer } from "./replies.ts";
 import { openSortedSet, replaceBySortedSet, type SortedSet } from "./sorted-set.ts";
-import { type Span, spanOfQuery, spanOfRange } from "./spans.ts";
+import { spanOfQuery, spanOfRange } from "./spans.ts";
 
-function read(set: SortedSet, query: Query): Reply | Work {
+function* read(set: SortedSet, query: Query): Work {
   const span = spanOfQuery(set, query);
-  return span.count === 0 ? [] : readSpan(set, span, query);
-}
-
-function* readSpan(set: SortedSet, span: Span, { reverse, withScores }: Query): Work {
-  return yield* entriesReply(yield* set.entries(span, reverse), withScores);
+  if (span.count === 0) return [];
+  return yield* entriesReply(yield* set.entries(span, query.reverse), query.withScores);
 }
 
 const reading = ({ form, ...facts }: CommandFacts & { readonly form: QueryForm }): CommandSpec =>
@@ -28,6 +25,7 @@ const reading = ({ form, ...facts }: CommandFacts & { readonly form: QueryForm }
     cost: { work: "linear", written: "nothing", reply: "values" },
     arity: -4,
     pairs: true,
+    takesStrings: true,
     parse: (args) => parseQuery(args, form),
     run: read,
   });
@@ -38,6 +36,7 @@ const counting = (by: Range["by"], facts: CommandFacts): CommandSpec =>
     cost: { work: "constant", written: "nothing", reply: "small" },
     syntax: "key min max",
     arity: 4,
+    takesStrings: true,
     parse: (args) => parseRange(by, args[1]!, args[2]!),
     run: (set, range) => spanOfRange(set, range).count,
   });
@@ -48,6 +47,7 @@ const removing = (by: Range["by"], facts: CommandFacts): CommandSpec =>
     cost: { work: "linear", written: "arguments", reply: "small" },
     syntax: by === "rank" ? "key start stop" : "key min max",
     arity: 4,
+    takesStrings: true,
     keyFlags: ["RW delete"],
     event: removes(`z ${facts.name}`),
     frees: true,

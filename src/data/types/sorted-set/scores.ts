@@ -1,8 +1,9 @@
 /** Scores: read from arguments as Redis does, and stored as eight bytes that sort as the numbers do. */
-import { binaryString } from "../../../core/bytes.ts";
+import { type Binary, putBinary, stringOf } from "../../../core/bytes.ts";
 import { readU32, writeU32 } from "../../../core/encoding/big-endian.ts";
 import { parseLongDouble } from "../../engine/arguments/long-double.ts";
 import { parseInteger } from "../../engine/arguments/numbers.ts";
+import { bytesOf } from "../../engine/keys/slab.ts";
 
 export const SCORE_BYTES = 8;
 
@@ -10,13 +11,13 @@ const SIGN = 0x8000_0000;
 const bits = new DataView(new ArrayBuffer(SCORE_BYTES));
 
 /** The score and then the member. Minus zero is stored as zero. */
-export function encodeScore(score: number, member?: Uint8Array): Uint8Array {
+export function encodeScore(score: number, member?: Binary): Uint8Array {
   const bytes = new Uint8Array(SCORE_BYTES + (member?.length ?? 0));
   bits.setFloat64(0, score + 0);
   const flip = score < 0 ? -1 : 0;
   writeU32(bytes, 0, bits.getInt32(0) ^ (flip | SIGN));
   writeU32(bytes, 4, bits.getInt32(4) ^ flip);
-  if (member !== undefined) bytes.set(member, SCORE_BYTES);
+  if (member !== undefined) putBinary(bytes, member, SCORE_BYTES);
   return bytes;
 }
 
@@ -41,22 +42,22 @@ const ZERO = /^[+-]?(?:0x[0.]*(?:p|$)|[0.]*(?:e|$))/i;
 const INFINITE = /^[+-]?inf(?:inity)?$/i;
 
 /** Undefined for what is no number, or too large or too small for a double. */
-export function parseDouble(bytes: Uint8Array): number | undefined {
+export function parseDouble(bytes: Binary): number | undefined {
   const whole = parseInteger(bytes);
   if (whole !== undefined) return Number(whole);
   const value = nearestDouble(bytes);
   if (value === undefined || (value !== 0 && Number.isFinite(value))) return value;
-  return (value === 0 ? ZERO : INFINITE).test(binaryString(bytes)) ? value : undefined;
+  return (value === 0 ? ZERO : INFINITE).test(stringOf(bytes)) ? value : undefined;
 }
 
 /** What C's strtod makes of the whole text. */
-export function nearestDouble(bytes: Uint8Array): number | undefined {
+export function nearestDouble(bytes: Binary): number | undefined {
   const whole = parseInteger(bytes);
   if (whole !== undefined) return Number(whole);
-  const text = binaryString(bytes);
-  if (DECIMAL.test(text)) return Number(text);
+  const text = stringOf(bytes);
   if (text === "-inf" || text === "+inf") return text === "+inf" ? Infinity : -Infinity;
-  const long = parseLongDouble(bytes);
+  if (DECIMAL.test(text)) return Number(text);
+  const long = parseLongDouble(bytesOf(bytes));
   if (long === undefined) return undefined;
   if (typeof long === "string") return long === "+inf" ? Infinity : -Infinity;
   // Hexadecimal. By way of decimal digits, because `**` on numbers may differ between engines.

@@ -1,10 +1,11 @@
 /** XADD and XTRIM, which share their options. */
-import { binaryBytes, binaryString } from "../../../core/bytes.ts";
+import { type Binary, binaryBytes, stringOf } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { optionName } from "../../engine/arguments/arguments.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
+import type { BinaryArgs, CommandSpec } from "../../engine/contract.ts";
 import { SYNTAX_ERROR, wrongArity } from "../../engine/failures.ts";
+import { bytesOf } from "../../engine/keys/slab.ts";
 import { orFailure, refuse } from "../../engine/refusal.ts";
 import { endsPiece, expectWork, type Work } from "../../engine/work.ts";
 import { BLOCK_ENTRIES, wholeBlocks, wholeEvenBlocks } from "./blocks.ts";
@@ -21,12 +22,12 @@ interface Options extends Trimming {
   end: number;
 }
 
-function amount(arg: Uint8Array, option: string): number {
+function amount(arg: Binary, option: string): number {
   const value = integer(arg);
   return value < 0 ? refuse(`The ${option} argument must be >= 0.`) : value;
 }
 
-function trimOptions(args: Args, adds: boolean, upgraded: boolean): Options {
+function trimOptions(args: BinaryArgs, adds: boolean, upgraded: boolean): Options {
   const options: Options = { keep: null, roughly: false, limit: null, policy: null, creates: true, end: 0 };
   let at = 1;
   for (; at < args.length && !isSign(args[at]!, "*"); at++) {
@@ -40,7 +41,8 @@ function trimOptions(args: Args, adds: boolean, upgraded: boolean): Options {
         refuse("syntax error, MAXLEN and MINID options at the same time are not compatible");
       options.roughly = isSign(next, "~");
       at += at + 2 < args.length && (options.roughly || isSign(next, "=")) ? 2 : 1;
-      options.keep = name === "minid" ? { from: idArg(args[at]!) } : { length: amount(args[at]!, "MAXLEN") };
+      options.keep =
+        name === "minid" ? { from: idArg(bytesOf(args[at]!)) } : { length: amount(args[at]!, "MAXLEN") };
     } else break;
   }
   options.end = at;
@@ -54,7 +56,7 @@ function checkOptions({ keep, roughly, limit }: Options, adds: boolean): void {
   if (limit !== null && !roughly) refuse("syntax error, LIMIT cannot be used without the special ~ option");
 }
 
-function parseTrim(args: Args, upgraded = true): Options {
+function parseTrim(args: BinaryArgs, upgraded = true): Options {
   const options = trimOptions(args, false, upgraded);
   if (options.end < args.length) refuse(SYNTAX_ERROR);
   checkOptions(options, false);
@@ -64,15 +66,18 @@ function parseTrim(args: Args, upgraded = true): Options {
 /** The ids that a new entry may get; null: any from the present time on. */
 type Wanted = readonly [lowest: Id, highest: Id] | null;
 
-function parseWanted(arg: Uint8Array | undefined): Wanted {
+function parseWanted(arg: Binary | undefined): Wanted {
   if (arg === undefined || isSign(arg, "*")) return null;
-  const text = binaryString(arg);
+  const text = stringOf(arg);
   const anySequence = text.endsWith("-*");
-  const id = idArg(anySequence ? binaryBytes(`${text.slice(0, -1)}0`) : arg);
+  const id = idArg(anySequence ? binaryBytes(`${text.slice(0, -1)}0`) : bytesOf(arg));
   return [id, anySequence ? id + LAST_SEQUENCE : id];
 }
 
-function parseAdd(args: Args, upgraded = true): { options: Options; wanted: Wanted; fields: Args } {
+function parseAdd(
+  args: BinaryArgs,
+  upgraded = true,
+): { options: Options; wanted: Wanted; fields: BinaryArgs } {
   const options = trimOptions(args, true, upgraded);
   const wanted = parseWanted(args[options.end]);
   checkOptions(options, true);
@@ -83,12 +88,12 @@ function parseAdd(args: Args, upgraded = true): { options: Options; wanted: Want
 }
 
 /** Whether the arguments name a policy, which older nodes do not know. */
-function versionFor(args: Args, adds: boolean): number {
+function versionFor(args: BinaryArgs, adds: boolean): number {
   const options = orFailure(() => trimOptions(args, adds, true));
   return options instanceof Failure || options.policy === null ? 0 : SINCE.redis8;
 }
 
-function* add(streams: Streams, args: Args): Work {
+function* add(streams: Streams, args: BinaryArgs): Work {
   const { options, wanted, fields } = parseAdd(args, streams.upgraded);
   const stream = streams.open(args[0]!);
   if (!stream.exists && !options.creates) return null;
@@ -103,7 +108,7 @@ function* add(streams: Streams, args: Args): Work {
   return idReply(id);
 }
 
-function* trim(streams: Streams, args: Args): Work {
+function* trim(streams: Streams, args: BinaryArgs): Work {
   const options = parseTrim(args, streams.upgraded);
   const stream = streams.open(args[0]!);
   const count = yield* trimStream(stream, options);
@@ -120,6 +125,7 @@ export const addingCommands: readonly CommandSpec[] = [
       "key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [(MAXLEN|MINID) [=|~] threshold [LIMIT count]] (*|id) field value [field value ...]",
     doc: ["stream", "5.0.0", "Appends an entry to a stream"],
     arity: -5,
+    takesStrings: true,
     keyFlags: ["RW update"],
     event: "t xadd",
     peerVersionFor: (args) => versionFor(args, true),
@@ -141,6 +147,7 @@ export const addingCommands: readonly CommandSpec[] = [
     syntax: "key (MAXLEN|MINID) [=|~] threshold [LIMIT count] [KEEPREF|DELREF|ACKED]",
     doc: ["stream", "5.0.0", "Removes the oldest entries"],
     arity: -4,
+    takesStrings: true,
     keyFlags: ["RW delete"],
     event: "t xtrim",
     frees: true,

@@ -1,6 +1,6 @@
 /** The id of an entry, `milliseconds-sequence`, as one number of 128 bits. */
-import { binaryString, codeAt } from "../../../core/bytes.ts";
-import { parseInteger } from "../../engine/arguments/numbers.ts";
+import { type Binary, binaryString, codeAt } from "../../../core/bytes.ts";
+import { parseIntegerAt } from "../../engine/arguments/numbers.ts";
 import { refuse } from "../../engine/refusal.ts";
 
 export type Id = bigint;
@@ -37,8 +37,8 @@ export function idReply(id: Id): Uint8Array {
 }
 
 /** Whether the argument is this one character. */
-export const isSign = (arg: Uint8Array, sign: string): boolean =>
-  arg.length === 1 && arg[0] === sign.charCodeAt(0);
+export const isSign = (arg: Binary, sign: string): boolean =>
+  typeof arg === "string" ? arg === sign : arg.length === 1 && arg[0] === sign.charCodeAt(0);
 
 /** `sequence` stands in for one that is left out. */
 export function parseId(arg: Uint8Array, sequence = 0n): Id | undefined {
@@ -56,8 +56,8 @@ function parsePlainId(arg: Uint8Array): Id | undefined {
   let dash = 0;
   while (dash < arg.length && arg[dash] !== DASH) dash++;
   if (dash === arg.length || arg[dash + 1] === DASH) return undefined;
-  const high = parseInteger(arg, 0, dash);
-  const low = parseInteger(arg, dash + 1);
+  const high = parseIntegerAt(arg, 0, dash);
+  const low = parseIntegerAt(arg, dash + 1);
   if (typeof high !== "number" || typeof low !== "number") return undefined;
   return (BigInt(high) << 64n) | BigInt(low);
 }

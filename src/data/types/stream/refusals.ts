@@ -1,11 +1,11 @@
 /** The errors of stream commands, in the words of Redis. */
-import { binaryString } from "../../../core/bytes.ts";
+import { type Binary, binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { clampToSafe, parseInteger } from "../../engine/arguments/numbers.ts";
 import { NOT_AN_INTEGER, quoted } from "../../engine/failures.ts";
 import { refuse } from "../../engine/refusal.ts";
 
-export const integer = (arg: Uint8Array, otherwise: Failure | string = NOT_AN_INTEGER): number =>
+export const integer = (arg: Binary, otherwise: Failure | string = NOT_AN_INTEGER): number =>
   clampToSafe(parseInteger(arg) ?? refuse(otherwise));
 
 export const shown = (word: Uint8Array): string => `'${quoted(binaryString(word))}'`;

@@ -1,17 +1,17 @@
 /** A stream as one command sees it (RECORDS.md). Changes reach the shard with `Streams.save`. */
 import { TYPES } from "../../../api/types/table.ts";
 import { SmallMap } from "../../../core/algorithms/small-map.ts";
-import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
+import { type Binary, ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { failureOrNull, optionName } from "../../engine/arguments/arguments.ts";
 import { because } from "../../engine/cannot-merge.ts";
-import type { Args, CommandSpec, SubcommandFacts } from "../../engine/contract.ts";
-import { type CommandFacts, readCommand, secondKey, writeCommand } from "../../engine/define.ts";
+import type { Args, BinaryArgs, CommandSpec, SubcommandFacts } from "../../engine/contract.ts";
+import { type CommandFacts, readCommand, secondKey, type Taking, writeCommand } from "../../engine/define.ts";
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
-import { draftOf, findCollection, MAX_ELEMENTS } from "../../engine/keys/elements.ts";
+import { openDraftOf, findCollection, MAX_ELEMENTS } from "../../engine/keys/elements.ts";
 import { type Header, newCollectionHeader, withCount } from "../../engine/keys/header.ts";
 import { findKeyToReplace, storeCollection, storeKey, storeKeyQuietly } from "../../engine/keys/keys.ts";
 import { idOf } from "../../engine/keys/record-ids.ts";
@@ -61,16 +61,16 @@ export class Streams {
   }
 
   /** A missing key is an empty stream. */
-  find(key: Uint8Array): Stream | Failure {
+  find(key: Binary): Stream | Failure {
     const name = idOf(key);
     const header = findCollection(this.records, this.context, name, STREAM);
     if (header instanceof Failure) return header;
-    const stream = this.#opened.get(name) ?? new Stream(this, header);
+    const stream = this.#opened.get(name) ?? Stream.open(this, header);
     this.#opened.set(name, stream);
     return stream;
   }
 
-  open(key: Uint8Array): Stream {
+  open(key: Binary): Stream {
     const stream = this.find(key);
     return stream instanceof Failure ? refuse(stream) : stream;
   }
@@ -99,8 +99,8 @@ export class Streams {
 }
 
 export class Stream {
-  readonly command: Streams;
-  readonly header: Header | undefined;
+  command: Streams;
+  header: Header | undefined;
   readonly draft: Draft;
   /** The command that watchers are told of. Null for deliveries and acknowledgements, which wake nobody. */
   cause: number | null = null;
@@ -113,10 +113,21 @@ export class Stream {
   #entries: Tree | undefined;
   #trees: Map<string, Tree> | undefined;
 
-  constructor(command: Streams, header: Header | undefined) {
+  static open(command: Streams, header: Header | undefined): Stream {
+    const draft = openDraftOf(command.records, command.context, header);
+    const stream = (draft.decoded ??= new Stream(command, header, draft)) as Stream;
+    stream.command = command;
+    stream.header = header;
+    stream.cause = null;
+    // Opening them again counts as work.
+    stream.#trees = undefined;
+    return stream;
+  }
+
+  private constructor(command: Streams, header: Header | undefined, draft: Draft) {
     this.command = command;
     this.header = header;
-    this.draft = draftOf(command.records, command.context, header);
+    this.draft = draft;
     if (header === undefined) return;
     const summary = this.draft.get(SUMMARY);
     this.lastId = decodeId(summary);
@@ -181,8 +192,8 @@ export class Stream {
     return this.#lastNumber;
   }
 
-  append(id: Id, fields: Args): void {
-    for (const word of fields) entryWriter.bytes(word);
+  append(id: Id, fields: BinaryArgs): void {
+    for (const word of fields) entryWriter.binary(word);
     const entry = entryWriter.finish();
     if (entry.length > this.command.context.maxValueBytes) refuse("Elements are too large to be stored");
     this.lastId = id;
@@ -281,16 +292,18 @@ export const countBefore = (tree: Tree, id: Id): number =>
 
 // Descriptors of commands on streams.
 
-type Run = (streams: Streams, args: Args) => Reply | Work;
+type Run<Given = Args> = (streams: Streams, args: Given) => Reply | Work;
 
-export interface Definition extends CommandFacts {
+export interface Definition<Given = Args> extends CommandFacts {
   readonly arity: number;
   readonly cost: Cost;
-  readonly keys?: (args: Args) => readonly number[];
+  readonly keys?: (args: Given) => readonly number[];
   /** Refuses what Redis refuses before it looks at the key. `run` does so too. */
   readonly check?: (args: Args) => unknown;
-  readonly run: Run;
+  readonly run: Run<Given>;
 }
+
+type Either = Taking<Definition, Definition<BinaryArgs>>;
 
 const described = (definition: Definition) => ({
   peerVersion: SINCE.redis7,
@@ -299,13 +312,13 @@ const described = (definition: Definition) => ({
   ...definition,
 });
 
-export const streamRead = (definition: Definition): CommandSpec =>
+export const streamRead = (definition: Either): CommandSpec =>
   readCommand({
     ...described(definition),
     run: (records, args, context) => perform(definition.run, new Streams(records, context), args, null),
   });
 
-export const streamWrite = (definition: Definition): CommandSpec =>
+export const streamWrite = (definition: Either): CommandSpec =>
   writeCommand({
     ...described(definition),
     run: (records, args, context) => perform(definition.run, new Streams(records, context), args, records),

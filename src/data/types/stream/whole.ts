@@ -17,7 +17,7 @@ export function* wholeStream(
   context: ShardContext,
   header: Header,
 ): Work<StreamValue> {
-  const stream = new Stream(new Streams(records, context), header);
+  const stream = Stream.open(new Streams(records, context), header);
   const entries = yield* collect(stream.entries, {}, (at) => ({
     id: decodeId(at.key()),
     fields: stream.fieldsOf(at.value()),
@@ -47,7 +47,7 @@ export function* replaceByStream(
   key: string,
   value: StreamValue,
 ): Work<null> {
-  const stream = new Stream(new Streams(records, context), undefined);
+  const stream = Stream.open(new Streams(records, context), undefined);
   yield* inPieces(value.entries, ({ id, fields }) => stream.append(id, fields));
   stream.lastId = value.lastId;
   stream.maxDeletedId = value.maxDeletedId;

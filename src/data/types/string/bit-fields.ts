@@ -3,7 +3,7 @@ import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { integerArg, keyArg, optionName } from "../../engine/arguments/arguments.ts";
-import { fitting, parseInteger } from "../../engine/arguments/numbers.ts";
+import { fitting, parseIntegerAt } from "../../engine/arguments/numbers.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
@@ -51,7 +51,7 @@ const wrapped = ({ signed, bits }: Field, value: bigint): bigint =>
 
 function parseField(type: Uint8Array, place: Uint8Array, maxBytes: number): Field | Failure {
   const signed = initial(type) === "i";
-  const bits = Number(parseInteger(type, 1) ?? 0);
+  const bits = Number(parseIntegerAt(type, 1) ?? 0);
   if ((!signed && initial(type) !== "u") || bits < 1 || bits > (signed ? 64 : 63)) return BAD_TYPE;
   const isIndex = initial(place) === "#";
   const given = parseOffset(isIndex ? place.subarray(1) : place);

@@ -1,5 +1,5 @@
 /** Strings as numbers: 64-bit integers, and long doubles as Redis has them on x86. */
-import { binaryBytes } from "../../../core/bytes.ts";
+import { type Binary, binaryBytes } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureOrNull, integerArg, keyArg } from "../../engine/arguments/arguments.ts";
@@ -9,9 +9,9 @@ import {
   parseLongDouble,
   ZERO,
 } from "../../engine/arguments/long-double.ts";
-import { addIntegers, type Int, LONG_MIN, parseInteger } from "../../engine/arguments/numbers.ts";
+import { addIntegers, type Int, LONG_MIN, parseIntegerAt } from "../../engine/arguments/numbers.ts";
 import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
+import type { Args, BinaryArgs, CommandSpec } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
 import {
   NOT_A_FLOAT,
@@ -26,13 +26,13 @@ import type { ShardContext } from "../../engine/state/shard-state.ts";
 
 const DECREMENT_OVERFLOW = new Failure("ERR decrement would overflow");
 
-function addToKey(records: RecordWriter, args: Args, context: ShardContext, increment: Int): Reply {
+function addToKey(records: RecordWriter, args: BinaryArgs, context: ShardContext, increment: Int): Reply {
   const key = keyArg(args, 0);
   const old = findKeyToWrite(records, context, key);
   let value: Int | undefined = 0;
   if (old !== undefined) {
     if (!isString(old)) return WRONG_TYPE;
-    value = parseInteger(old, bodyOffset(old));
+    value = parseIntegerAt(old, bodyOffset(old));
     if (value === undefined) return NOT_AN_INTEGER;
   }
   const sum = addIntegers(value, increment);
@@ -41,7 +41,7 @@ function addToKey(records: RecordWriter, args: Args, context: ShardContext, incr
   return sum;
 }
 
-export function parseDecrement(arg: Uint8Array): Int | Failure {
+export function parseDecrement(arg: Binary): Int | Failure {
   const decrement = integerArg(arg);
   if (decrement instanceof Failure) return decrement;
   return decrement === LONG_MIN ? DECREMENT_OVERFLOW : decrement;
@@ -75,6 +75,7 @@ export const counterCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["string", "1.0.0", "Adds 1 to a counter"],
     arity: 2,
+    takesStrings: true,
     run: (records, args, context) => addToKey(records, args, context, 1),
   }),
   writeCommand({
@@ -84,6 +85,7 @@ export const counterCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["string", "1.0.0", "Takes 1 from a counter"],
     arity: 2,
+    takesStrings: true,
     run: (records, args, context) => addToKey(records, args, context, -1),
   }),
   writeCommand({
@@ -93,6 +95,7 @@ export const counterCommands: readonly CommandSpec[] = [
     syntax: "key amount",
     doc: ["string", "1.0.0", "Adds a whole number to a counter"],
     arity: 3,
+    takesStrings: true,
     validate: (args) => failureOrNull(integerArg(args[1]!)),
     run(records, args, context) {
       const increment = integerArg(args[1]!);
@@ -106,6 +109,7 @@ export const counterCommands: readonly CommandSpec[] = [
     syntax: "key amount",
     doc: ["string", "1.0.0", "Takes a whole number from a counter"],
     arity: 3,
+    takesStrings: true,
     validate: (args) => failureOrNull(parseDecrement(args[1]!)),
     run(records, args, context) {
       const decrement = parseDecrement(args[1]!);

@@ -1,9 +1,11 @@
 /** The options of SET, MSETEX and GETEX. */
+import type { Binary } from "../../../core/bytes.ts";
 import type { Failure } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments/arguments.ts";
 import { EXPIRY_UNITS, type ExpiryUnit } from "../../engine/arguments/expiry-time.ts";
-import type { Args } from "../../engine/contract.ts";
+import type { BinaryArgs } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
+import { bytesOf } from "../../engine/keys/slab.ts";
 import { type Comparison, isComparison } from "./comparing.ts";
 
 export interface StringOptions {
@@ -13,7 +15,7 @@ export interface StringOptions {
   get: boolean;
   /** What becomes of the expiry; null: SET drops it, GETEX leaves it. */
   expiry:
-    | { readonly arg: Uint8Array; readonly unit: ExpiryUnit; readonly name: string }
+    | { readonly arg: Binary; readonly unit: ExpiryUnit; readonly name: string }
     | "keep"
     | "persist"
     | null;
@@ -21,7 +23,7 @@ export interface StringOptions {
 
 /** In any order; of options that exclude each other the second one is a syntax error, as in Redis. */
 export function parseStringOptions(
-  args: Args,
+  args: BinaryArgs,
   from: number,
   command: "set" | "msetex" | "getex",
 ): StringOptions | Failure {
@@ -35,7 +37,7 @@ export function parseStringOptions(
       continue;
     const arg = args[++i];
     if (command === "set" && arg !== undefined && isComparison(name) && takeCondition(options, name)) {
-      options.operand = arg;
+      options.operand = bytesOf(arg);
       continue;
     }
     if (!isExpiryUnit(name) || arg === undefined || !admitsExpiry(options, name)) return SYNTAX_ERROR;
@@ -63,7 +65,7 @@ function takeExpiryWord(options: StringOptions, word: "keep" | "persist"): boole
 }
 
 function isExpiryUnit(name: string): name is keyof typeof EXPIRY_UNITS {
-  return Object.hasOwn(EXPIRY_UNITS, name);
+  return name === "ex" || name === "px" || name === "exat" || name === "pxat";
 }
 
 /** The same unit may be given again; the last one counts. */

@@ -1,12 +1,12 @@
 /** Strings: setting and getting whole values. */
-import { binaryString } from "../../../core/bytes.ts";
+import { type Binary, binaryString, stringOf } from "../../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { failureOrNull, keyArg, optionName } from "../../engine/arguments/arguments.ts";
 import { EXPIRY_UNITS, type ExpiryUnit, positiveExpireMoment } from "../../engine/arguments/expiry-time.ts";
 import { because, CANNOT_MERGE } from "../../engine/cannot-merge.ts";
-import type { Args, CommandSpec } from "../../engine/contract.ts";
+import type { Args, BinaryArgs, CommandSpec } from "../../engine/contract.ts";
 import { allKeys, type CommandFacts, everyOtherKey, readCommand, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR, VALUE_TOO_LARGE, WRONG_TYPE, wrongArity } from "../../engine/failures.ts";
 import { setsString } from "../../engine/key-events.ts";
@@ -41,13 +41,13 @@ function valueReply(header: Header | undefined): Uint8Array | null | Failure {
 }
 
 /** The keys of plain reads and writes seldom recur soon enough to repay the cache of `keyArg`. */
-const plainKey = (args: Args): string => binaryString(args[0]!);
+const plainKey = (args: BinaryArgs): string => stringOf(args[0]!);
 
-function get(records: RecordReader, args: Args, context: ShardContext): Reply {
+function get(records: RecordReader, args: BinaryArgs, context: ShardContext): Reply {
   return valueReply(findKey(records, context, plainKey(args)));
 }
 
-function set(records: RecordWriter, args: Args, context: ShardContext): Reply {
+function set(records: RecordWriter, args: BinaryArgs, context: ShardContext): Reply {
   const value = args[1]!;
   if (value.length > context.maxValueBytes) return VALUE_TOO_LARGE;
   if (args.length > 2) return setWithOptions(records, args, context);
@@ -59,13 +59,13 @@ function set(records: RecordWriter, args: Args, context: ShardContext): Reply {
   return OK;
 }
 
-function hasGetOption(args: Args): boolean {
+function hasGetOption(args: BinaryArgs): boolean {
   for (let at = 2; at < args.length; at++)
     if (args[at]!.length === 3 && optionName(args[at]!) === "get") return true;
   return false;
 }
 
-function setWithOptions(records: RecordWriter, args: Args, context: ShardContext): Reply {
+function setWithOptions(records: RecordWriter, args: BinaryArgs, context: ShardContext): Reply {
   const options = parseStringOptions(args, 2, "set");
   if (options instanceof Failure) return options;
   const { condition, operand, expiry } = options;
@@ -92,7 +92,7 @@ function setWithOptions(records: RecordWriter, args: Args, context: ShardContext
   return options.get ? previous : OK;
 }
 
-type ExpiryOption = { readonly arg: Uint8Array; readonly unit: ExpiryUnit } | string | null;
+type ExpiryOption = { readonly arg: Binary; readonly unit: ExpiryUnit } | string | null;
 
 export const unitOf = (expiry: ExpiryOption): ExpiryUnit | null =>
   expiry === null || typeof expiry === "string" ? null : expiry.unit;
@@ -116,7 +116,7 @@ function validateSet(args: Args): Failure | null {
 }
 
 /** At time 0, only what fails at every time fails. */
-function validateDuration(arg: Uint8Array, unit: ExpiryUnit, command: string): Failure | null {
+function validateDuration(arg: Binary, unit: ExpiryUnit, command: string): Failure | null {
   return failureOrNull(positiveExpireMoment(arg, unit, 0, command));
 }
 
@@ -141,6 +141,7 @@ function setExpiring(unit: ExpiryUnit, facts: CommandFacts): CommandSpec {
     ...facts,
     cost: { work: "constant", written: "arguments", reply: "small" },
     arity: 4,
+    takesStrings: true,
     keyFlags: ["OW update"],
     event: setsString,
     validate: (args) => validateDuration(args[1]!, unit, name),
@@ -204,6 +205,7 @@ export const stringCommands: readonly CommandSpec[] = [
     syntax: "key",
     doc: ["string", "1.0.0", "Reads a string"],
     arity: 2,
+    takesStrings: true,
     run: get,
   }),
   readCommand({
@@ -244,6 +246,7 @@ export const stringCommands: readonly CommandSpec[] = [
       "key value [NX|XX|IFEQ value|IFNE value|IFDEQ digest|IFDNE digest] [GET] [EX seconds|PX ms|EXAT unix-seconds|PXAT unix-ms|KEEPTTL]",
     doc: ["string", "1.0.0", "Writes a string, replacing whatever the key held"],
     arity: -3,
+    takesStrings: true,
     keyFlags: ["OW update"],
     event: setsString,
     cannotMerge: whySetCannotMerge,

@@ -7,7 +7,7 @@ import { OperationContext } from "../../../data/commands/operation-context.ts";
 import { OFFER_RECORDS, Offers } from "../../../data/commands/pops/offers.ts";
 import { returnOffer } from "../../../data/commands/pops/pop.ts";
 import type { ShardState } from "../../../data/engine/state/shard-state.ts";
-import { OpenRecords } from "../../../data/engine/state/open-records.ts";
+import { TrialRecords } from "../../../data/engine/transactions/trial-records.ts";
 import { atOnce } from "../../../data/engine/work.ts";
 import { commandNamed } from "../../../data/shard/command-table.ts";
 import type { Change } from "../changes.ts";
@@ -77,12 +77,12 @@ export async function offerRecords(ranges: Ranges): Promise<LoadedRecord[]> {
 async function returnOffers(ranges: Ranges, state: ShardState, stored: readonly LoadedRecord[]) {
   const fetched = new FetchedRecords(ranges);
   for (const { id, value } of stored) fetched.add(OFFER_RECORDS.space, id, value);
-  const overlay = new OpenRecords(fetched);
+  const overlay = new TrialRecords(fetched);
   const conditions = { time: state.logTime, seed: 0, maxValueBytes: Infinity };
   const offers = await fetched.serve(() => new Offers(fetched).lastFirst());
   for (const [at, offer] of offers.entries())
     await fetched.serve(() => {
-      const trial = new OpenRecords(overlay);
+      const trial = new TrialRecords(overlay);
       const context = new OperationContext(state.scratch(), () => undefined);
       context.beginUnder(conditions, state.version + 1 + at);
       atOnce(returnOffer(offer, commandNamed, trial, context));

@@ -13,9 +13,9 @@ export const SCRIPT_BUGS: readonly PlantedBug[] = [
   {
     name: "script-seed-from-memory",
     breaks: "What a script draws depends on when its replica was started.",
-    file: "workspace.ts",
+    file: "scripts/commands.ts",
     find: `Math.floor(context.random() * 2 ** 31)`,
-    replace: `shard.version - shard.history.start`,
+    replace: `context.shard.version - context.shard.history.start`,
     scenarios: ["scripts"],
   },
   {
