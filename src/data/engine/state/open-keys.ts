@@ -18,7 +18,7 @@ const MAX_SCRIPT_STEPS = SHORT_SCRIPT_BYTES / STEP_BYTES;
 /** The keys are closed after so many steps. That bounds their memory, and the work to repeat or to write them. */
 const MAX_STEPS = 16 * MAX_SCRIPT_STEPS;
 /** No page of a tree is longer, and no summary of a stream. */
-const PAGE_BYTES = 1536;
+const MAX_PAGE_BYTES = 1536;
 
 class OpenRecord {
   readonly space: string;
@@ -182,7 +182,7 @@ export class OpenKeys implements RecordWriter, Account, DraftKeeper {
     this.charge(1 + (bytes >>> 10));
   }
 
-  noteChange(bytes = PAGE_BYTES): void {
+  noteChange(bytes = MAX_PAGE_BYTES): void {
     this.charge(2 + (bytes >>> 8));
   }
 
