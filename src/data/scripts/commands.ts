@@ -166,7 +166,8 @@ function* runScript(
   };
   const { time, maxValueBytes, clusterVersion } = context;
   const conditions = { time, maxValueBytes, clusterVersion, seed: Math.floor(context.random() * 2 ** 31) };
-  const short = open && runShort({ invocation, conditions, scope, names }, context, open);
+  // A new source counts among the script's writes, and leaves less room than a short run may take.
+  const short = isNew ? undefined : open && runShort({ invocation, conditions, scope, names }, context, open);
   if (short !== undefined) return [short.reply, isNew, short.messages, short.logged];
   open?.close();
   // Compiling, or the short run, may have taken long.

@@ -4,9 +4,10 @@ import { call, plain, type Plain, Shard } from "../data.testkit.ts";
 import type { CommandCall } from "../engine/contract.ts";
 import { SHORT_SCRIPTS_PER_ENTRY } from "../engine/limits/cost.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
+import { OpenKeys } from "../engine/state/open-keys.ts";
 import { failure, placed } from "./scripts.testkit.ts";
 
-const script = (source: string): CommandCall => placed(["eval", source, 0]);
+const script = (source: string): CommandCall => placed(["eval", source, 0], { isTransient: true });
 const INCREMENT = script("return redis.call('INCR', 'count')");
 const OVERFLOW = "local function deeper() return deeper() + 1 end deeper()";
 
@@ -87,7 +88,43 @@ test("a script that is never short is seldom tried", () => {
   const get = vi.spyOn(shard.records, "get");
   for (let left = 100; left > 0; left--)
     shard.write(script("redis.call('STRLEN', 'large') redis.call('STRLEN', 'large')"));
-  expect(get.mock.calls.filter(([, id]) => id === "large")).toHaveLength(100 + 7);
+  expect(get.mock.calls.filter(([, id]) => id === "large")).toHaveLength(100 + 3);
+});
+
+test("a script that is not short in every tenth call is seldom tried too", () => {
+  const shard = new Shard();
+  const repeats = vi.spyOn(OpenKeys.prototype, "takeBack");
+  const sometimes = script("if redis.call('INCR', 'count') % 10 == 0 then redis.call('KEYS', '*') end");
+  for (let left = 10; left > 0; left--) shard.write(...Array.from({ length: 100 }, () => sometimes));
+  expect(repeats.mock.calls.length).toBeLessThan(10);
+  expect(shard.run("get", "count")).toBe("1000");
+  repeats.mockRestore();
+});
+
+test("a script that stores its source gets a workspace, since both count towards the entry's limit", () => {
+  const shard = new Shard();
+  const put = vi.spyOn(shard.records, "put");
+  const stored = placed(["eval", "return redis.call('INCR', 'count')", 0]);
+  inOneEntry(shard, stored, stored, stored);
+  expect(put.mock.calls.filter(([, id]) => id === "count")).toHaveLength(2);
+});
+
+test("a command that changes a draft and does not save it is not short", () => {
+  const { records } = new Shard();
+  const open = new OpenKeys(records);
+  open.beginScript("k");
+  const draft = open.draft("e", 0);
+  draft.create("id", Uint8Array.of(1));
+  expect(() => open.endCommand()).toThrow();
+  draft.writeInPieces(open);
+  expect(() => open.endCommand()).not.toThrow();
+});
+
+test("a new list reaches the store at once, where its waiters are served", () => {
+  const shard = new Shard();
+  const put = vi.spyOn(shard.records, "put");
+  inOneEntry(shard, script("redis.call('RPUSH', 'list', 1)"), script("redis.call('RPUSH', 'list', 2)"));
+  expect(put.mock.calls.filter(([, id]) => id === "list")).toHaveLength(2);
 });
 
 test("until all nodes are upgraded, each script writes for itself", () => {

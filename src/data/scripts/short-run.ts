@@ -36,7 +36,11 @@ interface Result extends Pick<Dispatcher, "messages">, Pick<Execution, "logged">
   readonly steps: number;
 }
 
-/** A script that is often not short is tried ever more seldom, down to once in so many calls. */
+/**
+ * A script that is not short skips its next calls: twice as many as the last time, and these, up to the maximum. Each short
+ * run takes only one off, because a miss repeats all scripts before it.
+ */
+const MORE_SKIPPED_CALLS = 16;
 const MAX_SKIPPED_CALLS = 1024;
 const MAX_LONG_SCRIPTS = 64;
 /** Lua takes about as long for these as a command for one step. */
@@ -61,13 +65,13 @@ export function runShort(script: Script, context: ShardContext, open: OpenKeys):
     shard.version = version;
     Object.assign(counts, { hits, misses, expired });
     open.takeBack();
-    const skipped = backoff === undefined ? 0 : Math.min(2 * backoff.skipped + 1, MAX_SKIPPED_CALLS);
+    const skipped = Math.min(2 * (backoff?.skipped ?? 0) + MORE_SKIPPED_CALLS, MAX_SKIPPED_CALLS);
     if (backoff === undefined && longScripts.size === MAX_LONG_SCRIPTS) longScripts.clear();
     longScripts.set(name, { left: skipped, skipped });
     return undefined;
   }
   savepoint.release();
-  if (backoff !== undefined) longScripts.delete(name);
+  if (backoff !== undefined && --backoff.skipped <= 0) longScripts.delete(name);
   const { version: last, keys: lastKeys } = shard;
   open.endScript(result.steps / LUA_STEPS_PER_STEP, () => {
     const { keys, collections } = savepoint;

@@ -113,8 +113,8 @@ export class ShardState {
   expiring = new ExpiringKeys();
   readonly uses = new KeyUses();
   counts = new KeyCounts();
-  /** By name, the scripts that were last found not to be short, and how many of their calls do not try. Affects no result. */
-  readonly longScripts = new Map<string, { left: number; readonly skipped: number }>();
+  /** By name, the scripts that were lately not short, and how many calls they skip. Affects no result. */
+  readonly longScripts = new Map<string, { left: number; skipped: number }>();
   /** Hears of reads outside the log, which only this replica sees, if eviction depends on them. */
   onServed: ((key: string) => void) | undefined;
   #scratch: ShardState | null = null;
