@@ -4,7 +4,7 @@ import { call, plain, type Plain, Shard } from "../data.testkit.ts";
 import type { CommandCall } from "../engine/contract.ts";
 import { SHORT_SCRIPTS_PER_ENTRY } from "../engine/limits/cost.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
-import { OpenKeys } from "../engine/state/open-keys.ts";
+import { NOT_SHORT, OpenKeys } from "../engine/state/open-keys.ts";
 import { failure, placed } from "./scripts.testkit.ts";
 
 const script = (source: string): CommandCall => placed(["eval", source, 0], { isTransient: true });
@@ -115,7 +115,7 @@ test("a command that changes a draft and does not save it is not short", () => {
   open.beginScript("k");
   const draft = open.draft("e", 0);
   draft.create("id", Uint8Array.of(1));
-  expect(() => open.endCommand()).toThrow();
+  expect(() => open.endCommand()).toThrow(expect.toSatisfy((thrown) => thrown === NOT_SHORT));
   draft.writeInPieces(open);
   expect(() => open.endCommand()).not.toThrow();
 });
