@@ -75,7 +75,8 @@ export function runShort(script: Script, context: ShardContext, open: OpenKeys):
   const { version: last, keys: lastKeys } = shard;
   open.endScript(result.steps / LUA_STEPS_PER_STEP, () => {
     const { keys, collections } = savepoint;
-    const scratch = Object.assign(shard.scratch(), { version, keys, collections });
+    // Not the copy for trial runs, whose history decides which changes they list.
+    const scratch = Object.assign(shard.scratch().scratch(), { version, keys, collections });
     const again = new ShortRun(script, scratch, () => undefined, open).result();
     scratch.history.commit(last);
     invariant(
