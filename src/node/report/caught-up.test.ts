@@ -213,3 +213,21 @@ test("a gossip replica that was cut off counts only once it has what it missed",
   await story.untilAgreed((view) => whyBehind(view, story.first));
   expect(story.look().shards.at(-1)!.equal).toBe(true);
 });
+
+test.each(["gossip", "quorum"] as const)(
+  "under load, %s replicas catch up soon after an outage",
+  async (kind) => {
+    const story = new Restarts(kind, { network: { delayMin: 2, delayMax: 4 } });
+    let count = 0;
+    const write = (): void => {
+      story.ask(count % 2 === 0 ? story.stays : story.first, `set data:${count % 50} ${count++}`);
+      story.cluster.scheduler.after(4, write);
+    };
+    write();
+    story.isolate(story.host(story.first));
+    story.pass(8000);
+    story.cluster.network.heal();
+    story.until("its links", () => story.statusOf(story.first).nodes.every(({ up }) => up));
+    expect(await story.untilAgreed((view) => whyBehind(view, story.first))).toBeLessThan(4000);
+  },
+);

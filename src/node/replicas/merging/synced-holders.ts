@@ -10,8 +10,10 @@ type Exchanges = Pick<MergingMachine<unknown, unknown, string>, "exchanges" | "c
 
 export class SyncedHolders {
   readonly #machine: Exchanges;
-  /** The other holders when the replica was opened. Later ones fetch their copies themselves. */
+  /** The other holders when the replica was opened, and those that have reconnected. New ones fetch their copies themselves. */
   #unmet: readonly NodeId[];
+  /** The exchanges that had failed when a holder last reconnected. */
+  #failedBefore = 0;
   readonly #connectedAt = new Map<NodeId, Millis>();
 
   constructor(machine: Exchanges, others: readonly NodeId[]) {
@@ -28,7 +30,10 @@ export class SyncedHolders {
 
   onReachable(peer: NodeId, now: Millis): void {
     // Only a completed exchange can be outdated, since a broken link ends one that is under way.
-    if (this.#machine.exchanges.has(peer)) this.#connectedAt.set(peer, now);
+    if (!this.#machine.exchanges.has(peer)) return;
+    this.#connectedAt.set(peer, now);
+    this.#failedBefore = this.#machine.counts.exchangesFailed;
+    if (!this.#unmet.includes(peer)) this.#unmet = [...this.#unmet, peer];
   }
 
   onHolders(holders: readonly NodeId[]): void {
@@ -38,13 +43,13 @@ export class SyncedHolders {
 
   /**
    * A holder with which to exchange ahead of schedule. Under load, anti-entropy runs rarely and picks holders at
-   * random, so each step of a rolling restart could take a minute.
+   * random, so a node could take a minute to be ready after a restart or an outage.
    */
   nextToMeet(isUp: (node: NodeId) => boolean): NodeId | undefined {
     if (this.#unmet.length === 0) return undefined;
-    const { exchanges, counts } = this.#machine;
-    const mayTry = counts.exchangesFailed < MAX_FAILED_EXCHANGES;
-    this.#unmet = this.#unmet.filter((node) => mayTry && !exchanges.has(node));
+    const [{ counts }, met] = [this.#machine, this.all];
+    const mayTry = counts.exchangesFailed - this.#failedBefore < MAX_FAILED_EXCHANGES;
+    this.#unmet = this.#unmet.filter((node) => mayTry && !met.includes(node));
     const reachable = this.#unmet.filter(isUp);
     return reachable[counts.exchangesFailed % reachable.length];
   }
