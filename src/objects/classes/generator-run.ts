@@ -46,7 +46,8 @@ export class GeneratorRun {
     this.#call = call;
     this.#mirrors = new Mirrors(call.definition, call.method);
     this.#pin = beforeWrite === null ? graph.pin() : null;
-    this.#proxies = this.#pin && new PinnedProxies(this.#pin);
+    // A stream outlives many calls, and hears of them through transient fields.
+    this.#proxies = this.#pin && new PinnedProxies(this.#pin, { mayBeOutdated: () => false });
     const onAdopted = (original: object, copy: Part): void => this.#originals.add(original, copy);
     const copyOf = (original: unknown): unknown => this.#originals.copyOf(original);
     this.#scope =

@@ -14,6 +14,7 @@ import { refusal } from "../state/errors.ts";
 import { type Changed, Graph } from "../state/graph.ts";
 import { load, unreadable } from "../state/loading.ts";
 import { migrate } from "../state/migration.ts";
+import { isData } from "../state/originals/relinking.ts";
 import { Change } from "../state/parts/part.ts";
 import type { Pin } from "../state/parts/pin.ts";
 import { snapshotText } from "../state/patches/format.ts";
@@ -303,9 +304,10 @@ export class ObjectState<T extends object = object> {
     const pin = graph.pin();
     try {
       let hasWritten: (() => boolean) | undefined;
-      const proxies = new PinnedProxies(pin, (name) => {
+      const onTransient = (name: unknown): void => {
         if (isInMethodBody()) hasWritten ??= graph.links?.watchReader(name);
-      });
+      };
+      const proxies = new PinnedProxies(pin, { onTransient, mayBeOutdated: isData });
       let value = this.#start(scope, proxies.proxyOf(graph.root.proxy) as object, method, args);
       // Only up to the first await: a later change may be another call's.
       if (hasWritten?.() === true) scope.failure ??= readOnlyError();

@@ -104,3 +104,67 @@ test("an index does not freeze the state of a slow reader that has built it", ()
     await call.shelveAll();
     expect([await call.items("top"), await first]).toEqual([1, 0]);
   }));
+
+/** Has the methods of a map, but iterates over values. */
+class Row {
+  readonly #cells = [1, 2];
+  size = 2;
+  get(at: number): number {
+    return this.#cells[at]!;
+  }
+  set(at: number, value: number): void {
+    this.#cells[at] = value;
+  }
+  [Symbol.iterator](): Iterator<number> {
+    return this.#cells.values();
+  }
+}
+
+class Feed {
+  waiters: (() => void)[] | null = null;
+  row: Row | null = null;
+
+  async post(delay: number): Promise<void> {
+    for (const wake of this.waiters ?? []) wake();
+    this.waiters = null;
+    await sleep(delay);
+  }
+  next(): Promise<void> {
+    return new Promise((wake) => (this.waiters ??= []).push(wake));
+  }
+  async *posts(): AsyncGenerator<number> {
+    for (let count = 1; count <= 3; count++) yield await this.next().then(() => count);
+  }
+  cell(at: number): number {
+    return (this.row ??= new Row()).get(at);
+  }
+}
+
+const feeds = served(Feed, { shards: 1, transient: ["waiters", "row"], readOnly: ["next", "posts", "cell"] });
+const withFeeds = { keyspaces: { feeds }, nodes: 1, seed: 1, faults: [] };
+
+test("a stream and a long poll are woken through a field that each call empties", () =>
+  simulate(withFeeds, async ({ db, connect, sleep: pass }) => {
+    await db.feeds.serve();
+    const [writer, reader] = [db.feeds.get("a").call, (await connect()).feeds.get("a").call];
+    const heard: unknown[] = [];
+    const posting = writer.post(1000);
+    await pass(500);
+    const poll = reader.next().then(() => heard.push("poll"));
+    await posting;
+    const stream = (async () => {
+      for await (const count of reader.posts()) heard.push(count);
+    })();
+    for (let post = 0; post < 3; post++) await pass(500).then(() => writer.post(0));
+    await pass(500);
+
+    expect(new Set(heard)).toEqual(new Set(["poll", 1, 2, 3]));
+    await Promise.all([poll, stream]);
+  }));
+
+test("a reader may cache a list that has the methods of a map", () =>
+  simulate(withFeeds, async ({ db }) => {
+    await db.feeds.serve();
+    const { call } = db.feeds.get("a");
+    expect([await call.cell(0), await call.cell(1)]).toEqual([1, 2]);
+  }));

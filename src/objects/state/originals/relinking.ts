@@ -38,8 +38,24 @@ export function entriesOf(value: object): Iterable<readonly [key: unknown, value
   if (isNativeCollection(value)) return nativeOf(value).entries.call(value);
   if (Array.isArray(value) || value instanceof Set) return value.entries();
   if (ArrayBuffer.isView(value) || typeof value === "function") return [];
-  if (isMapLike(value)) return value;
+  // A list may have the methods of a map.
+  if (isMapLike(value))
+    return value instanceof Map ? value : [...value].filter((entry) => Array.isArray(entry));
   return Object.keys(value).map((key) => [key, Object.getOwnPropertyDescriptor(value, key)?.value]);
+}
+
+/**
+ * Whether this is a result that a reader may have computed. It could wait for the next call through anything else: a
+ * function, a promise, an emitter, or an empty list that it is about to join.
+ */
+export function isData(value: unknown): boolean {
+  const found = new Set([value]);
+  for (const each of found) {
+    if (!isObject(each) || partOf(each) !== undefined) continue;
+    if (!isTransparent(each)) return false;
+    for (const [, inner] of entriesOf(each)) found.add(inner);
+  }
+  return found.size > 1 || !isObject(value);
 }
 
 export function markShared(value: unknown): void {

@@ -18,6 +18,14 @@ function refuse(): never {
   throw readOnlyError();
 }
 
+interface ReaderOptions {
+  readonly onTransient?: (name: unknown) => void;
+  /** Collects what is read. */
+  readonly reads?: Slots;
+  /** Whether the reader keeps this value to itself, if a later call has emptied the field that it is put into. */
+  readonly mayBeOutdated?: (value: unknown) => boolean;
+}
+
 export class PinnedProxies {
   readonly #pin: Pin;
   readonly #reads: Slots | undefined;
@@ -28,8 +36,7 @@ export class PinnedProxies {
   /** What this reader has put into transient fields that a later call has emptied. */
   #ownFields: Map<unknown, unknown> | null = null;
 
-  /** `reads` collects what is read. */
-  constructor(pin: Pin, onTransient?: (name: unknown) => void, reads?: Slots) {
+  constructor(pin: Pin, { onTransient, reads, mayBeOutdated = () => true }: ReaderOptions = {}) {
     this.#pin = pin;
     this.#reads = reads;
     const contents = (raw: object, key: unknown): object => this.#atKey(partOf(raw)!, key).raw;
@@ -59,8 +66,12 @@ export class PinnedProxies {
         const part = partOf(raw)!;
         if (!part.isTransient(key)) refuse();
         const live = this.#originals.get(value) ?? value;
-        if (pin.emptied?.has(key) === true) (this.#ownFields ??= new Map()).set(key, live);
-        else part.tracker.setPinnedField(key, live, { pin, originals: this.#originals });
+        if (pin.emptied?.has(key) === true && mayBeOutdated(live))
+          (this.#ownFields ??= new Map()).set(key, live);
+        else {
+          this.#ownFields?.delete(key);
+          part.tracker.setPinnedField(key, live, { pin, originals: this.#originals });
+        }
         return true;
       },
       defineProperty: refuse,
