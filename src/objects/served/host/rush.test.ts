@@ -90,6 +90,8 @@ test("pages keep their share beside the program while most of their calls expire
     await call.setStep(200);
     const rush = { isOver: false, ofProgram: 0 };
     const workers = times(20, async () => {
+      // The gateway calls an object busy only if it has answered a page.
+      await pass(1000);
       for (; !rush.isOver; rush.ofProgram++) await call.book();
     });
     const buyers = times(PAGES, async (at) => {

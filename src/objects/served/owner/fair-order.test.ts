@@ -3,13 +3,13 @@ import { expect, test } from "vitest";
 import { endOfTimers, FairOrder, insertTimer } from "./fair-order.ts";
 import type { CallTask, Task } from "./tasks.ts";
 
-const callOf = (id: string): CallTask =>
+const callOf = (id: string, receivedAt = 0): CallTask =>
   ({
     kind: "call",
     id,
     origin: id,
     round: 0,
-    receivedAt: 0,
+    receivedAt,
     deadline: 100,
     request: { caller: id < "a" ? id : undefined },
   }) as CallTask;
@@ -17,14 +17,14 @@ const other = (): Task => ({ kind: "timer", id: "." }) as Task;
 const textOf = (queue: readonly Task[]): string => queue.map(({ id }) => id).join("");
 
 /** A dot is a task that is no call. A minus starts the next task, and an exclamation mark lets it expire. */
-function play(events: string): { queue: Task[]; started: string } {
+function play(events: string, now = 30): { queue: Task[]; started: string } {
   const [order, queue] = [new FairOrder(), [] as Task[]];
   let started = "";
-  for (const id of events) {
+  for (const [at, id] of [...events].entries()) {
     if (id === ".") queue.push(other());
-    else if (id !== "-" && id !== "!") order.insert(queue, callOf(id));
+    else if (id !== "-" && id !== "!") order.insert(queue, callOf(id, at));
     else {
-      order.giveTurn(queue, 0);
+      order.giveTurn(queue, now);
       const task = queue.shift()!;
       if (id === "!") continue;
       order.onStart(task);
@@ -37,16 +37,21 @@ function play(events: string): { queue: Task[]; started: string } {
 const queueAfter = (events: string): Task[] => play(events).queue;
 
 test.each([
-  ["the program's calls take turns with all pages together", "ABCDEFwww", "wwAwBCDEF"],
+  ["the program's calls pass only the pages' calls that came later", "ABCwwwwwDEF", "ABCwwDwwEwF"],
+  ["the program's calls pass a flooding page", "AAAAAw", "AAwAAA"],
   ["pages wait for two calls of a flood each", "wwwwwwwABC", "wwAwwBwwCw"],
-  ["a call that expires uses no turn", "ABCDEwwwwww--!!!", "wwDwwEww"],
+  ["a call that expires uses no turn", "wwwwwwABCDE--!!!", "wwDwwEww"],
   ["a flooding client delays itself", "wwwwwx", "wwxwww"],
   ["a flooding page delays itself", "AAAAAB", "AABAAA"],
   ["a caller that has paused is not behind those who are new", "wwww----xxxxw", "wwwwxxwxx"],
-  ["other tasks are passed only with a call before them", "..ABC.Dw", "..wABC.D"],
+  ["other tasks are passed only with a call before them", "..AAA.Aw", "..AAwA.A"],
   ["a call that passes no call passes no other task", "..w", "..w"],
 ])("%s", (_, events, order) => {
   expect(play(events + "-".repeat(queueAfter(events).length)).started).toBe(order);
+});
+
+test("pages that have waited for a third of their timeout let one call pass for every four", () => {
+  expect(play(`wwwwwwABCDEFGHIJKL${"-".repeat(18)}`, 90).started).toMatch(/^ww[A-L]{8}w[A-L]{4}www$/);
 });
 
 test.each([
@@ -59,11 +64,10 @@ test.each([
   expect(order.passes(queue, callOf(id))).toBe(passes);
 });
 
-test("a call on behalf of a visitor takes a turn of the pages", () => {
-  const [order, queue] = [new FairOrder(), [] as Task[]];
-  order.insert(queue, { ...callOf("c"), request: { onBehalfOf: "ada" } } as CallTask);
-  order.insert(queue, callOf("w"));
-  order.giveTurn(queue, 0);
+test("a call on behalf of a visitor counts as a page's", () => {
+  const visitors = { ...callOf("c", 1), request: { onBehalfOf: "ada" } } as CallTask;
+  const queue: Task[] = [visitors, callOf("w")];
+  new FairOrder().giveTurn(queue, 0);
   expect(textOf(queue)).toBe("wc");
 });
 
@@ -86,7 +90,7 @@ test("a timer passes only what came after it fell due", () => {
 
 test.each([
   ["", 300, 300],
-  [".AB", 300, 600],
+  ["A.B", 300, 600],
   [".AB", 5000, 6000],
 ])("ahead of '%s', timers that begin at %i follow each other until %i", (tasks, now, end) => {
   expect(endOfTimers(queueAfter(tasks), now)).toBe(end);

@@ -1,8 +1,7 @@
 /**
- * The order of a busy object's queue, in which nobody starves (../capacity/SPEC.md, CP7 and CP8). Calls form two groups:
- * those of pages, and the program's own. Within its group, each call gets a round: the one after its caller's previous
- * call, or else the one after the present. A group's calls are sorted by rounds. The groups take turns as calls start,
- * so a call that expires uses no turn.
+ * The order of a busy object's queue, in which nobody starves (../capacity/SPEC.md, CP7 and CP8). Each call gets a round:
+ * the one after its caller's previous call, or else the one after the present. The queue is sorted by rounds. Since every
+ * page is a caller, the program's calls also pass those of pages that came later.
  */
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
@@ -13,8 +12,9 @@ import type { CallTask, Task } from "./tasks.ts";
 export const LONG_QUEUE = 16;
 /** A page's call often causes further work, such as a job's result and a webhook. So much may go before each page. */
 const WORK_PER_PAGE = 2;
-/** Once a page's call has waited for this share of its timeout, later work no longer passes it, or it might expire. */
-const YIELDING_SHARE = 0.2;
+/** Once a page's call has waited for this share of its timeout, far less work passes it, or it might expire. */
+const YIELDING_SHARE = 1 / 3;
+const WORK_PER_LATE_PAGE = 1 / 4;
 
 /** Where calls expire anyway, one with less than this share of its timeout left would be answered too late. */
 const SPARE_SHARE = 0.1;
@@ -32,16 +32,16 @@ const isOf =
   (task: Task): task is CallTask =>
     task.kind === "call" && groupOf(task) === group;
 
-const yields = ({ receivedAt, deadline }: CallTask, work: CallTask, now: Millis): boolean =>
-  work.receivedAt <= receivedAt || now - receivedAt < YIELDING_SHARE * (deadline - receivedAt);
+const isLate = ({ receivedAt, deadline }: CallTask, now: Millis): boolean =>
+  now - receivedAt >= YIELDING_SHARE * (deadline - receivedAt);
 
 export class FairOrder {
   /** By origin, the round of the latest call. */
   readonly #rounds = new RecentMap<string, number>(MAX_QUEUED_CALLS);
-  /** The present round of a group of which no call waits. */
-  readonly #lastRounds: Record<Group, number> = { pages: 0, program: 0 };
-  /** The program's calls that have started since a page's did. */
-  #sincePage = 0;
+  #lastRound = 0;
+  /** How many of the program's calls may go before a page's, and how many have gone that pages have not made up for. */
+  #share = WORK_PER_PAGE;
+  #ahead = 0;
   #hasExpired = false;
 
   /** Whether the call would pass another one. */
@@ -51,10 +51,9 @@ export class FairOrder {
   }
 
   insert(queue: Task[], task: CallTask): void {
-    const [group, round] = [groupOf(task), this.#roundOf(queue, task)];
-    task.round = round;
+    const round = (task.round = this.#roundOf(queue, task));
     this.#rounds.set(task.origin, round);
-    this.#lastRounds[group] = Math.max(this.#lastRounds[group], round);
+    this.#lastRound = Math.max(this.#lastRound, round);
     queue.splice(placeOfCall(queue, task, round), 0, task);
   }
 
@@ -62,38 +61,45 @@ export class FairOrder {
   giveTurn(queue: Task[], now: Millis): void {
     const head = queue[0];
     if (head?.kind !== "call") return;
-    const work = this.#sincePage < WORK_PER_PAGE ? queue.find(isOf("program")) : undefined;
-    const page = queue.find(isOf("pages"));
-    const first = work && (!page || this.#hasExpired || yields(page, work, now)) ? work : (page ?? head);
+    const first = this.#workBefore(head, queue, now) ?? head;
     const isInTime = (task: Task): task is CallTask =>
       isOf(groupOf(first))(task) && task.deadline - now > SPARE_SHARE * (task.deadline - task.receivedAt);
     if (first.deadline <= now) this.#hasExpired = true;
     const next = (this.#hasExpired && first.deadline > now ? queue.find(isInTime) : undefined) ?? first;
     const at = queue.findIndex((other) => other.kind === "call" && other.origin === next.origin);
-    if (at > 0) queue.unshift(...queue.splice(at, 1));
+    const [moved] = queue.splice(at, 1) as [CallTask];
+    moved.round = head.round;
+    queue.unshift(moved);
   }
 
   onStart(task: Task): void {
-    if (task.kind === "call") this.#sincePage = groupOf(task) === "pages" ? 0 : this.#sincePage + 1;
+    if (task.kind !== "call") return;
+    const ahead = this.#ahead + (groupOf(task) === "pages" ? -this.#share : 1);
+    this.#ahead = Math.max(0, Math.min(WORK_PER_PAGE, ahead));
+  }
+
+  /** The program's call that passes this one, if any. */
+  #workBefore(call: CallTask, queue: readonly Task[], now: Millis): CallTask | undefined {
+    if (groupOf(call) === "program") return undefined;
+    this.#share = this.#hasExpired || !isLate(call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
+    if (this.#ahead >= this.#share) return undefined;
+    return queue.find((task): task is CallTask => isOf("program")(task) && task.receivedAt < call.receivedAt);
   }
 
   #roundOf(queue: readonly Task[], task: CallTask): number {
-    const group = groupOf(task);
-    const present = queue.find(isOf(group))?.round ?? this.#lastRounds[group];
+    const present = queue.find((other) => other.kind === "call")?.round ?? this.#lastRound;
     return Math.max(present, this.#rounds.get(task.origin) ?? 0) + 1;
   }
 }
 
-/** Before the first call of its group that has a later round, or else at the end. */
+/** Before the first call that has a later round, or else at the end. */
 function placeOfCall(queue: readonly Task[], task: CallTask, round: number): number {
   let place = queue.length;
   for (let at = place - 1; at >= 0; at--) {
     const other = queue[at]!;
     if (other.kind !== "call") continue;
     // The origins are compared too, since tasks that return to the queue leave it unsorted.
-    if (other.origin === task.origin) break;
-    if (groupOf(other) !== groupOf(task)) continue;
-    if (other.round <= round) break;
+    if (other.origin === task.origin || other.round <= round) break;
     place = at;
   }
   return place;
