@@ -22,7 +22,6 @@ const readingOf = ([used, objects, reserved = used]: Step): Reading => ({
   reserved: reserved * MIB,
   weight: objects * EMPTY_WEIGHT,
   removed: 0,
-  hasTransient: false,
 });
 
 /** In a heap of 100 MiB, of which 5 are in use at first. */
@@ -44,9 +43,9 @@ test.each<[string, string, Step[]]>([
   ["unloads", "heavy objects fill 87%", [...HEAVY, [87, 82]]],
   ["refuses", "heavy objects fill 76%, and 89% is reserved", [...HEAVY, [76, 71, 89]]],
   ["unloads", "the first collection finds very many objects", [[76, 5000]]],
-  ["nothing", "the program's data comes with the first objects", [[86, 10, 95]]],
+  ["unloads", "the program's data comes with the first objects", [[86, 10, 95]]],
   [
-    "nothing",
+    "unloads",
     "the program's data grows beside ten objects",
     [
       [20, 10],
@@ -56,7 +55,7 @@ test.each<[string, string, Step[]]>([
     ],
   ],
   [
-    "nothing",
+    "unloads",
     "garbage comes and goes with further objects",
     [
       [86, 10],
@@ -66,7 +65,7 @@ test.each<[string, string, Step[]]>([
     ],
   ],
   [
-    "nothing",
+    "unloads",
     "the program's data comes with further light objects",
     [
       [6, 100],
@@ -75,7 +74,7 @@ test.each<[string, string, Step[]]>([
     ],
   ],
   [
-    "nothing",
+    "unloads",
     "the program's data comes with one more object in each step",
     [
       [6, 100],
@@ -84,15 +83,7 @@ test.each<[string, string, Step[]]>([
       [86, 103],
     ],
   ],
-  ["nothing", "heavy objects have made way for the program's data", [...HEAVY, [7, 2], [86, 2, 95]]],
-  [
-    "unloads",
-    "anything fills 91%",
-    [
-      [20, 10],
-      [91, 10, 99],
-    ],
-  ],
+  ["unloads", "heavy objects have made way for the program's data", [...HEAVY, [7, 2], [86, 2, 95]]],
 ])("the verdict is '%s' if %s", (verdict, _, steps) => {
   expect(verdictOf(after(...steps))).toBe(verdict);
 });
@@ -116,7 +107,7 @@ test.each<[string, Step[], Step]>([
   ["nothing", HEAVY, [69, 64, 89]],
   ["nothing", HEAVY, [71, 66, 87]],
   ["refuses", [...HEAVY, [76, 71]], [77, 72, 89]],
-  ["nothing", [[86, 10]], [86, 20, 95]],
+  ["unloads", [[86, 10]], [86, 20, 95]],
 ])("between collections, the verdict is '%s' after %j, and a load to %j", (verdict, steps, load) => {
   expect(verdictOf(afterLoad(after(...steps), readingOf(load)))).toBe(verdict);
 });
@@ -127,7 +118,7 @@ test("loads are judged by the objects so far, and not by the program's data", ()
   expect(loadsThatFit(after([60, 0], [61, 800]), 61 * MIB, 800)).toBeCloseTo((39 / 8) * 100);
 });
 
-test("the program's data at most halves the room of each timer", () => {
+test("beside the program's data, a fifth more timers may await", () => {
   const timers = (used: number): number => timersThatFit(after([used, 0]), used * MIB);
-  expect([timers(5), timers(50), timers(80)]).toEqual([200, 200, 80]);
+  expect([timers(5), timers(50), timers(80)]).toEqual([200, 120, 48]);
 });

@@ -8,8 +8,6 @@ const HIGH = 0.75;
 /** Gaps between large values can exhaust the heap before that. It is full when this share is reserved. */
 const FULL = 0.88;
 const HIGH_IF_FULL = 0.7;
-/** Above this share the process is about to die, so objects go even if the memory seems to be the program's. */
-const CRITICAL = 0.9;
 /** An empty object takes about as much memory as a state of so many stored bytes. */
 export const EMPTY_WEIGHT = 512;
 /** What a unit of weight is taken to need without any measurement: 3 KB for an empty object. */
@@ -30,8 +28,6 @@ export interface Reading extends Point {
   readonly reserved: number;
   /** The weight of all objects that have ever left. */
   readonly removed: number;
-  /** Whether a served class has `transient` fields, which grow without any change of the weight. */
-  readonly hasTransient: boolean;
 }
 
 export interface HeapEstimate {
@@ -97,12 +93,11 @@ export function afterCollection(before: HeapEstimate, now: Reading): HeapEstimat
   const { used, reserved, weight, removed } = now;
   let estimate = measured(before, { used, weight });
   const { limit } = estimate;
-  const matter = objectsMatter(estimate, weight);
-  const mark = matter || now.hasTransient ? HIGH : CRITICAL;
-  if (isPast(estimate, used, mark)) estimate = halved(estimate, now, used);
+  // Also if the memory seems to be the program's: objects' caches grow without any change of the weight.
+  if (isPast(estimate, used, HIGH)) estimate = halved(estimate, now, used);
   // Unloading in steps goes on below the mark, or the next collection would find the heap as full.
-  else if (used <= mark * limit && removed >= estimate.unloadUntil) return { ...estimate, ...WITH_ROOM };
-  const isFull = matter && weight > estimate.target && reserved > FULL * limit;
+  else if (used <= HIGH * limit && removed >= estimate.unloadUntil) return { ...estimate, ...WITH_ROOM };
+  const isFull = objectsMatter(estimate, weight) && weight > estimate.target && reserved > FULL * limit;
   return { ...estimate, ceiling: isFull ? Math.min(estimate.ceiling, weight) : Infinity };
 }
 
@@ -133,8 +128,8 @@ export function loadsThatFit(estimate: HeapEstimate, used: number, loaded: numbe
   return (estimate.limit - used) / 8 / each;
 }
 
-/** How many timers may await before any has shown what it needs. The program's own data at most halves their room. */
+/** How many timers may await before any has shown what it needs. The program's own data takes little of their room. */
 export function timersThatFit(estimate: HeapEstimate, used: number): number {
   const free = estimate.limit - used;
-  return (free + Math.min(free, bytesOfProgram(estimate))) / TIMER_BYTES;
+  return (free + Math.min(free / 5, bytesOfProgram(estimate))) / TIMER_BYTES;
 }

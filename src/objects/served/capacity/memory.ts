@@ -44,8 +44,6 @@ export class ObjectMemory {
   readonly loads: Pool = new Pool(() => this.#hasRoomFor(1));
   /** The stored bytes that are becoming objects. Until then they lie outside the heap. */
   readonly decoding: Pool;
-  /** See `Reading.hasTransient`. */
-  hasTransient = false;
   readonly #heap: Heap;
   readonly #byUse = new LinkedList<Resident>();
   #estimate: HeapEstimate;
@@ -161,10 +159,8 @@ export class ObjectMemory {
   }
 
   #read(): Reading {
-    const { used, hasTransient } = this;
     return {
-      used,
-      hasTransient,
+      used: this.used,
       reserved: this.#heap.reserved(),
       weight: this.#weight,
       removed: this.#removed,

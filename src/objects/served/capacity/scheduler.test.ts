@@ -28,11 +28,14 @@ function stage(heapMib = Infinity) {
     heap: () => heap,
     isBacklogged: () => false,
   };
-  const scheduler = new ServerScheduler(driver as unknown as ClientDriver, DEFAULT_LIMITS);
+  const addServer = (): ServerScheduler =>
+    new ServerScheduler(driver as unknown as ClientDriver, DEFAULT_LIMITS);
+  const scheduler = addServer();
   const { memory } = scheduler;
   const turn = (): void => deferred.splice(0).forEach((task) => task());
   return {
     scheduler,
+    addServer,
     world,
     turn,
     slots: (count: number, lane: SlotLane) => times(count, () => scheduler.askSlot(lane, nothing)),
@@ -83,6 +86,16 @@ test.each([
   expect(scheduler.hasTime()).toBe(true);
   world.now++;
   expect(scheduler.hasTime()).toBe(false);
+});
+
+test("the slices of a process's other servers lengthen no slice", () => {
+  const { scheduler, addServer, world, turn } = stage();
+  for (const server of [scheduler, ...times(7, addServer)]) {
+    server.beginAdmission();
+    world.now += 20;
+  }
+  turn();
+  expect(scheduler.beginAdmission()).toBe(128);
 });
 
 test("calls are admitted until 256 objects wait", () => {

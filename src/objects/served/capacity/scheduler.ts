@@ -57,10 +57,10 @@ export class ServerScheduler {
   constructor(driver: ClientDriver, limits: Limits) {
     this.limits = limits;
     this.#driver = driver;
-    this.#slices = new TimeSlices(driver, limits.sliceMs);
     this.#stalledAfter = limits.stalledMs;
     this.memory = ObjectMemory.of(driver);
     this.memory.open(limits);
+    this.#slices = new TimeSlices(driver, limits.sliceMs, this.memory);
   }
 
   /** No tick follows, and the process's other servers must not wait for what this one has under way. */

@@ -10,17 +10,25 @@ export interface Waiter {
   resume(): void;
 }
 
+/** For each process, the sum of all slices that its servers have begun. */
+const totals = /* @__PURE__ */ new WeakMap<object, { time: Millis }>();
+
 export class TimeSlices {
   /** Of the present slice. */
   length: Millis;
   readonly #driver: ClientDriver;
   readonly #minLength: Millis;
   readonly #waiters = new Set<Waiter>();
+  readonly #total: { time: Millis };
   #endsAt: Millis = -Infinity;
+  #totalAtBegin: Millis = 0;
   /** The event loop has not turned since the slice began. */
   #isSameTurn = false;
 
-  constructor(driver: ClientDriver, minLength: Millis) {
+  /** `process` is the same object for all servers that share an event loop. */
+  constructor(driver: ClientDriver, minLength: Millis, process: object) {
+    this.#total = totals.get(process) ?? { time: 0 };
+    totals.set(process, this.#total);
     this.#driver = driver;
     this.length = this.#minLength = minLength;
   }
@@ -45,6 +53,7 @@ export class TimeSlices {
   /** Begins a new slice. A caller may do so once in a turn. */
   begin(): void {
     this.#endsAt = this.#driver.clock.now() + this.length;
+    this.#totalAtBegin = this.#total.time += this.length;
     if (this.#isSameTurn) return;
     this.#isSameTurn = true;
     this.#driver.defer(() => this.#onTurn());
@@ -52,7 +61,8 @@ export class TimeSlices {
 
   #onTurn(): void {
     // The loop does not idle while this callback is pending, so the time since the slice's end was other work.
-    const otherWork = this.#driver.clock.now() - this.#endsAt;
+    // The slices of other servers do not count, or they would lengthen each other.
+    const otherWork = this.#driver.clock.now() - this.#endsAt - (this.#total.time - this.#totalAtBegin);
     this.length = Math.max(this.#minLength, Math.min(HEARTBEAT_MS, otherWork / 2));
     this.#isSameTurn = false;
     if (this.#waiters.size > 0) this.begin();

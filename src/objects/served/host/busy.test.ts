@@ -301,7 +301,7 @@ test(
 );
 
 test(
-  "a program whose own data fills the heap keeps its objects",
+  "beside a program whose own data fills the heap, objects are unloaded only once",
   play(async ({ serve, user, counts }) => {
     const heap = new CountedHeap(1000);
     await serve(heap);
@@ -310,7 +310,7 @@ test(
       if (round === 0) for (let unit = 0; unit < 860; unit++) heap.allocate();
       else heap.collect();
     }
-    expect(counts.loads).toBe(20);
+    expect(counts.loads).toBe(30);
   }),
 );
 

@@ -185,7 +185,6 @@ export class ServerHost implements HostServices {
     this.#terms = terms;
     this.commits = new Commits(caller, names.keyspace, this.dueIndex);
     this.scheduler = new ServerScheduler(driver, terms[LIMITS] ?? DEFAULT_LIMITS);
-    this.scheduler.memory.hasTransient ||= definition.transient.length > 0;
     this.#dueSearches = (definition.has(ALARM) ? (["alarm", "wake"] as const) : (["wake"] as const)).map(
       (kind) => new DueSearch(this, kind, (error) => this.#reportOnce(error)),
     );
