@@ -69,7 +69,7 @@ const MEAN_WAIT_MS: Millis = 1_000;
 /** The longest time after a fault has begun in which no other begins. */
 const MAX_RESPITE_MS: Millis = 1_000;
 /** The faults under way end within this time, and a failover after them. */
-const RECOVERY_MS: Millis = 12_000;
+export const RECOVERY_MS: Millis = 12_000;
 
 export class ApplicationFaults {
   /** The faults so far, such as `1.204 s: kill for 830 ms, process worker`. */
@@ -83,11 +83,12 @@ export class ApplicationFaults {
   readonly #visitors: WithLine[] = [];
   /** The processes and visitors with a drawn fault, and the events that end these. */
   readonly #ends = new Map<Victim, ScheduledEvent>();
+  readonly #killed = new Set<Faultable>();
   #next: ScheduledEvent | null = null;
   #turnsLeft = Infinity;
   #strikes = 0;
   #suspendedUntil: Millis = 0;
-  #healedAt: Millis = Infinity;
+  #isHealed = false;
 
   /** Without a nemesis, only the application's processes and their connections are affected. */
   constructor(application: Application, kinds: readonly FaultKind[], nemesis: Nemesis | null) {
@@ -99,7 +100,7 @@ export class ApplicationFaults {
   }
 
   get isHealed(): boolean {
-    return this.#healedAt !== Infinity;
+    return this.#isHealed;
   }
 
   add(process: Faultable): void {
@@ -136,7 +137,7 @@ export class ApplicationFaults {
   }
 
   start(): void {
-    if (this.isHealed) return;
+    if (this.#isHealed) return;
     if (this.#kinds.includes("lost-replies")) this.#application.network = lossyNetwork(this.#random);
     this.#nemesis?.start();
     this.#application.afterTurn.add(() => {
@@ -147,8 +148,8 @@ export class ApplicationFaults {
 
   /** Ends the drawn faults for good. */
   heal(): void {
-    if (this.isHealed) return;
-    this.#healedAt = this.#application.elapsed;
+    if (this.#isHealed) return;
+    this.#isHealed = true;
     this.#disarm();
     this.#application.network = NO_CLIENT_FAULTS;
     this.#nemesis?.heal();
@@ -160,11 +161,9 @@ export class ApplicationFaults {
     this.#suspendedUntil = Math.max(this.#suspendedUntil, this.#application.elapsed + duration + RECOVERY_MS);
   }
 
-  /** Draws no fault until the application has recovered from those so far, and returns how long that takes. */
-  settle(): Millis {
-    if (this.#kinds.length === 0) return 0;
-    this.suspend();
-    return RECOVERY_MS - Math.max(0, this.#application.elapsed - this.#healedAt);
+  /** Whether a process that a drawn fault has killed is yet to start again. */
+  get isRestarting(): boolean {
+    return [...this.#killed].some(({ hasReturned }) => !hasReturned);
   }
 
   #arm(): void {
@@ -229,6 +228,7 @@ export class ApplicationFaults {
   }
 
   #strikeProcess(fault: ProcessFault, process: Faultable): void {
+    if (fault === "kill") this.#killed.add(process);
     this.#forAWhile(fault, process, `process ${process.name}`, () => process[fault]());
   }
 

@@ -19,6 +19,8 @@ export interface Faultable {
   readonly name: string;
   /** False while a fault lasts, and after the process has exited. */
   readonly isHealthy: boolean;
+  /** Whether its function has returned since the last start. */
+  readonly hasReturned: boolean;
   kill(): void;
   pause(): void;
   cutOff(): void;

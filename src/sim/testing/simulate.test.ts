@@ -301,9 +301,9 @@ test("fastForward lets killed processes start again before the clocks jump, beyo
   });
 });
 
-test("faults do not shorten a short jump of fastForward, with which a test ends a lease", () =>
+test("with faults that kill no process, fastForward jumps after two seconds", () =>
   simulate({ ...CALM, faults: ["lost-replies"], seeds: 1 }, async ({ fastForward, sleep }) => {
     const start = Date.now();
-    const [wokeAt] = await Promise.all([sleep(3000).then(() => Date.now()), fastForward(30_000)]);
-    expect(wokeAt - start).toBeCloseTo(22_000, -2);
+    const [wokeAt] = await Promise.all([sleep(3000).then(() => Date.now()), fastForward(600_000)]);
+    expect(wokeAt - start).toBeCloseTo(592_000, -2);
   }));
