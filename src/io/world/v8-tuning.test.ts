@@ -20,7 +20,10 @@ test("large scripts get V8's own budget for inlining back", () => {
   expect(v8FlagsFor("20.20.0", 2, "scripts", [])).toContain("--max-inlined-bytecode-size-cumulative=920");
 });
 
-test("Node 24 keeps its compiler as it is, and versions that were not measured keep V8's defaults", () => {
-  expect(v8FlagsFor("24.0.0", 4, "commands", [])).toEqual(["--no-allocation-site-pretenuring"]);
+test("Node 24 optimises earlier, and versions that were not measured keep V8's defaults", () => {
+  expect(v8FlagsFor("24.0.0", 4, "commands", [])).toEqual([
+    "--invocation-count-for-turbofan=500",
+    "--no-allocation-site-pretenuring",
+  ]);
   for (const version of ["22.12.0", "26.0.0"]) expect(v8FlagsFor(version, 2, "commands", [])).toEqual([]);
 });

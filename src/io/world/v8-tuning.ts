@@ -22,7 +22,8 @@ const FEW_CORES = 2;
 
 function tunedFlags(version: string, cores: number, workload: Workload): readonly string[] {
   const collecting = [NO_PRETENURING, ...(cores > FEW_CORES ? [] : ["--no-parallel-scavenge"])];
-  if (version.startsWith("24.")) return collecting;
+  // Code that runs once for each batch, or is as long as a script, reaches V8's own 3,000 only after a minute of load.
+  if (version.startsWith("24.")) return ["--invocation-count-for-turbofan=500", ...collecting];
   if (!version.startsWith("20.")) return [];
   return [
     // With V8's own 67,584, per-batch code is optimised only after a minute of load. Until then a new node or
