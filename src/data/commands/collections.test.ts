@@ -171,7 +171,7 @@ describe("collections too large to read at once", () => {
     shard.run("sadd", "s", "m");
     // A header that claims more: a million real elements would only cost time.
     const header = shard.records.get("k\0\0\0\0", "s")!;
-    new DataView(header.buffer).setUint32(header.length - 4, 1_000_001);
+    new DataView(header.buffer, header.byteOffset).setUint32(header.length - 4, 1_000_001);
     const refused = { error: "ERR the collection is too large to be read at once; use SSCAN or HSCAN" };
     expect(shard.run("smembers", "s")).toEqual(refused);
     expect(shard.run("sunion", "s", "t")).toEqual(refused);

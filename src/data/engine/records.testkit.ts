@@ -19,7 +19,6 @@ import {
   keySpaceOf,
   u64,
 } from "./keys/header.ts";
-import { copyOf } from "./keys/slab.ts";
 import { sizeOfRecord } from "./limits/shard-size.ts";
 import { decodeShardState } from "./state/shard-state.ts";
 
@@ -65,7 +64,7 @@ export function checkRecords(shard: Shard): void {
   const bySessionExpiry = space("i").map(([id]) => id);
   expect(bySessionExpiry.sort()).toEqual(sessions.map((one) => expiryId(one.expires, one.token)).sort());
   const keys = space("d").map(([key, value]) =>
-    expiryId(Number(new DataView(copyOf(value).buffer).getBigUint64(0)), key),
+    expiryId(Number(new DataView(value.buffer, value.byteOffset).getBigUint64(0)), key),
   );
   expect(
     space("j")

@@ -4,7 +4,7 @@ import { Trace } from "../../../data/merging/index.ts";
 import { DEFAULT_QUORUM_OPTIONS, type QuorumOptions } from "../../../protocols/quorum/index.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 import { partitions } from "../../../sim/world/network-faults.ts";
-import type { MergingReplica } from "./merging-replica.ts";
+import { MergingReplica } from "./merging-replica.ts";
 import { type QuestionParts, QuorumReads, type QuorumRead } from "./questions.ts";
 
 /** Without anti-entropy: what a replica has missed only reads bring. */
@@ -27,8 +27,11 @@ class Reading extends Story {
     for (const command of commands) this.do("n2", command);
     this.pass(2 * DEFAULT_QUORUM_OPTIONS.writeTimeout);
     const { appliedIndex } = this.replica;
+    // Replicas that have reconnected would exchange their data at once.
+    const exchanges = vi.spyOn(MergingReplica.prototype, "exchangeWith").mockImplementation(() => undefined);
     this.cluster.network.heal();
     this.pass(5000);
+    exchanges.mockRestore();
     expect(this.replica.appliedIndex).toBe(appliedIndex);
   }
 
