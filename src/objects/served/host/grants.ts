@@ -124,6 +124,8 @@ export class ObjectGrants {
     for (const { length } of stored.values()) bytes += length;
     // An object that has broken during its load has no grants, and would not return this one.
     if (bytes <= SMALL_STATE_BYTES || !this.has("load")) return;
+    // An object that is loaded again before its first method has begun still has the grant of the last time.
+    this.#giveBack("decoding");
     await new Promise<void>((resolve) => {
       this.#grants.decoding = scheduler.askDecoding(bytes, resolve);
       if (this.has("decoding")) resolve();
