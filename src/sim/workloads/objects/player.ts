@@ -193,7 +193,8 @@ export class Player {
     const site = this.#site;
     if (site.misbehaviour.strikes("method"))
       return this.play(undefined, (calls, id, card) => calls.playAndMisbehave(id, card, drawWay()));
-    if (site.hasNextPages && below(3) === 0) return this.play(pick(USERS));
+    const isKnown = site.hasNextGateway || this.keyspace === site.setting.served;
+    if (site.hasNextPages && isKnown && below(3) === 0) return this.play(pick(USERS));
     if (site.has("uploads") && below(30) === 0)
       return this.play(undefined, (calls, id, card) => calls.upload(id, card, BALLAST));
     return below(10) > 0

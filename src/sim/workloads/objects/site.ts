@@ -82,6 +82,8 @@ export class Site {
   readonly misbehaviour = new Misbehaviour();
   /** Pages of the next release are out, as they are once one of its servers is up. */
   hasNextPages = false;
+  /** A replicated class has no servers, so until then nothing tells old gateways of its new argument. */
+  hasNextGateway = false;
   /** The changes of rights that were asked of the tables. */
   changes = 0;
   readonly #events: VisitorEvent[] = [];
@@ -157,6 +159,7 @@ export class Site {
 
   gateway(db: object, isNextRelease: boolean): TableGateway {
     const { misbehaviour } = this;
+    this.hasNextGateway ||= isNextRelease;
     const exposureOf = (keyspace: string): object => ({
       expose: [
         ...METHODS,
