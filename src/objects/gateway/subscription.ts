@@ -24,7 +24,7 @@ import type { Deltas } from "../views/diff.ts";
 import type { Tree } from "../views/tree.ts";
 import type { IncomingCalls } from "./calls.ts";
 import type { Creation, Exposed } from "./exposed.ts";
-import { hasCode, invalid, Refusal, shownFailure } from "./failures.ts";
+import { hasCode, invalid, outdated, Refusal, shownFailure } from "./failures.ts";
 import { ListEnds } from "./list-ends.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import type { OpenObject, Viewer } from "./open-object.ts";
@@ -515,6 +515,8 @@ export class ViewSubscription implements Viewer {
   /** The page keeps its connection, and so its other objects, unless another gateway may give it this view. */
   async #closeOutdated(what: string, thrown: unknown): Promise<void> {
     const session = this.#session;
+    // At once, since results no longer wait for this view.
+    session.closeOutdated(this.request.id, false);
     this.close(true);
     session.core.reportRequest(`${what} ${describeObject(this.request)}`, this.request.keyspace, thrown);
     const isOwnersRefusal = this.#args !== undefined;
@@ -527,6 +529,6 @@ export class ViewSubscription implements Viewer {
     const sendsOn = !stays && !session.link.isLocal && searches.sendsOn(session.key, clock.now());
     if (sendsOn && this.#owner.calls.size > 0)
       await new Promise<void>((resolve) => void clock.setTimer(CALLS_GRACE_MS, resolve));
-    session.closeOutdated(this.request.id, sendsOn);
+    if (sendsOn) session.link.end(outdated().failure, true);
   }
 }

@@ -138,6 +138,34 @@ test("a page with a view of reshaped rows keeps its calls, and after a search it
     expect(orders.status).toBe("offline");
   }));
 
+test("a result does not overtake a view that its call has made outdated", () =>
+  simulate({ keyspaces: build(1, "1"), nodes: 1, seed: 1, faults: [] }, async ({ spawn, visit, until }) => {
+    const quietly = { release: "1", onError: () => undefined };
+    const start = (version: number) =>
+      spawn(
+        `version ${version}`,
+        async (db) => {
+          await db.shows.serve({ onError: quietly.onError });
+          if (version > 1) await db.shows.get("gala").call.sell();
+          return gateway(db, {
+            ...quietly,
+            authenticate: () => ({ id: "ada" }),
+            objects: { shows: EXPOSED },
+          });
+        },
+        { keyspaces: build(version, "1") },
+      );
+    const show = visit("ada", start(1), { ...quietly, onOutdated: () => undefined }).page.shows.get("gala");
+    show.subscribe(() => undefined);
+    await until("the view is live", () => show.status === "live");
+
+    start(2);
+    while (show.status === "live") {
+      const sold = await show.call.sell();
+      if (show.status === "live") expect(show.view).toBeGreaterThanOrEqual(sold);
+    }
+  }));
+
 class Till {
   price = 25;
 
