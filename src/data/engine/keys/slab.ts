@@ -21,8 +21,10 @@ export function restOf(bytes: Uint8Array, from: number): Uint8Array {
   return rest;
 }
 
-/** `length` zeros. Also a short array is a view: it is one object for the garbage collector to move, and not three. */
-export const allocate = (length: number): Uint8Array => slabs.take(length);
+/** `length` zeros. */
+export function allocate(length: number): Uint8Array {
+  return length <= ON_HEAP_BYTES ? new Uint8Array(length) : slabs.take(length);
+}
 
 /** A copy that shares no memory; `slice` of a Node Buffer would. */
 export function copyOf(source: Binary): Uint8Array {
