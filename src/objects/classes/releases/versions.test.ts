@@ -160,10 +160,12 @@ test("a result does not overtake a view that its call has made outdated", () =>
     await until("the view is live", () => show.status === "live");
 
     start(2);
+    const early: number[] = [];
     while (show.status === "live") {
       const sold = await show.call.sell();
-      if (show.status === "live") expect(show.view).toBeGreaterThanOrEqual(sold);
+      if (show.status === "live" && Number(show.view) < sold) early.push(sold);
     }
+    expect(early).toEqual([]);
   }));
 
 class Till {
