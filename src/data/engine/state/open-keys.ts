@@ -183,7 +183,7 @@ export class OpenKeys implements RecordWriter, Account, DraftKeeper {
   }
 
   noteChange(bytes = MAX_PAGE_BYTES): void {
-    this.charge(2 + (bytes >>> 8));
+    this.charge(2 + Math.floor(bytes / STEP_BYTES));
   }
 
   noteUnsaved(more: 1 | -1): void {

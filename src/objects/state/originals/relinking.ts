@@ -45,8 +45,8 @@ export function entriesOf(value: object): Iterable<readonly [key: unknown, value
 }
 
 /**
- * Whether this is a result that a reader may have computed. It could wait for the next call through anything else: a
- * function, a promise, an emitter, or an empty list that it is about to join.
+ * Whether the value is plain data, which can be outdated. Functions, promises, emitters and empty collections are not,
+ * since a reader may use them to wait for the next call.
  */
 export function isData(value: unknown): boolean {
   const found = new Set([value]);
