@@ -162,6 +162,44 @@ test("a stream and a long poll are woken through a field that each call empties"
     await Promise.all([poll, stream]);
   }));
 
+class Bell {
+  hub: { waiters: (() => void)[] } | null = null;
+  slot: { wake: (() => void) | null } | null = null;
+
+  async ring(delay: number): Promise<void> {
+    for (const wake of this.hub?.waiters ?? []) wake();
+    this.slot?.wake?.();
+    this.hub = this.slot = null;
+    await sleep(delay);
+  }
+  inList(): Promise<void> {
+    return new Promise((wake) => (this.hub ??= { waiters: [] }).waiters.push(wake));
+  }
+  inSlot(): Promise<void> {
+    return new Promise((wake) => ((this.slot ??= { wake: null }).wake = wake));
+  }
+}
+
+const bells = served(Bell, { shards: 1, transient: ["hub", "slot"], readOnly: ["inList", "inSlot"] });
+
+test.each(["inList", "inSlot"] as const)(
+  "a long poll is woken through an object around its waiter: %s",
+  (wait) =>
+    simulate(
+      { keyspaces: { bells }, nodes: 1, seed: 1, faults: [] },
+      async ({ db, connect, sleep: pass }) => {
+        await db.bells.serve();
+        const [writer, reader] = [db.bells.get("a").call, (await connect()).bells.get("a").call];
+        const ringing = writer.ring(1000);
+        await pass(500);
+        const poll = reader[wait]().then(() => "woken");
+        await ringing;
+        await writer.ring(0);
+        expect(await Promise.race([poll, pass(500)])).toBe("woken");
+      },
+    ),
+);
+
 test("a reader may cache a list that has the methods of a map", () =>
   simulate(withFeeds, async ({ db }) => {
     await db.feeds.serve();

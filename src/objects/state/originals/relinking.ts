@@ -45,17 +45,21 @@ export function entriesOf(value: object): Iterable<readonly [key: unknown, value
 }
 
 /**
- * Whether the value is plain data, which can be outdated. Functions, promises, emitters and empty collections are not,
- * since a reader may use them to wait for the next call.
+ * Whether the value is plain data, which can be outdated. It is not if a reader may wait for the next call through it:
+ * if it holds, at any depth, a function, a promise or an emitter, or has room for one in an empty collection or property.
  */
 export function isData(value: unknown): boolean {
   const found = new Set([value]);
   for (const each of found) {
-    if (!isObject(each) || partOf(each) !== undefined) continue;
-    if (!isTransparent(each)) return false;
-    for (const [, inner] of entriesOf(each)) found.add(inner);
+    if (!isObject(each) || each instanceof Date || partOf(each) !== undefined) continue;
+    const entries = isTransparent(each) ? [...entriesOf(each)] : [];
+    if (entries.length === 0) return false;
+    for (const [, inner] of entries) {
+      if (inner === null || inner === undefined) return false;
+      found.add(inner);
+    }
   }
-  return found.size > 1 || !isObject(value);
+  return true;
 }
 
 export function markShared(value: unknown): void {
