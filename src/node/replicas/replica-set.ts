@@ -167,11 +167,16 @@ export class ReplicaSet {
   }
 
   /**
-   * Whether a replica that is no longer wanted here must stay: a view may still count on it, or it merges
-   * and runs until the holders have all its data.
+   * Whether a replica that is no longer wanted here must stay: a view may still count on it, it has proposed
+   * writes that only it can answer, or it merges and runs until the holders have all its data.
    */
   #lingers({ id, view }: CatalogGroup, { replication }: CatalogKeyspace): boolean {
     if (!this.#replicas.has(id) && !this.#recovered.has(id)) return false;
+    const replica = this.#replicas.get(id);
+    if (replica?.kind === "per-key")
+      return replica.finishWrites(() => {
+        if (!this.#closed) this.follow(this.#catalog!);
+      });
     if (view === undefined) return isMerging(replication) && !this.#retired.has(id);
     return [view.basis, view.members, view.learners].some((nodes) => nodes.includes(this.#host.self));
   }

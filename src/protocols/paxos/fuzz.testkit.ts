@@ -34,11 +34,14 @@ export class PaxosFuzz {
   /** Until when a node hears nothing, of the catalog either. */
   readonly #deaf = new Map<NodeId, number>();
   readonly #weather: Readonly<Record<"loss" | "late" | "disk" | "pause" | "crash" | "move", number>>;
+  readonly #outsidersPropose: boolean;
   #acceptors: Acceptors;
   #now = 0;
   #count = 0;
 
-  constructor(seed: number) {
+  /** `outsidersPropose`: nodes that are left out go on as proposers for a while (M5). */
+  constructor(seed: number, { outsidersPropose = false } = {}) {
+    this.#outsidersPropose = outsidersPropose;
     this.#random = seededRandom(seed);
     const deleted = new Set<string | undefined>();
     this.#around = {
@@ -137,6 +140,7 @@ export class PaxosFuzz {
     const acceptors = this.#acceptors;
     const host = this.#hosts.get(node);
     if (!everyAcceptor(acceptors).includes(node)) {
+      if (this.#outsidersPropose) host?.turn({ type: "acceptors", acceptors });
       // Some keep their replica, as if they had been away all the time.
       if (this.#happens(0.7)) return this.#within(1500, () => this.#follow(node));
       if (host !== undefined) host.machine = null;

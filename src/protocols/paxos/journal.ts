@@ -88,7 +88,7 @@ export class AcceptorJournal {
     return this.#floor;
   }
 
-  /** An upper bound on the rounds promised here. */
+  /** An upper bound on the rounds promised or proposed here. */
   get round(): number {
     return Math.max(this.#round, this.#floor.round);
   }
@@ -139,6 +139,10 @@ export class AcceptorJournal {
     this.#open.push({ type: "clear" });
     this.#unsynced.clear();
     this.#clearedBy = this.#lastWrite + 1;
+  }
+
+  raiseRound(round: number): void {
+    this.#round = Math.max(this.#round, round);
   }
 
   raiseFloor({ round, version, session }: Floor): void {
@@ -194,7 +198,7 @@ export class AcceptorJournal {
   #change(change: Exclude<Change, { readonly type: "clear" }>, slot: Slot | undefined): void {
     (this.#open ??= []).push(change);
     this.#unsynced.set(change.key, { slot, write: this.#lastWrite + 1 });
-    this.#round = Math.max(this.#round, slot?.promised.round ?? 0);
+    this.raiseRound(slot?.promised.round ?? 0);
     this.#openBytes += bytesOf(change);
     if (this.#openBytes >= MAX_BATCH_BYTES) this.seal();
   }

@@ -24,7 +24,7 @@ test.each(seeds(extent({ gate: 1, soak: 10 }), 0))(
   `the invariants hold in ${HISTORIES} fuzzed histories: %i`,
   (run) => {
     const totals = seeds(HISTORIES, HISTORIES * run + 1).map((seed) => {
-      const fuzz = new PaxosFuzz(seed);
+      const fuzz = new PaxosFuzz(seed, { outsidersPropose: seed % 2 === 0 });
       expect(() => fuzz.run(), `seed ${seed}`).not.toThrow();
       return fuzz.totals;
     });

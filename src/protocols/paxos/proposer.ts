@@ -186,7 +186,9 @@ export class Proposer<Command, Result> implements Refresher {
   }
 
   #prepare(lane: Lane<Command, Result>, round: number, own: Slot | undefined): void {
-    const { options, counts } = this.#context;
+    const { options, counts, journal } = this.#context;
+    // No ballot is used twice, even if this node has no acceptor to promise it (M5).
+    journal.raiseRound(round);
     const ballot = { round, node: options.id, incarnation: options.incarnation };
     const question = { type: "prepare", key: lane.key, ballot, have: own?.accepted ?? NO_BALLOT } as const;
     counts.prepares++;

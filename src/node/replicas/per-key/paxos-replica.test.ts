@@ -184,6 +184,27 @@ test("all keys outlive the replacement of every node", () => {
   expect(story.many(600, (i) => ["n6", `get p:${i}`])).toEqual(upTo(600).map(String));
 });
 
+test("a node that loses its replica answers the writes that it has proposed, once each and in their order", () => {
+  const story = new PaxosStory();
+  const asked = NAMES.map((): ReturnType<Story["ask"]>[] => []);
+  let isWriting = true;
+  const write = (): void => {
+    if (!isWriting) return;
+    NAMES.forEach((name, at) => asked[at]!.push(story.ask(name, `incr p:${name}`)));
+    story.cluster.scheduler.after(2, write);
+  };
+  write();
+  expect(story.admin("n1", { type: "keyspace-alter", name: "p", limits: {}, replicas: 1 })).toMatchObject({
+    ok: true,
+  });
+  const holds = (name: string): boolean =>
+    story.statusOf(name).replicas.some(({ keyspace }) => keyspace === "p");
+  story.pass(1000);
+  isWriting = false;
+  expect(NAMES.filter(holds)).toHaveLength(1);
+  for (const writes of asked) expect(story.answers(writes)).toEqual(upTo(writes.length));
+});
+
 test("a shard is scanned and counted over several pages", () => {
   const story = new PaxosStory();
   story.onShard("n1", ".session-open");

@@ -83,6 +83,7 @@ export class PaxosReplica extends HostedReplica {
   });
   readonly #interpreter: KeyInterpreter;
   #members: GroupMembers;
+  #onFinished: (() => void) | null = null;
 
   constructor(host: ReplicaHost, { group, records, recovered, shard }: Opening) {
     super(group, host, records);
@@ -138,6 +139,8 @@ export class PaxosReplica extends HostedReplica {
    * Forwarding to the "leader" sticks to one other replica, which preserves the order of a client's writes.
    */
   placeOf({ write }: Request, canLog: boolean): Place {
+    // Later requests must not overtake those that it finishes.
+    if (this.#onFinished !== null) return "nowhere";
     const isAlone = this.#members.holders.length === 1;
     return this.failure === null && (canLog || !write || isAlone) ? "here" : "leader";
   }
@@ -150,6 +153,16 @@ export class PaxosReplica extends HostedReplica {
     if (key instanceof Failure) done(key);
     else if (key === null) runOnShard(this.#shardFor(request), callsOf(operation)[0]!, done);
     else this.#sessions.admit(request, () => this.#archivist.take(key, request));
+  }
+
+  /**
+   * For a replica that is left out (M5 of protocols/paxos/SPEC.md). Returns whether it has writes to finish first, and
+   * if so calls `done` after the last.
+   */
+  finishWrites(done: () => void): boolean {
+    if (!this.#hasOpenWrites()) return false;
+    this.#onFinished = done;
+    return true;
   }
 
   /** Brings all acceptors up to date. `done` is told whether each has all that was decided before. */
@@ -178,6 +191,7 @@ export class PaxosReplica extends HostedReplica {
 
   onMembers(members: GroupMembers): void {
     this.#members = members;
+    if (everyAcceptor(members.acceptors!).includes(this.host.self)) this.#onFinished = null;
     const acceptors = members.acceptors!;
     if (acceptors.epoch <= this.machine.acceptors.epoch) return;
     this.#step({ type: "acceptors", acceptors });
@@ -205,6 +219,7 @@ export class PaxosReplica extends HostedReplica {
   flushTurn(): void {
     this.#stepper.step({ type: "flush", wall: this.host.clock.wall() });
     this.#io.forget();
+    this.#reportFinished();
   }
 
   compact(upTo: LogIndex): void {
@@ -232,6 +247,15 @@ export class PaxosReplica extends HostedReplica {
     this.#pages.clear();
     for (const request of waiting) request.fail(request.exposed ? "unknown" : error);
     for (const id of this.#levellings.keys()) taken(this.#levellings, id)(false);
+    this.#reportFinished();
+  }
+
+  #hasOpenWrites(): boolean {
+    return [...this.#proposals.values()].some(({ request }) => request.exposed && !request.settled);
+  }
+
+  #reportFinished(): void {
+    if (this.#onFinished !== null && !this.#hasOpenWrites()) this.host.clock.defer(this.#onFinished);
   }
 
   #takeWaiting(): ReadonlySet<Request> {
