@@ -152,6 +152,23 @@ test("a follower that lacks a few entries counts only once it has stored them", 
   expect(story.stopAndWrite(story.second, story.stays)).toBeLessThan(100);
 });
 
+test("a far follower counts, although steady writes keep it a second behind", async () => {
+  const story = new Restarts("raft");
+  const { network, scheduler } = story.cluster;
+  for (const near of [story.stays, story.second]) {
+    network.setDelay(near, story.first, { min: 500, max: 500 });
+    network.setDelay(story.first, near, { min: 500, max: 500 });
+  }
+  const write = (): void => {
+    story.ask(story.stays, "incr data:n");
+    scheduler.after(100, write);
+  };
+  write();
+  story.pass(10_000);
+  expect(whyNeeded(story.look(), story.second)).not.toBe(null);
+  expect(whyNeeded(await story.observe(), story.second)).toBe(null);
+});
+
 test("a follower that has stored its entries counts only once it has applied them", async () => {
   const story = new Restarts("raft");
   story.fill(1);
