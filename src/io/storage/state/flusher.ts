@@ -396,13 +396,14 @@ function* operationsOf(
     const indexed = index.covers(space) ? state.indexed(space, index).number : 0;
     // Keys are likely to be read. Many other spaces are only written, or read as ranges.
     const cached = indexed > 0 ? state.cache.admit(space) : state.cache.numberOf(space);
-    const lastId = state.cache.known(space)?.lastId;
+    const { lastId, ids } = state.cache.known(space) ?? {};
     const bound = lastId?.bound ?? null;
     for (let at = 0; at < changes.size; at++) {
       const id = changes.ids[at]!;
       const value = changes.valueOfNth(at);
       if (value !== null) lastId?.note(id);
       else if (bound !== null && id > bound) continue;
+      ids?.note(id, value === null);
       if (indexed > 0) index.prepare(sealed.indexChanges, indexed, id, value);
       if (cached !== UNCACHED) cache.update(cached, id, value);
       const key = keys.make(state.prefix, space, id);

@@ -104,9 +104,7 @@ export class GroupState {
 
   /** The index already has all stored records of the space, under this number. */
   adoptIndexed(space: string, number: number): void {
-    const indexed = new IndexedSpace(space, this, number);
-    indexed.isComplete = true;
-    this.#indexed.set(space, indexed);
+    this.#indexed.set(space, new IndexedSpace(space, this, number, true));
   }
 
   get stored(): StoredSpaces {

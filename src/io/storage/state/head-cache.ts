@@ -22,8 +22,9 @@ interface Head {
   readonly entries: LoadedRecord[];
   /** Null: the space has no other records. */
   end: string | null;
-  /** Deletions do not lower it. */
+  /** Deletions do not lower it, but leave `spare` bytes for later records. */
   bytes: number;
+  spare: number;
 }
 
 /** A load of the records behind a head. */
@@ -63,7 +64,12 @@ export class HeadCache {
         const entries = known.concat(loaded.entries.map(({ id, value }) => toKeep(id, value)));
         if (isCurrent) {
           const bytes = entries.reduce((sum, entry) => sum + costOf(entry), SPACE_OVERHEAD);
-          this.#heads.add(space, { entries, end: loaded.more ? `${entries.at(-1)!.id}\0` : null, bytes });
+          this.#heads.add(space, {
+            entries,
+            end: loaded.more ? `${entries.at(-1)!.id}\0` : null,
+            bytes,
+            spare: 0,
+          });
         }
         return firstOf({ entries, more: loaded.more }, limit, limitBytes);
       },
@@ -79,14 +85,18 @@ export class HeadCache {
     const { entries } = head;
     const at = entries[0]?.id === id ? 0 : search(entries.length, (i) => entries[i]!.id >= id);
     if (entries[at]?.id === id) {
+      head.spare += costOf(entries[at]);
       if (at === 0) entries.shift();
       else entries.splice(at, 1);
     }
     if (value === null) return;
     const entry = toKeep(id, value);
     entries.splice(at, 0, entry);
+    head.spare -= costOf(entry);
+    if (head.spare >= 0) return;
     this.#heads.take(space);
-    head.bytes += costOf(entry);
+    head.bytes -= head.spare;
+    head.spare = 0;
     if (head.bytes > MAX_BYTES) shorten(head);
     this.#heads.add(space, head);
   }

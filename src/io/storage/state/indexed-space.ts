@@ -6,8 +6,8 @@
  * them, at about the same cost. So an unused space is never read, and no workload costs much more than twice
  * what it would without the index.
  */
-import type { DiskError, Store } from "../../../core/world.ts";
-import { idOf, spaceRange, successor } from "./keys.ts";
+import type { DiskError, Store, StorePage, StoreRange } from "../../../core/world.ts";
+import { idOf, type KeyRange, spaceRange, successor } from "./keys.ts";
 import type { RecordIndex } from "./record-index.ts";
 
 export const LOOK_UPS_FOR_A_PAGE = 16;
@@ -30,48 +30,66 @@ interface Generation {
   readonly durableIndex: number;
 }
 
-/** One space of one generation of one group, in the index. */
-export class IndexedSpace {
-  readonly number: number;
-  /** The index has every stored record of this space. */
-  isComplete: boolean;
-  readonly #space: string;
-  readonly #state: Generation;
-  /** Where the next page begins; null: at the beginning. */
-  #from: Uint8Array | null = null;
+/** Reads a range in the background, a page for every few look-ups. */
+export class PacedScan {
+  isComplete = false;
+  #rest: KeyRange & Pick<StoreRange, "valueless">;
+  readonly #lookUpsForAPage: number;
   #lookUps = 0;
   #reading = false;
 
-  constructor(space: string, state: Generation, number: number) {
-    this.number = number;
-    this.isComplete = state.beganEmpty;
-    this.#space = space;
-    this.#state = state;
+  constructor(range: KeyRange & Pick<StoreRange, "valueless">, lookUpsForAPage = LOOK_UPS_FOR_A_PAGE) {
+    this.#rest = range;
+    this.#lookUpsForAPage = lookUpsForAPage;
   }
 
-  /** Called for a store look-up that a complete index would have avoided. */
-  onLookUp(host: ScanHost): void {
-    if (++this.#lookUps < LOOK_UPS_FOR_A_PAGE || this.#reading || !host.index.lossless || host.closing)
-      return;
+  /** If `take` returns false, its page is read again. */
+  onLookUp(host: ScanHost, take: (entries: StorePage["entries"]) => boolean): void {
+    if (this.isComplete || ++this.#lookUps < this.#lookUpsForAPage || this.#reading || host.closing) return;
     this.#lookUps = 0;
     this.#reading = true;
-    const { durableIndex, prefix } = this.#state;
-    const { from, to } = spaceRange(prefix, this.#space);
     host.loading(1);
-    const range = { from: this.#from ?? from, to, limit: PAGE_RECORDS, limitBytes: PAGE_BYTES };
-    host.store.range(range, (error, page) => {
+    host.store.range({ ...this.#rest, limit: PAGE_RECORDS, limitBytes: PAGE_BYTES }, (error, page) => {
       this.#reading = false;
       host.loading(-1);
       if (error !== null) {
         if (!host.closing) host.fail(error);
         return;
       }
-      // What a flush has told the index meanwhile may be newer than this page.
-      if (this.#state.durableIndex !== durableIndex) return;
       const { entries, more } = page!;
-      for (const { key, value } of entries) host.index.note(this.number, idOf(key), value);
-      if (more) this.#from = successor(entries.at(-1)!.key);
+      if (!take(entries)) return;
+      if (more) this.#rest = { ...this.#rest, from: successor(entries.at(-1)!.key) };
       else this.isComplete = true;
+    });
+  }
+}
+
+/** One space of one generation of one group, in the index. */
+export class IndexedSpace {
+  readonly number: number;
+  readonly #state: Generation;
+  readonly #scan: PacedScan | null;
+
+  constructor(space: string, state: Generation, number: number, isComplete = state.beganEmpty) {
+    this.number = number;
+    this.#state = state;
+    this.#scan = isComplete ? null : new PacedScan(spaceRange(state.prefix, space));
+  }
+
+  /** The index has every stored record of this space. */
+  get isComplete(): boolean {
+    return this.#scan?.isComplete ?? true;
+  }
+
+  /** Called for a store look-up that a complete index would have avoided. */
+  onLookUp(host: ScanHost): void {
+    if (!host.index.lossless) return;
+    const { durableIndex } = this.#state;
+    this.#scan?.onLookUp(host, (entries) => {
+      // What a flush has told the index meanwhile may be newer than this page.
+      if (this.#state.durableIndex !== durableIndex) return false;
+      for (const { key, value } of entries) host.index.note(this.number, idOf(key), value);
+      return true;
     });
   }
 }

@@ -10,11 +10,13 @@
 import { Halves, HeapBudget } from "./halves.ts";
 import type { Weighed } from "./halves.ts";
 import { HeadCache } from "./head-cache.ts";
+import type { KeyRange } from "./keys.ts";
 import type { LastStoredId } from "./last-stored-id.ts";
 import { recordCost } from "./layer.ts";
 import { PackedRecords } from "./packed-records.ts";
 import { RankIndexes } from "./rank-index.ts";
 import { SpaceCache } from "./space-cache.ts";
+import { FIRST_FILTER_BYTES, StoredIds } from "./stored-ids.ts";
 
 /** The share of memory for heap objects: large records, whole spaces, heads, and space numbers. */
 const HEAP_SHARE = 1 / 4;
@@ -33,6 +35,7 @@ interface KnownSpace extends Weighed {
   /** Look-ups in the store that found nothing. */
   misses: number;
   lastId: LastStoredId | null;
+  readonly ids: StoredIds | null;
 }
 
 export class RecordCache {
@@ -132,8 +135,17 @@ export class CachePart {
     const known = this.numberOf(space);
     if (known !== UNCACHED) return known;
     const number = this.#cache.newSpace();
-    this.#numbers.add(space, { number, bytes: NUMBER_BYTES, misses: 0, lastId: null });
+    this.#numbers.add(space, { number, bytes: NUMBER_BYTES, misses: 0, lastId: null, ids: null });
     return number;
+  }
+
+  /** Gives a known space a new filter of its ids, if the cache has room for one of that size. */
+  renewFilter(space: string, known: KnownSpace, range: () => KeyRange): void {
+    const size = known.ids?.nextBytes ?? FIRST_FILTER_BYTES;
+    const bytes = NUMBER_BYTES + size;
+    if (!this.#cache.budget.admits(bytes)) return;
+    this.#numbers.take(space);
+    this.#numbers.add(space, { ...known, bytes, ids: new StoredIds(range(), size) });
   }
 
   drop(space: string): void {

@@ -13,6 +13,7 @@ import { idOf, type KeyRange, LookupKey, spaceRange } from "./keys.ts";
 import { LastStoredId, MISSES_FOR_A_READ } from "./last-stored-id.ts";
 import { loadRange, loadRanks, type Source } from "./range-load.ts";
 import { ABSENT, firstByteOf, summaryOf, UNKNOWN } from "./record-index.ts";
+import { MISSES_FOR_A_FILTER } from "./stored-ids.ts";
 
 /** Must be the same on every node, because the result of applying an entry depends on it. */
 const WHOLE_BYTES = 64 * 1024 * 1024;
@@ -147,8 +148,9 @@ export class ShardRecords implements RecordWriter {
       if (unflushed >= RECORDS_TO_ADMIT) state.cache.admit(space);
       return undefined;
     }
-    const bound = state.cache.known(space)?.lastId?.bound ?? null;
-    if (bound !== null && id > bound) return undefined;
+    const known = state.cache.known(space);
+    const bound = known?.lastId?.bound ?? null;
+    if ((bound !== null && id > bound) || known?.ids?.lacks(id) === true) return undefined;
     const stored = this.#read(this.#key.make(state.prefix, space, id));
     state.cache.add(space, id, stored ?? null);
     if (stored === undefined) this.#onMiss(space);
@@ -160,8 +162,11 @@ export class ShardRecords implements RecordWriter {
     stored.onNeed(space, this.#host);
     const known = cache.known(space);
     if (known === undefined || ++known.misses < MISSES_FOR_A_READ || this.#host.closing) return;
+    known.ids?.onMiss(this.#host);
     if (flushing?.layer.spaces.has(space) === true) return;
     known.lastId ??= new LastStoredId(spaceRange(prefix, space), this.#host);
+    if (known.ids?.isFull ?? known.misses >= MISSES_FOR_A_FILTER)
+      cache.renewFilter(space, known, () => spaceRange(prefix, space));
   }
 
   /** As `get`; what is in the store is looked up in memory, where the space is indexed. */
