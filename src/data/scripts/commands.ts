@@ -148,7 +148,7 @@ function* runScript(
     form.script === "script"
       ? scripts.get(name, () => args[0]!)
       : form.script === "sha1"
-        ? stored(records, scripts, name)
+        ? stored(records, scripts, name, open?.sources)
         : libraryFor(records, idOf(args[0]!), all[2]!);
   if (program instanceof Failure) return program;
   const refusal =
@@ -243,8 +243,18 @@ function* runInScope(
 type Found = Invocation["program"] | Failure;
 
 /** The records decide whether it is known, not the cache. */
-const stored = (records: RecordWriter, programs: typeof scripts | typeof libraries, sha: string): Found =>
-  hasSource(records, sha) ? programs.get(sha, () => sourceOf(records, sha)!) : NO_SCRIPT;
+function stored(
+  records: RecordWriter,
+  programs: typeof scripts | typeof libraries,
+  sha: string,
+  found?: Set<string>,
+): Found {
+  if (found?.has(sha) !== true) {
+    if (!hasSource(records, sha)) return NO_SCRIPT;
+    found?.add(sha);
+  }
+  return programs.get(sha, () => sourceOf(records, sha)!);
+}
 
 function libraryFor(records: RecordWriter, name: string, copy: Uint8Array): Found {
   if (copy.length > 0) return stored(records, libraries, binaryString(copy));

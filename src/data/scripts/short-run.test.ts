@@ -1,11 +1,15 @@
 import { expect, test, vi } from "vitest";
+import { binaryBytes } from "../../core/bytes.ts";
+import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import { SINCE } from "../../core/versions.ts";
 import { call, plain, type Plain, Shard } from "../data.testkit.ts";
 import type { CommandCall } from "../engine/contract.ts";
+import { elementSpace, keySpaceOf } from "../engine/keys/header.ts";
 import { SHORT_SCRIPTS_PER_ENTRY } from "../engine/limits/cost.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
 import { NOT_SHORT, OpenKeys } from "../engine/state/open-keys.ts";
 import { failure, placed } from "./scripts.testkit.ts";
+import { sha1 } from "./sha1.ts";
 
 const script = (source: string): CommandCall => placed(["eval", source, 0], { isTransient: true });
 const INCREMENT = script("return redis.call('INCR', 'count')");
@@ -133,4 +137,34 @@ test("until all nodes are upgraded, each script writes for itself", () => {
   const put = vi.spyOn(shard.records, "put");
   inOneEntry(shard, INCREMENT, INCREMENT);
   expect(put.mock.calls.filter(([, id]) => id === "count")).toHaveLength(2);
+});
+
+test("a source that was flushed is unknown to the later scripts of its entry", () => {
+  const shard = new Shard();
+  const byHash = placed(["evalsha", sha1(binaryBytes("return 1")), 0]);
+  shard.write(placed(["eval", "return 1", 0]));
+  const replies = shard.write(byHash, byHash, call(".script-flush"), byHash).map(plain);
+  expect(replies).toEqual([[1, false, [], []], [1, false, [], []], expect.anything(), failure(/NOSCRIPT/)]);
+});
+
+test.each([1, 2, 3])("trims of a stream that stays open remove what single ones do (seed %i)", (seed) => {
+  const random = seededRandom(seed);
+  const below = (count: number): number => Math.floor(random() * count);
+  const [together, apart] = [new Shard(), new Shard()];
+  let last = 0;
+  const draw = (): string => {
+    const [kind, trim] = [below(100), `'MAXLEN', '~', ${40 + below(12)}`];
+    if (kind < 3) return `'XDEL', 's', '${Math.max(0, last - 40 - below(20))}-0'`;
+    if (kind < 4) return `'XTRIM', 's', 'MAXLEN', 55`;
+    if (kind < 45) return `'XTRIM', 's', ${trim}`;
+    return `'XADD', 's', ${kind < 55 ? `${trim}, ` : ""}'${++last}-0', 'f', string.rep('x', ${below(300)})`;
+  };
+  for (let entry = 0; entry < 60; entry++) {
+    const calls = Array.from({ length: 30 }, () => script(`return redis.call(${draw()})`));
+    expect(inOneEntry(together, ...calls)).toEqual(calls.flatMap((each) => inOneEntry(apart, each)));
+    const [open, single] = [together, apart].map(({ records }) =>
+      records.get(elementSpace(records.get(keySpaceOf(0), "s")!), "S"),
+    );
+    expect(open).toEqual(single);
+  }
 });

@@ -34,6 +34,8 @@ class OpenRecord {
 
 export class OpenKeys implements RecordWriter, Account, DraftKeeper {
   readonly isPieceFull = false;
+  /** The SHA-1s that were found among the stored sources, from which short scripts remove none. */
+  readonly sources = new Set<string>();
   readonly #store: RecordWriter;
   #spaces = new Map<string, SmallMap<OpenRecord>>();
   #drafts = new Map<string, Draft>();
@@ -80,6 +82,7 @@ export class OpenKeys implements RecordWriter, Account, DraftKeeper {
   }
 
   close(): void {
+    if (this.sources.size > 0) this.sources.clear();
     if (this.#steps === 0) return;
     const store = this.#store;
     for (const draft of this.#drafts.values()) draft.writeTo(store);

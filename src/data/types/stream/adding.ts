@@ -182,8 +182,9 @@ function* trimStream(stream: Stream, { keep, roughly, limit, policy }: Trimming)
   } else {
     if (roughly && stream.command.upgraded) [count, next] = yield* wholeBlocks(stream, count);
     else if (roughly) count = wholeEvenBlocks(stream, count, most);
-    yield* entries.removeInPieces(0, count);
+    if (count > 0) yield* entries.removeInPieces(0, count);
   }
+  stream.measured = count === 0 && stream.firstBlock !== null ? next : null;
   // A trim that removes nothing must not count as a change.
   if (stream.draft.changed && (next !== null || (count > 0 && stream.firstBlock !== null))) {
     stream.firstBlock = next;

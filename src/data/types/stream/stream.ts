@@ -110,6 +110,8 @@ export class Stream {
   entriesAdded = 0;
   firstBlock: FirstBlock | null = null;
   #lastNumber = 0;
+  /** How far a trim that removed nothing has measured, while the stream stays open and is only added to. */
+  measured: FirstBlock | null = null;
   #entries: Tree | undefined;
   #trees: Map<string, Tree> | undefined;
 
@@ -166,6 +168,11 @@ export class Stream {
 
   /** Has the summary written with the draft. In a new stream this must precede all other changes. */
   storeSummary(): void {
+    this.measured = null;
+    this.#storeSummary();
+  }
+
+  #storeSummary(): void {
     if (this.exists) this.draft.update(SUMMARY, this);
     else this.draft.create(SUMMARY, this);
   }
@@ -198,7 +205,7 @@ export class Stream {
     if (entry.length > this.command.context.maxValueBytes) refuse("Elements are too large to be stored");
     this.lastId = id;
     this.entriesAdded = incremented(this.entriesAdded);
-    this.storeSummary();
+    this.#storeSummary();
     this.entries.set(encodeId(id), entry);
   }
 
