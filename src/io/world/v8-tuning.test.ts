@@ -16,7 +16,8 @@ test("the young generation is collected by one thread only on few cores", () => 
   }
 });
 
-test("large scripts get V8's own budget for inlining back", () => {
+test("large scripts get V8's own budget for inlining back on Node 20, and a larger one on Node 24", () => {
+  expect(v8FlagsFor("24.0.0", 2, "scripts", [])).toContain("--max-inlined-bytecode-size-cumulative=2000");
   expect(v8FlagsFor("20.20.0", 2, "scripts", [])).toContain("--max-inlined-bytecode-size-cumulative=920");
 });
 

@@ -6,10 +6,20 @@ import { setFlagsFromString } from "node:v8";
 type Workload = "commands" | "scripts";
 
 /**
- * V8's own 920 bytes run out among the many small checks of a write. Large scripts gain nothing from more, and
- * take twice as long to be optimised with it.
+ * On Node.js 20, V8's own 920 bytes run out among the many small checks of a write. Large scripts gain nothing from
+ * more, and take twice as long to be optimised with it.
  */
 const INLINED_BYTES: Record<Workload, number> = { commands: 2000, scripts: 920 };
+
+/**
+ * On Node.js 24, large scripts do gain from more inlining. Their loops are short, so not copying those saves the time
+ * that it adds to compiling.
+ */
+const SCRIPTS_ON_24 = [
+  "--max-inlined-bytecode-size-cumulative=2000",
+  "--no-turbo-loop-peeling",
+  "--no-turboshaft-loop-unrolling",
+];
 
 /**
  * If a collection meets a large batch, V8 takes its operations for long-lived, and allocates all later ones in
@@ -23,7 +33,12 @@ const FEW_CORES = 2;
 function tunedFlags(version: string, cores: number, workload: Workload): readonly string[] {
   const collecting = [NO_PRETENURING, ...(cores > FEW_CORES ? [] : ["--no-parallel-scavenge"])];
   // Code that runs once for each batch, or is as long as a script, reaches V8's own 3,000 only after a minute of load.
-  if (version.startsWith("24.")) return ["--invocation-count-for-turbofan=500", ...collecting];
+  if (version.startsWith("24."))
+    return [
+      "--invocation-count-for-turbofan=500",
+      ...collecting,
+      ...(workload === "scripts" ? SCRIPTS_ON_24 : []),
+    ];
   if (!version.startsWith("20.")) return [];
   return [
     // With V8's own 67,584, per-batch code is optimised only after a minute of load. Until then a new node or
