@@ -14,7 +14,6 @@ import { refusal } from "../state/errors.ts";
 import { type Changed, Graph } from "../state/graph.ts";
 import { load, unreadable } from "../state/loading.ts";
 import { migrate } from "../state/migration.ts";
-import { isData } from "../state/originals/relinking.ts";
 import { Change } from "../state/parts/part.ts";
 import type { Pin } from "../state/parts/pin.ts";
 import { snapshotText } from "../state/patches/format.ts";
@@ -302,12 +301,12 @@ export class ObjectState<T extends object = object> {
     const graph = this.#graph;
     const scope: Scope = { context, ended: false, state: graph, isReadOnly: true };
     const pin = graph.pin();
+    let hasWritten: (() => boolean) | undefined;
+    const onTransient = (name: unknown): void => {
+      if (isInMethodBody()) hasWritten ??= graph.links?.watchReader(name);
+    };
+    const proxies = new PinnedProxies(pin, { onTransient, mayWait: true });
     try {
-      let hasWritten: (() => boolean) | undefined;
-      const onTransient = (name: unknown): void => {
-        if (isInMethodBody()) hasWritten ??= graph.links?.watchReader(name);
-      };
-      const proxies = new PinnedProxies(pin, { onTransient, mayBeOutdated: isData });
       let value = this.#start(scope, proxies.proxyOf(graph.root.proxy) as object, method, args);
       // Only up to the first await: a later change may be another call's.
       if (hasWritten?.() === true) scope.failure ??= readOnlyError();
@@ -319,6 +318,7 @@ export class ObjectState<T extends object = object> {
       return failure(scope.builtIns?.restore() ?? thrown);
     } finally {
       scope.ended = true;
+      graph.dropOutdated(pin, proxies.outdated);
       graph.release(pin);
     }
   }

@@ -8,7 +8,7 @@ import { refuseLaterState } from "./calls/later-state.ts";
 import { ALL_KEYS, Overlap } from "./calls/overlap.ts";
 import { currentScope, resumedBy, type Scope } from "./calls/scope.ts";
 import { Audit, wantsAudits } from "./originals/audit.ts";
-import { type Copies, replaceAll } from "./originals/relinking.ts";
+import { isData, type Copies, replaceAll } from "./originals/relinking.ts";
 import type { TransientLinks } from "./originals/transient.ts";
 import { addsData, perform, undo } from "./parts/changes.ts";
 import { Mirrors, type NativeWrites, recordMirror, resetMirror } from "./parts/mirrors.ts";
@@ -87,7 +87,7 @@ export class Graph implements Tracker, WrittenState {
   /** The pin of the state after the last call that ended, which readers share. */
   #latestPin: Pin | null = null;
   /** The transient fields that the running call has emptied. */
-  #emptied: Set<unknown> | null = null;
+  #emptied: Pin["emptied"] = null;
   /** The readers that have assigned transient fields, until other code uses those. */
   #pinnedFields: Map<unknown, PinnedReader> | null = null;
   /** The parts by their ids, from the first `applyPatch` on. */
@@ -178,10 +178,10 @@ export class Graph implements Tracker, WrittenState {
     for (const pin of this.#pins) copy = pin.keep(part, copy);
   }
 
-  onEmptied(name: unknown): void {
+  onEmptied(name: unknown, empty: null | undefined): void {
     if (!this.isOpen) return;
-    (this.#emptied ??= new Set()).add(name);
-    for (const pin of this.#pins ?? []) (pin.emptied ??= new Set()).add(name);
+    (this.#emptied ??= new Map()).set(name, empty);
+    for (const pin of this.#pins ?? []) (pin.emptied ??= new Map()).set(name, empty);
   }
 
   /** Keeps the state of the calls that have ended, until `release`. */
@@ -263,6 +263,14 @@ export class Graph implements Tracker, WrittenState {
   setPinnedField(name: unknown, value: unknown, reader: PinnedReader): void {
     this.transient!.set(name, value);
     (this.#pinnedFields ??= new Map()).set(name, reader);
+  }
+
+  /** Empties the fields again into which this reader has put outdated data, unless another has used them since. */
+  dropOutdated(pin: Pin, assigned: ReadonlyMap<unknown, unknown> | null): void {
+    for (const [name, value] of assigned ?? []) {
+      const isUnused = this.#pinnedFields?.get(name)?.pin === pin && this.transient!.get(name) === value;
+      if (isUnused && isData(value)) this.transient!.set(name, pin.emptied!.get(name));
+    }
   }
 
   unpinField(name: unknown, pin: object | null): void {

@@ -7,7 +7,7 @@ const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTime
 
 class Shop {
   stock = 10;
-  cache: { free: number } | null = null;
+  cache: { free: number; offers: string[] } | null = null;
 
   async buy(delay: number): Promise<void> {
     this.stock--;
@@ -16,7 +16,7 @@ class Shop {
   }
   async free(delay: number): Promise<number> {
     await sleep(delay);
-    this.cache ??= { free: this.stock };
+    this.cache ??= { free: this.stock, offers: [] };
     return this.cache.free;
   }
   shelves = [{ id: "top", items: 0 }];
@@ -164,7 +164,7 @@ test("a stream and a long poll are woken through a field that each call empties"
 
 class Bell {
   hub: { waiters: (() => void)[] } | null = null;
-  slot: { wake: (() => void) | null } | null = null;
+  slot: { since: number; wake?: () => void } | null = null;
 
   async ring(delay: number): Promise<void> {
     for (const wake of this.hub?.waiters ?? []) wake();
@@ -172,15 +172,32 @@ class Bell {
     this.hub = this.slot = null;
     await sleep(delay);
   }
+  notes: string[] | null = null;
+
+  async clear(delay: number): Promise<void> {
+    this.notes = null;
+    await sleep(delay);
+  }
+  note(text: string): number | undefined {
+    return this.notes?.push(text);
+  }
+  async listen(delay: number): Promise<void> {
+    this.notes ??= [];
+    await sleep(delay);
+  }
   inList(): Promise<void> {
     return new Promise((wake) => (this.hub ??= { waiters: [] }).waiters.push(wake));
   }
   inSlot(): Promise<void> {
-    return new Promise((wake) => ((this.slot ??= { wake: null }).wake = wake));
+    return new Promise((wake) => ((this.slot ??= { since: 1 }).wake = wake));
   }
 }
 
-const bells = served(Bell, { shards: 1, transient: ["hub", "slot"], readOnly: ["inList", "inSlot"] });
+const bells = served(Bell, {
+  shards: 1,
+  transient: ["hub", "slot", "notes"],
+  readOnly: ["listen", "inList", "inSlot"],
+});
 
 test.each(["inList", "inSlot"] as const)(
   "a long poll is woken through an object around its waiter: %s",
@@ -199,6 +216,19 @@ test.each(["inList", "inSlot"] as const)(
       },
     ),
 );
+
+test("what a reader has assigned outlives it, once a call has used it", () =>
+  simulate({ keyspaces: { bells }, nodes: 1, seed: 1, faults: [] }, async ({ db, connect, sleep: pass }) => {
+    await db.bells.serve();
+    const [writer, reader] = [db.bells.get("a").call, (await connect()).bells.get("a").call];
+    const clearing = writer.clear(1000);
+    await pass(500);
+    const listening = reader.listen(2000);
+    await clearing;
+    expect(await writer.note("first")).toBe(1);
+    await listening;
+    expect(await writer.note("second")).toBe(2);
+  }));
 
 test("a reader may cache a list that has the methods of a map", () =>
   simulate(withFeeds, async ({ db }) => {

@@ -44,20 +44,13 @@ export function entriesOf(value: object): Iterable<readonly [key: unknown, value
   return Object.keys(value).map((key) => [key, Object.getOwnPropertyDescriptor(value, key)?.value]);
 }
 
-/**
- * Whether the value is plain data, which can be outdated. It is not if a reader may wait for the next call through it:
- * if it holds, at any depth, a function, a promise or an emitter, or has room for one in an empty collection or property.
- */
+/** Whether the value is plain data. A function, a promise or an instance may stand for work that goes on. */
 export function isData(value: unknown): boolean {
   const found = new Set([value]);
   for (const each of found) {
     if (!isObject(each) || each instanceof Date || partOf(each) !== undefined) continue;
-    const entries = isTransparent(each) ? [...entriesOf(each)] : [];
-    if (entries.length === 0) return false;
-    for (const [, inner] of entries) {
-      if (inner === null || inner === undefined) return false;
-      found.add(inner);
-    }
+    if (!isTransparent(each)) return false;
+    for (const [, inner] of entriesOf(each)) found.add(inner);
   }
   return true;
 }

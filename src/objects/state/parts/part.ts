@@ -28,7 +28,7 @@ export interface Tracker {
   /** Notes that a transient field is read, or was set. */
   useTransient(name: unknown): void;
   /** Notes that a transient field was set to null or undefined. */
-  onEmptied(name: unknown): void;
+  onEmptied(name: unknown, empty: null | undefined): void;
   /** Sets a transient field to a value that may hold the reader's proxies, as an index of stored objects does. */
   setPinnedField(name: unknown, value: unknown, reader: PinnedReader): void;
   /** Puts live proxies in the place of those, unless the field is about to be used under the same pin. */

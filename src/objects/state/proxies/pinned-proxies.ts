@@ -22,8 +22,8 @@ interface ReaderOptions {
   readonly onTransient?: (name: unknown) => void;
   /** Collects what is read. */
   readonly reads?: Slots;
-  /** Whether the reader keeps this value to itself, if a later call has emptied the field that it is put into. */
-  readonly mayBeOutdated?: (value: unknown) => boolean;
+  /** The reader may wait for the next call through what it assigns, so it shares even `outdated` values. */
+  readonly mayWait?: boolean;
 }
 
 export class PinnedProxies {
@@ -34,9 +34,9 @@ export class PinnedProxies {
   readonly #originals = new Map<unknown, object>();
   readonly #handler: ProxyHandler<object>;
   /** What this reader has put into transient fields that a later call has emptied. */
-  #ownFields: Map<unknown, unknown> | null = null;
+  outdated: Map<unknown, unknown> | null = null;
 
-  constructor(pin: Pin, { onTransient, reads, mayBeOutdated = () => true }: ReaderOptions = {}) {
+  constructor(pin: Pin, { onTransient, reads, mayWait = false }: ReaderOptions = {}) {
     this.#pin = pin;
     this.#reads = reads;
     const contents = (raw: object, key: unknown): object => this.#atKey(partOf(raw)!, key).raw;
@@ -46,7 +46,8 @@ export class PinnedProxies {
         if (part.isTransient(key)) {
           part.tracker.unpinField(key, pin);
           onTransient?.(key);
-          const fields = this.#ownFields?.has(key) === true ? this.#ownFields : part.tracker.transient!;
+          const fields =
+            !mayWait && this.outdated?.has(key) === true ? this.outdated : part.tracker.transient!;
           return this.proxyOf(fields.get(key));
         }
         if (key === IS_PINNED_ROOT) return part.id === 0;
@@ -66,12 +67,10 @@ export class PinnedProxies {
         const part = partOf(raw)!;
         if (!part.isTransient(key)) refuse();
         const live = this.#originals.get(value) ?? value;
-        if (pin.emptied?.has(key) === true && mayBeOutdated(live))
-          (this.#ownFields ??= new Map()).set(key, live);
-        else {
-          this.#ownFields?.delete(key);
+        const isOutdated = pin.emptied?.has(key) === true;
+        if (isOutdated) (this.outdated ??= new Map()).set(key, live);
+        if (mayWait || !isOutdated)
           part.tracker.setPinnedField(key, live, { pin, originals: this.#originals });
-        }
         return true;
       },
       defineProperty: refuse,
