@@ -412,8 +412,10 @@ export class Router {
     if (lane === undefined || lane.peer === to || lane.open === 0 || request.forwarded) return false;
     const now = this.#node.clock.now();
     lane.blockedAt ??= now;
-    if (now - lane.blockedAt > EARLIER_WRITES_TIMEOUT_MS + this.#node.roundTrips.to([lane.peer]))
-      return false;
+    const isOverdue =
+      now - lane.blockedAt > EARLIER_WRITES_TIMEOUT_MS + this.#node.roundTrips.to([lane.peer]);
+    // Unlike a former leader, a former proposer can still decide the writes that it has.
+    if (isOverdue && !this.#node.table().isPerKey(group)) return false;
     this.#park(request);
     return true;
   }

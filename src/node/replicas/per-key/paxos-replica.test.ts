@@ -205,6 +205,23 @@ test("a node that loses its replica answers the writes that it has proposed, onc
   for (const writes of asked) expect(story.answers(writes)).toEqual(upTo(writes.length));
 });
 
+test("writes at a new replica wait for those that its node has forwarded to a slow one", () => {
+  const story = new PaxosStory();
+  const alter = (replicas: number): unknown =>
+    story.admin("n1", { type: "keyspace-alter", name: "p", limits: {}, replicas });
+  alter(1);
+  story.pass(1000);
+  for (const name of NAMES) story.host(name).disk.setFaults({ syncLatency: { min: 150, max: 150 } });
+  const asked = NAMES.map((): ReturnType<Story["ask"]>[] => []);
+  for (const i of upTo(100))
+    story.cluster.scheduler.after(30 * i, () =>
+      NAMES.forEach((name, at) => asked[at]!.push(story.ask(name, `incr p:${name}`, { timeout: 20_000 }))),
+    );
+  expect(alter(3)).toMatchObject({ ok: true });
+  story.pass(3000);
+  for (const writes of asked) expect(story.answers(writes)).toEqual(upTo(100));
+});
+
 test("a shard is scanned and counted over several pages", () => {
   const story = new PaxosStory();
   story.onShard("n1", ".session-open");
