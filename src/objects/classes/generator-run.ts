@@ -46,8 +46,7 @@ export class GeneratorRun {
     this.#call = call;
     this.#mirrors = new Mirrors(call.definition, call.method);
     this.#pin = beforeWrite === null ? graph.pin() : null;
-    // A stream outlives many calls, and hears of them through transient fields.
-    this.#proxies = this.#pin && new PinnedProxies(this.#pin, { mayWait: true });
+    this.#proxies = this.#pin && new PinnedProxies(this.#pin);
     const onAdopted = (original: object, copy: Part): void => this.#originals.add(original, copy);
     const copyOf = (original: unknown): unknown => this.#originals.copyOf(original);
     this.#scope =

@@ -301,12 +301,11 @@ export class ObjectState<T extends object = object> {
     const graph = this.#graph;
     const scope: Scope = { context, ended: false, state: graph, isReadOnly: true };
     const pin = graph.pin();
-    let hasWritten: (() => boolean) | undefined;
-    const onTransient = (name: unknown): void => {
-      if (isInMethodBody()) hasWritten ??= graph.links?.watchReader(name);
-    };
-    const proxies = new PinnedProxies(pin, { onTransient, mayWait: true });
     try {
+      let hasWritten: (() => boolean) | undefined;
+      const proxies = new PinnedProxies(pin, (name) => {
+        if (isInMethodBody()) hasWritten ??= graph.links?.watchReader(name);
+      });
       let value = this.#start(scope, proxies.proxyOf(graph.root.proxy) as object, method, args);
       // Only up to the first await: a later change may be another call's.
       if (hasWritten?.() === true) scope.failure ??= readOnlyError();
@@ -318,7 +317,6 @@ export class ObjectState<T extends object = object> {
       return failure(scope.builtIns?.restore() ?? thrown);
     } finally {
       scope.ended = true;
-      graph.dropOutdated(pin, proxies.outdated);
       graph.release(pin);
     }
   }

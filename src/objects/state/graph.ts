@@ -1,5 +1,5 @@
 /** The parts of one state, with the log of the running call. SPEC.md has the invariants. */
-import { KvorumError } from "../../core/errors.ts";
+import type { KvorumError } from "../../core/errors.ts";
 import { oldRules, withoutBufferMarks } from "../compat/state/old-calls.ts";
 import { commitOldCall } from "../compat/state/old-writes.ts";
 import { admitsWrite, type WrittenState } from "./calls/outside-writes.ts";
@@ -7,8 +7,9 @@ import { timelessContext } from "./calls/call-context.ts";
 import { refuseLaterState } from "./calls/later-state.ts";
 import { ALL_KEYS, Overlap } from "./calls/overlap.ts";
 import { currentScope, resumedBy, type Scope } from "./calls/scope.ts";
+import { reportErasedWrite, reportOutdatedCache } from "./calls/warnings.ts";
 import { Audit, wantsAudits } from "./originals/audit.ts";
-import { isData, type Copies, replaceAll } from "./originals/relinking.ts";
+import { type Copies, replaceAll } from "./originals/relinking.ts";
 import type { TransientLinks } from "./originals/transient.ts";
 import { addsData, perform, undo } from "./parts/changes.ts";
 import { Mirrors, type NativeWrites, recordMirror, resetMirror } from "./parts/mirrors.ts";
@@ -89,7 +90,7 @@ export class Graph implements Tracker, WrittenState {
   /** The transient fields that the running call has emptied. */
   #emptied: Pin["emptied"] = null;
   /** The readers that have assigned transient fields, until other code uses those. */
-  #pinnedFields: Map<unknown, PinnedReader> | null = null;
+  #pinnedFields: Map<unknown, PinnedReader & { readonly scope: Scope | undefined }> | null = null;
   /** The parts by their ids, from the first `applyPatch` on. */
   #index: Map<number, Part> | null = null;
 
@@ -178,10 +179,10 @@ export class Graph implements Tracker, WrittenState {
     for (const pin of this.#pins) copy = pin.keep(part, copy);
   }
 
-  onEmptied(name: unknown, empty: null | undefined): void {
+  onEmptied(name: unknown): void {
     if (!this.isOpen) return;
-    (this.#emptied ??= new Map()).set(name, empty);
-    for (const pin of this.#pins ?? []) (pin.emptied ??= new Map()).set(name, empty);
+    (this.#emptied ??= new Set()).add(name);
+    for (const pin of this.#pins ?? []) (pin.emptied ??= new Set()).add(name);
   }
 
   /** Keeps the state of the calls that have ended, until `release`. */
@@ -261,21 +262,17 @@ export class Graph implements Tracker, WrittenState {
   }
 
   setPinnedField(name: unknown, value: unknown, reader: PinnedReader): void {
+    // `this.cache = this.cache || build()` must not cost a search of the cache.
+    if (this.transient!.get(name) === value) return;
     this.transient!.set(name, value);
-    (this.#pinnedFields ??= new Map()).set(name, reader);
-  }
-
-  /** Empties the fields again into which this reader has put outdated data, unless another has used them since. */
-  dropOutdated(pin: Pin, assigned: ReadonlyMap<unknown, unknown> | null): void {
-    for (const [name, value] of assigned ?? []) {
-      const isUnused = this.#pinnedFields?.get(name)?.pin === pin && this.transient!.get(name) === value;
-      if (isUnused && isData(value)) this.transient!.set(name, pin.emptied!.get(name));
-    }
+    (this.#pinnedFields ??= new Map()).set(name, { ...reader, scope: currentScope() });
+    if (value !== null && value !== undefined && reader.pin.emptied?.has(name) === true)
+      reportOutdatedCache(this.layout, name);
   }
 
   unpinField(name: unknown, pin: object | null): void {
     const reader = this.#pinnedFields?.get(name);
-    if (reader === undefined || reader.pin === pin) return;
+    if (reader === undefined || reader.pin === pin || reader.scope?.ended === false) return;
     this.#pinnedFields!.delete(name);
     replaceAll(this.transient!, name, reader.originals);
   }
@@ -497,18 +494,6 @@ export class Graph implements Tracker, WrittenState {
       if (part.references > 0) this.#index.set(part.id, part);
       else this.#index.delete(part.id);
   }
-}
-
-/** The classes whose writes after `erase()` have been reported. */
-const reported = new WeakSet<Layout>();
-
-/** Not refused, since `erase(); this.closed = true` is right although its write is not kept. */
-export function reportErasedWrite(layout: Layout, method: string | undefined): void {
-  if (reported.has(layout)) return;
-  reported.add(layout);
-  const problem = `What ${method === undefined ? "a generator" : `${method}()`} writes after erase() is erased too, when the call commits.`;
-  const hint = "If that is meant, call erase() last. To begin anew, reset the fields instead.";
-  layout.report?.(new KvorumError("bad-request", problem, hint));
 }
 
 const bytesOfNames = (names: readonly string[]): number => utf8Length(JSON.stringify(names));

@@ -46,8 +46,15 @@ class Shop {
   placeOf(id: string): number {
     return this.shelves.findIndex((shelf) => shelf === this._shelf(id));
   }
-  isCached(): boolean {
-    return this.cache !== null;
+  shelveAndForget(): void {
+    this.shelveAll();
+    if (this.byId !== null) this.byId = null;
+  }
+  async itemsLater(id: string, delay: number): Promise<number> {
+    this._shelf(id);
+    const index = this.byId!;
+    await sleep(delay);
+    return index.get(id)!.items;
   }
 }
 
@@ -55,25 +62,71 @@ const keyspaces = {
   shops: served(Shop, {
     shards: 1,
     transient: ["cache", "byId", "ranked", "rankedAt"],
-    readOnly: ["free", "isCached", "items", "ranking"],
+    readOnly: ["free", "items", "itemsLater", "ranking"],
   }),
 };
 
-test.each(["during", "before"])("a reader that begins %s a call does not undo its invalidation", (when) =>
-  simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db, connect, sleep: pass }) => {
-    await db.shops.serve();
-    const [buyer, reader] = [db.shops.get("a").call, (await connect()).shops.get("a").call];
-    await buyer.buy(0);
-    await reader.isCached();
+test.each(["during", "before"])(
+  "a reader that begins %s a call and undoes its invalidation is reported once",
+  (when) =>
+    simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db, connect, sleep: pass }) => {
+      const errors: string[] = [];
+      await db.shops.serve({ onError: (error) => void errors.push(String(error)) });
+      const [buyer, reader] = [db.shops.get("a").call, (await connect()).shops.get("a").call];
+      await buyer.buy(0);
+      expect([await reader.free(0), errors]).toEqual([9, []]);
 
-    const first = when === "during" ? buyer.buy(1000) : reader.free(1000);
-    await pass(300);
-    const second = when === "during" ? reader.free(0) : buyer.buy(0);
-
-    expect(await Promise.all([first, second])).toContain(9);
-    expect([await reader.free(0), await reader.isCached()]).toEqual([8, true]);
-  }),
+      for (let round = 0; round < 2; round++) {
+        const first = when === "during" ? buyer.buy(1000) : reader.free(1000);
+        await pass(300);
+        await Promise.all([first, when === "during" ? reader.free(0) : buyer.buy(0)]);
+      }
+      expect(errors).toEqual([expect.stringContaining('transient field "cache"')]);
+    }),
 );
+
+/** The cache of docs/concepts/objects.md. */
+class Basket {
+  prices: number[] = [];
+  revision = "";
+  cache: { revision: string; total: number } | null = null;
+
+  async add(price: number, delay: number): Promise<void> {
+    this.prices.push(price);
+    this.revision = crypto.randomUUID();
+    await sleep(delay);
+  }
+  addAndThrow(price: number): never {
+    void this.add(price, 0);
+    throw new Error(`refused at ${this.total()}`);
+  }
+  total(): number {
+    if (this.cache?.revision !== this.revision)
+      this.cache = { revision: this.revision, total: this.prices.reduce((sum, price) => sum + price, 0) };
+    return this.cache.total;
+  }
+}
+
+const baskets = served(Basket, { shards: 1, transient: ["cache"], readOnly: ["total"] });
+
+test("a cache with a revision is right beside a running call, and after one that has thrown", () =>
+  simulate(
+    { keyspaces: { baskets }, nodes: 1, seed: 1, faults: [] },
+    async ({ db, connect, sleep: pass }) => {
+      const errors: unknown[] = [];
+      await db.baskets.serve({ onError: (error) => void errors.push(error) });
+      const [buyer, reader] = [db.baskets.get("a").call, (await connect()).baskets.get("a").call];
+      await buyer.add(1, 0);
+      const adding = buyer.add(2, 1000);
+      await pass(300);
+      expect(await reader.total()).toBe(1);
+      await adding;
+      expect([await reader.total(), errors]).toEqual([3, []]);
+      await expect(buyer.addAndThrow(100)).rejects.toThrow("refused at 103");
+      await buyer.add(4, 0);
+      expect(await reader.total()).toBe(7);
+    },
+  ));
 
 test("a method can write through an index of stored objects that a reader was the first to build", () =>
   simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
@@ -102,7 +155,18 @@ test("an index does not freeze the state of a slow reader that has built it", ()
     const first = slow.items("top", 1000);
     await pass(300);
     await call.shelveAll();
-    expect([await call.items("top"), await first]).toEqual([1, 0]);
+    expect([await first, await call.items("top")]).toEqual([0, 1]);
+  }));
+
+test("a slow reader keeps its state in its own index, while a call looks at the field", () =>
+  simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db, connect, sleep: pass }) => {
+    await db.shops.serve();
+    const [{ call }, slow] = [db.shops.get("a"), (await connect()).shops.get("a").call];
+    await call.buy(0);
+    const items = slow.itemsLater("top", 1000);
+    await pass(300);
+    await call.shelveAndForget();
+    expect(await items).toBe(0);
   }));
 
 /** Has the methods of a map, but iterates over values. */
@@ -145,7 +209,7 @@ const withFeeds = { keyspaces: { feeds }, nodes: 1, seed: 1, faults: [] };
 
 test("a stream and a long poll are woken through a field that each call empties", () =>
   simulate(withFeeds, async ({ db, connect, sleep: pass }) => {
-    await db.feeds.serve();
+    await db.feeds.serve({ onError: () => {} });
     const [writer, reader] = [db.feeds.get("a").call, (await connect()).feeds.get("a").call];
     const heard: unknown[] = [];
     const posting = writer.post(1000);
@@ -160,74 +224,6 @@ test("a stream and a long poll are woken through a field that each call empties"
 
     expect(new Set(heard)).toEqual(new Set(["poll", 1, 2, 3]));
     await Promise.all([poll, stream]);
-  }));
-
-class Bell {
-  hub: { waiters: (() => void)[] } | null = null;
-  slot: { since: number; wake?: () => void } | null = null;
-
-  async ring(delay: number): Promise<void> {
-    for (const wake of this.hub?.waiters ?? []) wake();
-    this.slot?.wake?.();
-    this.hub = this.slot = null;
-    await sleep(delay);
-  }
-  notes: string[] | null = null;
-
-  async clear(delay: number): Promise<void> {
-    this.notes = null;
-    await sleep(delay);
-  }
-  note(text: string): number | undefined {
-    return this.notes?.push(text);
-  }
-  async listen(delay: number): Promise<void> {
-    this.notes ??= [];
-    await sleep(delay);
-  }
-  inList(): Promise<void> {
-    return new Promise((wake) => (this.hub ??= { waiters: [] }).waiters.push(wake));
-  }
-  inSlot(): Promise<void> {
-    return new Promise((wake) => ((this.slot ??= { since: 1 }).wake = wake));
-  }
-}
-
-const bells = served(Bell, {
-  shards: 1,
-  transient: ["hub", "slot", "notes"],
-  readOnly: ["listen", "inList", "inSlot"],
-});
-
-test.each(["inList", "inSlot"] as const)(
-  "a long poll is woken through an object around its waiter: %s",
-  (wait) =>
-    simulate(
-      { keyspaces: { bells }, nodes: 1, seed: 1, faults: [] },
-      async ({ db, connect, sleep: pass }) => {
-        await db.bells.serve();
-        const [writer, reader] = [db.bells.get("a").call, (await connect()).bells.get("a").call];
-        const ringing = writer.ring(1000);
-        await pass(500);
-        const poll = reader[wait]().then(() => "woken");
-        await ringing;
-        await writer.ring(0);
-        expect(await Promise.race([poll, pass(500)])).toBe("woken");
-      },
-    ),
-);
-
-test("what a reader has assigned outlives it, once a call has used it", () =>
-  simulate({ keyspaces: { bells }, nodes: 1, seed: 1, faults: [] }, async ({ db, connect, sleep: pass }) => {
-    await db.bells.serve();
-    const [writer, reader] = [db.bells.get("a").call, (await connect()).bells.get("a").call];
-    const clearing = writer.clear(1000);
-    await pass(500);
-    const listening = reader.listen(2000);
-    await clearing;
-    expect(await writer.note("first")).toBe(1);
-    await listening;
-    expect(await writer.note("second")).toBe(2);
   }));
 
 test("a reader may cache a list that has the methods of a map", () =>

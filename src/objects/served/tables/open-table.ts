@@ -12,7 +12,7 @@ import { PAGER, type Positions } from "../../classes/page.ts";
 import type { Table, TableEntry, TableRange, TableRows } from "../../classes/table.ts";
 import { currentScope } from "../../state/calls/scope.ts";
 import { refusal } from "../../state/errors.ts";
-import { reportErasedWrite } from "../../state/graph.ts";
+import { reportErasedWrite } from "../../state/calls/warnings.ts";
 import { addedKey, decodeRow, named, type Text } from "./catalog.ts";
 import { contentsOf } from "./contents.ts";
 import { MAX_ROWS, type TableDraft } from "./draft.ts";

@@ -131,7 +131,7 @@ export class Snapshot {
     const onTransient = (field: unknown): void => {
       computation.isVolatile ||= !isTable(this.#graph.transient!.get(field));
     };
-    const proxies = new PinnedProxies(this.#pin, { onTransient, reads: computation.slots });
+    const proxies = new PinnedProxies(this.#pin, onTransient, computation.slots);
     const { tableDraft: tables } = run;
     tables?.pin(this.#revision);
     let waiting: Outcome | undefined;

@@ -44,17 +44,6 @@ export function entriesOf(value: object): Iterable<readonly [key: unknown, value
   return Object.keys(value).map((key) => [key, Object.getOwnPropertyDescriptor(value, key)?.value]);
 }
 
-/** Whether the value is plain data. A function, a promise or an instance may stand for work that goes on. */
-export function isData(value: unknown): boolean {
-  const found = new Set([value]);
-  for (const each of found) {
-    if (!isObject(each) || each instanceof Date || partOf(each) !== undefined) continue;
-    if (!isTransparent(each)) return false;
-    for (const [, inner] of entriesOf(each)) found.add(inner);
-  }
-  return true;
-}
-
 export function markShared(value: unknown): void {
   if (isObject(value)) shared.add(value);
 }

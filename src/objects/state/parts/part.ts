@@ -28,15 +28,15 @@ export interface Tracker {
   /** Notes that a transient field is read, or was set. */
   useTransient(name: unknown): void;
   /** Notes that a transient field was set to null or undefined. */
-  onEmptied(name: unknown, empty: null | undefined): void;
+  onEmptied(name: unknown): void;
   /** Sets a transient field to a value that may hold the reader's proxies, as an index of stored objects does. */
   setPinnedField(name: unknown, value: unknown, reader: PinnedReader): void;
-  /** Puts live proxies in the place of those, unless the field is about to be used under the same pin. */
+  /** Puts live proxies in their place, unless that reader still runs, or the next user has the same pin. */
   unpinField(name: unknown, pin: object | null): void;
 }
 
 export interface PinnedReader {
-  readonly pin: object;
+  readonly pin: { readonly emptied: ReadonlySet<unknown> | null };
   /** The live proxies by the pinned ones. */
   readonly originals: ReadonlyMap<unknown, object>;
 }

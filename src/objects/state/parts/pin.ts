@@ -6,12 +6,12 @@ export class Pin {
   /** How many have yet to release it. */
   users = 0;
   /** The transient fields that later calls have emptied. Its readers would fill them from a state that is gone. */
-  emptied: Map<unknown, null | undefined> | null;
+  emptied: Set<unknown> | null;
   readonly #copies = new Map<Part, Part>();
 
   /** `open`: the changes of the running call, which the pin leaves out. */
   constructor(open: readonly Change[], emptied: Pin["emptied"]) {
-    this.emptied = emptied && new Map(emptied);
+    this.emptied = emptied && new Set(emptied);
     // Undone on copies, since the running method may be iterating over the parts themselves.
     const changes = open.map((change) => {
       const { part, ranks } = change;

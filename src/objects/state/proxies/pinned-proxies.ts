@@ -18,14 +18,6 @@ function refuse(): never {
   throw readOnlyError();
 }
 
-interface ReaderOptions {
-  readonly onTransient?: (name: unknown) => void;
-  /** Collects what is read. */
-  readonly reads?: Slots;
-  /** The reader may wait for the next call through what it assigns, so it shares even `outdated` values. */
-  readonly mayWait?: boolean;
-}
-
 export class PinnedProxies {
   readonly #pin: Pin;
   readonly #reads: Slots | undefined;
@@ -33,10 +25,9 @@ export class PinnedProxies {
   /** The live proxies by the pinned ones, for objects that are used as keys. */
   readonly #originals = new Map<unknown, object>();
   readonly #handler: ProxyHandler<object>;
-  /** What this reader has put into transient fields that a later call has emptied. */
-  outdated: Map<unknown, unknown> | null = null;
 
-  constructor(pin: Pin, { onTransient, reads, mayWait = false }: ReaderOptions = {}) {
+  /** `reads` collects what is read. */
+  constructor(pin: Pin, onTransient?: (name: unknown) => void, reads?: Slots) {
     this.#pin = pin;
     this.#reads = reads;
     const contents = (raw: object, key: unknown): object => this.#atKey(partOf(raw)!, key).raw;
@@ -46,9 +37,7 @@ export class PinnedProxies {
         if (part.isTransient(key)) {
           part.tracker.unpinField(key, pin);
           onTransient?.(key);
-          const fields =
-            !mayWait && this.outdated?.has(key) === true ? this.outdated : part.tracker.transient!;
-          return this.proxyOf(fields.get(key));
+          return this.proxyOf(part.tracker.transient!.get(key));
         }
         if (key === IS_PINNED_ROOT) return part.id === 0;
         const then = this.#atKey(part, key).raw;
@@ -67,10 +56,7 @@ export class PinnedProxies {
         const part = partOf(raw)!;
         if (!part.isTransient(key)) refuse();
         const live = this.#originals.get(value) ?? value;
-        const isOutdated = pin.emptied?.has(key) === true;
-        if (isOutdated) (this.outdated ??= new Map()).set(key, live);
-        if (mayWait || !isOutdated)
-          part.tracker.setPinnedField(key, live, { pin, originals: this.#originals });
+        part.tracker.setPinnedField(key, live, { pin, originals: this.#originals });
         return true;
       },
       defineProperty: refuse,

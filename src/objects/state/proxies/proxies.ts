@@ -188,7 +188,7 @@ function setTransient(raw: object, key: unknown, value: unknown): boolean {
   if (isTable(value) || isTable(root.tracker.transient!.get(key)))
     throw unstorable("Only the constructor assigns a table. To empty one, use clear().", [key as string]);
   root.tracker.transient!.set(key, value);
-  if (value === null || value === undefined) root.tracker.onEmptied(key, value);
+  if (value === null || value === undefined) root.tracker.onEmptied(key);
   root.tracker.useTransient(key);
   return true;
 }

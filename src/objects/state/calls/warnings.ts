@@ -1,0 +1,29 @@
+/** Reports, once for each class, code that is probably wrong but cannot be refused. */
+import { KvorumError } from "../../../core/errors.ts";
+import type { WrittenState } from "./outside-writes.ts";
+
+type Reporter = Pick<WrittenState, "report">;
+
+const erasing = new WeakSet<Reporter>();
+const caching = new WeakSet<Reporter>();
+
+function reportOnce(reported: WeakSet<Reporter>, layout: Reporter, problem: string, hint: string): void {
+  if (reported.has(layout)) return;
+  reported.add(layout);
+  layout.report?.(new KvorumError("bad-request", problem, hint));
+}
+
+/** Not refused, since `erase(); this.closed = true` is right although its write is not kept. */
+export function reportErasedWrite(layout: Reporter, method: string | undefined): void {
+  const problem = `What ${method === undefined ? "a generator" : `${method}()`} writes after erase() is erased too, when the call commits.`;
+  const hint = "If that is meant, call erase() last. To begin anew, reset the fields instead.";
+  reportOnce(erasing, layout, problem, hint);
+}
+
+/** Not taken back, since the field may as well hold waiters, a buffer, or data from outside. */
+export function reportOutdatedCache(layout: Reporter, field: unknown): void {
+  const problem = `A view or read-only method has filled the transient field "${String(field)}" without seeing the call that emptied it.`;
+  const hint =
+    "If it caches stored fields, it is now outdated. Keep a stored revision with the cache, and compare that.";
+  reportOnce(caching, layout, problem, hint);
+}
