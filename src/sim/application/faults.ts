@@ -69,7 +69,7 @@ const MEAN_WAIT_MS: Millis = 1_000;
 /** The longest time after a fault has begun in which no other begins. */
 const MAX_RESPITE_MS: Millis = 1_000;
 /** The faults under way end within this time, and a failover after them. */
-export const RECOVERY_MS: Millis = 12_000;
+const RECOVERY_MS: Millis = 12_000;
 
 export class ApplicationFaults {
   /** The faults so far, such as `1.204 s: kill for 830 ms, process worker`. */
@@ -83,7 +83,6 @@ export class ApplicationFaults {
   readonly #visitors: WithLine[] = [];
   /** The processes and visitors with a drawn fault, and the events that end these. */
   readonly #ends = new Map<Victim, ScheduledEvent>();
-  readonly #killed = new Set<Faultable>();
   #next: ScheduledEvent | null = null;
   #turnsLeft = Infinity;
   #strikes = 0;
@@ -161,9 +160,16 @@ export class ApplicationFaults {
     this.#suspendedUntil = Math.max(this.#suspendedUntil, this.#application.elapsed + duration + RECOVERY_MS);
   }
 
-  /** Whether a process that a drawn fault has killed is yet to start again. */
-  get isRestarting(): boolean {
-    return [...this.#killed].some(({ hasReturned }) => !hasReturned);
+  /** Lets the clocks jump. A process that is starting would time out, so where any may crash, it starts anew after that. */
+  skip(duration: Millis): void {
+    const mayCrash = this.#kinds.includes("process-crashes") && !this.#isHealed;
+    // The test's own faults stay as they are.
+    const starting = (mayCrash ? this.#processes : []).filter(
+      (process) => !process.hasReturned && (process.isHealthy || this.#ends.has(process)),
+    );
+    for (const process of starting) process.kill();
+    this.#application.cluster.scheduler.skip(duration);
+    for (const process of starting) this.#restore(process);
   }
 
   #arm(): void {
@@ -228,7 +234,6 @@ export class ApplicationFaults {
   }
 
   #strikeProcess(fault: ProcessFault, process: Faultable): void {
-    if (fault === "kill") this.#killed.add(process);
     this.#forAWhile(fault, process, `process ${process.name}`, () => process[fault]());
   }
 

@@ -47,8 +47,7 @@ export async function runWithSeed<K extends Keyspaces>(
   scheduler.after(timeLimit / 2, () => stage.faults.heal());
   await application.runUntil(() => stage.isReady, limit);
   stage.begin(test);
-  for (let granted = -1; granted < stage.recoveryMs && !stage.hasEnded;)
-    await application.runUntil(() => stage.hasEnded, limit + (granted = stage.recoveryMs));
+  await application.runUntil(() => stage.hasEnded, limit);
   const pending =
     stage.hasEnded || application.failure !== null ? null : [...stage.pending(), ...lastingPauses];
   if (pending !== null) application.fail("The test hangs");

@@ -287,13 +287,13 @@ test("fastForward moves the clocks of processes and nodes alike, beyond timeLimi
   });
 });
 
-test("fastForward lets killed processes start again before the clocks jump, beyond timeLimit", async () => {
-  const options = { ...CALM, faults: ["process-crashes"], seeds: 3, timeLimit: 16_000 } as const;
+test("fastForward fails no process that is starting, where processes may crash", async () => {
+  const options = { ...CALM, faults: ["process-crashes"], seeds: 1, timeLimit: 16_000 } as const;
   await simulate(options, async ({ spawn, fastForward }) => {
     for (const name of ["first", "second"])
       spawn(name, async (db) => {
-        // A start that takes a second, with a call under way all the time.
-        for (const end = Date.now() + 1000; Date.now() < end;) await db.hits.increment(name);
+        // A start that lasts into the jump, with a call under way all the time.
+        for (const end = Date.now() + 2500; Date.now() < end;) await db.hits.increment(name);
       });
     const end = Date.now() + 600_000;
     await fastForward(600_000);
@@ -301,9 +301,15 @@ test("fastForward lets killed processes start again before the clocks jump, beyo
   });
 });
 
-test("with faults that kill no process, fastForward jumps after two seconds", () =>
-  simulate({ ...CALM, faults: ["lost-replies"], seeds: 1 }, async ({ fastForward, sleep }) => {
-    const start = Date.now();
-    const [wokeAt] = await Promise.all([sleep(3000).then(() => Date.now()), fastForward(600_000)]);
-    expect(wokeAt - start).toBeCloseTo(592_000, -2);
-  }));
+test("fastForward jumps after two seconds, also beside a killed process whose function never returns", () =>
+  simulate(
+    { ...CALM, faults: ["process-crashes"], seeds: 1 },
+    async ({ fastForward, sleep, spawn, until }) => {
+      let starts = 0;
+      spawn("worker", () => new Promise(() => void starts++));
+      await until("the worker has been killed", () => starts > 1);
+      const start = Date.now();
+      const [wokeAt] = await Promise.all([sleep(3000).then(() => Date.now()), fastForward(600_000)]);
+      expect(wokeAt - start).toBeCloseTo(592_000, -2);
+    },
+  ));

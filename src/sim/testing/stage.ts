@@ -5,7 +5,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { AppType } from "../../objects/gateway/protocol/app.ts";
 import { Application } from "../application/application.ts";
 import type { FaultKind } from "../application/fault-kinds.ts";
-import { ApplicationFaults, RECOVERY_MS } from "../application/faults.ts";
+import { ApplicationFaults } from "../application/faults.ts";
 import { currentRuntime } from "../application/globals.ts";
 import { Incarnation } from "../application/incarnation.ts";
 import { ApplicationProcess, type ProcessSetup } from "../application/process.ts";
@@ -41,9 +41,6 @@ const VISIT_OPTIONS: OptionNames<VisitOptions> = {
 /** The ends of a `fastForward` are simulated: first open calls end, and last the processes catch up on what is due. */
 const BEFORE_SKIP_MS = 2_000;
 const AFTER_SKIP_MS = 8_000;
-const RESTART_POLL_MS = 100;
-/** Waiting for killed processes never shortens a jump below this, since a test may rely on it to end a lease. */
-const MIN_SKIP_MS = 60_000;
 
 export class Stage<K extends Keyspaces> {
   readonly application: Application;
@@ -60,7 +57,6 @@ export class Stage<K extends Keyspaces> {
   #clients = 0;
   #db: Database<K> | null = null;
   #hasEnded = false;
-  #recoveryMs = 0;
 
   /** Begins to create the keyspaces. */
   constructor(cluster: SimulatedCluster, { seed, client, faults, nemesis }: StageOptions<K>) {
@@ -79,11 +75,6 @@ export class Stage<K extends Keyspaces> {
 
   get hasEnded(): boolean {
     return this.#hasEnded;
-  }
-
-  /** For how long `fastForward` has waited for killed processes, which does not count towards the time limit. */
-  get recoveryMs(): number {
-    return this.#recoveryMs;
   }
 
   /** Starts the faults and the test, if the stage is ready. */
@@ -141,18 +132,11 @@ export class Stage<K extends Keyspaces> {
   async #fastForward(milliseconds: number): Promise<void> {
     if (!Number.isFinite(milliseconds) || milliseconds < 0)
       throw new KvorumError("bad-request", `fastForward takes milliseconds from 0, not ${milliseconds}.`);
-    const left = milliseconds - BEFORE_SKIP_MS - AFTER_SKIP_MS;
-    if (left <= 0) return this.#sleep(milliseconds);
+    const skipped = milliseconds - BEFORE_SKIP_MS - AFTER_SKIP_MS;
+    if (skipped <= 0) return this.#sleep(milliseconds);
     this.faults.suspend();
     await this.#sleep(BEFORE_SKIP_MS);
-    // A process that is starting again would fail if the clocks jumped beyond its timeouts.
-    const most = Math.min(left - MIN_SKIP_MS, RECOVERY_MS - BEFORE_SKIP_MS);
-    let recovery = 0;
-    for (; recovery < most && this.faults.isRestarting; recovery += RESTART_POLL_MS) {
-      this.#recoveryMs += RESTART_POLL_MS;
-      await this.#sleep(RESTART_POLL_MS);
-    }
-    this.application.cluster.scheduler.skip(left - recovery);
+    this.faults.skip(skipped);
     await this.#sleep(AFTER_SKIP_MS);
   }
 

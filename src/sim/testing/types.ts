@@ -79,8 +79,7 @@ export interface Simulation<K extends Keyspaces> {
   sleep(milliseconds: number): Promise<void>;
   /**
    * Like `sleep`, but all clocks jump over all but ten seconds of the time, as if every machine had been paused. What
-   * has become due runs once after the jump, and leases run out. Drawn faults end before a jump of over a minute,
-   * for which it simulates up to ten more seconds. Neither those nor the jump count towards `timeLimit`.
+   * has become due runs once after the jump, and leases run out. The jump does not count towards `timeLimit`.
    */
   fastForward(milliseconds: number): Promise<void>;
   /** Ends all drawn faults for good, and resolves when all nodes serve. */
