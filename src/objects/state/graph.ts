@@ -272,7 +272,9 @@ export class Graph implements Tracker, WrittenState {
 
   unpinField(name: unknown, pin: object | null): void {
     const reader = this.#pinnedFields?.get(name);
-    if (reader === undefined || reader.pin === pin || reader.scope?.ended === false) return;
+    if (reader === undefined || reader.scope?.ended === false) return;
+    // Another reader needs live proxies only if the pinned ones show an earlier state.
+    if (pin !== null && (reader.pin === pin || !reader.pin.isBehind)) return;
     this.#pinnedFields!.delete(name);
     replaceAll(this.transient!, name, reader.originals);
   }

@@ -31,12 +31,12 @@ export interface Tracker {
   onEmptied(name: unknown): void;
   /** Sets a transient field to a value that may hold the reader's proxies, as an index of stored objects does. */
   setPinnedField(name: unknown, value: unknown, reader: PinnedReader): void;
-  /** Puts live proxies in their place, unless that reader still runs, or the next user has the same pin. */
+  /** Puts live proxies in their place once that reader has ended. `pin` is that of the next user, or null for a method. */
   unpinField(name: unknown, pin: object | null): void;
 }
 
 export interface PinnedReader {
-  readonly pin: { readonly emptied: ReadonlySet<unknown> | null };
+  readonly pin: { readonly emptied: ReadonlySet<unknown> | null; readonly isBehind: boolean };
   /** The live proxies by the pinned ones. */
   readonly originals: ReadonlyMap<unknown, object>;
 }

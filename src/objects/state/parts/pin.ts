@@ -27,6 +27,10 @@ export class Pin {
     undo(changes);
   }
 
+  get isBehind(): boolean {
+    return this.#copies.size > 0;
+  }
+
   /** Called before the part changes. Returns `shared`, or else any copy that it made, for the next pin. */
   keep(part: Part, shared?: Part): Part | undefined {
     if (this.#copies.has(part)) return shared;
