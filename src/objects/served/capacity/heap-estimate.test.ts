@@ -118,7 +118,7 @@ test("loads are judged by the objects so far, and not by the program's data", ()
   expect(loadsThatFit(after([60, 0], [61, 800]), 61 * MIB, 800)).toBeCloseTo((39 / 8) * 100);
 });
 
-test("beside the program's data, a fifth more timers may await", () => {
+test("if the program's data takes over a third of the heap, up to a fifth more timers may await", () => {
   const timers = (used: number): number => timersThatFit(after([used, 0]), used * MIB);
-  expect([timers(5), timers(50), timers(80)]).toEqual([200, 120, 48]);
+  expect([timers(5), timers(33), timers(50), timers(80)]).toEqual([190, 134, 120, 48]);
 });

@@ -128,8 +128,9 @@ export function loadsThatFit(estimate: HeapEstimate, used: number, loaded: numbe
   return (estimate.limit - used) / 8 / each;
 }
 
-/** How many timers may await before any has shown what it needs. The program's own data takes little of their room. */
+/** How many timers may await before any has shown what it needs. A program with much data of its own gets a few more. */
 export function timersThatFit(estimate: HeapEstimate, used: number): number {
   const free = estimate.limit - used;
-  return (free + Math.min(free / 5, bytesOfProgram(estimate))) / TIMER_BYTES;
+  const beyondAThird = Math.max(0, bytesOfProgram(estimate) - estimate.limit / 3);
+  return (free + Math.min(free / 5, beyondAThird)) / TIMER_BYTES;
 }

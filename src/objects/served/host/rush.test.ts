@@ -131,6 +131,26 @@ test("bulk work makes no page's call expire that the object has time for", () =>
     await Promise.all(workers);
   }));
 
+test("a backlog of bulk work makes no page's call expire in a burst that needs most of the timeout", () =>
+  simulate(world, async ({ db, spawn, visit, sleep: pass }) => {
+    const server = spawn("server", async (own) => {
+      await own.shows.serve();
+      return gateway(own, { authenticate, objects, callTimeout: 7000 });
+    });
+    await server.ready();
+    const { call } = db.shows.get("gala", { timeout: 20_000 });
+    const pages = times(2 * PAGES, (at) =>
+      visit(`buyer ${at}`, server, { token: `${at}` }).page.shows.get("gala"),
+    );
+    await Promise.all(pages.map((show) => show.call.book()));
+    await call.setStep(100);
+    const backlog = times(2 * PAGES, () => call.book());
+    await pass(200);
+    const calls = await Promise.allSettled([...pages.map((show) => show.call.book()), ...backlog]);
+
+    expect(calls.filter(({ status }) => status === "rejected")).toEqual([]);
+  }));
+
 test("calls keep up beside a backlog of slow timers", () =>
   simulate(world, async ({ db, sleep: pass }) => {
     await db.shows.serve();

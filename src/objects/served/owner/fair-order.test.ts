@@ -27,7 +27,7 @@ function play(events: string, now = 30): { queue: Task[]; started: string } {
       order.giveTurn(queue, now);
       const task = queue.shift()!;
       if (id === "!") continue;
-      order.onStart(task);
+      order.onStart(task, now);
       started += task.id;
     }
   }
@@ -51,7 +51,7 @@ test.each([
 });
 
 test("pages that have waited for a third of their timeout let one call pass for every four", () => {
-  expect(play(`wwwwwwABCDEFGHIJKL${"-".repeat(18)}`, 90).started).toMatch(/^ww[A-L]{8}w[A-L]{4}www$/);
+  expect(play(`wwwwwwABCDEFGHIJKL${"-".repeat(18)}`, 60).started).toMatch(/^ww[A-L]{8}w[A-L]{4}www$/);
 });
 
 test.each([

@@ -15,6 +15,8 @@ const WORK_PER_PAGE = 2;
 /** Once a page's call has waited for this share of its timeout, far less work passes it, or it might expire. */
 const YIELDING_SHARE = 1 / 3;
 const WORK_PER_LATE_PAGE = 1 / 4;
+/** None passes if the last page's call will have waited for this share of its timeout even so. */
+const STOPPING_SHARE = 0.8;
 
 /** Where calls expire anyway, one with less than this share of its timeout left would be answered too late. */
 const SPARE_SHARE = 0.1;
@@ -32,8 +34,8 @@ const isOf =
   (task: Task): task is CallTask =>
     task.kind === "call" && groupOf(task) === group;
 
-const isLate = ({ receivedAt, deadline }: CallTask, now: Millis): boolean =>
-  now - receivedAt >= YIELDING_SHARE * (deadline - receivedAt);
+const hasWaited = (share: number, { receivedAt, deadline }: CallTask, now: Millis): boolean =>
+  now - receivedAt >= share * (deadline - receivedAt);
 
 export class FairOrder {
   /** By origin, the round of the latest call. */
@@ -43,6 +45,9 @@ export class FairOrder {
   #share = WORK_PER_PAGE;
   #ahead = 0;
   #hasExpired = false;
+  /** When the latest task started, if it is a page's call, and how long the previous such call took. */
+  #pageSince: Millis | null = null;
+  #pageMs = 0;
 
   /** Whether the call would pass another one. */
   passes(queue: readonly Task[], task: CallTask): boolean {
@@ -72,7 +77,9 @@ export class FairOrder {
     queue.unshift(moved);
   }
 
-  onStart(task: Task): void {
+  onStart(task: Task, now: Millis): void {
+    if (this.#pageSince !== null) this.#pageMs = now - this.#pageSince;
+    this.#pageSince = isOf("pages")(task) ? now : null;
     if (task.kind !== "call") return;
     const ahead = this.#ahead + (groupOf(task) === "pages" ? -this.#share : 1);
     this.#ahead = Math.max(0, Math.min(WORK_PER_PAGE, ahead));
@@ -81,9 +88,15 @@ export class FairOrder {
   /** The program's call that passes this one, if any. */
   #workBefore(call: CallTask, queue: readonly Task[], now: Millis): CallTask | undefined {
     if (groupOf(call) === "program") return undefined;
-    this.#share = this.#hasExpired || !isLate(call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
+    this.#share =
+      this.#hasExpired || !hasWaited(YIELDING_SHARE, call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
     if (this.#ahead >= this.#share) return undefined;
-    return queue.find((task): task is CallTask => isOf("program")(task) && task.receivedAt < call.receivedAt);
+    const work = queue.find(
+      (task): task is CallTask => isOf("program")(task) && task.receivedAt < call.receivedAt,
+    );
+    if (work === undefined || this.#hasExpired) return work;
+    const pages = queue.filter(isOf("pages"));
+    return hasWaited(STOPPING_SHARE, pages.at(-1)!, now + pages.length * this.#pageMs) ? undefined : work;
   }
 
   #roundOf(queue: readonly Task[], task: CallTask): number {

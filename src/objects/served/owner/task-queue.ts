@@ -127,7 +127,7 @@ export class TaskQueue {
   /** Takes out a waiting task in order to start it. */
   take(at: number): Task {
     const task = at === 0 ? this.waiting.shift()! : this.waiting.splice(at, 1)[0]!;
-    this.#order?.onStart(task);
+    this.#order?.onStart(task, this.#now);
     if (task.kind === "timer") this.#timersEndAt ??= endOfTimers(this.waiting, this.#now);
     else this.#timersEndAt = null;
     return task;
