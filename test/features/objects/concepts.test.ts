@@ -15,7 +15,7 @@ test("every code block of the concepts page is in this file", () => {
   const page = readFileSync(new URL("../../../docs/concepts/objects.md", import.meta.url), "utf8");
   const here = plain(readFileSync(new URL(import.meta.url), "utf8"));
   const blocks = [...page.matchAll(/^```ts\n([^]*?)^```/gm)].map(([, block]) => plain(block!));
-  expect(blocks).toHaveLength(5);
+  expect(blocks).toHaveLength(6);
   expect(blocks.filter((block) => !here.includes(block))).toEqual([]);
 });
 
@@ -87,6 +87,24 @@ const carts = served(Cart, {
   transient: ["lookups"],
 });
 
+class Basket {
+  prices: number[] = [];
+  revision = "";
+  cache: { revision: string; total: number } | null = null; // transient
+
+  add(price: number) {
+    this.prices.push(price);
+    this.revision = crypto.randomUUID(); // unlike a counter, it is not repeated after a call has thrown
+  }
+  total() {
+    if (this.cache?.revision !== this.revision)
+      this.cache = { revision: this.revision, total: this.prices.reduce((sum, price) => sum + price, 0) };
+    return this.cache.total;
+  }
+}
+
+const baskets = served(Basket, { readOnly: ["total"], transient: ["cache"] });
+
 test("examples of served and replicated objects, class options, a schema and a migration", async () => {
   const environment = await createTestEnvironment();
   onTestFinished(() => environment.close());
@@ -106,10 +124,13 @@ test("examples of served and replicated objects, class options, a schema and a m
   }
   await server.drain();
 
-  const shop = await environment.connect({ keyspaces: { carts } });
+  const shop = await environment.connect({ keyspaces: { carts, baskets } });
   await shop.carts.serve({ dependencies: [new Map([["tea", 300]])] });
   await shop.carts.get("ada").call.add("tea");
   expect(await shop.carts.get("ada").call.list()).toStrictEqual([Object.assign(new Line(), { cents: 300 })]);
+  await shop.baskets.serve();
+  const { call: basket } = shop.baskets.get("ada");
+  expect([await basket.total(), await basket.add(300).then(() => basket.total())]).toEqual([0, 300]);
 
   const next = await environment.connect({ keyspaces: { auctions: checked, sealed: lots } });
   const copy = await next.auctions.open("lamp");
