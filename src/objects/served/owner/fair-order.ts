@@ -15,7 +15,7 @@ const WORK_PER_PAGE = 2;
 /** Once a page's call has waited for this share of its timeout, far less work passes it, or it might expire. */
 const YIELDING_SHARE = 1 / 3;
 const WORK_PER_LATE_PAGE = 1 / 4;
-/** None passes if the last page's call will have waited for this share of its timeout even so. */
+/** No work passes if the pages alone will make the last of them wait for this share of its timeout. */
 const STOPPING_SHARE = 0.8;
 
 /** Where calls expire anyway, one with less than this share of its timeout left would be answered too late. */
