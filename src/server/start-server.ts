@@ -185,6 +185,7 @@ export async function startServer(
       fatal,
     );
     undo.push(() => new Promise((done) => node.close(done)));
+    usage.onStarted();
     undo.push(noteTime(node, world));
     const history = recordHistory(node, lag);
     undo.push(async () => history.stop());

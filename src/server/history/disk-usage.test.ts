@@ -19,3 +19,15 @@ test("a table counts once while a checkpoint links it", async () => {
   });
   await expect.poll(() => usage.bytes()).toBe(512 * statSync(table).blocks);
 });
+
+test("a directory with many files is measured as soon as the node has started", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "kvorum-usage-"));
+  for (let file = 0; file < 510; file++) writeFileSync(join(folder, `${file}`), "");
+  const usage = watchDiskUsage(folder, SILENT);
+  onTestFinished(() => {
+    usage.stop();
+    rmSync(folder, { recursive: true });
+  });
+  usage.onStarted();
+  await expect.poll(() => usage.bytes(), { timeout: 8000 }).toBe(0);
+});

@@ -1,7 +1,6 @@
 /** How much of the disk a data directory takes. */
 import { lstat, readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "../../core/world.ts";
 import { isHeldByOthers } from "../../io/world/platform/files.ts";
 import { volumeOf } from "../../io/world/platform/volume.ts";
@@ -9,8 +8,8 @@ import { volumeOf } from "../../io/world/platform/volume.ts";
 const MIN_PAUSE_MS = 20_000;
 /** So that walking takes the same small share of a core in a directory of any size. */
 const PAUSE_PER_FILE_MS = 100;
-/** The first walk pauses after so many files, because a long one would slow the node's start. */
-const START = { files: 500, pauseMs: 10_000 };
+/** After so many files, a walk waits until the node has started, which it would slow down. */
+const FILES_DURING_START = 500;
 const BLOCK_BYTES = 512;
 /** Holds the directories of the machine's other nodes. */
 const OTHER_NODES = "processes";
@@ -23,6 +22,7 @@ const EXPECTED: ReadonlySet<unknown> = new Set(["ENOENT", "EACCES"]);
 interface DiskUsage {
   bytes(): number | null;
   volumeBytes(): number | null;
+  onStarted(): void;
   stop(): void;
 }
 
@@ -32,13 +32,14 @@ export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
   let files = 0;
   let timer: NodeJS.Timeout | undefined;
   let isStopped = false;
-  let isStarting = true;
+  let onStarted!: () => void;
+  const started = new Promise<void>((resolve) => (onStarted = resolve));
 
   async function sizeWithin(folder: string): Promise<number> {
     let sum = 0;
     for (const name of await readdir(folder)) {
       if (isStopped || name === OTHER_NODES || name === CHECKPOINT) continue;
-      if (++files === START.files && isStarting) await sleep(START.pauseMs, undefined, { ref: false });
+      if (++files === FILES_DURING_START) await started;
       try {
         const stats = await lstat(join(folder, name));
         sum += stats.isDirectory() ? await sizeWithin(join(folder, name)) : stats.blocks * BLOCK_BYTES;
@@ -58,7 +59,6 @@ export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
       if (bytes !== null) log.warn({ problem: String(error) }, "the data directory cannot be measured");
       bytes = null;
     }
-    isStarting = false;
     const pause = Math.max(MIN_PAUSE_MS, files * PAUSE_PER_FILE_MS);
     if (!isStopped) timer = setTimeout(() => void look(), pause).unref();
   }
@@ -67,6 +67,7 @@ export function watchDiskUsage(directory: string, log: Logger): DiskUsage {
   return {
     bytes: () => bytes,
     volumeBytes: () => volumeBytes,
+    onStarted,
     stop() {
       isStopped = true;
       clearTimeout(timer);
