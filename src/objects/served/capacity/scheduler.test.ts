@@ -154,6 +154,7 @@ test("new work gets 8 slots while receivers are behind, unless they do not answe
 test.each([
   [1, 1000],
   [200, 3200],
+  [5000, 10_000],
 ])("with round trips of %i ms, a grant stalls after %i ms", (roundTrip, time) => {
   const { scheduler, slots, pass } = stage();
   scheduler.onRoundTrip(roundTrip, false);

@@ -15,6 +15,8 @@ import { TimeSlices, type Waiter } from "./time-slices.ts";
 const SLOTS_PER_MS = 16;
 /** A cluster that is merely slow must not be given more work, so grants stall only after so many round trips. */
 const STALLED_ROUND_TRIPS = 16;
+/** One slow answer must not let a failed shard hold up other work for minutes. */
+const MAX_STALLED_MS = 10_000;
 
 /**
  * `wake`: loading an object that is due. `timer`: the timer of a loaded object. `finish`: the rest of work that has
@@ -168,7 +170,7 @@ export class ServerScheduler {
   onRoundTrip(duration: Millis, isIdle: boolean): void {
     if (isIdle) this.#roundTrip = Math.min(duration, this.#roundTrip ?? duration);
     const expected = Math.max(STALLED_ROUND_TRIPS * duration, this.#stalledAfter / 2);
-    this.#stalledAfter = Math.max(this.limits.stalledMs, expected);
+    this.#stalledAfter = Math.max(this.limits.stalledMs, Math.min(MAX_STALLED_MS, expected));
   }
 
   /** Called four times a second. */

@@ -28,6 +28,13 @@ class Show {
     for (let at = 0; at < count; at++)
       timers.set(`hold ${at}`, { at: now + 300, method: "note", args: [Date.now() + 300] });
   }
+  async holdLater(): Promise<void> {
+    await sleep(300);
+    servedContext().timers.set("late", { after: 0, method: "note", args: [0] });
+  }
+  cancelHold(): void {
+    servedContext().timers.cancel("late");
+  }
   tell(count: number): void {
     const { send, db } = servedContext();
     for (let at = 0; at < count; at++) send(db.shows, "gala").note(Date.now());
@@ -149,6 +156,23 @@ test("a backlog of bulk work makes no page's call expire in a burst that needs m
     const calls = await Promise.allSettled([...pages.map((show) => show.call.book()), ...backlog]);
 
     expect(calls.filter(({ status }) => status === "rejected")).toEqual([]);
+  }));
+
+test("a timer that is due at once passes no call that came while its method ran", () =>
+  simulate(world, async ({ db, sleep: pass }) => {
+    await db.shows.serve();
+    const { call } = db.shows.get("gala");
+    await call.book();
+    waits = [];
+    const holding = call.holdLater();
+    await pass(100);
+    await Promise.all([holding, call.cancelHold(), call.book()]);
+    await pass(1000);
+    expect(waits).toEqual([]);
+
+    await call.holdLater();
+    await pass(1000);
+    expect(waits).toHaveLength(1);
   }));
 
 test("calls keep up beside a backlog of slow timers", () =>

@@ -28,6 +28,9 @@ const SURVEY_EVERY_MS = 1000;
 
 const NONE: readonly never[] = [];
 
+/** Timers that were due before their method had ended, with the time of that end. */
+const setLateAt = new WeakMap<Timer, number>();
+
 type ScheduledObject = RunHost & { readonly loaded: LoadedState | null };
 
 /** What the clock is set for. */
@@ -341,7 +344,9 @@ export class ScheduleRunner implements SendingObject {
     for (const [name, timer] of timerDraft.changes) {
       if (timer === null) loaded.schedule?.timers.remove(name);
       else {
-        this.#scheduleOf(loaded).timers.set({ ...timer, id: this.#newId() });
+        const [saved, now] = [{ ...timer, id: this.#newId() }, this.host.time()];
+        if (saved.at < now) setLateAt.set(saved, now);
+        this.#scheduleOf(loaded).timers.set(saved);
         loaded.isBlank = false;
       }
     }
@@ -421,6 +426,7 @@ export class ScheduleRunner implements SendingObject {
 const timerTask = (timer: Timer, id: string, at: number): Task => ({
   kind: "timer",
   timer,
+  setAt: setLateAt.get(timer),
   ...event(`alarm ${id}`, at),
   bytes: 0,
 });

@@ -110,6 +110,8 @@ export interface SocketTask extends Queued {
 export interface TimerTask extends Queued {
   readonly kind: "timer";
   readonly timer: Timer;
+  /** The cluster's time at which it was set, if it was due by then. */
+  readonly setAt?: number | undefined;
 }
 
 /** A change of the schedule that no method makes, such as the receipt of a message. */
