@@ -13,7 +13,15 @@ import { type Copies, replaceAll } from "./originals/relinking.ts";
 import type { TransientLinks } from "./originals/transient.ts";
 import { addsData, perform, undo } from "./parts/changes.ts";
 import { Mirrors, type NativeWrites, recordMirror, resetMirror } from "./parts/mirrors.ts";
-import { type Change, type Part, partOf, type PinnedReader, reachable, type Tracker } from "./parts/part.ts";
+import {
+  type Change,
+  type Part,
+  partOf,
+  type PinnedField,
+  type PinnedReader,
+  reachable,
+  type Tracker,
+} from "./parts/part.ts";
 import { Pin } from "./parts/pin.ts";
 import { withdrawRevision } from "./parts/revisions.ts";
 import type { Slots } from "./parts/slots.ts";
@@ -89,8 +97,8 @@ export class Graph implements Tracker, WrittenState {
   #latestPin: Pin | null = null;
   /** The transient fields that the running call has emptied. */
   #emptied: Pin["emptied"] = null;
-  /** The readers that have assigned transient fields, until other code uses those. */
-  #pinnedFields: Map<unknown, PinnedReader & { readonly scope: Scope | undefined }> | null = null;
+  /** The transient fields that readers have assigned, until other code uses them. */
+  #pinnedFields: Map<unknown, PinnedField> | null = null;
   /** The parts by their ids, from the first `applyPatch` on. */
   #index: Map<number, Part> | null = null;
 
@@ -261,22 +269,27 @@ export class Graph implements Tracker, WrittenState {
     return this.#touched?.reached.get(part);
   }
 
-  setPinnedField(name: unknown, value: unknown, reader: PinnedReader): void {
+  setPinnedField(name: unknown, value: unknown, reader: PinnedReader): PinnedField | undefined {
     // `this.cache = this.cache || build()` must not cost a search of the cache.
-    if (this.transient!.get(name) === value) return;
+    if (this.transient!.get(name) === value) return this.#pinnedFields?.get(name);
     this.transient!.set(name, value);
-    (this.#pinnedFields ??= new Map()).set(name, { ...reader, scope: currentScope() });
-    if (value !== null && value !== undefined && reader.pin.emptied?.has(name) === true)
+    const { isBehind, emptied } = reader.pin;
+    if (value !== null && value !== undefined && isBehind && emptied?.has(name) === true)
       reportOutdatedCache(this.layout, name);
+    const field = { assigner: new WeakRef(reader), readers: 0 };
+    (this.#pinnedFields ??= new Map()).set(name, field);
+    return field;
   }
 
-  unpinField(name: unknown, pin: object | null): void {
-    const reader = this.#pinnedFields?.get(name);
-    if (reader === undefined || reader.scope?.ended === false) return;
+  unpinField(name: unknown, next: PinnedReader | null): PinnedField | undefined {
+    const field = this.#pinnedFields?.get(name);
+    if (field === undefined || field.readers > 0) return field;
+    const assigner = field.assigner.deref();
     // Another reader needs live proxies only if the pinned ones show an earlier state.
-    if (pin !== null && (reader.pin === pin || !reader.pin.isBehind)) return;
+    if (assigner && next && (assigner.pin === next.pin || !assigner.pin.isBehind)) return field;
     this.#pinnedFields!.delete(name);
-    replaceAll(this.transient!, name, reader.originals);
+    if (assigner) replaceAll(this.transient!, name, (value) => assigner.liveOf(value));
+    return undefined;
   }
 
   useTransient(name: unknown): void {

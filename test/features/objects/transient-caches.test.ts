@@ -1,6 +1,9 @@
 /** A cache in a `transient` field, which readers fill and methods empty. */
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { served } from "../../../src/entries/client.ts";
+import { served, table } from "../../../src/entries/client.ts";
+import { gateway } from "../../../src/entries/gateway.ts";
 import { simulate } from "../../../src/entries/testing.ts";
 
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
@@ -168,6 +171,105 @@ test("a slow reader keeps its state in its own index, while a call looks at the 
     await call.shelveAndForget();
     expect(await items).toBe(0);
   }));
+
+class Bank {
+  accounts = [{ balance: 100 }, { balance: 100 }];
+  open: Set<{ balance: number }> | null = null;
+  rates: { usd: number } | null = null;
+
+  async total(delay: number): Promise<number> {
+    let sum = 0;
+    for (const { balance } of (this.open ??= new Set(this.accounts)))
+      sum += await sleep(delay).then(() => balance);
+    return sum;
+  }
+  transfer(amount: number): void {
+    this.accounts[0]!.balance -= amount;
+    this.accounts[1]!.balance += amount;
+    if (this.open !== null) this.open = null;
+  }
+  async usd(): Promise<number> {
+    await sleep(600);
+    return (this.rates ??= { usd: 2 }).usd;
+  }
+  forgetRates(): void {
+    this.rates = null;
+  }
+}
+
+const banks = served(Bank, { shards: 1, transient: ["open", "rates"], readOnly: ["total", "usd"] });
+const withBanks = { keyspaces: { banks }, nodes: 1, seed: 1, faults: [] };
+
+test("a cache stays as it is for a slow reader, after the reader that built it has ended", () =>
+  simulate(withBanks, async ({ db, sleep: pass }) => {
+    await db.banks.serve();
+    const { call } = db.banks.get("a");
+    await call.transfer(0);
+    const totals = Promise.all([call.total(30), call.total(600)]);
+    await pass(300);
+    await call.transfer(50);
+    expect(await totals).toEqual([200, 200]);
+  }));
+
+test("a cache is not reported as outdated if the call that emptied it has changed no stored field", () =>
+  simulate(withBanks, async ({ db, sleep: pass }) => {
+    const errors: unknown[] = [];
+    await db.banks.serve({ onError: (error) => void errors.push(error) });
+    const { call } = db.banks.get("a");
+    await call.transfer(0);
+    const usd = call.usd();
+    await pass(300);
+    await call.forgetRates();
+    expect([await usd, errors]).toEqual([2, []]);
+  }));
+
+class Draft {
+  pages = table<{ text: string }>();
+  authors = [{ name: "Ada" }];
+  cache: unknown = null;
+  cachesAuthors = false;
+
+  setUp(cachesAuthors: boolean): void {
+    this.cachesAuthors = cachesAuthors;
+  }
+  save(text: string): void {
+    this.pages.set("only", { text });
+  }
+  async summary(): Promise<number> {
+    this.cache ??= this.cachesAuthors ? [...this.authors] : { language: "en" };
+    return await this.pages.count();
+  }
+}
+
+const drafts = served(Draft, { shards: 1, transient: ["cache"] });
+
+test.each([
+  ["plain values", false],
+  ["stored objects", true],
+])("a view's cache of %s does not keep the later versions of rows in memory", (_, cachesAuthors) =>
+  simulate({ keyspaces: { drafts }, nodes: 1, seed: 1, faults: [] }, async ({ db, spawn, visit, until }) => {
+    setFlagsFromString("--expose-gc");
+    const collect = runInNewContext("gc") as () => void;
+    const heapMiB = (): number => (collect(), process.memoryUsage().heapUsed / 2 ** 20);
+    const server = spawn("server", async (own) => {
+      await own.drafts.serve();
+      const objects = { drafts: { expose: [], views: { summary: true as const }, allow: () => true } };
+      return gateway(own, { authenticate: () => ({ id: "ada" }), objects });
+    });
+    await server.ready();
+    const { call } = db.drafts.get("a");
+    await call.setUp(cachesAuthors);
+    await call.save("");
+    const summary = visit("ada", server, { token: "ada" }).page.drafts.get("a", "summary");
+    summary.subscribe(() => {});
+    await until("the view has run", () => summary.view === 1);
+
+    const before = heapMiB();
+    for (let save = 0; save < 150; save++) await call.save(`${save}`.padEnd(100_000, "x"));
+    // All versions take 30 MiB.
+    expect(heapMiB() - before).toBeLessThan(12);
+  }),
+);
 
 /** Has the methods of a map, but iterates over values. */
 class Row {

@@ -162,6 +162,7 @@ export class Snapshot {
     // Also if the view has caught the error.
     if (waiting !== undefined) [computation.outcome, computation.isVolatile] = [waiting, false];
     scope.ended = run.hasEnded = true;
+    proxies.end();
     computation.rows = tables?.unpin();
     if (tables?.isSuperseded === true) computation.isVolatile = this.isIncomplete = true;
     return computation;

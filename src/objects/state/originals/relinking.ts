@@ -110,11 +110,11 @@ export class Relinking {
   }
 }
 
-/** Replaces these objects wherever the field leads to them. */
-export function replaceAll(fields: AnyMap, name: unknown, replacements: ReadonlyMap<unknown, object>): void {
+/** Replaces the values to which the field leads. */
+export function replaceAll(fields: AnyMap, name: unknown, replace: (value: unknown) => unknown): void {
   const holders = new Set<object>([fields]);
   const replacement = (value: unknown): unknown => {
-    const result = replacements.get(value) ?? value;
+    const result = replace(value);
     if (isObject(result) && partOf(result) === undefined && !shared.has(result)) holders.add(result);
     return result;
   };
