@@ -28,9 +28,9 @@ class Show {
     for (let at = 0; at < count; at++)
       timers.set(`hold ${at}`, { at: now + 300, method: "note", args: [Date.now() + 300] });
   }
-  async holdLater(): Promise<void> {
+  async holdLater(after = 0): Promise<void> {
     await sleep(300);
-    servedContext().timers.set("late", { after: 0, method: "note", args: [0] });
+    servedContext().timers.set("late", { after, method: "note", args: [0] });
   }
   cancelHold(): void {
     servedContext().timers.cancel("late");
@@ -173,6 +173,22 @@ test("a timer that is due at once passes no call that came while its method ran"
     await call.holdLater();
     await pass(1000);
     expect(waits).toHaveLength(1);
+  }));
+
+test("a timer that fell due without a server passes no call that has waited for its object", () =>
+  simulate(world, async ({ db, spawn, sleep: pass }) => {
+    const server = spawn("server", (own) => own.shows.serve());
+    await server.ready();
+    const { call } = db.shows.get("gala");
+    waits = [];
+    await call.holdLater(1000);
+    server.kill();
+    const calls = Promise.all([call.cancelHold(), call.book(), call.book()]);
+    await pass(4000);
+    server.restore();
+    await calls;
+    await pass(1000);
+    expect(waits).toEqual([]);
   }));
 
 test("calls keep up beside a backlog of slow timers", () =>

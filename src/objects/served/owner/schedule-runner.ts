@@ -54,6 +54,7 @@ export class ScheduleRunner implements SendingObject {
   /** The timers that are due, but wait for the crash guard or an index. */
   #paused: readonly Timer[] = NONE;
   #surveyAt = 0;
+  #loadedAt = 0;
 
   constructor(host: ObjectHost, object: ScheduledObject) {
     this.host = host;
@@ -84,10 +85,10 @@ export class ScheduleRunner implements SendingObject {
   takeDueTimer(): Task | null {
     const armed = this.#armed;
     if (armed === null || armed.timer === null || !this.isDue) return null;
-    const { timer, id, at } = armed;
+    const { timer } = armed;
     armed.timer = null;
     armed.handle.cancel();
-    return timerTask(timer, id, at);
+    return this.#timerTask(timer);
   }
 
   // The steps of a task
@@ -176,6 +177,7 @@ export class ScheduleRunner implements SendingObject {
     const { schedule } = loaded;
     this.onUnloaded();
     this.#schedule = schedule;
+    this.#loadedAt = this.host.time();
     if (schedule === null) return;
     this.#arm();
     for (const channel of schedule.sent.channels.values()) this.#dispatch(channel);
@@ -390,10 +392,16 @@ export class ScheduleRunner implements SendingObject {
         );
       else {
         this.#armed!.timer = null;
-        host.take(this.name, timerTask(timer, id, at));
+        host.take(this.name, this.#timerTask(timer));
       }
     });
     this.#armed = { id, at, handle, timer };
+  }
+
+  /** It counts no bytes, so that an object can queue it by itself. */
+  #timerTask(timer: Timer): Task {
+    const readyAt = Math.max(setLateAt.get(timer) ?? timer.at, this.#loadedAt);
+    return { kind: "timer", timer, readyAt, ...event(`alarm ${timer.id}`, timer.at), bytes: 0 };
   }
 
   #disarm(): void {
@@ -421,15 +429,6 @@ export class ScheduleRunner implements SendingObject {
     return uniqueId(this.host.caller.driver);
   }
 }
-
-/** It counts no bytes, so that an object can queue it by itself. */
-const timerTask = (timer: Timer, id: string, at: number): Task => ({
-  kind: "timer",
-  timer,
-  setAt: setLateAt.get(timer),
-  ...event(`alarm ${id}`, at),
-  bytes: 0,
-});
 
 /** Whether the index entry with this id is still valid. */
 export const needsEntry = (id: string, { alarm, wake, waiting }: Progress): boolean =>

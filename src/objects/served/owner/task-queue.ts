@@ -112,7 +112,7 @@ export class TaskQueue {
     const { waiting } = this;
     if (waiting.length < LONG_QUEUE) this.#order = null;
     if (task.kind === "timer" && !task.timer.isWork && this.#now <= (this.#timersEndAt ?? Infinity))
-      insertTimer(waiting, task, (other) => this.#cameAfter(task.setAt ?? task.timer.at, other));
+      insertTimer(waiting, task, (other) => this.#cameAfter(task.readyAt ?? task.timer.at, other));
     else if (task.kind === "call" && waiting.length >= LONG_QUEUE)
       (this.#order ??= new FairOrder()).insert(waiting, task);
     else waiting.push(task);

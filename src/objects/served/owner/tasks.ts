@@ -110,8 +110,8 @@ export interface SocketTask extends Queued {
 export interface TimerTask extends Queued {
   readonly kind: "timer";
   readonly timer: Timer;
-  /** The cluster's time at which it was set, if it was due by then. */
-  readonly setAt?: number | undefined;
+  /** The cluster's time since which it is due, has been set, and its object is loaded. Background work has none. */
+  readonly readyAt?: number;
 }
 
 /** A change of the schedule that no method makes, such as the receipt of a message. */

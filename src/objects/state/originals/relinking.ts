@@ -38,9 +38,7 @@ export function entriesOf(value: object): Iterable<readonly [key: unknown, value
   if (isNativeCollection(value)) return nativeOf(value).entries.call(value);
   if (Array.isArray(value) || value instanceof Set) return value.entries();
   if (ArrayBuffer.isView(value) || typeof value === "function") return [];
-  // A list may have the methods of a map.
-  if (isMapLike(value))
-    return value instanceof Map ? value : [...value].filter((entry) => Array.isArray(entry));
+  if (isMapLike(value)) return value;
   return Object.keys(value).map((key) => [key, Object.getOwnPropertyDescriptor(value, key)?.value]);
 }
 
@@ -108,18 +106,6 @@ export class Relinking {
     for (const [holder, keys] of this.#changed)
       replaceIn(holder, entriesAt(holder, keys), (value) => this.#originals.get(value) ?? value);
   }
-}
-
-/** Replaces the values to which the field leads. */
-export function replaceAll(fields: AnyMap, name: unknown, replace: (value: unknown) => unknown): void {
-  const holders = new Set<object>([fields]);
-  const replacement = (value: unknown): unknown => {
-    const result = replace(value);
-    if (isObject(result) && partOf(result) === undefined && !shared.has(result)) holders.add(result);
-    return result;
-  };
-  for (const holder of holders)
-    replaceIn(holder, entriesAt(holder, holder === fields ? [name] : null), replacement);
 }
 
 /** Returns whether there was anything to replace. */

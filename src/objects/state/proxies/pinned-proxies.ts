@@ -1,7 +1,7 @@
 /** The proxies through which one read-only method sees a pinned state. Each is made when it is first reached. */
 import { sameBytes } from "../../../core/bytes.ts";
 import { readOnlyError } from "../calls/outside-writes.ts";
-import { type Part, partOf, type PinnedField, type PinnedReader, undeclaredClassOf } from "../parts/part.ts";
+import { type Part, partOf, undeclaredClassOf } from "../parts/part.ts";
 import type { Pin } from "../parts/pin.ts";
 import type { Slots } from "../parts/slots.ts";
 import { bytesIn, viewOf } from "../values/binary.ts";
@@ -18,30 +18,24 @@ function refuse(): never {
   throw readOnlyError();
 }
 
-export class PinnedProxies implements PinnedReader {
-  readonly pin: Pin;
+export class PinnedProxies {
+  readonly #pin: Pin;
   readonly #reads: Slots | undefined;
   readonly #proxies = new Map<Part, object>();
   /** The live proxies by the pinned ones, for objects that are used as keys. */
   readonly #originals = new Map<unknown, object>();
   readonly #handler: ProxyHandler<object>;
-  #onTransient: ((name: unknown) => void) | undefined;
-  /** Those that count this reader, by name. */
-  #fields: Map<unknown, PinnedField> | null = null;
-  #hasEnded = false;
 
-  /** `reads` collects what is read. Must be ended. */
+  /** `reads` collects what is read. */
   constructor(pin: Pin, onTransient?: (name: unknown) => void, reads?: Slots) {
-    this.pin = pin;
-    this.#onTransient = onTransient;
+    this.#pin = pin;
     this.#reads = reads;
     const contents = (raw: object, key: unknown): object => this.#atKey(partOf(raw)!, key).raw;
     this.#handler = {
       get: (raw, key, receiver) => {
         const part = partOf(raw)!;
         if (part.isTransient(key)) {
-          this.#use(key, part.tracker.unpinField(key, this));
-          this.#onTransient?.(key);
+          onTransient?.(key);
           return this.proxyOf(part.tracker.transient!.get(key));
         }
         if (key === IS_PINNED_ROOT) return part.id === 0;
@@ -60,7 +54,7 @@ export class PinnedProxies implements PinnedReader {
       set: (raw, key, value) => {
         const part = partOf(raw)!;
         if (!part.isTransient(key)) refuse();
-        this.#use(key, part.tracker.setPinnedField(key, this.#originals.get(value) ?? value, this));
+        part.tracker.transient!.set(key, this.#originals.get(value) ?? value);
         return true;
       },
       defineProperty: refuse,
@@ -83,28 +77,10 @@ export class PinnedProxies implements PinnedReader {
     return proxy;
   }
 
-  liveOf(value: unknown): unknown {
-    // Dates and typed arrays are plain copies, which do not keep this reader from being collected.
-    return value instanceof Date || ArrayBuffer.isView(value) ? value : (this.#originals.get(value) ?? value);
-  }
-
-  end(): void {
-    for (const field of this.#fields?.values() ?? []) field.readers--;
-    [this.#fields, this.#hasEnded] = [null, true];
-    // A cache may keep the proxies, and must not keep a view's revision of the tables, which leads to all later ones.
-    this.#onTransient = undefined;
-  }
-
-  #use(name: unknown, field: PinnedField | undefined): void {
-    if (field === undefined || this.#hasEnded || this.#fields?.get(name) === field) return;
-    (this.#fields ??= new Map()).set(name, field);
-    field.readers++;
-  }
-
   /** Throws if the method has written to a date or a typed array, which are plain copies. */
   checkUnchanged(): void {
     this.#proxies.forEach((proxy, part) => {
-      const { kind, raw } = this.pin.partAt(part);
+      const { kind, raw } = this.#pin.partAt(part);
       if (kind === "date" && !Object.is(Number(proxy), Number(raw))) refuse();
       if (kind === "bytes" && !sameBytes(bytesIn(proxy as ArrayBufferView), raw as Uint8Array)) refuse();
     });
@@ -113,16 +89,16 @@ export class PinnedProxies implements PinnedReader {
   /** The part as it was, of which only this key is read. */
   #atKey(part: Part, key: unknown): Part {
     this.#reads?.addKey(part, key);
-    return this.pin.partAt(part);
+    return this.#pin.partAt(part);
   }
 
   #whole(part: Part): Part {
     this.#reads?.addPart(part);
-    return this.pin.partAt(part);
+    return this.#pin.partAt(part);
   }
 
   #newProxy(part: Part): object {
-    const { kind, type, raw } = this.pin.partAt(part);
+    const { kind, type, raw } = this.#pin.partAt(part);
     if (kind === "date" || kind === "bytes") this.#reads?.addPart(part);
     if (kind === "date") return new Date(Number(raw));
     if (kind === "bytes") return viewOf(type, (raw as Uint8Array).slice());
