@@ -130,7 +130,6 @@ export class GeneratorRun {
     this.#graph.stepping?.delete(scope);
     if (this.#graph.scope === scope) this.#graph.rollBack();
     scope.builtIns?.restore();
-    this.#proxies?.end();
     if (this.#pin !== null) this.#graph.release(this.#pin);
     // Its caller has been told why it ended. An error now is most likely one of those refused writes.
     const ended = withinAsync(scope, async () => this.#generator?.return(undefined)).catch(() => undefined);

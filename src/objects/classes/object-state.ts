@@ -278,12 +278,12 @@ export class ObjectState<T extends object = object> {
     const graph = this.#graph;
     const scope: Scope = { context, ended: false, state: graph, isReadOnly: true };
     const pin = graph.isOpen ? graph.pin() : null;
-    const proxies = pin && new PinnedProxies(pin);
     try {
-      return within(scope, () => reader((proxies?.proxyOf(graph.root.proxy) ?? graph.root.proxy) as T));
+      return within(scope, () =>
+        reader((pin === null ? graph.root.proxy : new PinnedProxies(pin).proxyOf(graph.root.proxy)) as T),
+      );
     } finally {
       scope.ended = true;
-      proxies?.end();
       if (pin !== null) graph.release(pin);
     }
   }
@@ -301,11 +301,11 @@ export class ObjectState<T extends object = object> {
     const graph = this.#graph;
     const scope: Scope = { context, ended: false, state: graph, isReadOnly: true };
     const pin = graph.pin();
-    let hasWritten: (() => boolean) | undefined;
-    const proxies = new PinnedProxies(pin, (name) => {
-      if (isInMethodBody()) hasWritten ??= graph.links?.watchReader(name);
-    });
     try {
+      let hasWritten: (() => boolean) | undefined;
+      const proxies = new PinnedProxies(pin, (name) => {
+        if (isInMethodBody()) hasWritten ??= graph.links?.watchReader(name);
+      });
       let value = this.#start(scope, proxies.proxyOf(graph.root.proxy) as object, method, args);
       // Only up to the first await: a later change may be another call's.
       if (hasWritten?.() === true) scope.failure ??= readOnlyError();
@@ -317,7 +317,6 @@ export class ObjectState<T extends object = object> {
       return failure(scope.builtIns?.restore() ?? thrown);
     } finally {
       scope.ended = true;
-      proxies.end();
       graph.release(pin);
     }
   }

@@ -9,19 +9,11 @@ import { ALL_KEYS, Overlap } from "./calls/overlap.ts";
 import { currentScope, resumedBy, type Scope } from "./calls/scope.ts";
 import { reportErasedWrite, reportOutdatedCache } from "./calls/warnings.ts";
 import { Audit, wantsAudits } from "./originals/audit.ts";
-import { type Copies, replaceAll } from "./originals/relinking.ts";
+import type { Copies } from "./originals/relinking.ts";
 import type { TransientLinks } from "./originals/transient.ts";
 import { addsData, perform, undo } from "./parts/changes.ts";
 import { Mirrors, type NativeWrites, recordMirror, resetMirror } from "./parts/mirrors.ts";
-import {
-  type Change,
-  type Part,
-  partOf,
-  type PinnedField,
-  type PinnedReader,
-  reachable,
-  type Tracker,
-} from "./parts/part.ts";
+import { type Change, type Part, partOf, reachable, type Tracker } from "./parts/part.ts";
 import { Pin } from "./parts/pin.ts";
 import { withdrawRevision } from "./parts/revisions.ts";
 import type { Slots } from "./parts/slots.ts";
@@ -97,8 +89,6 @@ export class Graph implements Tracker, WrittenState {
   #latestPin: Pin | null = null;
   /** The transient fields that the running call has emptied. */
   #emptied: Pin["emptied"] = null;
-  /** The transient fields that readers have assigned, until other code uses them. */
-  #pinnedFields: Map<unknown, PinnedField> | null = null;
   /** The parts by their ids, from the first `applyPatch` on. */
   #index: Map<number, Part> | null = null;
 
@@ -193,6 +183,10 @@ export class Graph implements Tracker, WrittenState {
     for (const pin of this.#pins ?? []) (pin.emptied ??= new Set()).add(name);
   }
 
+  onFilled(name: unknown, pin: Pick<Pin, "isOutdated">): void {
+    if (pin.isOutdated(name)) reportOutdatedCache(this.layout, name);
+  }
+
   /** Keeps the state of the calls that have ended, until `release`. */
   pin(): Pin {
     const pin = (this.#latestPin ??= new Pin(this.#changes, this.isOpen ? this.#emptied : null));
@@ -210,6 +204,7 @@ export class Graph implements Tracker, WrittenState {
   #dropIfUnused(pin: Pin | null): void {
     if (pin?.users !== 0) return;
     if (pin === this.#latestPin) this.#latestPin = null;
+    pin.drop();
     this.#pins!.delete(pin);
     if (this.#pins!.size === 0) this.#pins = null;
   }
@@ -269,31 +264,7 @@ export class Graph implements Tracker, WrittenState {
     return this.#touched?.reached.get(part);
   }
 
-  setPinnedField(name: unknown, value: unknown, reader: PinnedReader): PinnedField | undefined {
-    // `this.cache = this.cache || build()` must not cost a search of the cache.
-    if (this.transient!.get(name) === value) return this.#pinnedFields?.get(name);
-    this.transient!.set(name, value);
-    const { isBehind, emptied } = reader.pin;
-    if (value !== null && value !== undefined && isBehind && emptied?.has(name) === true)
-      reportOutdatedCache(this.layout, name);
-    const field = { assigner: new WeakRef(reader), readers: 0 };
-    (this.#pinnedFields ??= new Map()).set(name, field);
-    return field;
-  }
-
-  unpinField(name: unknown, next: PinnedReader | null): PinnedField | undefined {
-    const field = this.#pinnedFields?.get(name);
-    if (field === undefined || field.readers > 0) return field;
-    const assigner = field.assigner.deref();
-    // Another reader needs live proxies only if the pinned ones show an earlier state.
-    if (assigner && next && (assigner.pin === next.pin || !assigner.pin.isBehind)) return field;
-    this.#pinnedFields!.delete(name);
-    if (assigner) replaceAll(this.transient!, name, (value) => assigner.liveOf(value));
-    return undefined;
-  }
-
   useTransient(name: unknown): void {
-    this.unpinField(name, null);
     if (this.links !== null && this.#writer()?.isReadOnly !== true) this.links.onUse(name);
   }
 

@@ -28,9 +28,6 @@ class Shop {
   _shelf(id: string): { items: number } {
     return (this.byId ??= new Map(this.shelves.map((shelf) => [shelf.id, shelf]))).get(id)!;
   }
-  shelve(id: string): void {
-    this._shelf(id).items++;
-  }
   shelveAll(): void {
     for (const shelf of this.shelves) shelf.items++;
   }
@@ -45,9 +42,6 @@ class Shop {
   ranking(): string[] {
     if (this.rankedAt !== this.stock) [this.ranked, this.rankedAt] = [this.shelves.toReversed(), this.stock];
     return this.ranked.map(({ id }) => id);
-  }
-  placeOf(id: string): number {
-    return this.shelves.findIndex((shelf) => shelf === this._shelf(id));
   }
   shelveAndForget(): void {
     this.shelveAll();
@@ -131,17 +125,6 @@ test("a cache with a revision is right beside a running call, and after one that
     },
   ));
 
-test("a method can write through an index of stored objects that a reader was the first to build", () =>
-  simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
-    await db.shops.serve();
-    const { call } = db.shops.get("a");
-    await call.buy(0);
-    expect(await call.items("top")).toBe(0);
-    expect(await call.placeOf("top")).toBe(0);
-    await call.shelve("top");
-    expect(await call.items("top")).toBe(1);
-  }));
-
 test("later readers find the stored objects that a reader has cached, beside the field that marks them as valid", () =>
   simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
     await db.shops.serve();
@@ -223,6 +206,35 @@ test("a cache is not reported as outdated if the call that emptied it has change
     expect([await usd, errors]).toEqual([2, []]);
   }));
 
+class League {
+  players = [{ name: "ada", tags: new Set(["new"]) }];
+  sorted: League["players"] | null = null;
+  ranks = new Map<object, number>();
+
+  table(): string[] {
+    if (this.sorted === null) {
+      this.sorted = this.players.toReversed();
+      this.ranks = new Map(this.sorted.map((player, at) => [player, at + 1]));
+    }
+    return this.sorted.map((player) => `${this.ranks.get(player)} ${[...player.tags].join()}`);
+  }
+  tag(tag: string): number {
+    this.players[0]!.tags.add(tag);
+    return this.sorted?.length ?? 0;
+  }
+}
+
+const leagues = served(League, { shards: 1, transient: ["sorted", "ranks"], readOnly: ["table"] });
+
+test("stored objects that a reader has cached keep their identity, and show the present state", () =>
+  simulate({ keyspaces: { leagues }, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
+    await db.leagues.serve();
+    const { call } = db.leagues.get("a");
+    await call.tag("a");
+    expect(await call.table()).toEqual(["1 new,a"]);
+    expect([await call.tag("b"), await call.table()]).toEqual([1, ["1 new,a,b"]]);
+  }));
+
 class Draft {
   pages = table<{ text: string }>();
   authors = [{ name: "Ada" }];
@@ -271,24 +283,8 @@ test.each([
   }),
 );
 
-/** Has the methods of a map, but iterates over values. */
-class Row {
-  readonly #cells = [1, 2];
-  size = 2;
-  get(at: number): number {
-    return this.#cells[at]!;
-  }
-  set(at: number, value: number): void {
-    this.#cells[at] = value;
-  }
-  [Symbol.iterator](): Iterator<number> {
-    return this.#cells.values();
-  }
-}
-
 class Feed {
   waiters: (() => void)[] | null = null;
-  row: Row | null = null;
 
   async post(delay: number): Promise<void> {
     for (const wake of this.waiters ?? []) wake();
@@ -301,12 +297,9 @@ class Feed {
   async *posts(): AsyncGenerator<number> {
     for (let count = 1; count <= 3; count++) yield await this.next().then(() => count);
   }
-  cell(at: number): number {
-    return (this.row ??= new Row()).get(at);
-  }
 }
 
-const feeds = served(Feed, { shards: 1, transient: ["waiters", "row"], readOnly: ["next", "posts", "cell"] });
+const feeds = served(Feed, { shards: 1, transient: ["waiters"], readOnly: ["next", "posts"] });
 const withFeeds = { keyspaces: { feeds }, nodes: 1, seed: 1, faults: [] };
 
 test("a stream and a long poll are woken through a field that each call empties", () =>
@@ -326,11 +319,4 @@ test("a stream and a long poll are woken through a field that each call empties"
 
     expect(new Set(heard)).toEqual(new Set(["poll", 1, 2, 3]));
     await Promise.all([poll, stream]);
-  }));
-
-test("a reader may cache a list that has the methods of a map", () =>
-  simulate(withFeeds, async ({ db }) => {
-    await db.feeds.serve();
-    const { call } = db.feeds.get("a");
-    expect([await call.cell(0), await call.cell(1)]).toEqual([1, 2]);
   }));

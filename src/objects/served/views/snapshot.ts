@@ -128,10 +128,9 @@ export class Snapshot {
     // A getter, since the visitors who share a result may differ in their ids.
     Object.defineProperty(run, "onBehalfOf", { get: () => visitor.id });
     const scope: Scope = { context: run, ended: false, state: this.#graph, isReadOnly: true, pin: this.#pin };
-    const onTransient = (field: unknown): void => {
-      computation.isVolatile ||= !isTable(this.#graph.transient!.get(field));
-    };
-    const proxies = new PinnedProxies(this.#pin, onTransient, computation.slots);
+    // No closure: a cache may keep the proxies, and must not keep this revision, which leads to all later ones.
+    const transients = new Set<unknown>();
+    const proxies = new PinnedProxies(this.#pin, transients.add.bind(transients), computation.slots);
     const { tableDraft: tables } = run;
     tables?.pin(this.#revision);
     let waiting: Outcome | undefined;
@@ -159,10 +158,10 @@ export class Snapshot {
       computation.outcome = { error: withFrames(error, thrown) };
       computation.isVolatile ||= error.name !== "PublicError";
     }
+    computation.isVolatile ||= [...transients].some((field) => !isTable(this.#graph.transient!.get(field)));
     // Also if the view has caught the error.
     if (waiting !== undefined) [computation.outcome, computation.isVolatile] = [waiting, false];
     scope.ended = run.hasEnded = true;
-    proxies.end();
     computation.rows = tables?.unpin();
     if (tables?.isSuperseded === true) computation.isVolatile = this.isIncomplete = true;
     return computation;

@@ -29,23 +29,8 @@ export interface Tracker {
   useTransient(name: unknown): void;
   /** Notes that a transient field was set to null or undefined. */
   onEmptied(name: unknown): void;
-  /** Sets a transient field to a value that may hold the reader's proxies, as an index of stored objects does. */
-  setPinnedField(name: unknown, value: unknown, reader: PinnedReader): PinnedField | undefined;
-  /** Puts live proxies in their place unless a reader uses the field. `next` is null for a method. Returns the field if not. */
-  unpinField(name: unknown, next: PinnedReader | null): PinnedField | undefined;
-}
-
-export interface PinnedReader {
-  readonly pin: { readonly emptied: ReadonlySet<unknown> | null; readonly isBehind: boolean };
-  /** The live proxy for one of this reader's. Other values are returned as they are. */
-  liveOf(value: unknown): unknown;
-}
-
-export interface PinnedField {
-  /** Only its proxies keep it, so a cache of plain values keeps nothing of what was read. */
-  readonly assigner: WeakRef<PinnedReader>;
-  /** The running readers that have used the field. They may be iterating over its value. */
-  readers: number;
+  /** Notes that a reader of this pin has set a transient field to anything else. */
+  onFilled(name: unknown, pin: { isOutdated(name: unknown): boolean }): void;
 }
 
 /** Returns its argument from the constructor, so that a subclass adds its private field to that object. */

@@ -27,8 +27,14 @@ export class Pin {
     undo(changes);
   }
 
-  get isBehind(): boolean {
-    return this.#copies.size > 0;
+  /** Whether later calls have changed the state, and emptied this transient field. */
+  isOutdated(field: unknown): boolean {
+    return this.#copies.size > 0 && this.emptied?.has(field) === true;
+  }
+
+  /** After its last reader. Proxies that they have left in transient fields then show the present state. */
+  drop(): void {
+    this.#copies.clear();
   }
 
   /** Called before the part changes. Returns `shared`, or else any copy that it made, for the next pin. */

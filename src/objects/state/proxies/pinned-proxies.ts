@@ -54,7 +54,11 @@ export class PinnedProxies {
       set: (raw, key, value) => {
         const part = partOf(raw)!;
         if (!part.isTransient(key)) refuse();
-        part.tracker.transient!.set(key, this.#originals.get(value) ?? value);
+        const { tracker } = part;
+        const live = this.#originals.get(value) ?? value;
+        if (live !== null && live !== undefined && live !== tracker.transient!.get(key))
+          tracker.onFilled(key, pin);
+        tracker.transient!.set(key, live);
         return true;
       },
       defineProperty: refuse,
@@ -109,8 +113,11 @@ export class PinnedProxies {
   #collection(part: Part): object {
     const then = (): Part => this.#whole(part);
     const keyOf = (key: unknown): unknown => this.#originals.get(key) ?? key;
-    const copy = part.kind === "map" ? new Map<unknown, unknown>() : new Set<unknown>();
+    const empty = (): Map<unknown, unknown> | Set<unknown> => (part.kind === "map" ? new Map() : new Set());
+    let copy = empty();
     const filled = (): object => {
+      // A proxy that has outlived its readers shows the present state, which may have changed since the last copy.
+      if (this.#pin.users === 0) copy = empty();
       if (copy.size === 0)
         for (const key of then().keys())
           if (copy instanceof Set) copy.add(this.proxyOf(key));
