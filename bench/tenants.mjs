@@ -45,11 +45,13 @@ const LIMITS = {
 const cluster = new Cluster({ nodes: flags.nodes, port: flags.port });
 const [node] = cluster.nodes;
 
+const authorization = `Basic ${btoa(`root:${PASSWORD}`)}`;
+
 /** @param {object} user */
 async function putUser(user) {
   const response = await fetch(`http://127.0.0.1:${node.http}/v1/admin`, {
     method: "POST",
-    headers: { "content-type": "application/json", authorization: `Basic ${btoa(`root:${PASSWORD}`)}` },
+    headers: { "content-type": "application/json", authorization },
     body: JSON.stringify({ type: "user-put", ...user }),
   });
   if (!response.ok) throw new Error(await response.text());
@@ -92,6 +94,17 @@ const flood = (name) => {
   flooder.send(name);
   return once(flooder, "message");
 };
+
+/** What the node handled later would count against the limits of the next flood, whose login could time out. */
+async function untilFloodIsOver() {
+  // This connection is accepted after all those of the flood.
+  await flood("prepare");
+  for (; ; await sleep(10)) {
+    const metrics = await fetch(`http://127.0.0.1:${node.http}/metrics`, { headers: { authorization } });
+    if (!/^kvorum_user_connections\{.*"loud".*\} [1-9]/m.test(await metrics.text())) return;
+  }
+}
+
 try {
   for (const name of ["quiet", "loud"]) await cluster.createKeyspace({ name, shards: 1 });
   await putUser({ name: "root", password: PASSWORD, grants: [{ keyspace: "*", role: "admin" }] });
@@ -117,7 +130,7 @@ try {
       if (flags.limits !== "on") continue;
       // Lets the node finish what it has read of this flood, and forgives the debt.
       await putUser({ name: "loud", limits: {} });
-      await sleep(ONSET_MS / 5);
+      await untilFloodIsOver();
       await putUser({ name: "loud", limits: LIMITS });
     }
   }
