@@ -11,7 +11,8 @@ export default defineConfig({
   ssr: { external: ["kvorum", "kvorum-client"] },
   resolve: { dedupe: ["react"] },
   server: {
-    watch: { ignored: ["**/.kvorum/**"] },
+    // Vite would otherwise miss a second write within 50 ms, as when an editor formats on save.
+    watch: { ignored: ["**/.kvorum/**"], awaitWriteFinish: { stabilityThreshold: 60, pollInterval: 10 } },
     // Keeps the data and the server's code from browsers. Add folders that the page imports from.
     fs: { allow: ["index.html", "page", "release.ts", "node_modules"] },
   },
