@@ -252,7 +252,7 @@ export interface TransportHandlers {
 }
 
 /** The version of the peer protocol. `SINCE` in `versions.ts` lists what each one added. */
-export const PEER_VERSION = 11;
+export const PEER_VERSION = 12;
 
 export interface PeerIdentity {
   /** 16 bytes in hex; nodes of different clusters never talk to each other. */

@@ -15,6 +15,7 @@ export const RELEASES = {
   "0.6.0": "0cd61b0",
   "1.0.0": "48415f3",
   "1.1.0": "e485120",
+  "1.2.0": "416b724",
 } as const;
 
 export const LAST_RELEASE = Object.values(RELEASES).at(-1)!;
