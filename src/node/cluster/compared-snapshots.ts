@@ -27,6 +27,8 @@ interface Held {
   timeout: TimerHandle;
 }
 
+/** How long a replica may take to reach the compared entry. */
+export const CATCH_UP_MS = 5000;
 /** A replica releases its snapshot if the digest is not requested within this time. */
 const HOLD_MS = 30_000;
 /** An inspection waits so long for its next step, since another replica may still be scanning. */
@@ -90,13 +92,14 @@ export class ComparedSnapshots {
           reply({ version });
         }
       });
-    if (index === null || replica.kind !== "ordered") take(null);
-    else
-      replica.whenApplied(index, (exactly) => {
-        const applier = inspects === true ? shardStateOf(replica) : null;
-        if (exactly) take(applier && new Inspection(replica, applier, this.#state));
-        else reply({ problem: "it was ahead", again: true, applied: replica.appliedIndex });
-      });
+    if (index === null || replica.kind !== "ordered") return take(null);
+    const late = clock.setTimer(CATCH_UP_MS, () => reply({ problem: "it is catching up" }));
+    replica.whenApplied(index, (exactly) => {
+      late.cancel();
+      const applier = inspects === true ? shardStateOf(replica) : null;
+      if (exactly) take(applier && new Inspection(replica, applier, this.#state));
+      else reply({ problem: "it was ahead", again: true, applied: replica.appliedIndex });
+    });
   }
 
   digest(asker: NodeId, snapshot: string, share: number, reply: (answer: Answer) => void): void {

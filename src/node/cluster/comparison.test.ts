@@ -88,6 +88,32 @@ describe.each(["raft", "gossip", "quorum"] as const)("%s", (replication) => {
   );
 });
 
+test.each(["raft", "primary", "chain", "active"] as const)(
+  "%s: a shard is not called equal while a replica is down or catching up",
+  (replication) => {
+    const story = filled(replication, 3, {
+      peerVersion: PEER_VERSION,
+      placement: { snapshotRateBytes: 20_000 },
+    });
+    const withThird = (detail: string): object => ({
+      equal: false,
+      replicas: [{ state: "equal" }, { state: "equal" }, { node: "n3", state: "unknown", detail }],
+    });
+    story.host("n3").crash("process");
+    story.pass(3000);
+    expect(verify(story)).toMatchObject(withThird("it did not answer"));
+
+    for (let i = 0; i < 400; i++, story.pass(20)) story.do("n1", `set users:${i} ${"v".repeat(1000)}`);
+    story.pass(5000);
+    story.host("n3").start();
+    story.ready();
+    expect(verify(story)).toMatchObject(withThird("it is catching up"));
+
+    story.pass(60_000);
+    expect(states(verify(story))).toEqual({ n1: "equal", n2: "equal", n3: "equal" });
+  },
+);
+
 test("a node that stops to heal answers the comparisons that it has under way", () => {
   const story = filled("gossip");
   loseRecord(story, story.host("n2"));

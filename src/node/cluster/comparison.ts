@@ -42,7 +42,7 @@ import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
 import type { Replica } from "../replicas/replica.ts";
 import { whyStopped } from "../requests/unanswered.ts";
 import { Examination, type Round } from "./repair/examination.ts";
-import { ComparedSnapshots, type ComparedStore } from "./compared-snapshots.ts";
+import { CATCH_UP_MS, ComparedSnapshots, type ComparedStore } from "./compared-snapshots.ts";
 import type { Answer, Message, Question, Verdict } from "./comparison-messages.ts";
 import { Participants } from "./repair/participants.ts";
 
@@ -67,7 +67,7 @@ type Answers = ReadonlyMap<NodeId, Answer>;
 /** Each node's snapshot id: the id of the question for which it was taken. */
 type Snapshots = ReadonlyMap<NodeId, string>;
 
-const TAKE_MS = 5000;
+const TAKE_MS = CATCH_UP_MS + 1000;
 const ROOT_MS = 2000;
 /** The timeout of messages that need no answer. */
 const TELL_MS = 0;
@@ -262,7 +262,8 @@ export class Comparisons {
     done: (result: Verification) => void,
   ): void {
     const { group } = replica;
-    const { voters } = replica.configuration;
+    const members = replica.configuration.voters;
+    const voters = replica.hasViews && examination !== null ? this.#neededOf(replica) : members;
     const share = "share" in purpose ? purpose.share : 1;
     if (replica.isLeader && !replica.isReady && attempt < MAX_ATTEMPTS) {
       // It has only just been elected.
@@ -294,7 +295,8 @@ export class Comparisons {
             return;
           }
           const ready = nodes.filter((node) => this.#problemOf(taken.get(node)) === null);
-          const diverged = nodes.filter(
+          // A replica outside the view drops by itself what the group lacks.
+          const diverged = [...members, ...readers].filter(
             (node) => replica.isReady && (taken.get(node)?.applied ?? 0) > replica.machine.lastIndex,
           );
           this.#digestAll(ready, snapshots, share, (digested) => {
@@ -321,7 +323,7 @@ export class Comparisons {
                 );
             };
             if (examination === null) return conclude();
-            const round = examination.round(this.#roundOf(replica, snapshots, digested));
+            const round = examination.round(this.#roundOf(replica, voters, snapshots, digested));
             runBackgroundTask(this.#node, round, () => !this.#closed, conclude);
           });
         },
@@ -329,8 +331,12 @@ export class Comparisons {
     });
   }
 
-  #roundOf(replica: OrderedReplica, snapshots: Snapshots, digested: Answers): Round {
-    const { voters } = replica.configuration;
+  #roundOf(
+    replica: OrderedReplica,
+    voters: readonly NodeId[],
+    snapshots: Snapshots,
+    digested: Answers,
+  ): Round {
     const nodes = [...snapshots.keys()].filter((node) => digested.get(node)?.selfCheck !== undefined);
     const members = nodes.map((node) => ({
       name: this.#nameOf(node),

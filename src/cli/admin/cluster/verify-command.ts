@@ -126,7 +126,9 @@ export function defineVerify(verify: Command, context: CliContext): void {
           : `${plural(unequal.length, "shard")} of ${shards.length} cannot be said to be equal on all replicas: ${unequal.join(", ")}`,
         needsRepair
           ? advice
-          : "A node with a wrong replica checks its other shards, and then repairs itself: see `kvorum status` and docs/operating/clusters.md.",
+          : wrongNodes.size === 0 && !isCatalogWrong
+            ? "Run it again when all nodes are up and have caught up: see `kvorum status`."
+            : "A node with a wrong replica checks its other shards, and then repairs itself: see `kvorum status` and docs/operating/clusters.md.",
       );
     });
   addHelp(verify, [
