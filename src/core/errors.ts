@@ -223,7 +223,7 @@ export const ERRORS = {
     hint: "Read the key through another node. Replace the disk and restart the failed node.",
   },
   damaged: {
-    definite: true,
+    definite: false,
     status: 500,
     sentence: "The stored records of a collection contradict each other.",
     hint: "Run `kvorum verify --repair` to find and repair such keys.",
@@ -469,6 +469,10 @@ const MAY_PASS: ReadonlySet<ErrorCode> = new Set([
 /** Whether the error is definite and transient: a retry, later or on another node, may succeed. */
 export const mayPass = (code: ErrorCode): boolean => MAY_PASS.has(code);
 
+/** Whether another attempt may end differently. Damage stays until it is repaired, although its error is indefinite. */
+export const isWorthRetrying = (code: ErrorCode): boolean =>
+  mayPass(code) || (!ERRORS[code].definite && code !== "damaged");
+
 /** The row's hint that applies to an error with this message; empty if there is none. */
 export function hintFor(
   { sentence, hint, generalHint = hint }: Omit<ErrorRow, "definite">,
@@ -478,6 +482,7 @@ export function hintFor(
 }
 
 export const NOT_DONE = "It was not done.";
+export const MAY_BE_DONE = "It may have been done.";
 
 /**
  * An error reply of Kvorum ends with whether it was done, and then its hint. `hint` is null for any other

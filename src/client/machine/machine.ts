@@ -18,7 +18,7 @@ import type { ClientRequest, Topology } from "../../api/transport.ts";
 import { type Backoff, pauseAfter } from "../../core/algorithms/backoff.ts";
 import { PendingMap } from "../../core/algorithms/pending-map.ts";
 import { unreachable } from "../../core/assert.ts";
-import { KvorumError, mayPass } from "../../core/errors.ts";
+import { isWorthRetrying, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { Seen } from "../../core/replication/seen.ts";
@@ -619,7 +619,7 @@ export class ClientMachine {
   #onSession(lane: Lane, outcome: Outcome): void {
     lane.opening = null;
     if (outcome.ok && typeof outcome.reply === "number") lane.session = new ClientSession(outcome.reply);
-    else if (!outcome.ok && outcome.error.definite && !mayPass(outcome.error.code)) {
+    else if (!outcome.ok && !isWorthRetrying(outcome.error.code)) {
       for (const call of lane.writesWaiting()) this.#settle(call, outcome);
     }
     this.#pump(lane);

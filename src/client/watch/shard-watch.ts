@@ -13,7 +13,7 @@
 import type { WatchEvent, WatchHandle, WatchOptions } from "../../api/watch.ts";
 import { pauseAfter, RECONNECT } from "../../core/algorithms/backoff.ts";
 import { reasonOfWatchEnd } from "../../core/compat/reasons.ts";
-import { ERRORS, type ErrorCode, KvorumError, mayPass } from "../../core/errors.ts";
+import { type ErrorCode, isWorthRetrying, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { CROSSING_RETRY_MS, deliverableUpTo } from "../../core/replication/crossings.ts";
 import type { Millis } from "../../core/replication/machine.ts";
@@ -193,7 +193,7 @@ export class ShardWatch {
   #onEnd(node: NodeId, code: ErrorCode, detail: string, resumeFrom: number | null): void {
     this.#handle = null;
     const reason = reasonOfWatchEnd(code, detail);
-    const isFinal = reason === "cut-off" ? this.#hasTriedEnough() : ERRORS[code].definite && !mayPass(code);
+    const isFinal = reason === "cut-off" ? this.#hasTriedEnough() : !isWorthRetrying(code);
     if (reason === "resharded") this.#driver.transport.refresh();
     if (isFinal) {
       this.#attempt++;

@@ -1,6 +1,6 @@
 /** Waiting for a key in the typed client: `core/keys/key-waits.ts` over the client's watches. */
 import type { WatchEvent } from "../../api/watch.ts";
-import { KvorumError, mayPass } from "../../core/errors.ts";
+import { isWorthRetrying, KvorumError } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { KeyWaits, type NotYet, SOON } from "../../core/keys/key-waits.ts";
 import { following, rangedKeyspace, rangedShards } from "../../core/placement/layout.ts";
@@ -69,7 +69,7 @@ export const STOP_WAIT_MS = 1000;
 
 /** Whether an error is transient: the cluster was not reached, or did not answer. */
 export const isTransient = (error: unknown): boolean =>
-  error instanceof KvorumError && (!error.definite || mayPass(error.code));
+  error instanceof KvorumError && isWorthRetrying(error.code);
 
 interface Waiting {
   /** The full key, with the keyspace's prefix. */

@@ -110,7 +110,6 @@ export class OperationContext implements ShardContext {
   }
 
   refuseDamaged(error: unknown, keys: BinaryArgs): Failure {
-    // Copies, because the shard keeps them.
     return refuseDamaged(this, error, keys.map(bytesOf).map(binaryString));
   }
 

@@ -1,7 +1,7 @@
 /** Error replies, with Redis 7.0's texts or from Kvorum's error table. Constant replies are shared. */
 import { CodecError } from "../../core/bytes.ts";
 import { tooLarge } from "../../core/compat/reasons.ts";
-import { type ErrorCode, ERRORS, hintFor } from "../../core/errors.ts";
+import { type ErrorCode, ERRORS, hintFor, MAY_BE_DONE, NOT_DONE } from "../../core/errors.ts";
 import { Failure } from "../../core/reply.ts";
 
 export const WRONG_TYPE = new Failure("WRONGTYPE Operation against a key holding the wrong kind of value");
@@ -76,7 +76,7 @@ export function failureReply(code: ErrorCode, detail = "", ownHint?: string): Fa
   const row = ERRORS[code];
   const text = detail === "" ? row.sentence : detail;
   const prefix = PREFIXES[code] ?? code.toUpperCase().replaceAll("-", "");
-  const certainty = row.definite ? "It was not done." : "It may have been done.";
+  const certainty = row.definite ? NOT_DONE : MAY_BE_DONE;
   return new Failure(`${prefix} ${text} ${certainty} ${ownHint ?? hintFor(row, text)}`.trimEnd(), code);
 }
 

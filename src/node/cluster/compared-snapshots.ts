@@ -11,6 +11,7 @@ import { RecordCheck } from "../../data/merging/index.ts";
 import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
 import { canonicalCatalog } from "../catalog/applier.ts";
 import { SlotCheck } from "../replicas/per-key/slot-store.ts";
+import { NOTE_SPACE } from "../replicas/refusals.ts";
 import { shardStateOf } from "../replicas/shard-applier.ts";
 import { RecordDigest } from "./record-digest.ts";
 import { Inspection } from "./repair/inspection.ts";
@@ -118,6 +119,7 @@ export class ComparedSnapshots {
     handle.scan(
       share,
       (space, id, value) => {
+        if (space === NOTE_SPACE && shardStateOf(replica) !== null) return;
         inspection?.add(space, id, value);
         (check ?? digest).add(space, id, held.group === SYSTEM_GROUP ? canonicalCatalog(value) : value);
       },

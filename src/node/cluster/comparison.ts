@@ -11,8 +11,8 @@
  *
  * A replica that differs from a majority is wrong, and its node heals. Without a majority nothing is
  * discarded, and all replicas report the mismatch. Read replicas are compared too, but have no say. Nor has a
- * replica that has copied another one because of damage, until all have been equal. Healing discards all replicas
- * of a node, so the node first checks that the others agree on each of its shards.
+ * replica that is damaged itself, or that release 1.2.0 has copied from another. Healing discards all replicas of a
+ * node, so the node first has each of its shards examined, and goes on only if the others agree and are intact.
  *
  * For `kvorum verify`, replicas keep their snapshots after the digest, so that the leader can name the affected
  * keys, and repair them on request (repair/SPEC.md).
@@ -215,7 +215,7 @@ export class Comparisons {
     else if (replica.leader !== null && replica.leader !== through)
       this.#compare(group, replica.leader, purpose, done);
     else if (replica.kind !== "ordered") this.#compareLeaderless(replica, share, done);
-    else if (!("repair" in purpose) || group === SYSTEM_GROUP)
+    else if ("share" in purpose || group === SYSTEM_GROUP)
       this.#compareOrdered(replica, purpose, null, 1, done);
     else {
       const examination = new Examination(this.#node, group, repair);
@@ -302,13 +302,13 @@ export class Comparisons {
           this.#digestAll(ready, snapshots, share, (digested) => {
             const answers = new Map(nodes.map((node) => [node, digested.get(node) ?? taken.get(node)]));
             for (const node of diverged) answers.set(node, { digest: `${node} is beyond the leader's log` });
-            const result = this.#compareDigests(group, voters, answers);
             const conclude = (): void => {
               if (this.#closed) return;
               if (examination?.needsRound === true) {
                 for (const node of nodes) this.#end(node, snapshots, "unknown");
                 return this.#compareOrdered(replica, purpose, examination, 1, done);
               }
+              const result = this.#compareDigests(group, voters, answers, examination?.unsound ?? []);
               // Before the verdicts: the node that has asked may be the one that stops to heal.
               done(result);
               const isComplete = this.#neededOf(replica).every((node) => nodes.includes(node));
@@ -374,8 +374,11 @@ export class Comparisons {
     group: GroupId,
     voters: readonly NodeId[],
     answers: ReadonlyMap<NodeId, Answer | undefined>,
+    unsound: readonly string[],
   ): Verification {
-    const witnesses = voters.filter((node) => answers.get(node)?.isCopy !== true);
+    const witnesses = voters.filter(
+      (node) => answers.get(node)?.isCopy !== true && !unsound.includes(this.#nameOf(node)),
+    );
     const count = (digest: string | undefined): number =>
       witnesses.filter((node) => digest !== undefined && answers.get(node)?.digest === digest).length;
     const digests = new Set(voters.flatMap((node) => answers.get(node)?.digest ?? []));
@@ -630,8 +633,9 @@ export class Comparisons {
         if (replica !== wrong && !isNeeded) return this.#node.clock.defer(compare);
         this.#isAboutToHeal = false;
         if (replica !== wrong) return;
-        this.#findings.onDoubt(wrong.group, null);
-        if (!equal) this.#onWrong(wrong, problem);
+        const isWrong = found.some(({ node, state }) => node === this.#nameOf(self) && state === "wrong");
+        if (equal || isWrong) this.#findings.onDoubt(wrong.group, null);
+        if (isWrong) this.#onWrong(wrong, problem);
       });
     compare();
   }

@@ -21,11 +21,11 @@ import type { AttemptId } from "../../data/engine/transactions/transaction-steps
 import { type ReadStep, ShardMachine } from "../../data/shard/apply.ts";
 import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import { internalCall, internalCallOf } from "../../data/shard/internal-call.ts";
-import { RefusalLog } from "../../data/shard/refusal-log.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
 import { Evictor, type EvictorHost } from "./eviction/evictor.ts";
 import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "./hosting/applier.ts";
 import type { QuarantineGuard } from "./hosting/quarantine-guard.ts";
+import { Refusals, withDoubt } from "./refusals.ts";
 import type { Replica } from "./replica.ts";
 
 export interface ShardApplierHost extends EvictorHost {
@@ -96,7 +96,7 @@ export class ShardApplier implements Applier {
   readonly #host: ShardApplierHost;
   #machine: ShardMachine;
   readonly evictor: Evictor;
-  readonly refusals: RefusalLog;
+  readonly refusals: Refusals;
   /** How often a snapshot or a repair has changed the state. */
   restores = 0;
   readonly #reading: ReadHost = {
@@ -119,7 +119,7 @@ export class ShardApplier implements Applier {
   constructor(records: ShardRecords, host: ShardApplierHost) {
     this.#records = records;
     this.#host = host;
-    this.refusals = new RefusalLog(records);
+    this.refusals = new Refusals(records, host);
     this.evictor = new Evictor(host, () => this.#machine);
     this.#machine = this.#open(records.meta);
   }
@@ -185,17 +185,19 @@ export class ShardApplier implements Applier {
   }
 
   apply(index: LogIndex, command: Uint8Array, known: readonly Operation[] | null): Run {
+    const { commandNumber } = this;
     const run = this.#host.quarantineGuard.apply(index, decodeBatch(command, known), this.#machine);
     return {
       next: (loaded?: readonly LoadedRange[]) => {
         const step = run.next(loaded);
         if (step.type === "done") {
-          if (this.#machine.refusals.length > 0) this.refusals.add(index, this.#machine.refusals);
+          if (this.#machine.refusals.length > 0) this.refusals.add(this.#machine.refusals, commandNumber);
           this.#host.onChanges();
           this.#reportOpenTransactions();
           if (this.bound !== null && (this.bound.excess > 0 || this.bound.loans?.copied))
             this.evictor.advance();
           if (this.logTime > this.#plausibleUpTo) this.#checkLeap();
+          if (this.refusals.noted.length > 0) return { ...step, replies: step.replies.map(withDoubt) };
         }
         return step;
       },
@@ -217,6 +219,7 @@ export class ShardApplier implements Applier {
 
   restore(meta = this.#records.meta): void {
     this.restores++;
+    this.refusals.load();
     this.#machine = this.#open(meta);
     this.#host.onChanges();
   }
@@ -283,6 +286,7 @@ export class ShardApplier implements Applier {
 
   close(): void {
     this.#isClosed = true;
+    this.refusals.close();
     this.evictor.close();
     this.#timer?.cancel();
     this.#timer = null;

@@ -12,6 +12,7 @@ import { describeRepeatedDamage } from "../cluster/healing.ts";
 import { noMembership, membershipMetrics } from "../cluster/members.ts";
 import type { NodeParts } from "../lifecycle/running/host.ts";
 import type { NodeState } from "../lifecycle/running/node-state.ts";
+import { shardStateOf } from "../replicas/shard-applier.ts";
 import type { MeterReading } from "../requests/calls/meter.ts";
 import { describeSettings } from "../settings.ts";
 import { legsOf } from "./measured-legs.ts";
@@ -26,6 +27,9 @@ import {
   describeReplicas,
   waitingFor,
 } from "./status.ts";
+
+/** The status names at most so many damaged keys. */
+const NAMED_KEYS = 10;
 
 /** For the history of metrics: src/server/history/series.ts says what each is. */
 export interface Vitals extends MeterReading {
@@ -127,6 +131,16 @@ export class Report {
       : null;
   }
 
+  #refusedKeys(): string | null {
+    const replicas = [...(this.#state.running?.replicas.all() ?? [])];
+    const keys = replicas
+      .flatMap((each) => shardStateOf(each)?.refusals.noted ?? [])
+      .map((each) => each.keys);
+    if (keys.length === 0) return null;
+    const more = keys.length > NAMED_KEYS ? " and more" : "";
+    return `writes have met damage in ${keys.slice(0, NAMED_KEYS).join(", ")}${more}. Run \`kvorum verify --repair\`.`;
+  }
+
   status(): NodeStatus {
     const { world, options } = this.#parts;
     const { identity, running, table } = this.#state;
@@ -147,7 +161,11 @@ export class Report {
       replicas: describeReplicas(table, running?.replicas.all() ?? []),
       storage: {
         healthy: trouble === null && doubt === null,
-        problem: trouble?.reason ?? doubt ?? describeRepeatedDamage(identity, world.clock.wall()),
+        problem:
+          trouble?.reason ??
+          this.#refusedKeys() ??
+          doubt ??
+          describeRepeatedDamage(identity, world.clock.wall()),
         ...(identity.damaged === undefined ? {} : { healing: identity.damaged.problem }),
         ...(running?.disks.own && { slow: running.disks.own }),
         logBytes: running?.storage.log.stats().bytes ?? 0,

@@ -12,7 +12,7 @@
  */
 import { waiterNames } from "../../api/types/list/turns.ts";
 import { binaryString } from "../../core/bytes.ts";
-import { mayPass } from "../../core/errors.ts";
+import { isWorthRetrying } from "../../core/errors.ts";
 import { KeyWaits, SOON, type WaitEnd } from "../../core/keys/key-waits.ts";
 import { following, rangedKeyspace, rangedShards } from "../../core/placement/layout.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -250,7 +250,7 @@ function withoutStaleReads(given: CallOptions): CallOptions {
 }
 
 const passes = (failure: Failure, { repeatable }: Blocking): boolean =>
-  isDefinite(failure) ? failure.code !== null && mayPass(failure.code) : repeatable;
+  failure.code !== null && isWorthRetrying(failure.code) && (repeatable || isDefinite(failure));
 
 /** A move may wake the next waiter, but on a busy key there is always a next one. */
 const MAX_ROUNDS = 3;

@@ -3,7 +3,7 @@
  * outcome.
  */
 import { SESSION_WINDOW } from "../../api/envelope.ts";
-import { ERRORS, mayPass } from "../../core/errors.ts";
+import { ERRORS, isWorthRetrying } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { SOON } from "../../core/keys/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -39,7 +39,7 @@ const isPassing = (reply: Reply): boolean =>
   reply.code !== null &&
   reply.code !== "reply-forgotten" &&
   reply.code !== "session-expired" &&
-  (!isDefinite(reply) || mayPass(reply.code));
+  isWorthRetrying(reply.code);
 
 const lowestOpen = ({ open, next }: Session): number => open.values().next().value ?? next;
 

@@ -1,5 +1,5 @@
 /** The invariants of a test, and the conditions that it waits for. */
-import { KvorumError, mayPass } from "../../core/errors.ts";
+import { isWorthRetrying, KvorumError } from "../../core/errors.ts";
 import type { Application } from "../application/application.ts";
 import { currentRuntime, runAs } from "../application/globals.ts";
 import type { Incarnation } from "../application/incarnation.ts";
@@ -17,7 +17,7 @@ const isPromise = (value: unknown): value is PromiseLike<unknown> =>
 
 /** Such an error says that the cluster could not be asked, and nothing about the invariant. */
 const isUnavailability = (error: unknown): boolean =>
-  error instanceof KvorumError && (!error.definite || mayPass(error.code));
+  error instanceof KvorumError && isWorthRetrying(error.code);
 
 export class Conditions {
   readonly #application: Application;

@@ -1,10 +1,11 @@
 /** Collections whose records contradict each other, and how commands refuse them (data/RECORDS.md, "Damage"). */
 import { InvariantError } from "../../../core/assert.ts";
 import { CodecError } from "../../../core/bytes.ts";
+import { ERRORS, NOT_DONE } from "../../../core/errors.ts";
 import type { LoadedRange } from "../../../core/records.ts";
-import type { Failure } from "../../../core/reply.ts";
+import { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { failureReply, textOfKey } from "../failures.ts";
+import { textOfKey } from "../failures.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import type { Work } from "../work.ts";
 import { fieldCount, hasDeadlines, type Header, RESERVED_IDS } from "./header.ts";
@@ -22,18 +23,16 @@ export function present<T>(value: T | undefined): T {
 export const asDamage = (error: unknown): unknown =>
   error instanceof CodecError ? new MissingRecord("the counts of a collection cannot be decoded") : error;
 
-/** One of these keys is damaged. */
-export const damaged = (keys: readonly string[]): Failure =>
-  failureReply(
-    "damaged",
-    `The collection ${keys.map(textOfKey).join(" or ")} is damaged: its count and its elements disagree.`,
-  );
+/** Bounds what a replica notes about a command with many keys. */
+const MAX_NOTED_LENGTH = 1000;
 
-/** In the log, the refusal is noted: other replicas may not have the damage, so the host has to compare. */
+/** One of these keys is damaged. Other replicas may be intact, so the host learns of a refusal in the log. */
 function refusalOf({ shard, meter, clusterVersion }: ShardContext, keys: readonly string[]): Failure {
+  const names = keys.map(textOfKey).join(" or ");
   if (!meter.isOutsideLog && clusterVersion >= SINCE.refusedDamage)
-    shard.refusals.push({ commandNumber: shard.version, keys });
-  return damaged(keys);
+    shard.refusals.push(names.slice(0, MAX_NOTED_LENGTH));
+  const text = `The collection ${names} is damaged: its count and its elements disagree.`;
+  return new Failure(`DAMAGED ${text} ${NOT_DONE} ${ERRORS.damaged.hint}`, "damaged");
 }
 
 /** The reply for a `MissingRecord` in one of these keys. Rethrows other errors, and all that older nodes would. */

@@ -57,12 +57,6 @@ export interface Garbage {
   from: string;
 }
 
-/** Work that a log entry has left undone because of damage. */
-export interface DamageRefusal {
-  readonly commandNumber: number;
-  readonly keys: readonly string[];
-}
-
 export class ShardState {
   /** Wall-clock milliseconds; goes back only by `.rewind`. */
   logTime = 0;
@@ -83,8 +77,8 @@ export class ShardState {
   stockedKeys: Set<string> | null = null;
   /** Not part of the meta. It has no keys where nobody serves waiters. */
   readonly offered = new OfferedKeys();
-  /** What the current batch has refused as damaged, also in trial runs. Not part of the meta. */
-  refusals: DamageRefusal[] = [];
+  /** The keys, as text, that the current batch has refused as damaged, also in trial runs. Not part of the meta. */
+  refusals: string[] = [];
   /** Number of the last command. */
   version = 0;
   /**

@@ -418,8 +418,8 @@ export class StateStore {
   }
 
   /**
-   * The index at which a damaged replica took the state of another one, until a comparison has found all replicas
-   * equal; otherwise 0. Meanwhile it may repeat the errors of its source.
+   * The index at which release 1.2.0 gave a damaged replica the state of another one, until a comparison has found
+   * all replicas equal; otherwise 0. Meanwhile it may repeat the errors of its source.
    */
   copiedAt(group: GroupId): LogIndex {
     return this.#groups.get(group)?.state.copiedAt ?? 0;

@@ -4,9 +4,11 @@ import type { GroupId } from "../../../core/ids.ts";
 import { escapedKey } from "../../../data/engine/failures.ts";
 import type { NodeContext } from "../../context.ts";
 import { type BackgroundTask, sleep } from "../../moving/ranges/background-task.ts";
+import { NOTE_ID, NOTE_SPACE } from "../../replicas/refusals.ts";
 import { Mender } from "./mender.ts";
 import type { SelfCheck } from "./messages.ts";
 import { areEqual, Interrupted, LeaderChanged, MissedStep, type Participants } from "./participants.ts";
+import { pathOf } from "./records.ts";
 import { findSuspects, type Suspect } from "./suspects.ts";
 
 /** Rounds that may change something. A last one only compares. */
@@ -33,6 +35,8 @@ export class Examination {
   readonly order: RepairOrder | null;
   /** The last round has changed something, so another has to compare the result; or it has to be repeated. */
   needsRound = false;
+  /** The nodes whose replicas, in the last round, had refused writes or damaged copies of keys that differ. */
+  unsound: readonly string[] = [];
   readonly #node: NodeContext;
   readonly #group: GroupId;
   #rounds = 0;
@@ -82,11 +86,19 @@ export class Examination {
     this.needsRound = false;
     this.#left.clear();
     this.#problems = wrongTotalsOf(round);
+    this.unsound = participants.members.map(({ name }) => name);
+    const hasRefused = checks.map(({ refusals = [] }) => refusals.length > 0);
     try {
       const { suspects, isComplete } = yield* findSuspects(participants, checks, digestsDiffer);
       this.#left = new Map(suspects.map((suspect) => [suspect, suspect.differs ? "differs" : "damaged"]));
+      this.unsound = this.unsound.filter(
+        (_, at) => hasRefused[at]! || suspects.some(({ differs, damagedAt }) => differs && damagedAt.has(at)),
+      );
       if (!isComplete) this.#problems.push("more keys may be affected than one run can list");
       if (this.order !== null && this.#rounds < MAX_ROUNDS) yield* this.#repair(round, this.order);
+      const isDone = this.order !== null || suspects.length + this.#problems.length === 0;
+      if (isDone && !digestsDiffer && round.absent.length === 0 && hasRefused.includes(true))
+        yield* forgetRefusals(participants);
       this.#rounds++;
     } catch (error) {
       if (!(error instanceof Interrupted)) throw error;
@@ -106,17 +118,18 @@ export class Examination {
     if (!areEqual(epochs)) throw new Interrupted("only some replicas have been flushed");
     const names = participants.members.map(({ name }) => name);
     const preferred = prefer.map((name) => names.indexOf(name)).find((at) => at >= 0);
-    const mender = new Mender(participants, epochs[0]!, preferred ?? null);
+    const mender = new Mender(participants, checks, preferred ?? null);
 
     const paused = yield* participants.pause();
     const meta = yield* mender.mendMeta(paused);
     this.needsRound = (yield* participants.ask("commit", () => meta)).includes(true);
     for (const note of wrongTotalsOf(round)) this.#mendedTotals.add(`${note} (corrected)`);
     this.#problems = this.#problems.filter((problem) => !wrongTotalsOf(round).includes(problem));
-    // Then all that was written since the snapshot differs too.
-    if (!areEqual(paused.map(({ commandNumber }) => commandNumber))) return;
-
-    const waiting = [...this.#left.keys()].sort((a, b) => Number(a.isShared) - Number(b.isShared));
+    // Otherwise all that was written since the snapshot differs too. Damaged keys cannot wait, as they may be the cause.
+    const areAligned = areEqual(paused.map(({ commandNumber }) => commandNumber));
+    const waiting = [...this.#left.keys()]
+      .filter(({ damagedAt, isShared }) => areAligned || (damagedAt.size > 0 && !isShared))
+      .sort((a, b) => Number(a.isShared) - Number(b.isShared));
     const { clock } = this.#node;
     while (waiting.length > 0) {
       yield* sleep(PAUSE_MS);
@@ -152,6 +165,12 @@ export class Examination {
     // The other outcomes call for a look at the key, and must not be hidden.
     else if (state !== "repaired" || !this.#mended.has(suspect.key)) this.#mended.set(suspect.key, state);
   }
+}
+
+function* forgetRefusals(participants: Participants): BackgroundTask {
+  yield* participants.pause();
+  yield* participants.ask("stage", () => ({ path: pathOf(NOTE_SPACE, NOTE_ID), offset: 0, piece: null }));
+  yield* participants.ask("commit", () => null);
 }
 
 const wrongTotalsOf = ({ participants, checks }: Round): string[] =>

@@ -86,7 +86,12 @@ export class Inspection {
       const by = this.#uncounted[total];
       return `${total.replace("Keys", " keys")}: ${Math.abs(by)} ${by > 0 ? "more" : "fewer"} than counted`;
     });
-    return { epoch: this.#epoch, isBalanced: this.#counts.isBalanced, wrongTotals: wrong.join(", ") || null };
+    return {
+      epoch: this.#epoch,
+      isBalanced: this.#counts.isBalanced,
+      wrongTotals: wrong.join(", ") || null,
+      refusals: this.#applier.refusals.noted,
+    };
   }
 
   close(): void {

@@ -18,7 +18,7 @@ import {
 import { NODE_REPLIES } from "../../../data/engine/sessions/node-sessions.ts";
 import { COMMITTED, PREPARED } from "../../../data/engine/transactions/open-transactions.ts";
 import type { BackgroundTask } from "../../moving/ranges/background-task.ts";
-import { type Paused, PIECE_BYTES, type Steps } from "./messages.ts";
+import { type Paused, PIECE_BYTES, type SelfCheck, type Steps } from "./messages.ts";
 import { areEqual, type Hashes, Interrupted, type Participants } from "./participants.ts";
 import { indexEntriesOf, isFlat, type Path, pathOf, splitPath } from "./records.ts";
 import type { Suspect } from "./suspects.ts";
@@ -28,8 +28,11 @@ const LISTED_IN_META = [NODE_REPLIES, PREPARED, COMMITTED];
 const MAX_DIFFERENCES = 1_000_000;
 
 type Outcome = KeyFinding["state"];
+/** Positions among the participants. */
+type Replicas = ReadonlySet<number>;
 type Range = Steps["range"][0];
 
+const isElement = (path: Path): boolean => isElementSpace(splitPath(path)[0]);
 const wholeSpace = (space: string): Range => ({ space, from: "" });
 
 function oneRecord(path: Path): Range {
@@ -41,18 +44,27 @@ export class Mender {
   readonly #participants: Participants;
   readonly #epoch: number;
   readonly #preferred: number | null;
+  /** For each key that was refused as damaged: by which replicas, and after which command number. */
+  readonly #refusals = new Map<string, { readonly by: Replicas; readonly after: number }>();
 
-  constructor(participants: Participants, epoch: number, preferred: number | null) {
+  constructor(participants: Participants, checks: readonly SelfCheck[], preferred: number | null) {
     this.#participants = participants;
-    this.#epoch = epoch;
+    this.#epoch = checks[0]!.epoch;
     this.#preferred = preferred;
+    for (const [at, { refusals = [] }] of checks.entries())
+      for (const { keys, after } of refusals) {
+        const known = this.#refusals.get(keys) ?? { by: [], after };
+        this.#refusals.set(keys, { by: new Set([...known.by, at]), after: Math.min(known.after, after) });
+      }
   }
 
   /** Returns what `commit` takes. */
   *mendMeta(paused: readonly Paused[]): BackgroundTask<Steps["commit"][0]> {
+    const metas = paused.map(({ meta }) => meta);
+    const doubted = this.#refusers(metas.map(() => null));
     const source =
-      this.#participants.majority(paused.map(({ meta }) => meta)) ??
-      this.#preferred ??
+      this.#majority(metas, doubted) ??
+      this.#tieBreaker([metas], doubted) ??
       this.#participants.members.findIndex(({ leads }) => leads);
     for (const [path, hashes] of yield* this.#differences(LISTED_IN_META.map(wholeSpace)))
       yield* this.#copy(path, hashes, source);
@@ -63,8 +75,9 @@ export class Mender {
 
   /** Returns null if nothing is wrong with the suspect any more. */
   *mend(suspect: Suspect): BackgroundTask<Outcome | null> {
-    const { key } = suspect;
-    const texts = key === null ? [] : yield* this.#participants.ask("header", () => key);
+    const { key, damagedAt } = suspect;
+    const { members } = this.#participants;
+    const texts = key === null ? members.map(() => null) : yield* this.#participants.ask("header", () => key);
     const headers = texts.flatMap((text) => (text === null ? [] : [binaryBytes(text)]));
     const collections = headers.filter(isCollection);
     const paths = new Set([...suspect.paths, ...headers.flatMap((header) => this.#pathsOf(key!, header))]);
@@ -82,33 +95,63 @@ export class Mender {
     // The next round checks the count of what the vote leaves.
     if (differences.size > 0) {
       const isOneCollection = spaces.size === 1 && collections.length === texts.length;
-      return yield* this.#vote(
+      const mayMix = isOneCollection && collections.every((each) => isFlat(each) && !hasDeadlines(each));
+      const refusers = this.#refusers(texts);
+      const doubted = damagedAt.size > 0 && damagedAt.size < members.length ? [damagedAt] : refusers;
+      // A wrong count of fields says nothing against the value of a field that all replicas have.
+      const isValue = (path: Path, hashes: Hashes): boolean =>
+        mayMix && isElement(path) && !hashes.includes(null);
+      const sources = [...differences].map(([path, hashes]) =>
+        this.#majority(hashes, isValue(path, hashes) ? refusers : doubted),
+      );
+      return yield* this.#settle(
         differences,
-        this.#preferredFor(suspect),
-        isOneCollection && collections.every((each) => isFlat(each) && !hasDeadlines(each)),
+        sources,
+        this.#tieBreaker([...differences.values()], doubted),
+        mayMix,
       );
     }
     return collections[0] === undefined ? null : yield* this.#recount(suspect, collections[0], found);
   }
 
-  /** A copy that contradicts itself never replaces one that does not. */
-  #preferredFor({ damagedAt }: Suspect): number | null {
-    if (this.#preferred === null || !damagedAt.has(this.#preferred)) return this.#preferred;
-    const intact = this.#participants.members.findIndex((_, at) => !damagedAt.has(at));
-    return intact < 0 ? this.#preferred : intact;
+  /** The sets of replicas that have refused a write with which another replica may have changed or deleted this key. */
+  #refusers(headers: readonly (string | null)[]): Replicas[] {
+    const versions = headers.map((text) => (text === null ? Infinity : headerVersion(binaryBytes(text))));
+    return [...this.#refusals.values()]
+      .filter(({ by, after }) => versions.some((version, at) => !by.has(at) && version > after))
+      .map(({ by }) => by);
   }
 
-  /** `mayMix`: the elements make sense in any combination. */
-  *#vote(
+  /** Replicas that are in doubt for the same reason are no majority by themselves. */
+  #majority(held: Hashes, doubted: readonly Replicas[]): number | null {
+    const source = this.#participants.majority(held);
+    const isConfirmed = (replicas: Replicas): boolean =>
+      held.some((each, at) => each === held[source!] && !replicas.has(at));
+    return source !== null && doubted.every(isConfirmed) ? source : null;
+  }
+
+  /** A replica that is not in doubt. If those differ, or there is none, it takes the operator's preference. */
+  #tieBreaker(records: readonly Hashes[], doubted: readonly Replicas[]): number | null {
+    const sound = [...this.#participants.members.keys()].filter(
+      (at) => !doubted.some((each) => each.has(at)),
+    );
+    if (sound.length === 0 || sound.some((at) => at === this.#preferred)) return this.#preferred;
+    const agree = records.every((hashes) => areEqual(sound.map((at) => hashes[at])));
+    return agree || this.#preferred !== null ? sound[0]! : null;
+  }
+
+  /** `sources`: the majority for each record. `mayMix`: the elements make sense in any combination. */
+  *#settle(
     differences: ReadonlyMap<Path, Hashes>,
+    sources: readonly (number | null)[],
     preferred: number | null,
     mayMix: boolean,
   ): BackgroundTask<Outcome> {
-    const isTied = [...differences.values()].some((hashes) => this.#participants.majority(hashes) === null);
+    const isTied = sources.includes(null);
     if (isTied && preferred === null) return "undecided";
-    for (const [path, hashes] of differences) {
-      const isVoted = !isTied || (mayMix && isElementSpace(splitPath(path)[0]));
-      yield* this.#copy(path, hashes, (isVoted ? this.#participants.majority(hashes) : null) ?? preferred!);
+    for (const [at, [path, hashes]] of [...differences].entries()) {
+      const isVoted = !isTied || (mayMix && isElement(path));
+      yield* this.#copy(path, hashes, (isVoted ? sources[at] : null) ?? preferred!);
     }
     return isTied ? "preferred" : "repaired";
   }

@@ -1,5 +1,6 @@
 /** What the leader asks the replicas during a repair (SPEC.md). Bytes travel as binary strings. */
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
+import type { Refusal } from "../../replicas/refusals.ts";
 import type { Path } from "./records.ts";
 
 /** A round deals with so many differing records or collections, and leaves the rest to the next. */
@@ -69,4 +70,5 @@ export interface SelfCheck {
   readonly isBalanced: boolean;
   /** How its meta miscounts them; null if it does not. */
   readonly wrongTotals: string | null;
+  readonly refusals?: readonly Refusal[];
 }

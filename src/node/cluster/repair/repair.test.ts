@@ -233,13 +233,24 @@ test("a miscounted collection is recounted on all replicas, during writes", () =
   story.run("sadd u:c a b");
   story.remember();
   story.run("srem u:c a");
-  for (const name of ["n1", "n2"]) story.revert(name, element("a"));
+  for (const name of story.names) story.revert(name, element("a"));
   let size = 2;
   expect(statesOf(story.verify({}, () => story.ask("n1", `sadd u:c ${size++}`)))).toEqual({
     "u:c": "recounted",
   });
   story.expectClean();
   expect(story.do("n1", "scard u:c")).toBe(size);
+});
+
+test("an intact hash decides which fields there are, and the majority their values", () => {
+  const story = new Harm();
+  story.run("hset u:c a 1 b old");
+  story.remember();
+  story.run("hdel u:c a", "hset u:c b new");
+  for (const name of story.names) story.revert(name, element(name === "n3" ? "b" : "a"));
+  expect(statesOf(story.verify({}))).toEqual({ "u:c": "preferred" });
+  story.expectClean();
+  expect(story.do("n1", "hvals u:c")).toEqual(["new"]);
 });
 
 test("of two replicas, the operator has to prefer one", () => {

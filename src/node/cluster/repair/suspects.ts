@@ -1,6 +1,7 @@
 /** Finds, in the replicas' snapshots, the keys and other records that differ or are damaged. */
 import { isElementSpace } from "../../../data/engine/keys/header.ts";
 import type { BackgroundTask } from "../../moving/ranges/background-task.ts";
+import { NOTE_SPACE } from "../../replicas/refusals.ts";
 import { MAX_SUSPECTS, type SelfCheck } from "./messages.ts";
 import { areEqual, type Participants } from "./participants.ts";
 import { keyOf, type Path, splitPath } from "./records.ts";
@@ -46,6 +47,7 @@ export function* findSuspects(
     isComplete = yield* participants.walk("snapshot", (path, hashes) => {
       if (areEqual(hashes)) return true;
       const [space, id] = splitPath(path);
+      if (space === NOTE_SPACE) return true;
       if (isElementSpace(space)) owners.set(space, new Set());
       else suspectOf(keyOf(space, id, checks[0]!.epoch), true).paths.push(path);
       return suspects.size + owners.size < MAX_SUSPECTS;

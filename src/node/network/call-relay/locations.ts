@@ -7,7 +7,7 @@ import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import type { ServerInfo } from "../../../api/types/directory/replies.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Hello, Timeouts } from "../../../api/wire/relay-messages.ts";
-import { KvorumError, mayPass } from "../../../core/errors.ts";
+import { isWorthRetrying, KvorumError } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { SINCE } from "../../../core/versions.ts";
@@ -208,7 +208,7 @@ export class Locations {
       else server.limit = server.silence + RECHECK_MS;
     };
     ask(this.#context, server.keyspace, directoryCalls.info(), (info) => {
-      if (info instanceof KvorumError) finish(info.definite && !mayPass(info.code));
+      if (info instanceof KvorumError) finish(!isWorthRetrying(info.code));
       else this.#endLeases(server, info.servers, finish);
     });
   }

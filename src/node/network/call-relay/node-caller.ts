@@ -18,7 +18,7 @@ import { addressOf, type RelayNotice, TO_SERVER } from "../../../api/wire/relay-
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { invariant } from "../../../core/assert.ts";
 import { ByteWriter, CodecError } from "../../../core/bytes.ts";
-import { type ErrorCode, KvorumError, mayPass } from "../../../core/errors.ts";
+import { type ErrorCode, isWorthRetrying, KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { TimerHandle } from "../../../core/world.ts";
@@ -162,7 +162,7 @@ export class NodeCaller implements Endpoint {
       if (this.#open !== open) return;
       if (found instanceof KvorumError) {
         open.lastError = found;
-        return found.definite && !mayPass(found.code) ? this.#fail(open, found) : this.#pause(open);
+        return isWorthRetrying(found.code) ? this.#pause(open) : this.#fail(open, found);
       }
       const server = found.keys[0]!.owners[0]?.name;
       if (server === undefined) {

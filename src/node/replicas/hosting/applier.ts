@@ -8,7 +8,7 @@ import type { Operation } from "../../../data/engine/state/batch.ts";
 import type { Blocker } from "../../../data/engine/transactions/holds.ts";
 import type { Prepared } from "../../../data/engine/transactions/open-transactions.ts";
 import type { AttemptId } from "../../../data/engine/transactions/transaction-steps.ts";
-import type { RefusalLog } from "../../../data/shard/refusal-log.ts";
+import type { Refusals } from "../refusals.ts";
 
 export type RunStep =
   | { readonly type: "load"; readonly requests: readonly RangeRequest[] }
@@ -48,8 +48,8 @@ export interface Applier {
   /** Shards only: the size limit. */
   readonly bound?: Bound | null;
   readonly evictor?: RoomMaker;
-  /** Shards only: the entries that have met damage. */
-  readonly refusals?: RefusalLog;
+  /** Shards only: the writes that have met damage. */
+  readonly refusals?: Refusals;
   /** If false, the command and all later ones have to wait (`QuarantineGuard`). */
   admits?(index: LogIndex, command: Uint8Array): boolean;
   /** Starts a committed command, one at a time. `known`: its operations, if this node proposed it. */

@@ -105,7 +105,12 @@ function shippedLogOf(codec: ShippingRecordCodec, { records, recovered, base }: 
 
 function openOrdered(host: OrderedHost, opening: Opening, protocol: OrderedProtocol): OrderedReplica {
   const { group, state, records } = opening;
-  const snapshots = (): PeerSnapshots =>
-    new PeerSnapshots(group, state, host.clock, host.snapshotChunkBytes, () => records.appliedIndex);
+  const snapshots = new PeerSnapshots(
+    group,
+    state,
+    host.clock,
+    host.snapshotChunkBytes,
+    () => records.appliedIndex,
+  );
   return new OrderedReplica(group, host, protocol, host.createApplier(group, records), records, snapshots);
 }

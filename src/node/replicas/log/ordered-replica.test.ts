@@ -72,7 +72,7 @@ function alone(applied: (command: Uint8Array, known: readonly Operation[] | null
     hosted(machine),
     applier,
     records as never,
-    () => ({}) as never,
+    {} as never,
   );
   const persist = (): void => {
     for (const [sink, id] of writes.splice(0)) sink.onPersisted(id);

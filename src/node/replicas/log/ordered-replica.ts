@@ -19,6 +19,7 @@ import type { ReplicaDescription } from "../../../core/replication/replica-descr
 import { changesCommand } from "../../../data/shard/changes.ts";
 import type { ShardRecords } from "../../../io/storage/state/records.ts";
 import { epochOf } from "../../../protocols/log-shipping/terms.ts";
+import { damageVoter, isAboutDamage } from "../../compat/damage-votes.ts";
 import type { ReplicaHost } from "../host.ts";
 import type { Place } from "../hosted.ts";
 import type { Applier } from "../hosting/applier.ts";
@@ -26,8 +27,6 @@ import { MachineIo } from "../hosting/machine-io.ts";
 import { Stepper } from "../hosting/stepper.ts";
 import type { Request } from "../request.ts";
 import { ApplyQueue, type Backlog, type Pause } from "./apply-queue.ts";
-import { DamageAgreement } from "./damage/agreement.ts";
-import { isAboutDamage } from "./damage/messages.ts";
 import { describeReplica } from "./description.ts";
 import { Drain } from "./drain.ts";
 import { LeaseGate } from "./lease-gate.ts";
@@ -89,7 +88,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   readonly #reads: Reads;
   readonly #readers: Readers;
   readonly #snapshots: SnapshotTransfers;
-  readonly #agreement: DamageAgreement;
+  readonly #voteOnDamage = damageVoter(this, () => this.mark(() => undefined));
   #turn = 0;
   readonly #admins = new Map<RequestId, (outcome: AdminOutcome) => void>();
   readonly #leadershipQuestions = new Map<RequestId, LeadershipAnswer>();
@@ -104,7 +103,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     protocol: OrderedProtocol,
     applier: Applier,
     records: ShardRecords,
-    openSnapshots: () => PeerSnapshots,
+    snapshots: PeerSnapshots,
   ) {
     super(group, host, protocol, applier, records);
     const { machine } = protocol;
@@ -122,30 +121,19 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     this.#writes = new Writes(this, protocol, this.#proposals, this.#gate);
     this.#queue = new ApplyQueue(this, this.#proposals, (entry, replies) => {
       this.#snapshots.storeWhatWaited();
-      if (this.#agreement.mayAnswer(entry, replies)) this.#writes.onApplied(entry, replies);
+      this.#writes.onApplied(entry, replies);
     });
     const mayBeComplete = protocol.logsAreComplete || protocol.leaderLogIsComplete === true;
     const unapplied = mayBeComplete ? new UnappliedWrites(machine) : null;
     this.#reads = new Reads(this, this.#queue, this.#gate, unapplied, () =>
       this.#snapshots.storeWhatWaited(),
     );
-    const state = {
+    this.#snapshots = new SnapshotTransfers(this, snapshots, {
       isInUse: () => this.#queue.isSuspended || this.#reads.areLoading,
       onInstalled: () => {
         this.#proposals.onInstalled();
-        this.guard(() => {
-          this.#queue.onInstalled();
-          this.#agreement.onInstalled();
-        });
+        this.guard(() => this.#queue.onInstalled());
       },
-    };
-    this.#snapshots = new SnapshotTransfers(this, openSnapshots(), state);
-    this.#agreement = new DamageAgreement(this, openSnapshots(), {
-      ...state,
-      answer: (entry, replies) => this.#writes.onApplied(entry, replies),
-      dismiss: () => this.dismiss(),
-      proposeNoOp: () => this.mark(() => undefined),
-      handOver: (to) => this.administer({ type: "transfer", to }, () => undefined),
     });
   }
 
@@ -204,7 +192,6 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   }
 
   placeOf(request: Request, canLog: boolean): Place {
-    if (this.#agreement.isCopying && !this.isLeader) return "leader";
     if (request.write) return this.#writes.placeOf(request, canLog);
     return placeOfRead(this, request, canLog);
   }
@@ -232,21 +219,20 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   }
 
   start(): void {
-    this.guard(() => this.#agreement.start());
+    this.guard(() => this.applier.refusals?.load());
     this.step({ type: "start" });
   }
 
   /** The peer may have restarted, and would otherwise discover the leader by asking for votes. */
   onReachable(peer: NodeId): void {
     this.#readers.reconcile();
-    this.#agreement.onReachable(peer);
     if (!this.isLeader) return;
     if (this.hasViews) this.wake();
     else this.step({ type: "wake", reachable: peer });
   }
 
   onMessage(from: NodeId, bytes: Uint8Array): void {
-    if (isAboutDamage(bytes)) return this.#agreement.onMessage(from, bytes);
+    if (isAboutDamage(bytes)) return this.#voteOnDamage(from, bytes);
     const message = this.#io.read(from, bytes);
     if (message === null) return;
     if (this.protocol.asksToRead(message)) {
@@ -331,7 +317,6 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     if (this.#writes.frontEnd !== null) this.#writes.frontEnd.isWanted = holders.includes(this.host.self);
     if (ack !== undefined && this.protocol.ack !== undefined) this.protocol.ack = ack;
     this.#readers.follow(readers, holders);
-    this.#agreement.follow(holders, readers);
     if (view === undefined) return;
     this.#missedPromotion = epochOf(this.machine.log.lastTerm) < (view.promotedIn ?? 0);
     this.#writes.onView(view);
@@ -389,7 +374,7 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
 
   /** The migration step of the committed seal at which applying has stopped; null if it has not. */
   get sealedBy(): number | null {
-    return this.records.installing || this.#agreement.isInDoubt ? null : this.#queue.sealedBy;
+    return this.records.installing ? null : this.#queue.sealedBy;
   }
 
   /** Only at the leader. */
@@ -490,7 +475,6 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
         this.#snapshots.load(effect.peer, effect.snapshot, effect.cursor);
         break;
       case "snapshot-store":
-        this.#agreement.onSnapshotPiece();
         this.#snapshots.store(effect.snapshot, effect.chunk);
         break;
       case "snapshot-release":
@@ -546,7 +530,6 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
   sweep(): void {
     this.#writes.sweep();
     this.#reads.sweep();
-    this.#agreement.sweep();
     this.#readers.reconcile();
   }
 
@@ -560,7 +543,6 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
     this.#queue.stop();
     this.applier.close();
     this.#snapshots.stop();
-    this.#agreement.stop();
     this.#timers.cancelAll();
     this.#stepper.stop();
     const requests = [this.#writes, this.#reads, this.#gate].flatMap((part) => part.takeAll());
@@ -589,18 +571,13 @@ export class OrderedReplica extends OrderedBase<OrderedHost> {
 
   #pumpQueue(): void {
     this.#queue.advance(this.#mayApply);
-    if (this.#agreement.isInDoubt) return;
     // Committed entries go first, so that a series of slow reads cannot starve writes.
     if (this.#queue.isEmpty || (this.#mayApply() && (!this.#queue.isHeld || this.sealedBy !== null)))
       this.#reads.serve();
   }
 
   readonly #mayApply = (): boolean =>
-    !this.#queue.isSuspended &&
-    !this.records.installing &&
-    !this.#reads.areLoading &&
-    !this.#agreement.isInDoubt &&
-    this.failure === null;
+    !this.#queue.isSuspended && !this.records.installing && !this.#reads.areLoading && this.failure === null;
 
   onProgress(): void {
     this.#pump();

@@ -116,11 +116,6 @@ export class PeerSnapshots {
     });
   }
 
-  /** See `StateStore.copiedAt`. */
-  noteCopy({ index }: SnapshotId, done: Done): void {
-    this.#state.setCopiedAt(this.#group, index, done);
-  }
-
   #assign(peer: NodeId, handle: SnapshotHandle): void {
     if (this.#readers.get(peer) !== handle) this.release(peer);
     this.#readers.set(peer, handle);

@@ -20,7 +20,7 @@ export const catchUpBytesOf = (sizes: LogSizes): number =>
   Math.min(4 * sizes.compactForcedAtBytes, (3 * sizes.logRetainBytes) / 4);
 
 /** The replica's state, which a received snapshot replaces. */
-export interface ReplacedState {
+interface State {
   /** A half applied entry or a read needs the state as it is. */
   isInUse(): boolean;
   onInstalled(): void;
@@ -29,12 +29,12 @@ export interface ReplacedState {
 export class SnapshotTransfers {
   readonly #replica: OrderedBase;
   readonly #snapshots: PeerSnapshots;
-  readonly #state: ReplacedState;
+  readonly #state: State;
   /** The snapshots that peers are getting, or are catching up from. */
   readonly #sent = new Map<NodeId, { readonly index: LogIndex; isFinished: boolean }>();
   #storeLater: (() => void) | null = null;
 
-  constructor(replica: OrderedBase, snapshots: PeerSnapshots, state: ReplacedState) {
+  constructor(replica: OrderedBase, snapshots: PeerSnapshots, state: State) {
     this.#replica = replica;
     this.#snapshots = snapshots;
     this.#state = state;

@@ -1,7 +1,7 @@
 /** Wraps a node's callbacks as promises, and classifies its failures as transient or permanent. */
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
-import { ERRORS, type ErrorCode, mayPass, hintFor } from "../../../core/errors.ts";
+import { type ErrorCode, ERRORS, hintFor, isWorthRetrying } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
@@ -29,7 +29,7 @@ const OUTDATED: readonly ErrorCode[] = ["wrong-shard", "unknown-keyspace"];
 
 export function errorOf(code: ErrorCode | null, message: string): Error {
   if (code === null) return new BackupError(message, "See docs/operating/backups.md.");
-  const passes = mayPass(code) || !ERRORS[code].definite || OUTDATED.includes(code);
+  const passes = isWorthRetrying(code) || OUTDATED.includes(code);
   return passes ? new Interruption(message) : new BackupError(message, hintFor(ERRORS[code], message));
 }
 
