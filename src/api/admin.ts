@@ -115,7 +115,7 @@ export interface RepairOrder {
 export interface KeyFinding {
   /** Quotes, backslashes and bytes that are not printable ASCII are written as `\xNN`. */
   readonly key: string;
-  /** The first three still need a repair. See "Repairing keys" in docs/operating/clusters.md. */
+  /** The first three still need a repair. See "Repairing keys" in docs/operating/damage.md. */
   readonly state: "differs" | "damaged" | "undecided" | "repaired" | "preferred" | "recounted" | "removed";
 }
 

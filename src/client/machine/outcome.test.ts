@@ -72,6 +72,13 @@ describe("the outcome table", () => {
     expect(word(judge("exactly-once", new Failure("", "reply-forgotten"), true))).toBe("unknown");
   });
 
+  test.each(["read", "exactly-once"] as const)(
+    "a call that meets damage is not sent again (%s)",
+    (repetition) => {
+      expect(word(judge(repetition, new Failure("", "damaged"), false))).toBe("unknown");
+    },
+  );
+
   test("every transient error is definite", () => {
     for (const code of Object.keys(ERRORS) as ErrorCode[]) {
       expect(mayPass(code) && !ERRORS[code].definite).toBe(false);

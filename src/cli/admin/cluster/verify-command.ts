@@ -28,7 +28,7 @@ const MEANINGS: Record<KeyFinding["state"], string> = {
   damaged: "its count and its elements disagree",
   undecided: "there is no majority; choose a node with --prefer",
   repaired: "it is as on a majority of the replicas",
-  preferred: "there was no majority, so check its value",
+  preferred: "there was no intact majority, so check its value",
   recounted: "check its elements, since deleted ones may be back",
   removed: "it had no elements of its own; if it should exist, restore it from a backup",
 };
@@ -110,7 +110,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
         context.stderr.write(`${shardText("the catalog", catalog, context.style)}\n`);
       const isCatalogWrong =
         catalog?.replicas.some(({ state }) => state === "wrong" || state === "differs") === true;
-      const section = '"Repairing keys" in docs/operating/clusters.md';
+      const section = '"Repairing keys" in docs/operating/damage.md';
       const advice =
         repair === undefined ? `Run \`kvorum verify --repair\`: see ${section}.` : `See ${section}.`;
       if (unequal.length === 0 && !isCatalogWrong) {
@@ -128,7 +128,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
           ? advice
           : wrongNodes.size === 0 && !isCatalogWrong
             ? "Run it again when all nodes are up and have caught up: see `kvorum status`."
-            : "A node with a wrong replica checks its other shards, and then repairs itself: see `kvorum status` and docs/operating/clusters.md.",
+            : "A node with a wrong replica checks its other shards, and then repairs itself: see `kvorum status` and docs/operating/damage.md.",
       );
     });
   addHelp(verify, [
