@@ -5,22 +5,24 @@ import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config
 import { extent } from "./test/extent.ts";
 import { ROOT, testFiles } from "./test/runner/imports.ts";
 import { unfinished } from "./test/runner/journal.ts";
-import { type Kind, KINDS, kindOf } from "./test/runner/kinds.ts";
+import { type Kind, KINDS, kindOf, workersOf } from "./test/runner/kinds.ts";
 import { plainExports } from "./test/runner/plain-exports.ts";
 import { relativeImports } from "./test/runner/relative-imports.ts";
-import { IS_CI, IS_GATE, isInGate, runsAfterGate } from "./test/runner/sample.ts";
+import { FILES_OF, overCiBudget } from "./test/runner/runs.ts";
 import { LongestFirst } from "./test/runner/sequencer.ts";
 import { changedSince, partOf, slowTestsOf } from "./test/runner/soak.ts";
 import { WAIT_LIMIT_MS } from "./test/timeout.ts";
 
-const { TEST_PART, TEST_SINCE, TEST_JOURNAL, TEST_RESUME } = process.env;
+const { TEST_FILES, TEST_PART, TEST_SINCE, TEST_JOURNAL, TEST_RESUME } = process.env;
 
 const chosen =
   TEST_PART === undefined && TEST_SINCE === undefined
-    ? testFiles()
+    ? TEST_FILES === undefined
+      ? testFiles()
+      : FILES_OF[TEST_FILES]!(testFiles())
     : [
         ...(TEST_PART === undefined ? [] : partOf(testFiles(), TEST_PART)),
-        ...(TEST_SINCE === undefined ? [] : slowTestsOf(changedSince(TEST_SINCE))),
+        ...(TEST_SINCE === undefined ? [] : slowTestsOf(changedSince(TEST_SINCE), overCiBudget(testFiles()))),
       ];
 const files = new Set(TEST_RESUME === undefined ? chosen : unfinished(TEST_JOURNAL!, chosen));
 /** The paths on the command line have tests, which belong to another part of the soak or have passed already. */
@@ -28,25 +30,13 @@ const isLeftOut = process.argv
   .slice(3)
   .some((path) => testFiles().some((file) => !files.has(file) && file.includes(normalize(path))));
 const filesByKind = new Map<Kind, string[]>(KINDS.map((kind) => [kind, []]));
-for (const file of files) {
-  const runs = IS_GATE ? isInGate(file) : !IS_CI || runsAfterGate(file);
-  if (runs) filesByKind.get(kindOf(file))!.push(file);
-}
+for (const file of files) filesByKind.get(kindOf(file))!.push(file);
 
 /** Each worker loads the sources anew, so more of them than this gain nothing. */
 const cores = Math.min(8, availableParallelism());
 
-/** Tests with real sockets and timers spend much of their time waiting, so there is one worker more. The soak keeps its clusters busy. */
-const WORKERS: Readonly<Record<Kind, number>> = {
-  unit: cores,
-  simulation: cores,
-  alone: 1,
-  processes: extent({ gate: cores + 1, soak: cores }),
-  release: cores,
-};
-
 /** Only a test that hangs ends here. */
-const TEST_LIMIT_MS = extent({ gate: 180_000, soak: 600_000 });
+const TEST_LIMIT_MS = extent({ gate: 180_000, release: 600_000, soak: 600_000 });
 
 /**
  * Most code of a test runs too briefly to repay V8's full optimising (src/sim/campaign/light-optimising.ts), and simulations make much
@@ -74,16 +64,14 @@ const WITHOUT_AWS: Readonly<Record<string, string>> = {
 };
 
 function project(kind: Kind): TestProjectInlineConfiguration {
-  // The gate has too few files of the last two kinds to keep the cores busy, so they run together.
-  const group = IS_GATE && kind === "release" ? "processes" : kind;
   const startsNodes = kind !== "unit" && kind !== "simulation";
   return {
     extends: true,
     test: {
       name: kind,
       include: filesByKind.get(kind)!,
-      sequence: { groupOrder: KINDS.indexOf(group) },
-      maxWorkers: WORKERS[group],
+      sequence: { groupOrder: KINDS.indexOf(kind) },
+      maxWorkers: workersOf(kind, cores, extent({ gate: true, release: false, soak: false })),
       globalSetup: startsNodes ? ["test/runner/bundle.ts"] : [],
     },
   };

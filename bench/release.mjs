@@ -8,12 +8,9 @@
 import { join } from "node:path";
 import { ROOT } from "../scripts/ensure.mjs";
 import { loadSource } from "../scripts/load-source.mjs";
-import { temporaryFolder } from "./lib/cleanup.mjs";
 import { ARGUMENTS } from "./lib/smoke.mjs";
 
-const { buildRelease, LAST_RELEASE } = await loadSource("test/cluster/released.testkit.ts");
+const { distOf, LAST_RELEASE } = await loadSource("test/cluster/released.testkit.ts");
 const commit = ARGUMENTS[0]?.startsWith("-") === false ? ARGUMENTS.shift() : LAST_RELEASE;
-const folder = temporaryFolder("kvorum-release-");
-buildRelease(folder, commit, ROOT);
-ARGUMENTS.push(join(folder, "dist"), join(ROOT, "dist"));
+ARGUMENTS.push(distOf(commit, ROOT), join(ROOT, "dist"));
 await import("./builds.mjs");

@@ -1,15 +1,16 @@
 /**
  * Runs checks and tests (docs/internals/testing.md). Every step runs, also after one that failed.
  *
- *   npm test                      the gate: types, lint, format, most unit tests, and a sample of each other kind
+ *   npm test                      the gate: types, lint, format, the quick unit tests and simulations, a real cluster
  *   npm test -- src/io/storage    with any argument for vitest: those checks, and all files that match
  *   npm test -- --checks          all checks, and no tests
  *   npm test -- --ci              all checks, the gate, and on Node.js 24 all other files but the slow ones; skips fail
+ *   npm test -- --release         like --ci, but every file, all planted bugs, the tarball, the last upgrade and the site
  *   npm run soak                  every file with all its cases, on Node.js 24; arguments go to vitest; with --ci, skips fail
  *   npm run soak -- --part 3/8    the third of eight parts; --share N is one of 48, counted in a circle from 0
- *   npm run soak -- --resume      leaves out the files that have passed a soak of the same sources
+ *   npm run soak -- --resume      leaves out the files that have passed on the same sources; --release takes it too
  *   npm run soak -- --since main  the slow tests of what has changed since a commit; --ci takes it too
- *   npm run soak -- --record      also writes down how long its files took, by which the parts are dealt
+ *   npm test -- --record          also writes down how long its files took; --ci and the soak take it too
  *
  * @typedef {import("./test-summary.mjs").Step} Step
  * @typedef {[name: string, tool: string, ...args: string[]]} Check
@@ -50,9 +51,12 @@ const FURTHER_CHECKS = [
 /** knip and vitest make much short-lived garbage while they parse the sources. */
 const V8_FLAGS = ["--max-semi-space-size=64"];
 const RESULTS = join(ROOT, "test-results");
-const SOAK_SECONDS = join(ROOT, "test/runner/soak-seconds.json");
+const CI_SECONDS = "test/runner/ci-seconds.json";
+const SOAK_SECONDS = "test/runner/soak-seconds.json";
+/** An edit of these leaves the results in a journal valid. test/runner/journal.ts repeats the changelog's readers. */
+const OUTSIDE_JOURNAL = [CI_SECONDS, SOAK_SECONDS, "CHANGELOG.md"];
 const SHARES = 48;
-const MIN_RECORDED_SECONDS = 6;
+const MIN_SOAK_SECONDS = 6;
 /** Where install-runtimes.sh puts the version that the manual recommends. */
 const NODE_24 = join(
   process.env.KVORUM_RUNTIMES ?? join(homedir(), ".cache/kvorum/runtimes"),
@@ -62,7 +66,8 @@ const SOAK_NODE = existsSync(NODE_24) ? NODE_24 : process.execPath;
 
 const args = process.argv.slice(2);
 const isSoak = takeFlag("--soak");
-const isCi = takeFlag("--ci");
+const isRelease = takeFlag("--release");
+const isCi = takeFlag("--ci") || isRelease;
 const onlyChecks = takeFlag("--checks");
 const records = takeFlag("--record");
 const resumes = takeFlag("--resume");
@@ -80,28 +85,30 @@ if (since !== undefined && !isSoak && !isCi)
   fail("--since is an option of the soak and of CI", "Run npm run soak -- --since main.");
 if (since !== undefined && commitOf(since) === undefined)
   fail(`--since takes a commit, not "${since}"`, "A shallow clone may lack it: run git fetch --unshallow.");
-if (!isSoak && (records || resumes || part !== undefined))
-  fail("--part, --share, --resume and --record are options of the soak", "Run npm run soak -- --part 3/8.");
+if (!isSoak && part !== undefined)
+  fail("--part and --share are options of the soak", "Run npm run soak -- --part 3/8.");
+if (resumes && !isSoak && !isRelease)
+  fail("--resume is an option of the soak and of the release check", "Run .ci/run --release --resume.");
+if (isRelease && (isSoak || records || since !== undefined))
+  fail("--release takes no option but --resume", "Run .ci/run --release.");
 if (isCi && args.length > 0)
-  fail("--ci takes no further arguments", "Leave it out to run some of the tests.");
+  fail("--ci and --release take no further arguments", "Leave them out to run some of the tests.");
 if (onlyChecks && process.argv.length > 3)
   fail("--checks takes no further arguments", "Run npm test -- --checks.");
-if (isCi && !existsSync(NODE_24)) fail("--ci needs Node.js 24", "Run ./scripts/install-runtimes.sh.");
+if (isCi && !existsSync(NODE_24))
+  fail("--ci and --release need Node.js 24", "Run ./scripts/install-runtimes.sh.");
 
 /** @type {Step[]} */
 const steps = [];
 await step("install and build", async () => (ensure(), { ok: true }));
 mkdirSync(RESULTS, { recursive: true });
-if (isSoak) {
-  const { files = [] } = await soak();
-  if (records) recordSeconds(files);
-} else {
+if (isSoak) await soak();
+else {
   const checked = checks();
-  if (isCi) {
-    await tests("the gate", { TEST_GATE: "1" });
-    await tests("the other tests, on Node.js 24", { TEST_CI: "1" }, { node: NODE_24 });
-    if (since !== undefined) await soak();
-  } else if (!onlyChecks) await tests("tests", args.length > 0 ? {} : { TEST_GATE: "1" });
+  if (isRelease) await releaseCheck();
+  else if (isCi) await ci();
+  else if (!onlyChecks)
+    recordSeconds([await tests("tests", args.length > 0 ? {} : { TEST_FILES: "gate" })], CI_SECONDS);
   await checked;
 }
 
@@ -140,18 +147,33 @@ function isPart(text) {
   return Number(number) <= Number(count);
 }
 
-/** The soak's journal is named after the sources and the Node.js that it tests. Undefined outside of a git repository. */
-function journalPath() {
+/**
+ * A run's journal is named after the sources and the Node.js that it tests. Undefined outside of a git repository.
+ *
+ * @type {(runName: string) => string | undefined}
+ */
+function journalPath(runName) {
   const command = ["ls-files", "-z", "--cached", "--others", "--exclude-standard"];
   const { status, stdout } = spawnSync("git", command, { cwd: ROOT, encoding: "utf8" });
   if (status !== 0) return undefined;
   const hash = createHash("sha256").update(spawnSync(SOAK_NODE, ["--version"]).stdout);
   for (const name of stdout.split("\0").sort()) {
     const path = join(ROOT, name);
-    if (path !== SOAK_SECONDS && statSync(path, { throwIfNoEntry: false })?.isFile())
+    if (!OUTSIDE_JOURNAL.includes(name) && statSync(path, { throwIfNoEntry: false })?.isFile())
       hash.update(`\0${name}\0`).update(readFileSync(path));
   }
-  return join(RESULTS, `soak-${hash.digest("hex").slice(0, 12)}.tsv`);
+  return join(RESULTS, `${runName}-${hash.digest("hex").slice(0, 12)}.tsv`);
+}
+
+/** @type {(runName: string) => object} */
+function journalEnv(runName) {
+  const journal = journalPath(runName);
+  if (!resumes) return { TEST_JOURNAL: journal };
+  if (journal === undefined)
+    fail("--resume needs git to tell whether the sources have changed", "Run it in a clone.");
+  if (!existsSync(journal))
+    console.log("There are no results for these sources, so this run starts from the beginning.");
+  return { TEST_JOURNAL: journal, TEST_RESUME: "1" };
 }
 
 /** @type {(name: string, work: () => Promise<Omit<Step, "name" | "seconds">>) => Promise<Step>} */
@@ -215,7 +237,7 @@ async function checks() {
 function tests(name, env, { repeat, node } = {}) {
   return step(name, async () => {
     const results = join(RESULTS, `${process.pid}.json`);
-    const reporter = "TEST_GATE" in env ? "minimal" : "default";
+    const reporter = "TEST_FILES" in env && env.TEST_FILES === "gate" ? "minimal" : "default";
     const shown = args.some((arg) => arg.startsWith("--reporter")) ? [] : [`--reporter=${reporter}`];
     const all = ["run", ...args, ...shown, "--reporter=./test/runner/reporter.ts"];
     const ok = await run(
@@ -232,36 +254,52 @@ function tests(name, env, { repeat, node } = {}) {
   });
 }
 
-function soak() {
-  const journal = journalPath();
-  if (resumes && journal === undefined)
-    fail("--resume needs git to tell whether the sources have changed", "Run the soak in a clone.");
-  if (resumes && journal !== undefined && !existsSync(journal))
-    console.log("No soak has run on these sources, so this one starts from the beginning.");
+async function ci() {
+  const gate = await tests("the gate", { TEST_FILES: "gate" });
+  // A file that was over the budget is measured again, so that it can come back.
+  const env = { TEST_FILES: records ? "ci-candidates" : "ci" };
+  const others = await tests("the other tests, on Node.js 24", env, { node: NODE_24 });
+  recordSeconds([gate, others], CI_SECONDS);
+  if (since !== undefined) await soak();
+}
+
+async function releaseCheck() {
+  const env = { TEST_RELEASE: "1", ...journalEnv("release") };
+  await tests("the gate", { ...env, TEST_FILES: "gate" });
+  await step("the site", async () => {
+    const child = spawn(process.execPath, [join(ROOT, "scripts/site.mjs"), "--build"], { stdio: "inherit" });
+    const [code] = await once(child, "close");
+    return { ok: code === 0 };
+  });
+  await tests("all other tests, on Node.js 24", { ...env, TEST_FILES: "all-but-gate" }, { node: NODE_24 });
+}
+
+async function soak() {
   if (SOAK_NODE !== NODE_24)
     console.log(
       `The soak runs on Node.js ${process.versions.node}. ./scripts/install-runtimes.sh installs 24 for it.`,
     );
   const choice = [part && `--part ${part}`, since && `--since ${since}`].filter(Boolean).join(" ");
-  const env = { TEST_SOAK: "1", TEST_PART: part, TEST_SINCE: since, TEST_JOURNAL: journal };
-  return tests(
+  const done = await tests(
     resumes ? "the rest of the soak" : "the soak",
-    { ...env, ...(resumes && { TEST_RESUME: "1" }) },
+    { TEST_SOAK: "1", TEST_PART: part, TEST_SINCE: since, ...journalEnv("soak") },
     { node: SOAK_NODE, ...(choice !== "" && { repeat: `npm run soak -- ${choice}` }) },
   );
+  recordSeconds([done], SOAK_SECONDS, MIN_SOAK_SECONDS);
 }
 
 /**
- * Files that did not run, or not whole, keep their times.
+ * With --record, updates a table of times. Files that did not run, or not whole, keep theirs.
  *
- * @param {NonNullable<Step["files"]>} files
+ * @type {(done: readonly Step[], table: string, minSeconds?: number) => void}
  */
-function recordSeconds(files) {
-  const recorded = JSON.parse(readFileSync(SOAK_SECONDS, "utf8"));
-  for (const { file, seconds, skipped, failures } of files)
-    if (skipped === 0 && failures.length === 0) recorded[file] = Math.round(seconds);
+function recordSeconds(done, table, minSeconds = 0) {
+  if (!records) return;
+  const recorded = JSON.parse(readFileSync(join(ROOT, table), "utf8"));
+  for (const { file, seconds, skipped, failures } of done.flatMap(({ files = [] }) => files))
+    if (skipped === 0 && failures.length === 0) recorded[file] = Number(seconds.toFixed(seconds < 5 ? 1 : 0));
   const kept = Object.entries(recorded)
-    .filter(([file, seconds]) => seconds >= MIN_RECORDED_SECONDS && existsSync(join(ROOT, file)))
+    .filter(([file, seconds]) => seconds >= minSeconds && existsSync(join(ROOT, file)))
     .sort(([a], [b]) => (a < b ? -1 : 1));
-  writeFileSync(SOAK_SECONDS, `${JSON.stringify(Object.fromEntries(kept), null, 2)}\n`);
+  writeFileSync(join(ROOT, table), `${JSON.stringify(Object.fromEntries(kept), null, 2)}\n`);
 }

@@ -1,12 +1,21 @@
 /**
- * How many of its cases a test runs: a few in the gate and in CI, all of them in `npm run soak`. Both try the same
- * cases each time.
+ * How many of its cases a test runs: a few in the gate and in CI, all of them in `npm run soak`. Every run tries the
+ * same cases each time.
  */
 const SOAKS = process.env["TEST_SOAK"] !== undefined;
+const CHECKS_RELEASE = process.env["TEST_RELEASE"] !== undefined;
 
-/** What `npm test` takes, and what `npm run soak` takes. */
-export function extent<T>({ gate, soak }: { readonly gate: T; readonly soak: T }): T {
-  return SOAKS ? soak : gate;
+interface Extents<T> {
+  /** For `npm test` and CI. */
+  readonly gate: T;
+  /** For the release check, if it needs more than the gate. */
+  readonly release?: T;
+  readonly soak: T;
+}
+
+export function extent<T>({ gate, release = gate, soak }: Extents<T>): T {
+  if (SOAKS) return soak;
+  return CHECKS_RELEASE ? release : gate;
 }
 
 /** For `fc.assert`: with how many cases the gate and the soak try a property. */

@@ -9,3 +9,6 @@ export const soakTest = extent<(name: string, body: TestFunction) => void>({
   gate: () => undefined,
   soak: test,
 });
+
+/** Like `soakTest`, but the release check runs it too. */
+export const releaseTest = extent<typeof soakTest>({ gate: soakTest, release: test, soak: test });

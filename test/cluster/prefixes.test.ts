@@ -9,7 +9,7 @@ import { missing } from "../requirements.ts";
 import { MAIN } from "../runner/bundle.ts";
 import { soakTest } from "../soak.testkit.ts";
 import { TestCluster } from "./cluster.testkit.ts";
-import { buildRelease, hasRelease, RELEASE_IN_HISTORY, RELEASES } from "./released.testkit.ts";
+import { hasRelease, mainOf, RELEASE_IN_HISTORY, RELEASES } from "./released.testkit.ts";
 
 /** One node, of today or of a release. In command lines, `~` is the folder. */
 async function given(release?: string) {
@@ -19,7 +19,7 @@ async function given(release?: string) {
     await cluster.end();
     rmSync(folder, { recursive: true });
   });
-  if (release !== undefined) cluster.nodes[0]!.main = buildRelease(folder, release);
+  if (release !== undefined) cluster.nodes[0]!.main = mainOf(release);
   cluster.start();
   await cluster.untilReady();
   const cli = async (line: string): Promise<string> => {

@@ -1,6 +1,4 @@
 /** The typed clients of the releases, at today's nodes, through resharding. */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -9,7 +7,14 @@ import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { TestCluster, until } from "./cluster.testkit.ts";
-import { buildRelease, hasRelease, RELEASE_IN_HISTORY, RELEASES, releasesFrom } from "./released.testkit.ts";
+import {
+  distOf,
+  hasRelease,
+  LAST_RELEASE,
+  RELEASE_IN_HISTORY,
+  RELEASES,
+  releasesFrom,
+} from "./released.testkit.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `key${i}`);
 
@@ -21,19 +26,9 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.end());
 
-/** The folders of the releases that are built, by commit. */
-const built = new Map<string, string>();
-afterAll(() => built.forEach((folder) => rmSync(folder, { recursive: true })));
-
 /** The tests use only what has kept its types since. */
 async function clientOf(commit: string): Promise<typeof today> {
-  let folder = built.get(commit);
-  if (folder === undefined) {
-    folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
-    built.set(commit, folder);
-    buildRelease(folder, commit);
-  }
-  return (await import(pathToFileURL(join(folder, "dist/client/index.js")).href)) as typeof today;
+  return (await import(pathToFileURL(join(distOf(commit), "client/index.js")).href)) as typeof today;
 }
 
 async function open({ connect, register }: typeof today, name: string) {
@@ -63,7 +58,13 @@ async function reshardWhile(name: string, shards: number, meanwhile?: () => Prom
   }, "resharding to end");
 }
 
-test.for(extent<string[]>({ gate: [RELEASES["0.2.0"]], soak: Object.values(RELEASES) }))(
+test.for(
+  extent<string[]>({
+    gate: [RELEASES["0.2.0"]],
+    release: [RELEASES["0.2.0"], LAST_RELEASE],
+    soak: Object.values(RELEASES),
+  }),
+)(
   "the client of %s watches, resumes and reads its writes while shards come and go",
   async (commit, { skip }) => {
     skip(missing(RELEASE_IN_HISTORY, !hasRelease()));

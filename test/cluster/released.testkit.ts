@@ -1,6 +1,19 @@
 /** A release, built from this repository's history with today's dependencies. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { transformSync } from "rolldown/utils";
 import { ROOT } from "../release/scripts/readme.testkit.ts";
@@ -36,22 +49,39 @@ export function checkOut(folder: string, commit: string, root = ROOT): void {
   symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
 }
 
-/** Returns the path of its command line. */
-export function buildRelease(folder: string, commit: string, root = ROOT): string {
-  checkOut(folder, commit, root);
-  // A release that users run as a bundle is built as one, since its modules are slower.
-  if (existsSync(join(folder, "scripts/bundles.mjs"))) bundle(folder);
-  else stripTypes(folder);
-  return join(folder, "dist/cli/main.js");
+/** Besides the commit, a build depends on these files. */
+const BUILD_INPUTS = ["package-lock.json", "test/cluster/released.testkit.ts"];
+
+/** The `dist` folder of a release, which is built at its first use. Tests share it, so none may change it. */
+export function distOf(commit: string, root = ROOT): string {
+  const hash = createHash("sha256").update(execFileSync("git", ["rev-parse", commit], { cwd: root }));
+  for (const file of BUILD_INPUTS) hash.update(readFileSync(join(root, file)));
+  const cached = join(root, "node_modules/.cache/kvorum-releases", hash.digest("hex").slice(0, 12));
+  if (!existsSync(cached)) buildInto(cached, commit, root);
+  return join(cached, "dist");
 }
 
-/** Like `buildRelease`, but the release runs as modules. It is built much sooner, and each of its starts is slower. */
-export function buildReleaseModules(folder: string, commit: string): string {
-  checkOut(folder, commit);
-  stripTypes(folder);
-  mkdirSync(join(folder, "dist/import"));
-  writeFileSync(join(folder, "dist/import/cli.js"), 'export * from "../cli/start.js";\n');
-  return join(folder, "dist/cli/main.js");
+/** The path of a release's command line. */
+export const mainOf = (commit: string): string => join(distOf(commit), "cli/main.js");
+
+/** The folder appears by a rename, so that nobody finds half of a build. */
+function buildInto(cached: string, commit: string, root: string): void {
+  const folder = mkdtempSync(join(tmpdir(), "kvorum-release-"));
+  const staged = `${cached}.${process.pid}`;
+  try {
+    checkOut(folder, commit, root);
+    // A release that users run as a bundle is built as one, since its modules are slower.
+    if (existsSync(join(folder, "scripts/bundles.mjs"))) bundle(folder);
+    else stripTypes(folder);
+    for (const path of ["dist", "package.json"])
+      cpSync(join(folder, path), join(staged, path), { recursive: true });
+    renameSync(staged, cached);
+  } catch (error) {
+    // The rename fails if another process has built the release meanwhile.
+    if (!existsSync(cached)) throw error;
+  } finally {
+    for (const each of [folder, staged]) rmSync(each, { recursive: true, force: true });
+  }
 }
 
 function bundle(folder: string): void {

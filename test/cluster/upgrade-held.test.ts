@@ -10,17 +10,8 @@ import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";
 import { MAIN } from "../runner/bundle.ts";
 import { TestCluster, type TestNode } from "./cluster.testkit.ts";
-import { hasRelease, RELEASE_IN_HISTORY, releasesFrom } from "./released.testkit.ts";
-import {
-  answers,
-  expectWhole,
-  Load,
-  mainOf,
-  scratchFolder,
-  succeeds,
-  switching,
-  urlOf,
-} from "./upgrade.testkit.ts";
+import { hasRelease, mainOf, RELEASE_IN_HISTORY, releasesFrom } from "./released.testkit.ts";
+import { answers, expectWhole, Load, scratchFolder, succeeds, switching, urlOf } from "./upgrade.testkit.ts";
 
 /** Their stored form changes with cluster version 6. */
 const REWRITES = ["incr c", "del c", "incr c", "expire c 9000", "expire c 8000", "hincrby h f 1", "hdel h f"];

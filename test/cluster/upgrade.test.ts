@@ -1,17 +1,15 @@
 /** What docs/operating/upgrades.md promises, with processes of each release beside today's, while clients write. */
-import { readFileSync } from "node:fs";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { fakeProcess } from "../../src/cli/shared/context.testkit.ts";
 import { REPLICATIONS } from "../../src/core/replication/replications.ts";
 import { missing } from "../requirements.ts";
 import { MAIN } from "../runner/bundle.ts";
-import { ROOT } from "../runner/imports.ts";
-import { soakTest } from "../soak.testkit.ts";
+import { releaseTest, soakTest } from "../soak.testkit.ts";
 import { TestCluster, type TestNode, until } from "./cluster.testkit.ts";
 import {
-  buildReleaseModules,
   hasRelease,
   LAST_RELEASE,
+  mainOf,
   RELEASE_IN_HISTORY,
   RELEASES,
   releasesFrom,
@@ -21,21 +19,11 @@ import {
   expectWhole,
   Load,
   logOf,
-  mainOf,
   PROTOCOLS,
-  scratchFolder,
   succeeds,
   switching,
   urlOf,
 } from "./upgrade.testkit.ts";
-
-test("upgrades are tested from every version in the changelog, except this one", () => {
-  const changelog = readFileSync(`${ROOT}CHANGELOG.md`, "utf8");
-  const { version } = JSON.parse(readFileSync(`${ROOT}package.json`, "utf8")) as { version: string };
-  const named = [...changelog.matchAll(/^## \[?v?(\d+\.\d+\.\d+)/gm)].map(([, each]) => each);
-  // A commit cannot name its own hash, so the list gets a release when the next one begins.
-  expect(named.toReversed()).toEqual([...new Set([...Object.keys(RELEASES), version])]);
-});
 
 test("a node opens the last release's data directory, with every type in every protocol", async ({
   skip,
@@ -44,7 +32,7 @@ test("a node opens the last release's data directory, with every type in every p
   const cluster = await TestCluster.create(1, { shards: 2 });
   onTestFinished(() => cluster.end());
   const node = cluster.nodes[0]!;
-  node.main = buildReleaseModules(scratchFolder(), LAST_RELEASE);
+  node.main = mainOf(LAST_RELEASE);
   cluster.start();
   await cluster.untilReady();
   for (const name of REPLICATIONS) {
@@ -128,8 +116,9 @@ soakTest("the release 0.1.0 is upgraded node by node, and back until the last on
   await expect.poll(() => logOf(n1)).toContain("written by a newer Kvorum");
 });
 
-for (const [version, commit] of releasesFrom("0.2.0"))
-  soakTest(`the release ${version} is upgraded node by node, with all seven protocols`, async ({ skip }) => {
+for (const [version, commit] of releasesFrom("0.2.0")) {
+  const longTest = commit === LAST_RELEASE ? releaseTest : soakTest;
+  longTest(`the release ${version} is upgraded node by node, with all seven protocols`, async ({ skip }) => {
     skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
     const older = mainOf(commit);
     const cluster = await TestCluster.create(3, { shards: 2 });
@@ -156,3 +145,4 @@ for (const [version, commit] of releasesFrom("0.2.0"))
     await load.progress();
     await expectWhole(cluster, load);
   });
+}

@@ -7,7 +7,6 @@ import { Redis } from "ioredis";
 import { expect, onTestFinished } from "vitest";
 import { fakeProcess } from "../../src/cli/shared/context.testkit.ts";
 import { sleep, type TestCluster, type TestNode, until } from "./cluster.testkit.ts";
-import { buildRelease } from "./released.testkit.ts";
 
 /** The protocols of 0.1.0, each with a keyspace of that name. */
 export const PROTOCOLS = ["raft", "gossip", "quorum"] as const;
@@ -144,5 +143,3 @@ export function scratchFolder(): string {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   return folder;
 }
-
-export const mainOf = (commit: string): string => buildRelease(scratchFolder(), commit);

@@ -1,13 +1,22 @@
-/** The soak notes each file's outcome as soon as it is known, so that `--resume` can continue an interrupted run. */
+/** A long run notes each file's outcome as soon as it is known, so that `--resume` can continue it. */
 import { appendFileSync, existsSync, readFileSync } from "node:fs";
+import { importsOf, ROOT } from "./imports.ts";
 
 export function noteOutcome(journal: string, file: string, hasPassed: boolean): void {
   appendFileSync(journal, `${file}\t${hasPassed ? "passed" : "open"}\n`);
 }
 
-/** The files that have not run, or whose latest run has failed or skipped a test. */
+/**
+ * The files that have not run, or whose latest run has failed or skipped a test. A journal outlasts an edit of the
+ * changelog, so the files that read it are always among them.
+ */
 export function unfinished(journal: string, files: readonly string[]): string[] {
   const lines = existsSync(journal) ? readFileSync(journal, "utf8").split("\n") : [];
   const outcomes = new Map(lines.map((line) => line.split("\t") as [string, string]));
-  return files.filter((file) => outcomes.get(file) !== "passed");
+  return files.filter((file) => outcomes.get(file) !== "passed" || readsChangelog(file));
+}
+
+function readsChangelog(file: string): boolean {
+  const testkits = [...importsOf(file)].filter((name) => name.endsWith(".testkit.ts"));
+  return [file, ...testkits].some((path) => readFileSync(ROOT + path, "utf8").includes("CHANGELOG"));
 }

@@ -30,3 +30,9 @@ export function kindOf(file: string): Kind {
   if (starts(STARTS_PROCESSES)) return "processes";
   return starts(STARTS_SIMULATION) ? "simulation" : "unit";
 }
+
+/** With their few cases, tests with real sockets and timers spend much of their time waiting, so they get one more. */
+export function workersOf(kind: Kind, cores: number, hasFewCases: boolean): number {
+  if (kind === "alone") return 1;
+  return kind === "processes" && hasFewCases ? cores + 1 : cores;
+}

@@ -27,7 +27,7 @@ test("a test fails for output that it has not announced, and for announced outpu
   writeFileSync(join(cwd, "a.test.js"), TESTS);
   const env = {
     ...process.env,
-    TEST_GATE: "1",
+    TEST_SOAK: undefined,
     TEST_JOURNAL: undefined,
     TEST_RESULTS: join(cwd, "results.json"),
   };

@@ -1,12 +1,13 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ROOT, testFiles } from "./imports.ts";
 import { noteOutcome, unfinished } from "./journal.ts";
 import { kindOf } from "./kinds.ts";
-import { isInGate, LONG_UNIT_TESTS, runsAfterGate, SAMPLE, SLOW_TESTS } from "./sample.ts";
-import { partOf, RECORDED_SECONDS, slowTestsOf } from "./soak.ts";
+import { ciCandidates, FILES_OF, isInGate, overCiBudget, subjectOf } from "./runs.ts";
+import { ALWAYS_IN_CI, ALWAYS_IN_GATE, SAMPLE, SLOW_TESTS } from "./sample.ts";
+import { partOf, slowTestsOf } from "./soak.ts";
 
 const FILES = testFiles();
 
@@ -21,29 +22,52 @@ test.each([
   ["test/release/console/frame.test.ts", "release"],
 ])("%s is of kind %s", (file, kind) => expect(kindOf(file)).toBe(kind));
 
-test("the lists and the recorded times name files that exist", () => {
-  const named = [...SAMPLE, ...LONG_UNIT_TESTS, ...Object.keys(SLOW_TESTS), ...Object.keys(RECORDED_SECONDS)];
+test("the lists name files that exist", () => {
+  const named = [...SAMPLE, ...ALWAYS_IN_GATE, ...ALWAYS_IN_CI, ...Object.keys(SLOW_TESTS)];
   expect(named.filter((file) => !FILES.includes(file))).toEqual([]);
 });
 
-test("the sample has every kind but the unit tests", () => {
-  expect(new Set(SAMPLE.map(kindOf))).toEqual(new Set(["simulation", "alone", "processes", "release"]));
+describe("the gate", () => {
+  const allSlow = Object.fromEntries(FILES.map((file, at) => [file, 100 + at]));
+  const smallest = FILES.filter((file) => isInGate(file, allSlow));
+
+  test("has simulations and real nodes, whatever the times", () => {
+    expect(new Set(smallest.map(kindOf))).toEqual(new Set(["unit", "simulation", "alone", "processes"]));
+  });
+
+  test("has a simulation of each layer, protocol and part of nodes and objects, whatever the times", () => {
+    const subjectsOf = (files: readonly string[]): Set<string | undefined> =>
+      new Set(files.filter((file) => kindOf(file) === "simulation").map(subjectOf));
+    expect(subjectsOf(smallest)).toEqual(subjectsOf(FILES));
+  });
+
+  test("has a unit test that is new or quick, and leaves a long one to CI", () => {
+    const file = "src/core/bytes.test.ts";
+    expect([{}, { [file]: 1 }, { [file]: 2 }].map((seconds) => isInGate(file, seconds))).toEqual([
+      true,
+      true,
+      false,
+    ]);
+    expect(ciCandidates([file], { [file]: 2 })).toEqual([file]);
+  });
 });
 
-test("each layer, protocol and part of nodes and objects that has simulations has one in the gate", () => {
-  const subjectsOf = (files: readonly string[]): Set<string> =>
-    new Set(
-      files
-        .filter((file) => kindOf(file) === "simulation")
-        .flatMap((file) => /^src\/(?:(?:protocols|node|objects)\/)?[^/]+\//.exec(file) ?? []),
-    );
-  expect(subjectsOf(SAMPLE)).toEqual(subjectsOf(FILES));
+describe("CI's budget", () => {
+  const [long, short] = ["src/sim/seeded/faults.test.ts", "src/sim/seeded/paxos.test.ts"];
+  const always = "src/sim/seeded/workloads.test.ts";
+
+  test("leaves out the longest files that it may, and no more than it has to", () => {
+    expect(overCiBudget(FILES, { [always]: 1000, [long]: 700, [short]: 600 })).toEqual([]);
+    expect(overCiBudget(FILES, { [always]: 1500, [long]: 700, [short]: 600 })).toEqual([long]);
+  });
+
+  test("is not met by leaving out most files", () => {
+    expect(() => overCiBudget(FILES, { [always]: 3000 })).toThrow("quiet machine");
+  });
 });
 
-test("each part of a layer with a long unit test keeps another test in the gate", () => {
-  const areaOf = (file: string): string => dirname(file).split("/", 3).join("/");
-  const covered = new Set(FILES.filter(isInGate).map(areaOf));
-  expect(LONG_UNIT_TESTS.filter((file) => !covered.has(areaOf(file)))).toEqual([]);
+test("the release check runs every file once", () => {
+  expect(["gate", "all-but-gate"].flatMap((step) => FILES_OF[step]!(FILES)).sort()).toEqual(FILES);
 });
 
 describe("the slow tests of a change", () => {
@@ -55,23 +79,23 @@ describe("the slow tests of a change", () => {
 
   test("are those of the changed folders, and those that changed themselves", () => {
     const changed = ["src/server/etcd/a.ts", "test/cluster/ranges.test.ts", "src/server/etcd-b.ts"];
-    expect(slowTestsOf(changed).sort()).toEqual([
+    expect(slowTestsOf(changed, ["src/server/etcd/long.test.ts"]).sort()).toEqual([
+      "src/server/etcd/long.test.ts",
       "test/cluster/etcd/conformance.test.ts",
       "test/cluster/etcd/faults.test.ts",
       "test/cluster/ranges.test.ts",
     ]);
-    expect(slowTestsOf(["README.md"])).toEqual([]);
+    expect(slowTestsOf(["README.md"], ["src/server/etcd/long.test.ts"])).toEqual([]);
   });
 });
 
 test.each([
   ["test/cluster/large/large.test.ts", true],
   ["test/release/package/last-release.test.ts", true],
-  // The gate takes only some of its cases.
   ["src/sim/seeded/workloads.test.ts", true],
-  ["src/core/bytes.test.ts", false],
+  ["test/cluster/defaults.test.ts", false],
   ["test/cluster/failures.test.ts", false],
-])("CI runs %s after the gate: %s", (file, runs) => expect(runsAfterGate(file)).toBe(runs));
+])("CI runs %s after the gate: %s", (file, runs) => expect(FILES_OF["ci"]!(FILES).includes(file)).toBe(runs));
 
 describe("the soak", () => {
   test("has parts of about equal length", () => {
@@ -84,16 +108,18 @@ describe("the soak", () => {
     expect(["1/3", "2/3", "3/3"].flatMap((part) => partOf(FILES, part)).sort()).toEqual(FILES);
   });
 
-  test("resumes with the files whose latest run has not passed", () => {
+  test("resumes with the files whose latest run has not passed, and those that read the changelog", () => {
     const folder = mkdtempSync(join(tmpdir(), "kvorum-journal-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const journal = join(folder, "soak.tsv");
-    const files = ["mended", "broken", "new"];
+    const [mended, reader] = ["test/cluster/upgrade.test.ts", "test/cluster/released.test.ts"];
+    const files = [mended, "broken", "new", reader];
     expect(unfinished(journal, files)).toEqual(files);
     for (const isLater of [false, true]) {
-      noteOutcome(journal, "mended", isLater);
+      noteOutcome(journal, mended, isLater);
+      noteOutcome(journal, reader, true);
       noteOutcome(journal, "broken", !isLater);
     }
-    expect(unfinished(journal, files)).toEqual(["broken", "new"]);
+    expect(unfinished(journal, files)).toEqual(["broken", "new", reader]);
   });
 });

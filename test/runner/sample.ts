@@ -1,13 +1,8 @@
-/** Which test files the gate runs, and which CI adds. */
-import { importsOf } from "./imports.ts";
-import { kindOf } from "./kinds.ts";
+/** The lists of test files from which runs.ts chooses. */
 
-/** Set by scripts/test.mjs for `npm test` without arguments, and for CI's run of the gate. */
-export const IS_GATE = process.env["TEST_GATE"] !== undefined;
-
-/** What the gate runs besides unit tests: the cheapest files of each layer, protocol and part of objects. */
+/** The simulations that the gate may run. They print nothing, and cover each layer, protocol and part of objects. */
 export const SAMPLE: readonly string[] = [
-  // Simulations: every protocol under faults, and the stories that cost next to nothing.
+  // Every protocol under faults, and the stories that cost next to nothing.
   "src/cli/admin/doctor/cluster-checks.test.ts",
   "src/client/streams/streams.test.ts",
   "src/node/compat/version-checks.test.ts",
@@ -51,10 +46,8 @@ export const SAMPLE: readonly string[] = [
   "src/sim/testing/simulate.test.ts",
   "src/sim/campaign/shrink.test.ts",
   "src/sim/seeded/starved.test.ts",
-  "src/sim/seeded/workloads.test.ts",
   "test/correctness/costs/costs.test.ts",
-  "test/correctness/planted/planted.test.ts",
-  // Simulations of objects: one for each subject.
+  // Objects: one for each subject.
   "src/objects/classes/releases/releases.test.ts",
   "src/objects/compat/replicated/old-copies.test.ts",
   "src/objects/gateway/calls.test.ts",
@@ -69,51 +62,37 @@ export const SAMPLE: readonly string[] = [
   "src/objects/served/tables/tables.test.ts",
   "src/objects/served/triggers/triggers.test.ts",
   "src/objects/state/originals/audit.test.ts",
-  // Alone.
-  "test/cluster/defaults.test.ts",
-  // Real processes.
+];
+
+/** The gate runs these however long they take: real nodes, and the checks that a change anywhere can break. */
+export const ALWAYS_IN_GATE: readonly string[] = [
   "src/server/resp/clients.test.ts",
-  "test/redis/differential/differential.test.ts",
-  // Release.
+  "test/cluster/defaults.test.ts",
+  "test/correctness/layers.test.ts",
+  "test/correctness/planted/bugs.test.ts",
+  "test/release/scripts/links.test.ts",
+  "test/runner/runner.test.ts",
+];
+
+/** CI runs these however long they take: stored data, the last release, the package, and the widest simulations. */
+export const ALWAYS_IN_CI: readonly string[] = [
+  "src/io/storage/leveldb/model.test.ts",
+  "src/sim/seeded/objects.test.ts",
+  "src/sim/seeded/workloads.test.ts",
+  "test/cluster/chaos/raft.test.ts",
+  "test/cluster/large/large.test.ts",
+  "test/cluster/upgrade-held.test.ts",
   "test/cluster/upgrade.test.ts",
+  "test/correctness/planted/planted.test.ts",
+  "test/correctness/replay/last-release.test.ts",
+  "test/release/package/installed.test.ts",
+  "test/release/package/last-release.test.ts",
+  "test/release/scripts/readme.test.ts",
 ];
-
-/** Unit tests that take seconds. The gate leaves them to CI, which runs them with every commit. */
-export const LONG_UNIT_TESTS: readonly string[] = [
-  "src/cli/admin/cluster/cluster-commands.test.ts",
-  "src/cli/admin/cluster/scaling.test.ts",
-  "src/cli/run/init/command.test.ts",
-  "src/data/commands/cost.test.ts",
-  "src/data/engine/tree/tree.test.ts",
-  "src/data/merging/convergence.test.ts",
-  "src/data/scripts/long-scripts.test.ts",
-  "src/data/types/directory/directory.test.ts",
-  "src/data/types/queue/model.test.ts",
-  "src/io/storage/leveldb/maintenance.test.ts",
-  "src/io/storage/leveldb/split-keys.test.ts",
-  "src/io/storage/state/store.test.ts",
-  "src/io/storage/state/values/filed-store.test.ts",
-  "src/io/storage/state/values/shared-files.test.ts",
-  "src/io/transport/tcp-network.test.ts",
-  "src/protocols/swim/codec.test.ts",
-  "src/server/backup/storage/s3-client.test.ts",
-  "src/server/http/data/locks.test.ts",
-  "src/server/http/data/watch.test.ts",
-  "src/server/http/upstash/routes.test.ts",
-  "src/server/resp/cluster/cluster.test.ts",
-  "src/server/resp/connection.test.ts",
-  "src/sim/checkers/consistency/sequential.test.ts",
-];
-
-export const isInGate = (file: string): boolean =>
-  kindOf(file) === "unit" ? !LONG_UNIT_TESTS.includes(file) && !(file in SLOW_TESTS) : SAMPLE.includes(file);
-
-/** Set by scripts/test.mjs for CI's run of the other files, after the gate. */
-export const IS_CI = process.env["TEST_CI"] !== undefined;
 
 /**
- * The files that CI leaves to the soak, since they are slow even with their fewest cases. Each names the folders that
- * it tests, for `--since`. Tests of stored data and of earlier releases should be the last to move here.
+ * The files that CI always leaves to the release check, since they are slow even with their fewest cases. Each names
+ * the folders that it tests, for `--since`.
  */
 export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "exercises/tests/exercises.test.ts": ["exercises"],
@@ -194,7 +173,6 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/cluster/transfer/live.test.ts": ["src/cli/tools/transfer"],
   "test/cluster/year/year.test.ts": ["test/cluster/year"],
   "test/correctness/high-counters.test.ts": ["src/core/encoding"],
-  "test/correctness/planted/planted.test.ts": ["test/correctness/planted", "src/sim/checkers"],
   "test/correctness/models/models.test.ts": ["test/correctness/models"],
   "test/features/client/exactly-once.test.ts": ["src/client/calls", "src/data/engine/sessions"],
   "test/features/client/transactions.test.ts": ["src/client/transactions"],
@@ -234,9 +212,3 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/release/scripts/deploy.test.ts": ["deploy"],
   "test/release/toolchains/toolchains.test.ts": ["src/objects/classes"],
 };
-
-/** A test file imports this module in order to take fewer cases in the gate. */
-export const runsWholeInGate = (file: string): boolean =>
-  isInGate(file) && !importsOf(file).has("test/runner/sample.ts");
-
-export const runsAfterGate = (file: string): boolean => !runsWholeInGate(file) && !(file in SLOW_TESTS);

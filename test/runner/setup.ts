@@ -4,10 +4,10 @@ import { afterAll, beforeEach, expect } from "vitest";
 import { extent } from "../extent.ts";
 import { checkOutput, watchOutput } from "../output.ts";
 import { ROOT } from "./imports.ts";
-import { IS_GATE, runsWholeInGate } from "./sample.ts";
+import { isInGate } from "./runs.ts";
 
 const file = relative(ROOT, expect.getState().testPath!).replaceAll(sep, "/");
-watchOutput(IS_GATE || extent({ gate: runsWholeInGate(file), soak: false }));
+watchOutput(extent({ gate: isInGate(file), soak: false }));
 
 // The first of these callbacks runs last, after the test's own cleaning up.
 beforeEach(({ onTestFinished }) => onTestFinished(checkOutput));

@@ -1,19 +1,10 @@
 /** Chooses among the files of the soak: one numbered part, or the slow tests of a change. */
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { ROOT } from "./imports.ts";
 import { kindOf } from "./kinds.ts";
 import { SLOW_TESTS } from "./sample.ts";
-
-/** For files that are too short or too new to be recorded. */
-const DEFAULT_SECONDS = 3;
-
-/** `npm run soak -- --record` writes them. */
-export const RECORDED_SECONDS = JSON.parse(
-  readFileSync(`${ROOT}test/runner/soak-seconds.json`, "utf8"),
-) as Readonly<Record<string, number>>;
-
-export const soakSeconds = (file: string): number => RECORDED_SECONDS[file] ?? DEFAULT_SECONDS;
+import { soakSeconds } from "./seconds.ts";
 
 /** A file that runs alone keeps the second worker idle. */
 const workerSeconds = (file: string): number => soakSeconds(file) * (kindOf(file) === "alone" ? 2 : 1);
@@ -31,10 +22,13 @@ export function partOf(files: readonly string[], name: string, secondsOf = worke
   return parts[number - 1]!.files;
 }
 
-export function slowTestsOf(changed: readonly string[]): string[] {
+/** A file that is over CI's budget counts as a test of its own folder. */
+export function slowTestsOf(changed: readonly string[], overBudget: readonly string[]): string[] {
   const isTouched = (subject: string): boolean =>
     changed.some((path) => `${path}/`.startsWith(`${subject}/`));
-  return Object.keys(SLOW_TESTS).filter((file) => [file, ...SLOW_TESTS[file]!].some(isTouched));
+  return [...Object.keys(SLOW_TESTS), ...overBudget].filter((file) =>
+    [file, ...(SLOW_TESTS[file] ?? [dirname(file)])].some(isTouched),
+  );
 }
 
 export function changedSince(commit: string): string[] {

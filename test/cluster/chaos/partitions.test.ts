@@ -20,7 +20,7 @@ test.skipIf(missing("network namespaces", whyNoNamespaces() !== null))(
 
 test
   .skipIf(missing("network namespaces", whyNoNamespaces() !== null))
-  .each(extent<Replication[]>({ gate: [], soak: ["raft", "chain", "active"] }))(
+  .each(extent<Replication[]>({ gate: [], release: ["raft"], soak: ["raft", "chain", "active"] }))(
   "when a link stays broken, then every shard of %s takes writes meanwhile",
   async (replication) => {
     const run = await chaos({ seed: 1, faults: ["long-cut"], replication, seconds: 17 });

@@ -1,9 +1,9 @@
 /** Real processes in three regions, which are lost while the keyspace's replicas and shards change. */
 import { expect } from "vitest";
-import { soakTest } from "../../soak.testkit.ts";
+import { releaseTest } from "../../soak.testkit.ts";
 import { chaos, problemsOf } from "./chaos.testkit.ts";
 
-soakTest("registers hold, and the other regions go on", async () => {
+releaseTest("registers hold, and the other regions go on", async () => {
   const run = await chaos({
     regions: ["eu", "us", "asia"],
     delayMs: 10,

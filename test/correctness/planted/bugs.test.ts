@@ -24,7 +24,7 @@ test("every bug has a name and a change of its own", () => {
   expect(new Set(PLANTED_BUGS.map(({ name }) => name)).size).toBe(PLANTED_BUGS.length);
 });
 
-test("every bug has a record, and the gate has a sample", () => {
+test("every bug has a record, and CI has a sample", () => {
   const catches = readCatches();
   expect(Object.keys(catches), "run `npm run planted`").toEqual(PLANTED_BUGS.map(({ name }) => name));
   expect(sampleOf(PLANTED_BUGS, catches).length).toBeGreaterThan(5);

@@ -1,12 +1,12 @@
 /**
- * The checkers are proven: planted bugs are caught, and without them the same histories are clean. The gate
- * plants a sample, also in CI. Every other run plants all.
+ * The checkers are proven: planted bugs are caught, and without them the same histories are clean. CI plants a
+ * sample. The release check and the soak plant all.
  */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { IS_GATE } from "../../runner/sample.ts";
+import { extent } from "../../extent.ts";
 import { fullOf } from "./brief.ts";
 import { PLANTED_BUGS } from "./bugs.ts";
 import { buildWorker } from "./build.ts";
@@ -18,7 +18,7 @@ import { readSources } from "./sources.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
 const CATCHES = readCatches();
-const BUGS = IS_GATE ? sampleOf(PLANTED_BUGS, CATCHES) : PLANTED_BUGS;
+const BUGS = extent({ gate: sampleOf(PLANTED_BUGS, CATCHES), release: PLANTED_BUGS, soak: PLANTED_BUGS });
 /** A change of the node moves every history. A bug that its recorded seed misses gets so many others. */
 const MAX_FURTHER_SEEDS = 20;
 

@@ -1,4 +1,4 @@
-/** The bugs that the gate plants. */
+/** The bugs that CI plants. */
 import type { PlantedBug } from "./bug.ts";
 import { type Catch, type Catches, RATED_SEEDS } from "./catches.ts";
 import { FUZZER } from "./checkers.ts";
@@ -8,7 +8,7 @@ const MAX_SAMPLE_CPU_MS = 1500;
 
 /**
  * The cheapest bugs that each show another checker to work, as many as the budget allows. Only bugs that
- * every rated seed caught qualify, so that a change which moves all histories seldom makes the gate search.
+ * every rated seed caught qualify, so that a change which moves all histories seldom makes CI search.
  */
 export function sampleOf(bugs: readonly PlantedBug[], catches: Catches): readonly PlantedBug[] {
   const reliable = bugs.filter(({ name }) => catches[name]?.hits === RATED_SEEDS);

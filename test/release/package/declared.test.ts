@@ -39,7 +39,7 @@ test.each(NAMES)("the bundles of %s import only what it declares, also on demand
 
 const INSTALLS = NAMES.flatMap((name) => [[name, "npm"] as const, [name, "pnpm"] as const]);
 
-test.each(extent({ gate: [], soak: INSTALLS }))(
+test.each(extent({ gate: [], release: INSTALLS, soak: INSTALLS }))(
   "every entry of %s loads when %s has installed it",
   async (name, installer) => {
     const project = new Project();

@@ -13,7 +13,7 @@ import { freePorts } from "../../../src/cli/shared/launch/free-ports.ts";
 import { connectPage } from "../../../src/entries/page.ts";
 import type { App } from "../../../starter/server/app.ts";
 import { MAIN } from "../../runner/bundle.ts";
-import { soakTest } from "../../soak.testkit.ts";
+import { releaseTest } from "../../soak.testkit.ts";
 import { blocksOf, ROOT } from "../scripts/readme.testkit.ts";
 
 const PAGE = readFileSync(join(ROOT, "docs/operating/deploying.md"), "utf8");
@@ -92,7 +92,7 @@ async function untilReady(): Promise<void> {
 
 test("three machines found a cluster with TLS and a login", untilReady);
 
-soakTest("the starter runs on them as a user who is no admin, and outlasts a node", async () => {
+releaseTest("the starter runs on them as a user who is no admin, and outlasts a node", async () => {
   await untilReady();
   await type(use!.code + build!.code);
   const machine = join(folder, "server");

@@ -190,7 +190,7 @@ test("every guide has a program here, or continues another one", () => {
 
 describe
   .skipIf(lacks("redis-cli", "etcd") || lacksPostgres())
-  .each(extent<string[]>({ gate: [], soak: ["the tarball"] }))("with %s", () => {
+  .each(extent<string[]>({ gate: [], release: ["the tarball"], soak: ["the tarball"] }))("with %s", () => {
   beforeAll(async () => {
     project = new Project();
     const flags = ["--no-audit", "--no-fund", "--prefer-offline", "--ignore-scripts"];

@@ -31,7 +31,9 @@ async function run(cwd: string, command: string, port: number) {
   return next;
 }
 
-test.skipIf(lacks("chromium")).each(extent<string[]>({ gate: [], soak: ["a tarball"] }))(
+test
+  .skipIf(lacks("chromium"))
+  .each(extent<string[]>({ gate: [], release: ["a tarball"], soak: ["a tarball"] }))(
   "a project of Next.js from %s follows edits, builds without a cluster, and serves once",
   { timeout: TIMEOUT_MS },
   async () => {

@@ -283,7 +283,7 @@ const SOURCES = {
   "a git URL": async () => `git+file://${ROOT.replace(/\/$/, "")}`,
 };
 
-test.each(extent<(keyof typeof SOURCES)[]>({ gate: [], soak: ["a file", "a git URL"] }))(
+test.each(extent<(keyof typeof SOURCES)[]>({ gate: [], release: ["a file"], soak: ["a file", "a git URL"] }))(
   "npm installs it from %s without a warning of its own, and npx runs a cluster",
   INSTALL,
   async (kind) => {

@@ -183,7 +183,9 @@ class Tabs {
 const countsOf = (tab: Page, poll: string): Promise<unknown> =>
   tab.evaluate(`app.polls.get("${poll}", "results").view?.counts`);
 
-test.skipIf(lacks("chromium")).for(extent<Starter[]>({ gate: [], soak: ["Vite", "Next.js"] }))(
+test
+  .skipIf(lacks("chromium"))
+  .for(extent<Starter[]>({ gate: [], release: ["Vite"], soak: ["Vite", "Next.js"] }))(
   "the starter for %s goes through deploys and rollbacks without a failed call, a needless reload or a stranded timer",
   { timeout: TIMEOUT_MS },
   async (starter, { annotate }) => {

@@ -59,7 +59,9 @@ async function installStarter() {
   return { project, folder, npm };
 }
 
-test.skipIf(lacks("chromium")).each(extent<string[]>({ gate: [], soak: ["a tarball"] }))(
+test
+  .skipIf(lacks("chromium"))
+  .each(extent<string[]>({ gate: [], release: ["a tarball"], soak: ["a tarball"] }))(
   "a project from %s runs, reloads, resets, passes its test, and goes to a cluster",
   async () => {
     const { project, folder, npm } = await installStarter();

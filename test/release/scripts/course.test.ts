@@ -11,7 +11,7 @@ import { CHAPTERS } from "../../../src/sim/playground/lessons/lessons.ts";
 import { SHORT_LIVED } from "../../cluster/cluster.testkit.ts";
 import { lacks } from "../../requirements.ts";
 import { MAIN } from "../../runner/bundle.ts";
-import { soakTest } from "../../soak.testkit.ts";
+import { releaseTest } from "../../soak.testkit.ts";
 import { blocksOf, exchangesOf, ROOT, withPorts } from "./readme.testkit.ts";
 
 const pageOf = (chapter: string): string => readFileSync(join(ROOT, `docs/course/${chapter}.md`), "utf8");
@@ -29,7 +29,7 @@ describe.skipIf(lacks("redis-cli"))("on a new cluster", () => {
   });
 
   for (const { id } of CHAPTERS)
-    soakTest(`the commands of ${id} print what it shows, and leave the cluster as it was`, async () => {
+    releaseTest(`the commands of ${id} print what it shows, and leave the cluster as it was`, async () => {
       const { base, type } = await startCluster();
       const found = stateOf(type, base);
       const { code } = blocksOf(pageOf(id)).find(({ language }) => language === "console")!;
