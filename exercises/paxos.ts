@@ -8,7 +8,8 @@
  * has proposed.
  *
  * A node that reaches a majority must reply in the end, unless it has crashed since the request. So try again when an
- * attempt fails. A timer fires once, at a random time between its `min` and `max`; setting it again replaces it.
+ * attempt fails. The effect `{ type: "set-timer", timer: "retry", min: 150, max: 300 }` brings the input
+ * `{ type: "timer", timer: "retry" }` once, after 150 to 300 ms. Setting a timer again replaces it.
  *
  *     npm run exercise paxos
  */

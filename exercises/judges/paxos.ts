@@ -27,11 +27,11 @@ export const paxos: Exercise = {
     };
     cluster.on.request = (call) => received.set(call, call.host.crashes);
     cluster.on.reply = ({ id, host }, value) => {
+      if (first === undefined || value !== first.value) host.say(() => `replies ${show(value)} to ${id}`);
       if (![...received.keys()].some((call) => call.value === value))
         throw new Violation(`the reply to ${id} is ${show(value)}, which no client has proposed`);
       first ??= { node: host.node, value };
       if (value === first.value) return;
-      host.say(() => `replies ${show(value)} to ${id}`);
       throw new Violation(
         `two values are chosen: n${first.node} replied ${show(first.value)}, and n${host.node} replied ${show(value)}`,
         hintsFor(cluster),
@@ -60,13 +60,13 @@ export const paxos: Exercise = {
 const waitForAnswers = (cluster: Cluster, calls: readonly Call[]): void =>
   cluster.waitForAnswers(calls, "its node is up and reaches a majority", RETRIES_MS + 2 * cluster.now);
 
-/** The judge cannot read a solution's messages, so it only says where to look. */
-function hintsFor({ hosts }: Cluster): string[] {
+/** The judge cannot read a solution's messages, so it infers the mistake from the race that has failed. */
+function hintsFor({ hosts, plan }: Cluster): string[] {
   const hints = [
     "Once a majority has accepted a value, no other may win. Find the first message that allows it.",
-    "Each node is an acceptor too, but its messages to itself are listed only with --messages.",
   ];
-  if (hosts.some(({ crashes }) => crashes > 0))
+  if (plan.target !== undefined) hints.push(`The likely mistake: ${plan.target.mistake}.`);
+  else if (hosts.some(({ crashes }) => crashes > 0))
     hints.push("Check what a crash loses: a promise, an accepted value, or the last ballot that was used.");
   return hints;
 }

@@ -1,7 +1,7 @@
 /** The nodes and clients of one run, as a judge drives and observes them. */
 import type { HistoryEvent, HistoryValue } from "../../src/sim/history/event.ts";
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
-import type { NodeId } from "./contract.ts";
+import type { NodeId, Replica, Store } from "./contract.ts";
 import { copy } from "./copy.ts";
 import { Host, type Output } from "./host.ts";
 import { LimitError } from "./limits.ts";
@@ -44,11 +44,13 @@ interface Observers {
   /** A running node is about to handle the request. */
   request?: (call: Call) => void;
   reply?: (call: Call, value: HistoryValue) => void;
-  send?: (host: Host) => void;
+  send?: (host: Host, message: unknown) => void;
   deliver?: (host: Host, value: number) => void;
   leader?: (host: Host, term: number) => void;
   decide?: (host: Host, transaction: number, commit: boolean) => void;
   canCommit?: (host: Host, transaction: number) => boolean;
+  /** Provides what a node replicates, each time that it starts. */
+  start?: (host: Host) => Replica | Store;
 }
 
 export class Cluster {
@@ -133,12 +135,19 @@ export class Cluster {
    * Runs until nothing is `missing`, and fails with what still is after the time. The default grows with the run, for
    * solutions that double their timeouts while a fault lasts.
    */
-  waitFor(missing: () => string | undefined, within = 10_000 + 2 * this.now): void {
+  waitFor(
+    missing: () => string | undefined,
+    within = 10_000 + 2 * this.now,
+    hints: readonly string[] = [],
+  ): void {
     const start = this.now;
     for (let problem = missing(); problem !== undefined; problem = missing()) {
       const waited = this.now - start;
       if (waited >= within)
-        throw new Violation(problem, [`The judge waited ${Math.round(within / 1_000)} s for that.`]);
+        throw new Violation(problem, [
+          `The judge waited ${Math.round(within / 1_000)} s for that.`,
+          ...hints,
+        ]);
       this.run(Math.min(10 + (waited >> 2), within - waited));
     }
   }
@@ -168,6 +177,10 @@ export class Cluster {
 
   canCommit(host: Host, transaction: number): boolean {
     return this.on.canCommit?.(host, transaction) ?? false;
+  }
+
+  dataOf(host: Host): Replica | Store | undefined {
+    return this.on.start?.(host);
   }
 
   output(host: Host, effect: Output): void {
@@ -232,6 +245,7 @@ export class Cluster {
       );
       this.#record(call, "ok", value);
     };
+    if (call.answer === undefined) this.timeline.showCause();
     this.on.reply?.(call, value);
     if (call.answer === undefined)
       this.network.send({ from: host.node, to: CLIENT, text: () => `the reply to ${id}`, arrive });
@@ -254,7 +268,7 @@ export class Cluster {
       receiver.step({ type: "message", from: from as NodeId, message: copy(message) });
       this.#hops = 0;
     };
-    this.on.send?.(host);
+    this.on.send?.(host, message);
     this.network.send({ from, to, text: () => show(message), arrive });
   }
 

@@ -3,12 +3,10 @@
  * logs and snapshots. A machine takes one input at a time, and returns what should happen as plain data.
  */
 import type { NodeId } from "../../src/core/ids.ts";
-import type * as machine from "../../src/core/replication/machine.ts";
+import type { Millis } from "../../src/core/replication/machine.ts";
 import type { HistoryValue } from "../../src/sim/history/event.ts";
 
 export type { NodeId };
-
-type Vocabulary<Message> = machine.Vocabulary & { readonly message: Message };
 
 /** `id` names the request, and says nothing about order. A client that asks again uses the same one. */
 export interface Request {
@@ -19,11 +17,18 @@ export interface Request {
 }
 
 export type Input<Message = never> =
-  | Extract<machine.Input<Vocabulary<Message>>, { type: "start" | "message" | "timer" }>
+  | { readonly type: "start" }
+  | { readonly type: "message"; readonly from: NodeId; readonly message: Message }
+  | { readonly type: "timer"; readonly timer: string }
   | Request;
 
 export type Effect<Message = never, Stored = never> =
-  | Extract<machine.Effect<Vocabulary<Message>>, { type: "send" | "set-timer" | "cancel-timer" | "leader" }>
+  | { readonly type: "send"; readonly to: NodeId; readonly message: Message }
+  /** The timer fires once, after a random time from `min` to `max`. It replaces an earlier timer of the same name. */
+  | { readonly type: "set-timer"; readonly timer: string; readonly min: Millis; readonly max: Millis }
+  | { readonly type: "cancel-timer"; readonly timer: string }
+  /** Says who leads the term `epoch`. */
+  | { readonly type: "leader"; readonly leader: NodeId | null; readonly epoch: number }
   /** Replaces what is on this node's disk, before the next effect runs. */
   | { readonly type: "persist"; readonly state: Stored }
   | { readonly type: "reply"; readonly id: string; readonly value?: HistoryValue }
@@ -41,10 +46,30 @@ export interface Setup<Stored = never> {
   readonly canCommit: (transaction: number) => boolean;
 }
 
+/** For `state-machine`: a node's copy of the replicated program. It is in memory, so a crash resets it. */
+export interface Replica {
+  /** Executes an operation, and returns its result, which depends on all earlier operations and on their order. */
+  execute(value: number): number;
+  /** The present state. It does not say how many operations led to it. */
+  snapshot(): string;
+  /** Replaces the state with a snapshot of any node. */
+  restore(snapshot: string): void;
+}
+
+/** For `anti-entropy`: the version of each key at one node. Each change is on disk at once. */
+export interface Store {
+  /** 0 if the node lacks the key. */
+  get(key: number): number;
+  set(key: number, version: number): void;
+  /** In the order in which this node first got the keys. */
+  entries(): [key: number, version: number][];
+}
+
 /** `now` is the node's own clock. The effects run in order, and the node can crash between any two. */
 export type Step<Message = never, Stored = never> = (
-  now: machine.Millis,
+  now: Millis,
   input: Input<Message>,
 ) => Effect<Message, Stored>[];
 
-export type CreateMachine = (setup: Setup<unknown>) => Step<unknown, unknown>;
+/** `data` is what the node replicates, in the exercises that provide it. */
+export type CreateMachine = (setup: Setup<unknown>, data?: Replica | Store) => Step<unknown, unknown>;

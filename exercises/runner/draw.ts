@@ -14,7 +14,7 @@ const LENGTHS_MS = { mixed: [100, 300, 1_000, 1_500], aimed: [1_000], long: [60_
 export function drawPlan(conditions: Conditions, seed: number): Plan {
   const draw = new Draw(conditions, seed);
   if (conditions.hasExchanges && seed % 5 !== 0)
-    return { seed, nodes: draw.nodes, items: drawExchanges(conditions, draw.nodes, seed) };
+    return { seed, nodes: draw.nodes, ...drawExchanges(conditions, draw.nodes, seed) };
   const items = [
     draw.requests(),
     draw.linkFaults(),

@@ -5,7 +5,7 @@
  */
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
 import { LATENCY_MS, STEP_MS } from "./network.ts";
-import type { Conditions, Exchange, Item } from "./plan.ts";
+import type { Conditions, Exchange, Item, Plan } from "./plan.ts";
 
 /** A clock that jumps by this makes its node's timers fire. */
 const TIMEOUT_MS = 5_000;
@@ -22,21 +22,65 @@ interface Roles {
   readonly onlyB: readonly number[];
 }
 
-/** Races that are too rare in a random order. Each is named after the rule that it tests. */
-const RACES: Readonly<Record<string, (script: Script, roles: Roles) => void>> = {
-  "a promise is kept": (script, { a, b, both, withA, withB }) => {
-    script.begin(a).roundTrip(a, withA).outbid(b).roundTrip(b, withB).mayRestart(both);
-    script.roundTrip(a, withA).roundTrip(b, withB);
+type Race = (script: Script, roles: Roles) => void;
+
+const secondProposer: Race = (script, { a, b, both, withA, withB }) => {
+  script.choose(a, withA).mayRestart(both).choose(b, withB);
+};
+
+const overtakenProposer: Race = (script, { a, b, both, withA, withB }) => {
+  script.begin(a).roundTrip(a, withA).outbid(b).roundTrip(b, withB).mayRestart(both);
+  script.roundTrip(a, withA).roundTrip(b, withB);
+};
+
+const twoAcceptedValues: Race = (script, { a, b, both, withA, withB, onlyA }) => {
+  script.begin(a).roundTrip(a, withA).roundTrip(a, onlyA);
+  script.choose(b, withB).mayRestart(both).chooseAtOneOf(a, both, onlyA);
+};
+
+const acceptWithoutPrepare: Race = (script, { a, b, both, withA, withB, onlyA, onlyB }) => {
+  script
+    .begin(a)
+    .send(a, withA)
+    .outbid(b)
+    .roundTrip(b, [a, ...onlyB])
+    .roundTrip(b, withB);
+  script.mayRestart(both).receive(a, withA, "oldest").roundTrip(a, withA).chooseAtOneOf(a, both, onlyA);
+};
+
+/** One of the races, in which the node that both majorities share restarts. */
+const withRestart =
+  (...races: Race[]): Race =>
+  (script, roles) => {
+    script.hasRestarts = true;
+    script.oneOf(races, roles);
+  };
+
+/** Races that are too rare in a random order, by the mistake that each exposes. The most basic mistakes come first. */
+const RACES: Readonly<Record<string, Race>> = {
+  "a proposer keeps its own value, although a majority has accepted another": secondProposer,
+  "a proposer does not adopt the value that was accepted with the highest ballot": twoAcceptedValues,
+  "an acceptor accepts a ballot below the one that it has promised": overtakenProposer,
+  "two proposers use the same ballot": (script, { a, b, withA, withB }) => {
+    script.begin(a).begin(b).roundTrip(a, withA).roundTrip(b, withB).roundTrip(a, withA).roundTrip(b, withB);
   },
-  "the highest ballot wins": (script, { a, b, both, withA, withB, onlyA }) => {
-    script.begin(a).roundTrip(a, withA).roundTrip(a, onlyA);
-    script.choose(b, withB).mayRestart(both).chooseAtOneOf(a, both, onlyA);
+  "an acceptor keeps its first value when it accepts a higher ballot": (
+    script,
+    { a, b, both, withA, withB, onlyA, onlyB },
+  ) => {
+    script
+      .begin(a)
+      .roundTrip(a, withA)
+      .outbid(b)
+      .roundTrip(b, withB)
+      .roundTrip(b, [a, ...onlyB]);
+    script.chooseAtOneOf(a, both, onlyA);
   },
-  "an earlier ballot's promise does not count": (script, { a, b, withA, withB }) => {
+  "a proposer counts a promise for an earlier ballot": (script, { a, b, withA, withB }) => {
     script.begin(a).send(a, withA).choose(b, withB);
     script.outbid(a).receive(a, withA, "oldest").roundTrip(a, withA);
   },
-  "an earlier ballot's acceptance does not count": (script, { a, b, withA, withB, onlyB }) => {
+  "an acceptance of an earlier ballot is counted": (script, { a, b, withA, withB, onlyB }) => {
     script
       .begin(a)
       .send(a, withA)
@@ -45,42 +89,51 @@ const RACES: Readonly<Record<string, (script: Script, roles: Roles) => void>> = 
     script.receive(a, withA, "oldest").send(a, withA);
     script.outbid(a).roundTrip(a, withA).receive(a, withA, "oldest").choose(b, withB);
   },
-  "a promise counts once": (script, { a, b, withA, withB, onlyA }) => {
+  "a proposer counts one acceptor's promise twice": (script, { a, b, withA, withB, onlyA }) => {
     script.choose(b, withB).outbid(a).roundTrip(a, onlyA).receive(a, onlyA, "copy").roundTrip(a, withA);
   },
-  "an acceptance counts once": (script, { a, b, withA, withB, onlyA }) => {
+  "one acceptor's acceptance is counted twice": (script, { a, b, withA, withB, onlyA }) => {
     script.begin(a).roundTrip(a, withA).roundTrip(a, onlyA).receive(a, onlyA, "copy").choose(b, withB);
   },
-  "a late promise changes nothing": (script, { a, b, both, withA, withB, onlyA }) => {
+  "a late promise changes the value of a ballot": (script, { a, b, both, withA, withB, onlyA }) => {
     script.begin(b).roundTrip(b, withB).outbid(a).send(a, [b]).roundTrip(a, withA).send(a, withA);
     script.receive(a, [b], "newest").receive(a, withA, "oldest").chooseAtOneOf(a, both, onlyA);
   },
-  "accepting is promising": (script, { a, b, both, withA, withB, onlyA, onlyB }) => {
-    script
-      .begin(a)
-      .send(a, withA)
-      .outbid(b)
-      .roundTrip(b, [a, ...onlyB])
-      .roundTrip(b, withB);
-    script.mayRestart(both).receive(a, withA, "oldest").roundTrip(a, withA).chooseAtOneOf(a, both, onlyA);
+  "an acceptor accepts a ballot without also promising it": acceptWithoutPrepare,
+  "an acceptor forgets its accepted value, or that value's ballot, in a crash": withRestart(
+    secondProposer,
+    twoAcceptedValues,
+  ),
+  "an acceptor forgets its promise in a crash": withRestart(overtakenProposer, acceptWithoutPrepare),
+  "an acceptor answers before it persists": (script, roles) => {
+    script.loseLateWrites(roles.both);
+    script.oneOf([secondProposer, overtakenProposer], roles);
   },
-  "a ballot is used once": (script, { a, b, both, withA, onlyA, onlyB }) => {
+  "a proposer uses a ballot again after a crash": (script, { a, b, both, withA, onlyA, onlyB }) => {
     const others = [b, ...onlyB];
     script.begin(a).roundTrip(a, withA).restart(a).send(a, [both]);
     script.begin(a).roundTrip(a, others).roundTrip(a, others).chooseAtOneOf(a, both, onlyA);
   },
 };
 
-export function drawExchanges(conditions: Conditions, nodes: readonly number[], seed: number): Item[] {
+export function drawExchanges(
+  conditions: Conditions,
+  nodes: readonly number[],
+  seed: number,
+): Pick<Plan, "items" | "target"> {
   const random = new SimulatedRandom(`${seed}/exchanges`);
   const script = new Script(conditions, random);
   const [a, b, both, ...rest] = random.shuffle(nodes) as [number, number, number, ...number[]];
   const [onlyA, onlyB] = [rest.splice(rest.length / 2), rest];
   const roles = { a, b, both, onlyA, onlyB, withA: [both, ...onlyA], withB: [both, ...onlyB] };
+  if (random.chance(0.55)) {
+    const [rank, [mistake, race]] = random.pick([...Object.entries(RACES).entries()]);
+    race(script, roles);
+    return { items: script.items(), target: { rank, mistake } };
+  }
   if (random.chance(0.15)) script.loseLateWrites(both);
-  if (random.chance(0.45)) random.pick(Object.values(RACES))(script, roles);
-  else takeRandomTurns(script, nodes, random);
-  return script.items();
+  takeRandomTurns(script, nodes, random);
+  return { items: script.items() };
 }
 
 function takeRandomTurns(script: Script, nodes: readonly number[], random: SimulatedRandom): void {
@@ -103,6 +156,8 @@ function takeRandomTurns(script: Script, nodes: readonly number[], random: Simul
 
 /** Writes a plan step by step. It cannot read messages, and assumes that each phase takes one round trip. */
 class Script {
+  /** Whether `mayRestart` does. */
+  hasRestarts = false;
   readonly #conditions: Conditions;
   readonly #random: SimulatedRandom;
   readonly #items: Item[] = [];
@@ -121,6 +176,10 @@ class Script {
 
   items(): Item[] {
     return [{ kind: "hold", at: 0, lasts: this.#at + STEP_MS }, ...this.#items];
+  }
+
+  oneOf(races: readonly Race[], roles: Roles): void {
+    this.#random.pick(races)(this, roles);
   }
 
   hasBegun(node: number): boolean {
@@ -188,7 +247,7 @@ class Script {
   }
 
   mayRestart(node: number): this {
-    return this.#random.chance(0.5) ? this.restart(node) : this;
+    return this.hasRestarts ? this.restart(node) : this;
   }
 
   /** The first few times that a node sends before it persists, it crashes in between. */

@@ -1,7 +1,7 @@
 /** One node: runs the learner's machine, with a disk, a clock and timers of its own. */
 import { isDeepStrictEqual } from "node:util";
 import type { ScheduledEvent } from "../../src/sim/scheduler.ts";
-import type { Effect, Input, NodeId, Step } from "./contract.ts";
+import type { Effect, Input, NodeId, Replica, Step, Store } from "./contract.ts";
 import { copy } from "./copy.ts";
 import { chanceOf, type Crash, type Plan } from "./plan.ts";
 import type { Program } from "./program.ts";
@@ -17,6 +17,7 @@ interface Surroundings {
   readonly timeline: Timeline;
   output(host: Host, effect: Output): void;
   canCommit(host: Host, transaction: number): boolean;
+  dataOf(host: Host): Replica | Store | undefined;
 }
 
 export class Host {
@@ -56,12 +57,15 @@ export class Host {
     const { program, plan } = this.#around;
     this.#guarded(() => {
       const create = program.load(this.#clock, this.#random, (text) => this.say(() => `logs: ${text}`));
-      this.#machine = create({
-        self: this.node as NodeId,
-        peers: plan.nodes.filter((other) => other !== this.node) as NodeId[],
-        stored: copy(this.#stored),
-        canCommit: (transaction) => this.#around.canCommit(this, transaction),
-      });
+      this.#machine = create(
+        {
+          self: this.node as NodeId,
+          peers: plan.nodes.filter((other) => other !== this.node) as NodeId[],
+          stored: copy(this.#stored),
+          canCommit: (transaction) => this.#around.canCommit(this, transaction),
+        },
+        this.#around.dataOf(this),
+      );
     });
     this.step({ type: "start" });
   }
@@ -107,7 +111,9 @@ export class Host {
     });
   }
 
+  /** Adds what the node does to the history, after the message that made it do so. */
   say(text: () => string, isDetail = false): void {
+    if (!isDetail) this.#around.timeline.showCause();
     this.#around.timeline.say(() => `n${this.node} ${text()}`, isDetail);
   }
 

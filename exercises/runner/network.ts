@@ -22,7 +22,8 @@ interface Held {
   hasArrived: boolean;
 }
 
-const isBetweenNodes = ({ from, to }: Packet): boolean => from !== to && from !== CLIENT && to !== CLIENT;
+/** As opposed to a client's request, or a reply to it. */
+const isMessage = ({ from, to }: Packet): boolean => from !== CLIENT && to !== CLIENT;
 
 export class Network {
   /** When the last message that a fault has held back arrives. */
@@ -73,9 +74,8 @@ export class Network {
   exchange({ sender, receiver, which, isAnswered }: Exchange): void {
     const all = this.#held ?? [];
     const release = (held: Held): void => {
-      this.#say(held.packet, held.hasArrived ? "arrives again" : "arrives");
+      this.#arrive(held.packet, held.hasArrived ? "arrives again" : "arrives");
       held.hasArrived = true;
-      held.packet.arrive();
     };
     const earlier = all.length;
     const candidates = all.filter(
@@ -92,7 +92,7 @@ export class Network {
     const { from, to } = packet;
     const number = this.#sentOn(from, to).push(packet);
     if (this.#isCutOff(packet)) return;
-    if (this.#held !== undefined && isBetweenNodes(packet))
+    if (this.#held !== undefined && isMessage(packet) && from !== to)
       return void this.#held.push({ packet, since: this.#timeline.now(), hasArrived: false });
     if (this.#held !== undefined && from === to) return this.#carry(packet, 1);
     let latency = LATENCY_MS;
@@ -120,10 +120,8 @@ export class Network {
   /** Lets the last messages of a link arrive now, the oldest last, even if they were lost or the link is cut. */
   replay(from: number, to: number): void {
     if (from === to) return;
-    for (const old of this.#sentOn(from, to).slice(-REPLAYED).reverse()) {
-      this.#say(old, "arrives as a late copy");
-      old.arrive();
-    }
+    for (const old of this.#sentOn(from, to).slice(-REPLAYED).reverse())
+      this.#arrive(old, "arrives as a late copy");
   }
 
   #sentOn(from: number, to: number): Packet[] {
@@ -134,14 +132,23 @@ export class Network {
     if (latency > LATENCY_MS) this.lateUntil = Math.max(this.lateUntil, this.#timeline.now() + latency);
     this.#timeline.after(latency, () => {
       if (this.#isCutOff(packet)) return;
-      const isListed = this.#listsArrivals && isBetweenNodes(packet);
-      this.#say(packet, remark ?? "arrives", remark === undefined && !isListed);
-      packet.arrive();
+      const isListed = this.#listsArrivals && isMessage(packet);
+      this.#arrive(packet, remark ?? "arrives", remark === undefined && !isListed);
     });
   }
 
+  #arrive(packet: Packet, remark: string, isDetail = false): void {
+    const timeline = this.#timeline;
+    const outer = timeline.cause;
+    this.#say(packet, remark, isDetail);
+    timeline.cause = isMessage(packet) ? timeline.lines.at(-1) : undefined;
+    // A violation leaves the cause set, for the verdict.
+    packet.arrive();
+    timeline.cause = outer;
+  }
+
   #isCutOff(packet: Packet): boolean {
-    if (packet.from === CLIENT || packet.to === CLIENT) return false;
+    if (!isMessage(packet)) return false;
     for (const side of this.#partitions)
       if (side.includes(packet.from) !== side.includes(packet.to)) {
         this.#say(packet, "is lost", true);

@@ -104,6 +104,8 @@ export interface Plan {
   readonly seed: number;
   readonly nodes: readonly number[];
   readonly items: readonly Item[];
+  /** Set if the plan is made to expose one mistake. More basic mistakes have lower ranks. */
+  readonly target?: { readonly rank: number; readonly mistake: string };
 }
 
 /** A number in [0, 1) that depends only on its arguments, so that leaving out one fault does not change the others. */

@@ -17,14 +17,24 @@ export interface Line {
   /** A function, because most lines are never shown. */
   readonly text: () => string;
   /** Shown only with `--messages`. */
-  readonly isDetail: boolean;
+  isDetail: boolean;
+  /** The arrival of a message that made its receiver act. It is shown even if an equal one came before. */
+  isCause?: true;
 }
 
 export class Timeline extends Scheduler {
   readonly lines: Line[] = [];
+  /** The arrival of the message that a node is handling. */
+  cause: Line | undefined;
 
   say(text: () => string, isDetail = false): void {
     this.lines.push({ time: this.now(), text, isDetail });
+  }
+
+  showCause(): void {
+    if (this.cause === undefined) return;
+    this.cause.isDetail = false;
+    this.cause.isCause = true;
   }
 }
 

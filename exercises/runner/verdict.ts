@@ -1,4 +1,5 @@
 /** Runs a solution seed after seed, and tells a failure with the shortest history found that shows one. */
+import { antiEntropy } from "../judges/anti-entropy.ts";
 import { broadcast } from "../judges/broadcast.ts";
 import { counter } from "../judges/counter.ts";
 import { election } from "../judges/election.ts";
@@ -6,6 +7,7 @@ import { paxos } from "../judges/paxos.ts";
 import { raftLog } from "../judges/raft-log.ts";
 import { register } from "../judges/register.ts";
 import { set } from "../judges/set.ts";
+import { stateMachine } from "../judges/state-machine.ts";
 import { twoPhaseCommit } from "../judges/two-phase-commit.ts";
 import { Cluster, type Exercise } from "./cluster.ts";
 import { drawPlan } from "./draw.ts";
@@ -20,10 +22,12 @@ const EXERCISES: Readonly<Record<string, Exercise>> = {
   election,
   "raft-log": raftLog,
   paxos,
+  "anti-entropy": antiEntropy,
   set,
   register,
   "two-phase-commit": twoPhaseCommit,
   broadcast,
+  "state-machine": stateMachine,
 };
 
 export const NAMES: readonly string[] = Object.keys(EXERCISES);
@@ -41,7 +45,7 @@ interface Run {
   readonly violation: Violation | null;
 }
 
-const MAX_LINES = 50;
+const MAX_LINES = 80;
 /** So many failing runs are shrunk, and the shortest is told. */
 const MAX_FAILURES = 8;
 /** Shrinking a run ends when its attempts have cost this much. */
@@ -61,6 +65,27 @@ export function* failuresOf(
   }
 }
 
+/** A basic mistake also fails the plans that target subtler ones, so only the first rank that fails can name it. */
+function* mostBasicFailuresOf(
+  name: string,
+  program: Program,
+  seeds: readonly number[],
+): Generator<Run, undefined> {
+  const ranks = seeds.map((seed) => drawPlan(EXERCISES[name]!, seed).target?.rank ?? Infinity);
+  for (const rank of [...new Set(ranks)].sort((a, b) => a - b)) {
+    const failures = failuresOf(
+      name,
+      program,
+      seeds.filter((_, at) => ranks[at] === rank),
+    );
+    const first = failures.next().value;
+    if (first === undefined) continue;
+    yield first;
+    return yield* failures;
+  }
+  return undefined;
+}
+
 export function verdictOn(
   name: string,
   program: Program,
@@ -69,7 +94,7 @@ export function verdictOn(
   const { seeds = seedsOf(name), messages = false } = options;
   const failures: Run[] = [];
   const builtIn = new Set(builtInProperties());
-  for (const failure of failuresOf(name, program, seeds))
+  for (const failure of mostBasicFailuresOf(name, program, seeds))
     if (failures.push(shrunk(name, program, failure)) === MAX_FAILURES || costOf(failure) > MAX_SHRINKING)
       break;
   const shared = builtInProperties().find((property) => !builtIn.has(property));
@@ -98,8 +123,9 @@ function run(name: string, program: Program, plan: Plan): Run {
     exercise.judge(cluster);
     return { plan, lines, violation: null };
   } catch (error) {
-    if (error instanceof Violation) return { plan, lines, violation: error };
-    throw error;
+    if (!(error instanceof Violation)) throw error;
+    cluster.timeline.showCause();
+    return { plan, lines, violation: error };
   }
 }
 
@@ -163,12 +189,14 @@ const format = ({ time, text }: Line): string => `${String(time).padStart(7)} ms
 function abridge(all: readonly Line[]): string[] {
   const seen = new Set<string>();
   const isRepeated = (text: string): boolean => {
+    // After a restart, the same message can have another effect.
+    if (text.endsWith("starts again")) seen.clear();
     const message = text.replace(/\d+ ms/, "");
     return text.includes("→") && seen.size === seen.add(message).size;
   };
   const lines = all
-    .filter(({ text, isDetail }) => !isDetail && !isRepeated(text()))
-    .map((line) => format(line).replace(/^(.{119}).{2,}$/, "$1…"));
+    .filter(({ text, isDetail, isCause }) => !isDetail && (!isRepeated(text()) || isCause))
+    .map((line) => format(line).replace(line.isCause ? /^(.{199}).{2,}$/ : /^(.{119}).{2,}$/, "$1…"));
   if (lines.length <= MAX_LINES) return lines;
   return [
     ...lines.slice(0, MAX_LINES / 2),

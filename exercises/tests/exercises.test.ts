@@ -43,13 +43,48 @@ test("the manual shows how figure 8 is told", async () => {
   expect(manual).toContain(text);
 });
 
-test("the history of a forgotten promise lists the promise, the restart and the lower ballot's accept", async () => {
-  const mistake = MISTAKES.find(([, words]) => words === "forgets a promise in a restart")!;
-  const program = await compile(fileOf("paxos"), mistaken(mistake));
-  const [failure] = failuresOf("paxos", program);
-  expect(verdictOn("paxos", program, { seeds: [failure!.plan.seed] }).text).toMatch(
-    /(n\d) → n\d arrives: .*"promise".*\n.* \1 crashes\n.* \1 starts again\n.* → \1 arrives: .*"accept"/,
-  );
+async function verdictOnMistake(name: string, words: string): Promise<string> {
+  const mistake = MISTAKES.find((each) => each[0] === name && each[1] === words)!;
+  return verdictOn(name, await compile(fileOf(name), mistaken(mistake)), { seeds: seeds(200) }).text;
+}
+
+test.each([
+  ["paxos", "ignores an accepted value", /(n\d) → \1 arrives: \{"kind":"promise","ballot":\d+,"has"/],
+  [
+    "paxos",
+    "forgets a promise in a restart",
+    /(n\d) → n\d arrives: .*"promise".* \1 crashes.* → \1 arrives: \{"kind":"accept".* replies .* replies /s,
+  ],
+  [
+    "state-machine",
+    "numbers a repeated request again",
+    /→ n1 arrives.*"submit".*\n.* n1 executes \d+ at position 2/,
+  ],
+  ["state-machine", "restores a late snapshot", /"snapshot".*\n.* restores a snapshot of position \d+\n\n/],
+  ["anti-entropy", "takes any version", /"entries".*(\n.* stores version .*)+\n\n/],
+])("in %s, the history of a solution that %s shows the deciding message", async (name, words, history) => {
+  expect(await verdictOnMistake(name, words)).toMatch(history);
+});
+
+test.each([
+  ["ignores an accepted value", "keeps its own value"],
+  ["takes the value of the last promise", "highest ballot"],
+  ["accepts below a promise", "below the one that it has promised"],
+  ["shares its ballots with other proposers", "the same ballot"],
+  ["keeps the first value that it has accepted", "keeps its first value"],
+  ["counts a promise for an earlier ballot", "promise for an earlier ballot"],
+  ["counts an acceptance of an earlier ballot", "acceptance of an earlier ballot"],
+  ["counts a promise twice", "promise twice"],
+  ["counts an acceptance twice", "acceptance is counted twice"],
+  ["changes its value during the second phase", "a late promise"],
+  ["accepts without promising", "without also promising"],
+  ["forgets an accepted value in a restart", "forgets its accepted value"],
+  ["forgets a promise in a restart", "forgets its promise"],
+  ["answers before it persists", "before it persists"],
+  ["reuses a ballot after a restart", "a ballot again"],
+])("paxos names the mistake of a solution that %s", async (words, named) => {
+  const verdict = await verdictOnMistake("paxos", words);
+  expect(verdict).toMatch(new RegExp(`The likely mistake: .*${named}`));
 });
 
 test("a built-in object is no place for state", async () => {

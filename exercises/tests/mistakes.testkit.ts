@@ -20,7 +20,8 @@ export function mistaken([name, , , ...edits]: Mistake): string {
     if (!source.includes(right)) throw new Error(`the solution of ${name} has no ${right}`);
     source = source.replace(right, wrong);
   }
-  return source;
+  // Every mistake is compiled in the folder of the solutions.
+  return source.replaceAll("../../runner", "../runner");
 }
 
 const TWO_VALUES = /two values are chosen/;
@@ -688,4 +689,74 @@ export const MISTAKES: readonly Mistake[] = [
     ],
   ],
   ["two-phase-commit", "waits for votes for ever", /is away/, ALTERNATIVE, ["2_000", "Infinity"]],
+  [
+    "state-machine",
+    "executes past a gap",
+    /orders differ/,
+    ["heldBack.set(", "executed = Math.max(executed, message.number - 1); $&"],
+  ],
+  [
+    "state-machine",
+    "numbers at every node",
+    /orders differ/,
+    ["send(SEQUENCER", "send(6 - peers[0] - peers[1]"],
+  ],
+  ["state-machine", "numbers a repeated request again", /twice/, ["results.has(id)", "false"]],
+  ["state-machine", "forgets the request ids in a crash", /twice/, ["stored?.results ?? ", ""]],
+  ["state-machine", "forgets its numbers in a crash", /orders differ/, ["install(stored)", ""]],
+  ["state-machine", "sends before it persists", /orders differ/, ["send(to, ordered))]", "$&.reverse()"]],
+  ["state-machine", "restores a late snapshot", /went back/, ["offered.executed <= executed", "false"]],
+  [
+    "state-machine",
+    "restores without the number",
+    /twice/,
+    ["executed = offered.executed", "if (stored) $&"],
+  ],
+  ["state-machine", "catches up only at its start", /never catches up/, [", REPORT]", "]"]],
+  [
+    "state-machine",
+    "waits to see a gap",
+    /never catches up/,
+    ['"progress", executed', "$&: heldBack.size ? executed : 1e9"],
+  ],
+  ["state-machine", "sends only states", /instead of executing/, ["peers.map", "[].map"]],
+  ["state-machine", "replays the whole log", /100 of the 100/, ALTERNATIVE, ["< 10", "< Infinity"]],
+  ["state-machine", "replies with the sequence number", /not the result/, ["results.get(id)!", "executed"]],
+  ["anti-entropy", "takes any version", /the older/, ["version <= store.get(key)", "false"]],
+  ["anti-entropy", "hashes only the keys", /never gets/, ["? entriesOf(at)", "$&.map(([key]) => key)"]],
+  [
+    "anti-entropy",
+    "adds up versions as its hash",
+    /never gets/,
+    ALTERNATIVE,
+    [" && hash([key, store.get(key)])", ""],
+  ],
+  ["anti-entropy", "hashes keys in their order of arrival", /budget/, [".sort((a, b) => a - b)", ""]],
+  [
+    "anti-entropy",
+    "fills its leaves by position",
+    /budget/,
+    ["hash(key) %", "(places[key] ??= count++) %"],
+    ["const ROOT", "let places = {}, count = 0; $&"],
+  ],
+  ["anti-entropy", "sends all if the roots differ", /budget/, ["LEAVES = 128", "LEAVES = 1"]],
+  ["anti-entropy", "descends into equal subtrees", /budget/, ["message.hash ===", "at === ROOT && $&"]],
+  [
+    "anti-entropy",
+    "begins below the root",
+    /stores are equal/,
+    ALTERNATIVE,
+    ['hashesOf([""])', 'descend("")'],
+  ],
+  ["anti-entropy", "updates only the leaf's hash", /never gets/, ["at >= ROOT", "at === leaf"]],
+  ["anti-entropy", "starts with an empty tree", /never gets/, ["of store.entries()", "of []"]],
+  ["anti-entropy", "always asks the same peer", /never gets/, ["Math.random()", "0"]],
+  [
+    "anti-entropy",
+    "stops like a rumor",
+    /never gets/,
+    ["const keys", "let rounds = 0; $&"],
+    ["const leaf =", "rounds = 0; $&"],
+    ["const to =", "if (++rounds > 50) return [NEXT_ROUND]; $&"],
+  ],
 ];
