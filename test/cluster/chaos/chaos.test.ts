@@ -36,10 +36,23 @@ test("Ctrl-C in the middle leaves no process and no directory, and the exit code
   expect(await processesWith(data)).toEqual([]);
 });
 
+test.each(["gossip", "quorum"])(
+  "%s replicas converge after a kill, with all adds and removes",
+  async (replication) => {
+    const args = ["--replication", replication, "--faults", "kill", "--seconds", "3", "--seed", "6"];
+    const { code, stdout } = await kvorum("chaos", ...args, "--directory", temporaryDirectory());
+    expect(stdout).toMatch(/faults +kill.*ok +replicas converge\nok +what merging-sets promise/s);
+    expect(code).toBe(0);
+  },
+);
+
 describe("wrong options", () => {
   const cases: readonly (readonly [args: readonly string[], message: RegExp])[] = [
     [["--faults", "kill,quake"], /no fault "quake".*\n.*kill, pause, restart, wipe, partition, delay/],
     [["--workload", "poems"], /no workload "poems".*\n.*registers, counters/],
+    [["--replication", "gossip", "--workload", "registers"], /cannot be checked on gossip.*\n.*merging-sets/],
+    [["--replication", "quorum", "--workload", "merging-sessions"], /cannot be checked on quorum/],
+    [["--replication", "quorum", "--workload", "merging-registers", "--nodes", "5"], /with these --nodes/],
     [["--nodes", "2"], /--nodes must be from 3 to 9/],
     [["--faults", "region-cut"], /--regions is not given/],
     [["--regions", "eu,us"], /--regions takes 3 to 9 regions/],

@@ -18,8 +18,15 @@ import {
   type Replication,
   REPLICATIONS,
 } from "../../../core/replication/replications.ts";
+import { DEFAULT_REPLICAS } from "../../../node/catalog/state.ts";
 import { formatVerdict } from "../../../sim/checkers/verdict.ts";
-import { isWorkloadName, WORKLOAD_NAMES, WORKLOADS } from "../../../sim/workloads/workloads.ts";
+import {
+  isWorkloadName,
+  WORKLOAD_NAMES,
+  type WorkloadName,
+  WORKLOADS,
+  workloadsFor,
+} from "../../../sim/workloads/workloads.ts";
 import { isEmpty } from "../../run/dev/directory.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, messageOf, oneOf, usage } from "../../shared/failure.ts";
@@ -44,6 +51,7 @@ import {
   type Need,
   needsOf,
 } from "./faults.ts";
+import { acknowledgesOneDisk } from "./merging.ts";
 import { whyNoNamespaces, whyNoNetem } from "./network.ts";
 import { CHAOS_CHANGES, type ChaosChange } from "./operator.ts";
 import { type ChaosOptions, type ChaosResult, runChaos } from "./run.ts";
@@ -53,7 +61,7 @@ interface ChaosFlags extends FrontEndFlags {
   readonly nodes?: string;
   readonly seconds?: string;
   readonly seed?: string;
-  readonly workload: string;
+  readonly workload?: string;
   readonly replication: string;
   readonly faults: string;
   readonly changes: string;
@@ -65,9 +73,6 @@ interface ChaosFlags extends FrontEndFlags {
   readonly keep?: true;
   readonly list?: true;
 }
-
-/** The workloads need linearizable keys. */
-const PROTOCOLS = REPLICATIONS.filter((replication) => !isMerging(replication));
 
 const DEFAULTS = { nodes: 3, seconds: 90, clients: 8 };
 const MAX_NODES = 9;
@@ -85,8 +90,11 @@ export function defineChaos(chaos: Command, context: CliContext): void {
       `time under faults, longer if one has not struck by then (default: ${DEFAULTS.seconds})`,
     )
     .option("--seed <number>", "repeats the plan of faults (default: a random one)")
-    .option("--workload <name>", "what clients do", "registers")
-    .option("--replication <protocol>", `of the keyspace that they use: ${PROTOCOLS.join(", ")}`, "raft")
+    .option(
+      "--workload <name>",
+      "what clients do (default: registers, or merging-sets for gossip and quorum)",
+    )
+    .option("--replication <protocol>", `of the keyspace that they use: ${REPLICATIONS.join(", ")}`, "raft")
     .option(...answerOption("uniform"))
     .option(...ORDER_OPTION)
     .option("--faults <names>", `of ${CHAOS_FAULT_NAMES.join(",")}; or all, or none`, "all")
@@ -111,6 +119,7 @@ export function defineChaos(chaos: Command, context: CliContext): void {
     [
       ["kvorum chaos", "every fault that this machine allows"],
       ["kvorum chaos --faults kill,pause --workload counters", ""],
+      ["kvorum chaos --replication gossip", "replicas converge, and no deleted element returns"],
       ["kvorum chaos --changes all", "replicas and shards change meanwhile"],
       ["kvorum chaos --regions eu,us,asia --nodes 6", "whole regions are lost too"],
       ["kvorum chaos --nodes 5 --seconds 600 --out h.jsonl", "longer, and the history kept"],
@@ -121,25 +130,23 @@ export function defineChaos(chaos: Command, context: CliContext): void {
 }
 
 async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
-  const { workload } = flags;
-  if (!isWorkloadName(workload))
-    throw usage(`There is no workload "${workload}".`, `There are: ${WORKLOAD_NAMES.join(", ")}.`);
-  const replication = PROTOCOLS.find((protocol) => protocol === flags.replication);
+  const replication = REPLICATIONS.find((protocol) => protocol === flags.replication);
   if (replication === undefined)
     throw usage(
       `--replication: there is no "${flags.replication}".`,
-      `Choose one of ${PROTOCOLS.join(", ")}.`,
+      `Choose one of ${REPLICATIONS.join(", ")}.`,
     );
-  refuseMisfit(workload, replication);
   const { regions, delayMs } = wideAreaOf(flags);
   const least = regions?.length ?? DEFAULTS.nodes;
   const nodes = wholeOf("--nodes", flags.nodes, least, MAX_NODES) ?? least;
   const changes = wantedChanges(flags.changes, replication);
+  const isFullyReplicated = nodes === DEFAULT_REPLICAS && changes.length === 0;
+  const workload = wantedWorkload(flags.workload, replication, isFullyReplicated);
   const seconds =
     numberOf("--seconds", flags.seconds, { least: 1, most: 86_400, whole: false }) ?? DEFAULTS.seconds;
   const clients = wholeOf("--clients", flags.clients, 1, 1000) ?? DEFAULTS.clients;
   const seed = wholeOf("--seed", flags.seed, 0, Number.MAX_SAFE_INTEGER) ?? Math.floor(Math.random() * 1e9);
-  const { faults, leftOut } = possibleFaults(flags);
+  const { faults, leftOut } = possibleFaults(flags, replication);
   const { directory, isTemporary } = directoryFor(flags.directory);
 
   const { stdout, style } = context;
@@ -217,6 +224,27 @@ function wideAreaOf(flags: ChaosFlags): { readonly regions?: readonly string[]; 
   return { regions, delayMs: delayMs ?? DEFAULT_DELAY_MS };
 }
 
+function wantedWorkload(
+  name: string | undefined,
+  replication: Replication,
+  isFullyReplicated: boolean,
+): WorkloadName {
+  const workload = name ?? (isMerging(replication) ? "merging-sets" : "registers");
+  if (!isWorkloadName(workload))
+    throw usage(`There is no workload "${workload}".`, `There are: ${WORKLOAD_NAMES.join(", ")}.`);
+  refuseMisfit(workload, replication);
+  if (!isMerging(replication)) return workload;
+  // Sessions need the typed client, and the checker of registers assumes that every node holds every shard.
+  const fitting = workloadsFor(replication).filter(
+    (each) => each !== "merging-sessions" && (each !== "merging-registers" || isFullyReplicated),
+  );
+  if (fitting.includes(workload)) return workload;
+  throw usage(
+    `The workload "${workload}" cannot be checked on ${replication}${isFullyReplicated ? "" : " with these --nodes and --changes"}.`,
+    `Choose one of ${fitting.join(", ")}.`,
+  );
+}
+
 function wantedChanges(text: string, replication: Replication): readonly ChaosChange[] {
   const possible = CHAOS_CHANGES.filter((change) => change !== "shards" || promisesOf(replication).ordered);
   if (text === "all") return possible;
@@ -248,7 +276,10 @@ const WHY_NOT: Readonly<Record<Need, (flags: ChaosFlags) => string | null>> = {
 };
 
 /** An unsupported fault is an error if it was named explicitly. Under `all` it is skipped with a notice. */
-function possibleFaults(flags: ChaosFlags): {
+function possibleFaults(
+  flags: ChaosFlags,
+  replication: Replication,
+): {
   readonly faults: readonly ChaosFault[];
   readonly leftOut: readonly string[];
 } {
@@ -260,6 +291,8 @@ function possibleFaults(flags: ChaosFlags): {
     const why = needs === null ? null : WHY_NOT[needs](flags);
     if (all && fault === "blackout" && flags.answer === "first")
       leftOut.push(`${fault}, as --answer first may lose writes in one`);
+    else if (all && fault === "wipe" && acknowledgesOneDisk(replication))
+      leftOut.push(`${fault}, as ${replication} may lose writes with one disk`);
     else if (why === null) faults.push(fault);
     else if (all) leftOut.push(`${fault}, as ${why}`);
     else

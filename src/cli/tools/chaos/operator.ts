@@ -2,6 +2,8 @@
  * An operator who keeps changing the replicas and shards of the clients' keyspace while faults strike, also
  * before the last change is complete.
  */
+import { majorityOf } from "../../../core/replication/in-sync.ts";
+import { promisesOf, type Replication } from "../../../core/replication/replications.ts";
 import { retry, sleepUnlessAborted } from "../../../io/world/retry.ts";
 import { DEFAULT_REPLICAS } from "../../../node/catalog/state.ts";
 import { SimulatedRandom } from "../../../sim/simulated-random.ts";
@@ -18,6 +20,7 @@ interface OperatorSettings {
   readonly seed: number;
   readonly cluster: ChaosCluster;
   readonly keyspace: string;
+  readonly replication: Replication;
   readonly changes: readonly ChaosChange[];
   readonly tell: (what: string, node: string, text: string) => void;
   readonly onProblem: (sentence: string) => void;
@@ -117,12 +120,21 @@ export class ChaosOperator {
   }
 
   async #alter(change: ChaosChange, count: number): Promise<void> {
-    const { cluster, keyspace, tell, onProblem } = this.#settings;
+    const { cluster, keyspace, replication, tell, onProblem } = this.#settings;
     const statuses = await cluster.statuses();
     const ready = cluster.nodes.filter((_, at) => statuses[at]?.ready === true);
     if (ready.length === 0) return;
     const node = this.#random.pick(ready);
-    const request = { type: "keyspace-alter", name: keyspace, limits: {}, [change]: count } as const;
+    // R and W have to fit the new number of replicas.
+    const hasQuorum = change === "replicas" && promisesOf(replication).needs === "quorum";
+    const quorum = hasQuorum && { quorum: { r: majorityOf(count), w: majorityOf(count) } };
+    const request = {
+      type: "keyspace-alter",
+      name: keyspace,
+      limits: {},
+      [change]: count,
+      ...quorum,
+    } as const;
     this.#present.delete(change);
     try {
       await administer(`http://${hostOf(node)}:${node.http}`, request);

@@ -7,7 +7,12 @@ import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { shardOfKey } from "../../../core/placement/layout.ts";
-import type { Answer, Ordering, Replication } from "../../../core/replication/replications.ts";
+import {
+  type Answer,
+  isMerging,
+  type Ordering,
+  type Replication,
+} from "../../../core/replication/replications.ts";
 import { Failure } from "../../../core/reply.ts";
 import { retry, sleepUnlessAborted } from "../../../io/world/retry.ts";
 import { checkedChoice } from "../../../sim/checkers/checked-choice.ts";
@@ -22,6 +27,7 @@ import { words } from "./carry-out.ts";
 import { ChaosClients, type ClientConnection, type Endpoint } from "./clients.ts";
 import { ChaosCluster } from "./cluster.ts";
 import { type ChaosFault, demandsService, needsOf } from "./faults.ts";
+import { acknowledgesOneDisk, inGenerations, untilConverged } from "./merging.ts";
 import { ChaosNemesis } from "./nemesis.ts";
 import { NodeNetwork } from "./network.ts";
 import { type ChaosChange, ChaosOperator } from "./operator.ts";
@@ -35,7 +41,6 @@ export interface ChaosOptions {
   readonly nodes: number;
   readonly seconds: number;
   readonly workload: WorkloadName;
-  /** An ordered replication protocol. */
   readonly replication: Replication;
   readonly answer?: Answer;
   readonly order?: Ordering;
@@ -134,12 +139,21 @@ async function observe(
   network: NodeNetwork | null,
   problems: string[],
 ): Promise<ChaosResult> {
-  const { seed, nodes, signal, tell, minAcknowledged = 0 } = options;
+  const { seed, nodes, replication, signal, tell, minAcknowledged = 0 } = options;
   cluster.startAll();
   const missing = await cluster.untilWhole(START_LIMIT_MS, signal);
   if (missing !== null) throw new Error(`the cluster did not start: ${[...problems, missing].join("; ")}`);
   const choice = checkedChoice(options);
-  await cluster.createKeyspace({ name: KEYSPACE, ...choice, shards: SHARDS });
+  const merges = isMerging(replication);
+  const { make } = WORKLOADS[options.workload];
+  const workload = (merges ? inGenerations(make) : make)(`${KEYSPACE}:`);
+  const { conflicts } = workload;
+  await cluster.createKeyspace({
+    name: KEYSPACE,
+    ...choice,
+    ...(merges && conflicts && { conflicts }),
+    shards: SHARDS,
+  });
   if (options.faults.some(demandsService))
     await cluster.createKeyspace({ ...PROBES, ...choice, ...(options.regions && { survives: "region" }) });
   const incomplete = await cluster.untilWhole(START_LIMIT_MS, signal);
@@ -147,7 +161,6 @@ async function observe(
 
   const startedAt = performance.now();
   const now = (): number => performance.now() - startedAt;
-  const workload = WORKLOADS[options.workload].make(`${KEYSPACE}:`);
   const endpoints = cluster.nodes.map(endpointOf);
   const clients = new ChaosClients({ seed, clients: options.clients, workload, endpoints, now });
   const duration = options.seconds * 1000;
@@ -158,7 +171,15 @@ async function observe(
     say("PROBLEM", "", sentence);
   };
   const { changes = [] } = options;
-  const operator = new ChaosOperator({ seed, cluster, keyspace: KEYSPACE, changes, tell: say, onProblem });
+  const operator = new ChaosOperator({
+    seed,
+    cluster,
+    keyspace: KEYSPACE,
+    replication,
+    changes,
+    tell: say,
+    onProblem,
+  });
   const nemesis = new ChaosNemesis({
     cluster,
     operator,
@@ -197,9 +218,11 @@ async function observe(
   const lost =
     (await operator.untilSettled(HEAL_LIMIT_MS, signal)) ?? (await cluster.untilWhole(HEAL_LIMIT_MS, signal));
   let recoveredAt: number | null = null;
+  const judgements: Judgement[] = [];
   if (lost === null) {
     say("", "", "all nodes are ready, all shards have all replicas");
-    if (workload.settle !== undefined) await sleep(workload.settle, undefined, signal ? { signal } : {});
+    if (merges) judgements.push(await untilConverged(cluster, HEAL_LIMIT_MS, signal));
+    else if (workload.settle !== undefined) await sleep(workload.settle, undefined, signal ? { signal } : {});
     recoveredAt = now();
     for (const endpoint of endpoints) {
       const reached = await clients.inTurn(endpoint, workload.keys.map(workload.lastRead), CONNECT_LIMIT_MS);
@@ -213,7 +236,9 @@ async function observe(
   const history = options.out ?? join(options.directory, "history.jsonl");
   mkdirSync(dirname(history), { recursive: true });
   writeFileSync(history, formatHistory(events));
-  const judgements = judgeChaos({ workload, events, recoveredAt, problems });
+  const mayLoseWrites = nemesis.struck.has("wipe") && acknowledgesOneDisk(replication);
+  if (mayLoseWrites) say("", "", `lost writes are not checked, as ${replication} may lose them in a wipe`);
+  judgements.push(...judgeChaos({ workload, events, recoveredAt, problems, mayLoseWrites }));
   return {
     judgements,
     exitCode: exitCodeOf(judgements.map(({ verdict }) => verdict)),

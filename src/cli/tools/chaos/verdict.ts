@@ -4,7 +4,7 @@ import { checkLiveness } from "../../../sim/checkers/liveness.ts";
 import { refused, type Verdict, undecided } from "../../../sim/checkers/verdict.ts";
 import type { HistoryEvent, Operation } from "../../../sim/history/event.ts";
 import { pairOperations } from "../../../sim/history/pair.ts";
-import type { Workload } from "../../../sim/workloads/workload.ts";
+import { ORDINARY, type Workload } from "../../../sim/workloads/workload.ts";
 
 export interface ChaosObservation {
   readonly workload: Workload;
@@ -13,6 +13,8 @@ export interface ChaosObservation {
   readonly recoveredAt: number | null;
   /** What was seen to be wrong beside the history, in sentences. */
   readonly problems: readonly string[];
+  /** A disk was wiped that may have had the only copy of an acknowledged write. */
+  readonly mayLoseWrites?: boolean;
 }
 
 /** A history with fewer acknowledged operations proves nothing. */
@@ -35,7 +37,8 @@ export function judgeChaos(observation: ChaosObservation): readonly Judgement[] 
   }
   if (events.length === 0) return judgements;
   const operations = pairOperations(events);
-  judgements.push(...judge(workload, operations));
+  const damage = { lostDisks: observation.mayLoseWrites === true ? 1 : 0, copies: 1 };
+  judgements.push(...judge(workload, operations, { ...ORDINARY, damage }));
   if (recoveredAt !== null)
     judgements.push({ property: "live after healing", verdict: judgeLastReads(operations, recoveredAt) });
   return judgements;
