@@ -13,7 +13,7 @@ import { binaryBytes } from "../../core/bytes.ts";
 import { refuseGlobs } from "../../data/engine/arguments/glob.ts";
 import type { ClaimedKeys } from "../../node/catalog/command-types.ts";
 import type { ClosedKeys } from "../../node/catalog/state.ts";
-import { momentSchema, type Spec, specSchema, type Users } from "./repository/manifest.ts";
+import { momentSchema, type Spec, specSchema, usersSchema } from "./repository/manifest.ts";
 import { outlinedKeyspaceSchema } from "./repository/outlines.ts";
 
 const part = z.int().min(0).meta({ description: "Names a sequence of chunks." });
@@ -292,6 +292,13 @@ export const alarmsSchema = z.strictObject({
     .max(MAX_ALARMS),
 });
 
+export const finishSchema = z.strictObject({
+  users: usersSchema,
+  keys: z.array(closedKeys),
+  alarms: z.array(alarmsSchema).meta({ description: "Those whose index is among the closed keys." }),
+  recalls: z.array(recallSchema),
+});
+
 export const tallySchema = z.object({
   restored: z.int(),
   kept: z.int(),
@@ -312,6 +319,7 @@ export type CopyRequest = z.infer<typeof copyRequestSchema>;
 export type Changes = z.infer<typeof changesSchema>;
 export type Destination = z.infer<typeof destinationSchema>;
 export type Alarms = z.infer<typeof alarmsSchema>;
+export type Finish = z.infer<typeof finishSchema>;
 export type Target = z.infer<typeof targetSchema>;
 export type TargetHistory = z.infer<typeof historySchema>;
 export type TargetDisk = z.infer<typeof diskSchema>;
@@ -348,6 +356,8 @@ export interface ReportEndpoint {
 }
 
 export interface RestoreEndpoint {
+  /** The keys of all unfinished restores. Null: the cluster is too old to give them an owner. */
+  unfinished(): Promise<readonly ClosedKeys[] | null>;
   /**
    * `prefix`: of whole keys, as a binary string. `regions`: the pin of the keyspace to create. Throws if the
    * keyspace is missing and the cluster cannot meet that.
@@ -381,6 +391,9 @@ export interface RestoreEndpoint {
   keys(destination: Destination, chunk: Uint8Array): Promise<Tally>;
   /** Restores scripts and function libraries. Returns the reasons why libraries were skipped. */
   code(chunk: Uint8Array): Promise<string[]>;
-  /** Restores users. Returns the names of those that were added. */
-  users(users: Users): Promise<string[]>;
+  /**
+   * Adds the users, and then opens the keys. This is one call, because the first user makes the cluster require a
+   * login, also from the caller. Returns the names of the users that were added.
+   */
+  finish(finish: Finish): Promise<string[]>;
 }

@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { namesOfOwner } from "../../api/objects/keys.ts";
 import { REPLICATED_PREFIX } from "../../api/objects/replicated.ts";
-import { SERVED_PREFIX } from "../../api/objects/served.ts";
+import { ALARMS_KEY, SERVED_PREFIX } from "../../api/objects/served.ts";
 import { isMerging, promisesOf } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
 import type { Piece } from "../../data/engine/keys/backup-pieces.ts";
@@ -15,7 +15,7 @@ import { typeName } from "../../data/engine/keys/header.ts";
 import { type KeySelection, selectorOf } from "../../data/shard/backup/selection.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { localityOf } from "../../node/catalog/locality.ts";
-import { covers, overlaps, ownersOf, RUN_TOKEN } from "../../node/catalog/restoring.ts";
+import { covers, isIncomplete, overlaps, ownersOf, RUN_TOKEN } from "../../node/catalog/restoring.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE, type RestoreRun } from "../../node/catalog/state.ts";
 import { inParallel, withRetries, type Supervision } from "./attempts.ts";
 import { decodeChunk, encodeChunk } from "./chunks.ts";
@@ -82,6 +82,8 @@ export interface Restored {
 export type ChunkSource = Pick<Repository, "get" | "getAll" | "verify">;
 
 const SHARDS_AT_ONCE = 4;
+/** How many batches of alarms go into the last request, whose size is limited. */
+const LAST_BATCHES = 50;
 
 const renamed = ({ saved, into, isDiverted }: Transfer, key: string): string =>
   (isDiverted ? "" : keyPrefixOf(into.name)) + key.slice(keyPrefixOf(saved.spec.name).length);
@@ -185,7 +187,7 @@ export class Restore {
   /** The keyspaces whose numbers have skipped. */
   readonly #settled = new Set<string>();
   #bytesDone = 0;
-  #hasOpened = false;
+  #isFinishing = false;
   readonly emptyCollections = new Set<string>();
   readonly damagedKeys = new Set<string>();
   readonly #limitNotes: string[] = [];
@@ -285,9 +287,9 @@ export class Restore {
     if (refusal !== null) throw refusal;
   }
 
-  /** Whether all keys are back and open to clients. Alarms and users come after that. */
-  get hasOpened(): boolean {
-    return this.#hasOpened;
+  /** Whether all keys are back, and the request that opens them has been sent. */
+  get isFinishing(): boolean {
+    return this.#isFinishing;
   }
 
   get #replaces(): boolean {
@@ -565,21 +567,44 @@ export class Restore {
     }
   }
 
-  async #open(): Promise<void> {
-    await this.#withRetries(() => this.#endpoint.open(this.#ownKeys()));
-    this.#hasOpened = true;
-    for (const [keyspace, all] of this.#hints)
-      for (let at = 0; at < all.length; at += MAX_ALARMS)
-        await this.#withRetries(() =>
-          this.#endpoint.alarms({ keyspace, hints: all.slice(at, at + MAX_ALARMS) }),
-        );
-    const { leastToken: below = 0 } = this.#plan;
-    for (const keyspace of below > 0 ? this.#settled : [])
-      await this.#withRetries(() => this.#endpoint.recall({ keyspace, below }));
+  /** Sets alarms while their objects are still closed. Returns those that must wait, since their index is closed too. */
+  async #setAlarms(): Promise<Alarms[]> {
+    const waiting: Alarms[] = [];
+    for (const [keyspace, hints] of this.#hints) {
+      const closed = (await this.#withRetries(() => this.#endpoint.unfinished())) ?? this.#ownKeys();
+      const index = keyPrefixOf(keyspace) + ALARMS_KEY;
+      const closure = closed.find(
+        (each) => each.keyspace === keyspace && !each.inUse && selectorOf(each)(index),
+      );
+      // The index has come from the backup, with all its entries.
+      if (closure?.owner?.id === this.#run.id && isIncomplete(closure)) continue;
+      for (let at = 0; at < hints.length; at += MAX_ALARMS) {
+        const alarms = { keyspace, hints: hints.slice(at, at + MAX_ALARMS) };
+        if (closure === undefined) await this.#withRetries(() => this.#endpoint.alarms(alarms));
+        else waiting.push(alarms);
+      }
+    }
+    return waiting;
+  }
+
+  /** The cluster forgets a restore when its keys open, so one request has all that is left (BK26). */
+  async #finish(): Promise<string[]> {
+    const { manifest, users, leastToken: below = 0 } = this.#plan;
+    const alarms = this.#closes ? await this.#setAlarms() : [];
+    const finish = {
+      users: users ? manifest.users : [],
+      keys: this.#closes ? this.#ownKeys() : [],
+      alarms: alarms.splice(0, LAST_BATCHES),
+      recalls: below > 0 ? [...this.#settled].map((keyspace) => ({ keyspace, below })) : [],
+    };
+    this.#isFinishing = true;
+    const added = await this.#withRetries(() => this.#endpoint.finish(finish));
+    for (const each of alarms) await this.#withRetries(() => this.#endpoint.alarms(each));
+    return added;
   }
 
   async run(): Promise<Restored> {
-    const { manifest, code, users } = this.#plan;
+    const { manifest, code } = this.#plan;
     const transfers = this.#transfers;
     const notes = [...manifest.notes, ...this.#limitNotes];
     if (this.#closes === null) await this.close();
@@ -631,13 +656,7 @@ export class Restore {
       notes.push(
         ...(await this.#withRetries(async () => this.#endpoint.code(await this.#repository.get(hash)))),
       );
-    if (this.#closes) await this.#open();
-    // Restore users last: the first user makes an open cluster require a login, also from this restore.
-    return {
-      keyspaces,
-      notes,
-      users: users ? await this.#withRetries(() => this.#endpoint.users(manifest.users)) : [],
-    };
+    return { keyspaces, notes, users: await this.#finish() };
   }
 
   async #keyspace(transfers: readonly Transfer[]): Promise<Tally> {

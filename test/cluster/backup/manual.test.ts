@@ -312,19 +312,17 @@ test("--replace refuses several keyspaces if one of them is empty in the backup"
   expect(await send("mget k p:k")).toEqual(["later", "later"]);
 });
 
-test("--replace that fails to arm alarms says that the keys are open, and its advice keeps newer writes", async () => {
+test("--replace that fails to arm alarms keeps its keys closed, and is continued", async () => {
   const { cli, send } = await start();
   const restore = "restore backups-alarms --object default:ada";
   await send('hset served/{ada} m {"alarm":{"at":1234,"id":"a1"}}');
   await cli("backup backups-alarms");
   const spy = vi.spyOn(Restores.prototype, "alarms").mockRejectedValueOnce(new BackupError("killed", ""));
   onTestFinished(() => spy.mockRestore());
-  const failure = await cli(`${restore} --replace`).catch(String);
-  expect(failure).toContain("the keys are restored and open");
-  await send("hset served/{ada} o later");
-  await cli(`${restore} --merge --at ${/--merge\s+--at\s+(\S+),/.exec(failure)![1]!}`);
+  await expect(cli(`${restore} --replace`)).rejects.toThrow("incomplete");
+  await expect(send("hset served/{ada} o later")).rejects.toThrow("closed");
+  await cli(`${restore} --replace`);
   expect(await send("zrange alarms 0 -1")).toEqual(["a1:ada"]);
-  expect(await send("hget served/{ada} o")).toBe("later");
 });
 
 test("--replace accepts a backup of half-replaced keys only by its id", async () => {

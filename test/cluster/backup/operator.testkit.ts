@@ -24,7 +24,7 @@ export interface Command {
 }
 
 /** The requests of a restore that change something. */
-const CHANGES = /^\/v1\/restore\/(close|create|clear|settle|keys|open)/;
+const CHANGES = /^\/v1\/restore\/(close|create|clear|settle|keys|open|finish)/;
 
 function deferred(): { readonly promise: Promise<void>; readonly resolve: () => void } {
   let resolve!: () => void;

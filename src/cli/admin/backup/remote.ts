@@ -2,7 +2,6 @@
 import { Agent } from "node:http";
 import { Agent as SecureAgent } from "node:https";
 import { SINCE } from "../../../core/versions.ts";
-import type { ClosedKeys } from "../../../node/catalog/state.ts";
 import { inParallel } from "../../../server/backup/attempts.ts";
 import type {
   BackupEndpoint,
@@ -11,6 +10,7 @@ import type {
   TargetHistory,
 } from "../../../server/backup/endpoint.ts";
 import { BackupError, Interruption, RestoreStopped } from "../../../server/backup/errors.ts";
+import { finishInSteps } from "../../compat/finish-in-steps.ts";
 import { whyUnreachable } from "../../shared/remote/endpoint-probe.ts";
 import { checkLogin, fetchStatus, reachNode, urlOfHost, countKeys } from "../../shared/remote/http-client.ts";
 import { requestJson } from "../../shared/remote/http-request.ts";
@@ -24,8 +24,6 @@ export interface Cluster extends BackupEndpoint, ReportEndpoint, RestoreEndpoint
   id(): Promise<string>;
   /** Null: the node is older than 1.0.0. */
   history(keyspace: string): Promise<TargetHistory | null>;
-  /** The keys of all unfinished restores. Null: the cluster is too old to give them an owner. */
-  unfinished(): Promise<readonly ClosedKeys[] | null>;
   /** Their keyspaces when the command began, as any release tells them. Null: the cluster is too old to close keys. */
   readonly restoring: readonly string[] | null;
 }
@@ -125,7 +123,9 @@ export async function withCluster<T>(
       keys: (to, chunk) =>
         post(`restore/keys?${new URLSearchParams({ ...to, floor: String(to.floor) }).toString()}`, chunk),
       code: (chunk) => post("restore/code", chunk),
-      users: (users) => post("restore/users", users),
+      finish: async (finish) =>
+        (await post<string[] | null>("restore/finish", finish, { isOptional: true })) ??
+        finishInSteps(post, finish),
     });
   } finally {
     agent.destroy();

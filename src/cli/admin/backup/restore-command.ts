@@ -281,10 +281,11 @@ async function runResumably(
   const result = await restore.run().catch(async (error: unknown) => {
     if (error instanceof RestoreStopped) throw error;
     const { message, advice, exitCode } = failureOf(error);
-    if (restore.hasOpened)
+    if (restore.isFinishing)
       throw new CliError(
-        `the keys are restored and open, but alarms of objects${replaces ? "" : " or users"} may be missing: ${message}`,
-        `${advice} To add them, repeat the command with --merge --at ${timeText(point.time)}, which also brings back keys that were deleted since.` +
+        `the restore is incomplete, or the answer to its last step was lost: ${message}`,
+        `${advice} If its keys are still closed (kvorum doctor), repeat the command. If they are open, make sure of timers and users: ` +
+          `repeat it with --merge --at ${timeText(point.time)}, which also brings back keys that were deleted since.` +
           (replaces ? " Leave out --replace: it would delete what was written since." : ""),
         exitCode,
         error,

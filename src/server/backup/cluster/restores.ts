@@ -41,6 +41,7 @@ import {
   type Cleared,
   type Destination,
   emptyTally,
+  type Finish,
   type Found,
   type Recall,
   type RestoreEndpoint,
@@ -120,7 +121,7 @@ export class Restores implements RestoreEndpoint {
   }
 
   /** Tells a stopped run why its writes are refused. What refuses them is `whyRestoreRefuses`. */
-  async #checkRunning({ token }: Destination): Promise<void> {
+  async #checkRunning({ token }: Pick<Destination, "token">): Promise<void> {
     const isAllowed = (): boolean =>
       !token.startsWith(RUN_TOKEN) ||
       isRunning(accessOf(this.#node).catalog.restoring ?? [], token.slice(RUN_TOKEN.length));
@@ -250,8 +251,7 @@ export class Restores implements RestoreEndpoint {
 
   async close(keys: readonly ClaimedKeys[]): Promise<void> {
     if (keys.some(({ match }) => match !== undefined)) checkMatches(this.#matches);
-    const lagging = await this.#setClosed(keys, true);
-    if (lagging.length > 0) throw new Interruption(`the catalog of ${lagging.join(", ")} is behind`);
+    checkKnown(await this.#setClosed(keys, true));
   }
 
   /** A node that lags only refuses the keys a little longer. */
@@ -267,7 +267,11 @@ export class Restores implements RestoreEndpoint {
     const result = await new Promise<AdminResult>((done) => access.setClosed(keys, isClosed, done));
     if (!result.ok && result.code === "fenced") throw new RestoreStopped();
     if (!result.ok) throw errorOf(result.code as ErrorCode, result.message);
-    return new Promise((done) => access.untilKnown(result.catalogVersion!, done));
+    return this.#untilKnown(result.catalogVersion!);
+  }
+
+  #untilKnown(version: number): Promise<readonly string[]> {
+    return new Promise((done) => accessOf(this.#node).untilKnown(version, done));
   }
 
   async converge(keyspace: string): Promise<void> {
@@ -426,6 +430,23 @@ export class Restores implements RestoreEndpoint {
     return notes.flat();
   }
 
+  async finish({ users, keys, alarms, recalls }: Finish): Promise<string[]> {
+    await currentKeyspaces(this.#node);
+    const run = keys[0]?.owner?.id;
+    const isRepeated = accessOf(this.#node).catalog.restored?.some((each) => each.run === run) === true;
+    if (run !== undefined && !isRepeated) await this.#checkRunning({ token: RUN_TOKEN + run });
+    const added = await this.users(users);
+    if (users.length > 0) {
+      // A node can hear of the opening ahead of its catalog, which has the users.
+      await currentKeyspaces(this.#node);
+      checkKnown(await this.#untilKnown(accessOf(this.#node).catalog.version));
+    }
+    if (keys.length > 0) await this.open(keys);
+    for (const each of alarms) await this.alarms(each);
+    for (const each of recalls) await this.recall(each);
+    return added;
+  }
+
   async users(users: Users): Promise<string[]> {
     await currentKeyspaces(this.#node);
     const known = new Set(this.#node.users().map(({ name }) => name));
@@ -449,6 +470,10 @@ export class Restores implements RestoreEndpoint {
     if (!result.ok && result.code === "config-change-pending") throw new Interruption(result.message);
     if (!result.ok && result.code !== "exists") throw errorOf(result.code as ErrorCode, result.message);
   }
+}
+
+function checkKnown(lagging: readonly string[]): void {
+  if (lagging.length > 0) throw new Interruption(`the catalog of ${lagging.join(", ")} is behind`);
 }
 
 const beginsObject = (piece: Piece): boolean =>

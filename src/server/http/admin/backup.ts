@@ -21,6 +21,7 @@ import {
   diskSchema,
   failedSchema,
   finishedSchema,
+  finishSchema,
   foundSchema,
   historySchema,
   reachedSchema,
@@ -253,6 +254,18 @@ export const BACKUP_ROUTES: readonly Route[] = [
     takesChunk: true,
     answer: z.array(z.string()),
     run: ({ restores }, _nothing, chunk) => restores.code(chunk),
+  }),
+  post("restore/finish", {
+    summary: "Add the users that are absent, and then open the keys; answers the users' names",
+    input: finishSchema,
+    answer: z.array(z.string()),
+    async run({ restores, audit, letFinish }, finish) {
+      letFinish();
+      audit({ type: "restore-open", keyspaces: finish.keys.map(({ keyspace }) => keyspace) });
+      const names = await restores.finish(finish);
+      if (finish.users.length > 0) audit({ type: "restore", users: names });
+      return names;
+    },
   }),
   post("restore/users", {
     summary: "Add the users that are absent; answers their names",
