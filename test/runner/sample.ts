@@ -131,6 +131,7 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
     "src/data/shard/backup",
   ],
   "test/cluster/backup/manual.test.ts": ["src/cli/admin/backup"],
+  "test/cluster/backup/moments.test.ts": ["src/cli/admin/backup"],
   "test/cluster/backup/s3.test.ts": ["src/server/backup/storage"],
   "test/cluster/backup/stopping.test.ts": ["src/cli/admin/backup"],
   "test/cluster/chaos/changes.test.ts": ["src/node/moving/migration", "src/cli/tools/chaos"],

@@ -19,6 +19,7 @@ const ADA = "served/{acme/ada}";
 const PROGRESS = '{"alarm":{"at":1234,"id":"a1"},"wake":{"at":1234,"id":"w1"}}';
 const ENTRIES = ["a1:acme/ada", "w1:acme/ada"];
 const READS = /\/(inspect|unfinished|history|disks|find)$/;
+const ONLY_IN_SOAK = /\/(create|converge|recall|clear|settle|code)/;
 const IS_THOROUGH = extent({ gate: false, soak: true });
 
 async function start() {
@@ -27,7 +28,10 @@ async function start() {
   await node.ready();
   async function send(line: string, logsIn = false): Promise<unknown> {
     const login = logsIn ? `root:${PASSWORD}@` : "";
-    const redis = new Redis(`redis://${login}${node.addresses.resp}`, { enableReadyCheck: false });
+    const redis = new Redis(`redis://${login}${node.addresses.resp}`, {
+      enableReadyCheck: false,
+      protocol: 2,
+    });
     const [name, ...args] = line.split(" ");
     return redis
       .call(name!, args)
@@ -55,12 +59,15 @@ async function cutOff(count: number, restore: () => Promise<unknown>) {
   const sent: string[] = [];
   const spy = vi.spyOn(http, "requestJson").mockImplementation(async (...args) => {
     if (sent.length === count) throw new Error("killed");
-    if (args[1].includes("/restore/") && (IS_THOROUGH || !READS.test(args[1]))) sent.push(args[1]);
+    const url = args[1];
+    // Cutting it off after a read leaves the same state as after the request before.
+    if (url.includes("/restore/") && !READS.test(url) && (IS_THOROUGH || !ONLY_IN_SOAK.test(url)))
+      sent.push(url);
     return requestJson(...args);
   });
   const failure = await restore().then(() => null, String);
   spy.mockRestore();
-  expect(sent, failure ?? "").toHaveLength(count);
+  if (sent.length < count) throw new Error(`the restore has ended by itself: ${failure}`);
   return { sent, isDone: failure === null };
 }
 
@@ -80,8 +87,8 @@ afterAll(() => rmSync(root, { recursive: true }));
 
 const KINDS = [
   "backups",
-  "backups --merge --close",
   "backups --object p:acme/ada --replace",
+  "backups --merge --close",
   "-",
   "backups --at MOMENT",
   "backups --no-users",
@@ -94,7 +101,7 @@ const KINDS = [
   ),
 ];
 
-test.each(IS_THOROUGH ? KINDS : KINDS.slice(0, 3))("restore %s", { timeout: 120_000 }, async (kind) => {
+test.each(IS_THOROUGH ? KINDS : KINDS.slice(0, 2))("restore %s", { timeout: 120_000 }, async (kind) => {
   const line = `restore ${kind.replace("MOMENT", moment)} --retry-for 0s`;
   const hasUsers = !/--(keyspace|prefix|object|match|no-users)/.test(kind);
   const into = kind.includes("--as") ? "q" : "p";
@@ -107,17 +114,23 @@ test.each(IS_THOROUGH ? KINDS : KINDS.slice(0, 3))("restore %s", { timeout: 120_
       }
       if (kind.includes("--replace")) await send(`hset p:${ADA} m {}`);
       const { sent, isDone } = await cutOff(count, () => cli(line));
-      const [read, after] = [`hget ${into}:${ADA} m`, `after ${sent.at(-1)!}`];
+      const [read, after] = [`hget ${into}:${ADA} m`, sent.at(-1)];
       isLast = isDone;
-      if (!isDone) {
-        expect(await send(read), after).not.toBe(PROGRESS);
-        await cli(line);
-      }
-      expect(await send(read), after).toMatch(hasUsers ? "NOAUTH" : PROGRESS);
-      expect(await send(read, hasUsers), after).toBe(PROGRESS);
-      expect(await send(`zrange ${into}:alarms 0 -1`, hasUsers), after).toEqual(
-        expect.arrayContaining(ENTRIES),
-      );
+      const wasOpenEarly = !isDone && (await send(read)) === PROGRESS;
+      if (!isDone) await cli(line);
+      expect({
+        after,
+        wasOpenEarly,
+        needsLogin: String(await send(read)).includes("NOAUTH"),
+        object: await send(read, hasUsers),
+        index: await send(`zrange ${into}:alarms 0 -1`, hasUsers),
+      }).toEqual({
+        after,
+        wasOpenEarly: false,
+        needsLogin: hasUsers,
+        object: PROGRESS,
+        index: expect.arrayContaining(ENTRIES),
+      });
     } finally {
       await close();
     }

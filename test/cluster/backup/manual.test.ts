@@ -1,4 +1,4 @@
-/** The commands of docs/operating/backups.md and their refusals, on single nodes in this process. */
+/** The manual's commands for backups and restores, and their refusals. */
 import { execFileSync, spawn } from "node:child_process";
 import {
   cpSync,
@@ -10,112 +10,21 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
-import { hostname, tmpdir } from "node:os";
+import { hostname } from "node:os";
 import { join } from "node:path";
-import { Redis } from "ioredis";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { choosePoint } from "../../../src/cli/admin/backup/choose.ts";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../../src/core/replication/recovery-leap.ts";
 import { SINCE } from "../../../src/core/versions.ts";
-import { call } from "../../../src/data/data.testkit.ts";
-import { callIn } from "../../../src/data/engine/database-call.ts";
-import { linkTo, type Piece } from "../../../src/data/engine/keys/backup-pieces.ts";
-import { newCollectionHeader } from "../../../src/data/engine/keys/header.ts";
-import { SET } from "../../../src/data/types/set/sets.ts";
-import { createNode } from "../../../src/entries/embedded/create-node.ts";
 import * as catalogState from "../../../src/node/catalog/state.ts";
-import { Node } from "../../../src/node/node.ts";
-import { encodeChunk } from "../../../src/server/backup/chunks.ts";
 import { Restores } from "../../../src/server/backup/cluster/restores.ts";
 import { emptyTally } from "../../../src/server/backup/endpoint.ts";
 import { BackupError } from "../../../src/server/backup/errors.ts";
-import { withPoint } from "../../../src/server/backup/point.ts";
-import type { Manifest } from "../../../src/server/backup/repository/manifest.ts";
-import { Repository } from "../../../src/server/backup/repository/repository.ts";
-import { Folder } from "../../../src/server/backup/storage/folder.ts";
+import { examplesOf, root, MEMBERS, wordsOf, start, KEYSPACES, STORIES, filesOf } from "./manual.testkit.ts";
 
-const page = readFileSync(new URL("../../../docs/operating/backups.md", import.meta.url), "utf8");
-const [taking, restoring, streaming, scheduling, inUse, rollingBack, ofTenant, following] = [
-  ...page.matchAll(/```sh\n([^`]*)\n```/g),
-].map(([, block]) => block!.split("\n"));
-const root = mkdtempSync(join(tmpdir(), "kvorum-backups-"));
-const closers: (() => unknown)[] = [];
-const PASSWORD = "a-long-password";
-const MEMBERS = 20_000;
-
-const wordsOf = (line: string): string[] =>
-  line
-    .replace(/^kvorum /, "")
-    .split(" ")
-    .map((word) => (/^backups|\.kvorum$/.test(word) ? join(root, word) : word));
-
-async function start(region: string | null = null) {
-  const node = await createNode({
-    dataDir: mkdtempSync(join(root, "node-")),
-    respPort: 0,
-    httpPort: 0,
-    defaultShards: 4,
-    region,
-  });
-  await node.ready();
-  const redis = new Redis(`redis://${node.addresses.resp}`);
-  closers.push(
-    () => redis.disconnect(),
-    () => node.close(),
-  );
-  const env = { KVORUM_URL: node.addresses.http!, XDG_STATE_HOME: join(root, "state") };
-  async function cli(line: string, user?: string): Promise<string> {
-    const words = wordsOf(line);
-    const [sign, file] = / [<>] /.test(line) ? words.splice(-2) : [];
-    const written: Buffer[] = [];
-    const { run, err } = fakeProcess({
-      env: { ...env, ...(user && { KVORUM_USER: user, KVORUM_PASSWORD: PASSWORD }) },
-      input: sign === "<" ? readFileSync(file!) : PASSWORD,
-      stdout: { write: (data) => void written.push(Buffer.from(data)), isTTY: false, columns: 120, rows: 8 },
-    });
-    if ((await run(...words)) !== 0) throw new Error(err());
-    if (sign === ">") writeFileSync(file!, Buffer.concat(written));
-    return Buffer.concat(written).toString();
-  }
-  const send = (line: string) => redis.call(line.split(" ")[0]!, line.split(" ").slice(1));
-  return { cli, send, redis, env };
-}
-
-const KEYSPACES = [
-  "carts --shards 3",
-  "events --shards 2 --placement range",
-  "likes --shards 2 --replication gossip",
-  "tags --shards 1 --replication gossip --conflicts timestamps",
-  "best --shards 1 --replication quorum --conflicts max",
-  "flags --shards 2 --replication paxos",
-];
-
-/** A write, and a read that shows it. */
-const STORIES = [
-  ["set carts:eu:1 a", "get carts:eu:1"],
-  ["set carts:eu:é b px 86400000", "pexpiretime carts:eu:é"],
-  ["hset carts:us:1 z 1 a 2", "hgetall carts:us:1"],
-  ["rpush list c a b", "lrange list 0 -1"],
-  ["zadd events:z 2 a 1.5 b", "zrange events:z 0 -1 withscores"],
-  ["xadd stream 1-1 f v", "xrange stream - +"],
-  ["xgroup create stream g 0", "xinfo groups stream"],
-  ["queue.add mail hello ID j", "queue.job mail j"],
-  ["ledger.append log a MORE b c", "ledger.prove log 1"],
-  ["directory.join rooms http://127.0.0.1:1", "type rooms"],
-  ["lock.acquire held me 3600000", "pexpiretime held"],
-  ["set likes:n 5 px 86400000", "pexpiretime likes:n"],
-  ["incrby likes:n 2", "get likes:n"],
-  ["hincrby likes:h f 3", "hgetall likes:h"],
-  ["zadd likes:z 0.5 m", "zcard likes:z"],
-  ["zincrby likes:z 2 m", "zscore likes:z m"],
-  ["sadd likes:s a b", "smembers likes:s"],
-  ["sadd tags:s a b", "scard tags:s"],
-  ["srem tags:s a", "smembers tags:s"],
-  ["set best:n 9", "get best:n"],
-  ["set flags:a on px 86400000", "pexpiretime flags:a"],
-  ["incr flags:b", "get flags:b"],
-] as const;
+const [taking, scheduling] = examplesOf("backups.md");
+const [restoring, inUse, rollingBack, ofTenant] = examplesOf("restoring.md");
+const [streaming] = examplesOf("backup-storage.md");
 
 let source: Awaited<ReturnType<typeof start>>;
 let script: string;
@@ -135,13 +44,6 @@ beforeAll(async () => {
   script = (await source.redis.script("LOAD", "return 8")) as string;
   for (const line of taking!) await source.cli(line);
 });
-afterAll(async () => {
-  for (const close of closers) await close();
-  rmSync(root, { recursive: true });
-});
-
-const filesOf = (name: string): string[] =>
-  readdirSync(join(root, name), { recursive: true, encoding: "utf8" }).map((file) => join(root, name, file));
 const backUp = async (line: string) =>
   JSON.parse(await source.cli(`backup ${line} --json`)) as { id: string; time: string; addedBytes: number };
 
@@ -603,132 +505,6 @@ test("a damaged manifest does not hide the backups before it", async () => {
   const line = "restore backups-m --as earlier --dry-run";
   await expect(source.cli(line)).rejects.toThrow("is not a manifest");
   expect(await source.cli(`${line} --at ${first.time}`)).toContain(first.id);
-});
-
-test("each restore point of --follow equals a backup taken then, even after a keyspace drop", async () => {
-  const { cli, send, redis, env } = await start();
-  for (const keyspace of KEYSPACES) await cli(`keyspace create ${keyspace}`);
-  await redis.sadd(
-    "{s}old",
-    Array.from({ length: 700 }, (_, i) => String(i).padEnd(1000, "x")),
-  );
-  await send("sadd likes:old a b");
-  // A collection that is half restored when the first backup is taken.
-  const half = { key: "staged", follows: "", elements: [{ id: "a", value: Buffer.alloc(0) }], header: null };
-  const other = {
-    ...half,
-    follows: linkTo(half),
-    elements: [{ id: "b", value: Buffer.alloc(0) }],
-    header: newCollectionHeader(SET, 1, 2),
-  };
-  const stage = (piece: Piece) =>
-    fetch(`http://${env.KVORUM_URL}/v1/restore/keys?keyspace=default&floor=0&token=t`, {
-      method: "POST",
-      headers: { "content-type": "application/octet-stream" },
-      body: Buffer.from(encodeChunk([piece])),
-    }).then((answer) => answer.json());
-  await stage(half);
-
-  const { run, printed, signal, err } = fakeProcess({ env });
-  const lines = following!.map((line) => line.replace("backups", "backups-f"));
-  const ended = run(...wordsOf(`${lines[0]!.replace("48", "1")} --resolution 100ms`));
-  onTestFinished(() => signal("SIGTERM"));
-  await printed(/^backup /);
-  const [followed, plain] = ["backups-f", "backups-p"].map(
-    (name) => new Repository(new Folder(join(root, name))),
-  ) as [Repository, Repository];
-  const nextMoment = async (): Promise<string> => {
-    const newest = async () => (await choosePoint(followed, [], undefined)).time;
-    // Twice: replicas that merge are marked before a moment's time is read.
-    for (const _ of [1, 2]) await expect.poll(newest).toBeGreaterThan(Date.now());
-    return new Date(await newest()).toISOString();
-  };
-  const sendAll = async (...writes: string[]): Promise<void> => {
-    for (const write of writes) await send(write);
-  };
-  const moments: { at: string; id: string }[] = [];
-  expect(await stage(other)).toMatchObject({ restored: 1 });
-  for (const step of [
-    () =>
-      sendAll(...STORIES.map(([write]) => write).filter((write) => !/flags:|directory|ledger/.test(write))),
-    () =>
-      sendAll(
-        "rename {s}old {s}new",
-        "sadd {s}new y",
-        "hset {s}old f v",
-        "lpop list",
-        "srem likes:old a",
-        "del likes:h carts:us:1",
-      ),
-    () => redis.set(Buffer.from([0xff, 0, 0xfe]), Buffer.alloc(1_500_000, "large")),
-    () => sendAll("flushall", "rpush list anew", "ledger.append log a"),
-  ]) {
-    await step();
-    const at = await nextMoment();
-    moments.push({ at, id: (JSON.parse(await cli("backup backups-p --json")) as { id: string }).id });
-  }
-  await cli("keyspace drop carts --yes");
-  await nextMoment();
-  expect(await cli("status --all")).toMatch(/Last backup: .* ago; changes are kept up to .* ago/);
-  signal("SIGTERM");
-  expect(await ended).toBe(0);
-  expect(err()).toMatch(/flags \(paxos\) are not kept/);
-  expect(await followed.ids()).toHaveLength(1);
-
-  const quiet = { signal: new AbortController().signal, retryForMs: 0, onRetry() {}, onProgress() {} };
-  const contentOf = ({ keyspaces }: Manifest) =>
-    keyspaces.map(({ spec, keys, shards }) => [spec.name, keys, shards]);
-  for (const { at, id } of moments) {
-    const replayed = await withPoint(
-      followed,
-      await choosePoint(followed, [], at),
-      quiet,
-      async (_, manifest) => manifest,
-    );
-    expect(contentOf(replayed)).toEqual(contentOf(await plain.manifest(id)));
-  }
-  expect(await cli(lines[1]!.replace("14:03:19", moments[0]!.at))).toContain("carts: 1 key restored");
-  expect(await redis.get("carts:eu:1")).toBe("a");
-  expect(await cli("backup verify backups-f")).toContain("sound");
-  await cli("backup backups-f --keep 1");
-  expect(filesOf("backups-f/changes")).toEqual([]);
-});
-
-test("backups and restore points include elements that no blocked client has collected", async () => {
-  const readied = vi.spyOn(Node.prototype, "whenReady");
-  const { cli, send, env } = await start();
-  const node = readied.mock.contexts.at(-1) as Node;
-  readied.mockRestore();
-  /** An attempt of a waiter whose node does nothing else. */
-  const attempt = (waiter: string, key: string) =>
-    new Promise((done) =>
-      node.execute(callIn(0, call(".wish-turn", waiter.padEnd(11, "-"), "blpop", key, 0)), {}, done),
-    );
-  for (const key of ["early", "taken", "late"]) await attempt(key, key);
-  await send("rpush early a");
-  await send("rpush taken a b");
-  const { run, printed, signal } = fakeProcess({ env });
-  const ended = run(...wordsOf("backup backups-o --follow --resolution 100ms"));
-  onTestFinished(() => signal("SIGTERM"));
-  await printed(/^backup /);
-  const repository = new Repository(new Folder(join(root, "backups-o")));
-  const [first] = await repository.ids();
-  await attempt("taken", "taken");
-  await send("rpush late a b");
-  const pushedAt = Date.now();
-  await expect
-    .poll(async () => (await choosePoint(repository, [], undefined)).time)
-    .toBeGreaterThan(pushedAt);
-  signal("SIGTERM");
-  expect(await ended).toBe(0);
-
-  const restored = async (flags: string): Promise<unknown[]> => {
-    await send("flushall");
-    await cli(`restore backups-o${flags}`);
-    return Promise.all(["early", "taken", "late"].map((key) => send(`lrange ${key} 0 -1`)));
-  };
-  expect(await restored(` --at ${first}`)).toEqual([["a"], ["a", "b"], []]);
-  expect(await restored("")).toEqual([["a"], ["b"], ["a", "b"]]);
 });
 
 test("a test restore notices keys that did not arrive", async () => {
