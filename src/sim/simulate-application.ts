@@ -52,7 +52,7 @@ const RUNNERS: Readonly<Record<ApplicationName, (options: SimulationOptions) => 
     visitors: (options) => simulateWith(visitors(options), options),
   };
 
-async function simulateWith<K extends Keyspaces>(
+export async function simulateWith<K extends Keyspaces>(
   workload: ObjectWorkload<K>,
   options: SimulationOptions,
 ): Promise<SimulationResult> {

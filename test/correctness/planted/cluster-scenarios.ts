@@ -77,6 +77,13 @@ const MOVING = {
   lasts: 0.2,
 } as const;
 
+const MISROUTED = {
+  ...MOVING,
+  meaning: "ranges that move all the time, while nodes route by an outdated catalog",
+  faults: ["catalog-lag"],
+  interval: 300,
+} as const;
+
 const MIGRATING = {
   ...USUAL,
   meaning: "a keyspace that migrates all the time; crashes, partitions",
@@ -106,6 +113,25 @@ export const SCENARIOS = {
     faults: PARTITIONS,
     interval: 700,
     lasts: 0.6,
+  },
+  "late-commits": {
+    ...USUAL,
+    meaning: "disks that stall for longer than a request may take, so that writes commit after their timeout",
+    duration: 2000,
+    faults: ["stall"],
+    cluster: { requestTimeout: 60, disk: SLOW_DISKS },
+  },
+  "retries-after-snapshots": {
+    ...USUAL,
+    meaning: "the typed client repeats its writes at leaders that have just installed a snapshot",
+    workload: "retries",
+    clients: 14,
+    shards: 1,
+    duration: 15_000,
+    faults: ["crash", "isolate"],
+    interval: 250,
+    lasts: 0.25,
+    cluster: { limits: { ...SHORT_LOGS, snapshotChunkBytes: 64 * 1024 } },
   },
   readers: {
     ...USUAL,
@@ -275,6 +301,8 @@ export const SCENARIOS = {
   },
   "moving-registers": { ...MOVING, workload: "registers" },
   "moving-scans": { ...MOVING, workload: "scans" },
+  "misrouted-registers": MISROUTED,
+  "misrouted-scans": { ...MISROUTED, workload: "scans" },
   "moving-retries": { ...MOVING, workload: "retries" },
   "moving-leases": { ...MOVING, workload: "leases" },
   "resharding-registers": RESHARDING,
@@ -512,11 +540,11 @@ export const SCENARIOS = {
   },
   "unnumbered-list-pops": {
     ...USUAL,
-    meaning: "list-pops at nodes of version 4",
+    meaning: "list-pops at nodes of version 4, whose links break all the time",
     workload: "list-pops",
     faults: ["lossy"],
     shards: 1,
-    cluster: UNNUMBERED,
+    cluster: { ...UNNUMBERED, network: { delayMin: 1, delayMax: 10, resetProbability: 0.02 } },
   },
   streams: {
     ...USUAL,

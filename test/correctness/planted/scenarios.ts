@@ -8,6 +8,7 @@ import { PaxosFuzz } from "../../../src/protocols/paxos/fuzz.testkit.ts";
 import { FuzzCluster as PrimaryFuzz } from "../../../src/protocols/primary/fuzz.testkit.ts";
 import { farApart } from "../../../src/protocols/raft/fuzz-mix.testkit.ts";
 import { FuzzCluster as RaftFuzz } from "../../../src/protocols/raft/fuzz.testkit.ts";
+import { withVirtualGlobals } from "../../../src/sim/application/globals.ts";
 import { swarmOfSeed } from "../../../src/sim/campaign/campaign.ts";
 import type { MixName } from "../../../src/sim/faults/mixes.ts";
 import { drawSchedule, type Strike } from "../../../src/sim/faults/schedule.ts";
@@ -39,6 +40,8 @@ import {
 import { BRIEF, BRIEF_SHARE, fullOf } from "./brief.ts";
 import { OVERLAP, type Scenario, SCENARIOS } from "./cluster-scenarios.ts";
 import { runIdleOutage } from "./idle-outage.ts";
+import { OWNER_SCENARIOS } from "./owner-scenarios.ts";
+import { PAGE_SCENARIOS } from "./page-scenarios.ts";
 import { runPipelines } from "./pipelines.ts";
 import { runTwoLeaders, type TwoLeaders } from "./two-leaders.ts";
 
@@ -79,6 +82,11 @@ const TWO_LEADERS = {
     trouble: "isolate",
     cluster: { network: { delayMin: 50, delayMax: 65 }, raft: OVERLAP, node: { fixedTimes: true } },
   },
+  "cut-off-primary": {
+    meaning: "the primary is cut off while the controller appoints another",
+    trouble: "isolate",
+    cluster: { network: QUICK_LINKS, node: { defaultKeyspace: { replication: "primary" } } },
+  },
   "paused-leader": {
     meaning: "the leader stands still and is cut off while others elect another",
     trouble: "pause",
@@ -90,11 +98,16 @@ type TwoLeadersName = keyof typeof TWO_LEADERS;
 
 const isTwoLeaders = (name: ScenarioName): name is TwoLeadersName => Object.hasOwn(TWO_LEADERS, name);
 
+const DIRECTED = { ...OWNER_SCENARIOS, ...PAGE_SCENARIOS };
+
+const isDirected = (name: ScenarioName): name is keyof typeof DIRECTED => Object.hasOwn(DIRECTED, name);
+
 /** `raft`, `primary`, `chain`, `active`: the fuzzer of the protocol. */
 export type ScenarioName =
   | keyof typeof SCENARIOS
   | `brief: ${keyof typeof SCENARIOS}`
   | TwoLeadersName
+  | keyof typeof DIRECTED
   | `story: ${StoryName}`
   | "following"
   | "joining"
@@ -154,6 +167,7 @@ function scenarioOf(name: ScenarioName): Scenario {
 }
 
 export function describeScenario(name: ScenarioName): string {
+  if (isDirected(name)) return DIRECTED[name].meaning;
   if (name === "following")
     return "a swarm in which a backup follows a creation and reshardings, under crashes";
   if (name === "joining") return "a swarm in which nodes join and die, beside creations and reshardings";
@@ -173,6 +187,7 @@ export function describeScenario(name: ScenarioName): string {
 /** Runs one history. What is wrong with it, in sentences. */
 export async function runScenario(name: ScenarioName, seed: number): Promise<readonly string[]> {
   if (isFuzzer(name)) return runFuzzer(name, seed);
+  if (isDirected(name)) return withVirtualGlobals(() => DIRECTED[name].run(seed));
   if (name === "following") return (await runSimulation(swarmOfSeed(seed, FOLLOWING))).problems;
   if (name === "joining") return (await runSimulation(swarmOfSeed(seed, JOINING))).problems;
   if (name === "idle-outage") return runIdleOutage(seed);

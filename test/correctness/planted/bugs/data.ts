@@ -102,7 +102,7 @@ export const DATA_BUGS: readonly PlantedBug[] = [
       for (let left = 2; left > 0; end++) if (value[end]! < 0x80) left--;
       writer.add(space, idOf(key), value.subarray(0, end));
     } else if (!space.startsWith("r")) writer.add(space, idOf(key), value);`,
-    scenarios: ["retries", "snapshots"],
+    scenarios: ["retries-after-snapshots", "retries", "snapshots"],
   },
   {
     name: "watch-skips-an-event",

@@ -56,7 +56,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
     file: "requests.ts",
     find: `if (request.exposed) request.giveUp("timeout",`,
     replace: `if (request.exposed) request.giveUp("no-leader",`,
-    scenarios: ["partitions", "partitions"],
+    scenarios: ["late-commits", "partitions"],
   },
   {
     name: "replies-shifted",

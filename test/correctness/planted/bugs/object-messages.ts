@@ -40,7 +40,7 @@ export const OBJECT_MESSAGE_BUGS: readonly PlantedBug[] = [
     file: "schedule/schedule.ts",
     find: `sent.channels.size + work.all.size > 0`,
     replace: `sent.channels.size > 0`,
-    scenarios: ["background-work"],
+    scenarios: ["abandoned-work", "background-work"],
   },
   {
     name: "work-ends-in-its-own-commit",
@@ -48,7 +48,7 @@ export const OBJECT_MESSAGE_BUGS: readonly PlantedBug[] = [
     file: "owner/commit-queue.ts",
     find: `joinsNext: this.#holds > 0,`,
     replace: `joinsNext: false,`,
-    scenarios: ["background-work"],
+    scenarios: ["crash-as-work-ends", "background-work"],
   },
   {
     name: "work-is-rolled-back",

@@ -80,7 +80,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     file: "live-object.ts",
     find: `if (found === known) return true;`,
     replace: `if (found !== null) return true;`,
-    scenarios: ["served-objects"],
+    scenarios: ["former-owner-reads", "served-objects"],
   },
   {
     name: "served-key-is-not-stored",
@@ -120,7 +120,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     file: "hash/commit.ts",
     find: `if (!isUnchanged) return null;`,
     replace: `if (!isUnchanged && hash === undefined) return null;`,
-    scenarios: ["served-objects"],
+    scenarios: ["former-owner-writes", "served-objects"],
   },
   {
     name: "dead-server-keeps-its-lease",
@@ -136,7 +136,7 @@ export const OBJECT_BUGS: readonly PlantedBug[] = [
     file: "owner/store.ts",
     find: `const due = dueChange(this.#name, stored, progress, this.#claim !== null);`,
     replace: `const due = dueChange(this.#name, progress, progress);`,
-    scenarios: ["served-objects"],
+    scenarios: ["abandoned-alarm", "served-objects"],
   },
   {
     name: "idle-object-keeps-its-slot",

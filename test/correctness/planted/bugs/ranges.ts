@@ -16,7 +16,7 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
     file: "apply.ts",
     find: `ownership.owns(binaryString(args[at]!))`,
     replace: `at >= 0`,
-    scenarios: ["moving-registers"],
+    scenarios: ["misrouted-registers", "moving-registers"],
   },
   {
     name: "old-owner-scans",
@@ -24,7 +24,7 @@ export const RANGE_BUGS: readonly PlantedBug[] = [
     file: "ownership.ts",
     find: `span !== undefined && span.from <= from && to <= span.to`,
     replace: `true`,
-    scenarios: ["moving-scans"],
+    scenarios: ["misrouted-scans", "moving-scans"],
   },
   {
     name: "versions-fall-in-move",

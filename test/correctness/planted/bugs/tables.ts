@@ -8,7 +8,7 @@ export const TABLE_BUGS: readonly PlantedBug[] = [
     file: "tables/revisions.ts",
     find: `for (const changes of later.toReversed()) for (const [field, [before]] of changes) put(field, before);`,
     replace: ``,
-    scenarios: ["object-tables"],
+    scenarios: ["shared-row", "object-tables"],
   },
   {
     name: "index-keeps-old-entry",
@@ -72,7 +72,7 @@ export const TABLE_BUGS: readonly PlantedBug[] = [
     file: "tables/row-objects.ts",
     find: `restore(row.contents);`,
     replace: ``,
-    scenarios: ["object-tables"],
+    scenarios: ["shared-row", "object-tables"],
   },
   {
     name: "generator-keeps-replaced-row",

@@ -8,7 +8,7 @@ export const VIEW_BUGS: readonly PlantedBug[] = [
     file: "ordered-replica.ts",
     find: `return !this.protocol.hasViews || this.host.clock.now() <= this.host.leaseUntil(this.group);`,
     replace: `return true;`,
-    scenarios: ["primaries", "primaries-far-away"],
+    scenarios: ["cut-off-primary", "primaries", "primaries-far-away"],
   },
   {
     name: "nodes-lease-from-the-answer",

@@ -120,7 +120,7 @@ export const VISITOR_BUGS: readonly PlantedBug[] = [
     file: "gateway/dispatcher.ts",
     find: `this.#recheck();`,
     replace: ``,
-    scenarios: ["visitors"],
+    scenarios: ["lost-right", "visitors"],
   },
   {
     name: "old-owner-drops-argument",
@@ -152,7 +152,7 @@ export const VISITOR_BUGS: readonly PlantedBug[] = [
     file: "http/http-socket.ts",
     find: `for (const frame of this.#unconfirmed) response.send(frame);`,
     replace: `for (const frame of received === 0 ? this.#unconfirmed : []) response.send(frame);`,
-    scenarios: ["visitors"],
+    scenarios: ["cut-responses", "visitors"],
   },
   {
     name: "result-overtakes-view",
@@ -160,7 +160,7 @@ export const VISITOR_BUGS: readonly PlantedBug[] = [
     file: "gateway/calls.ts",
     find: `!== undefined) waiting.add(key);`,
     replace: `=== null) waiting.add(key);`,
-    scenarios: ["visitors"],
+    scenarios: ["busy-pages", "visitors"],
   },
   {
     name: "prediction-waits-for-answer",
