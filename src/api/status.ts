@@ -122,6 +122,12 @@ export interface SlowDisk {
   readonly milliseconds: Millis;
 }
 
+/** A node that is lastingly much slower than others, and leaves leaderships and chains to them. */
+export interface SlowNode {
+  /** `process`: it keeps standing still, as when it gets too little of the CPU. */
+  readonly cause: "disk" | "process";
+}
+
 /** A shard that is asked through the reporting node, and has served no such request for seconds. */
 export interface StalledShard {
   readonly group: GroupId;
@@ -183,6 +189,8 @@ export interface NodeStatus {
     readonly overlayBytes: number;
   };
   readonly loopLagMilliseconds: number;
+  /** Only while the node gives way to faster ones. */
+  readonly slow?: SlowNode;
   /** Absent in older versions. */
   readonly clock?: {
     /** How far the machine's clock is ahead of the cluster's time; negative: behind. */

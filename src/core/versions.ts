@@ -245,4 +245,8 @@ export const SINCE = {
   compressedValues: 11,
   /** A short script leaves no trace in the costs of its log entry, apart from its reply. */
   shortScripts: 11,
+
+  // Release 1.3.
+  /** Nodes report the speed of their processes too, and give way below the limits for disks. */
+  slowNodes: 12,
 } as const;

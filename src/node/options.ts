@@ -171,6 +171,8 @@ export interface NodeOptions {
   readonly loopLag: () => number;
   /** The share of its time, from 0 to 1, that the event loop has lately spent working. */
   readonly busyShare: () => number;
+  /** For how many milliseconds in all the event loop has stood still without working. */
+  readonly stalledTime: () => number;
   /**
    * A clock that is further off, in milliseconds, is not believed. Default 1000; raised where tests set
    * clocks.

@@ -379,6 +379,7 @@ function nodeOptions(
     },
     loopLag: lag.lagMilliseconds,
     busyShare: lag.busyShare,
+    stalledTime: lag.stalledTime,
   };
 }
 

@@ -56,6 +56,8 @@ export class SimulatedClock implements Clock, Receiver {
   #state: "running" | "paused" | "killed" = "running";
   /** Called before each delivery to the process; it may kill the process. */
   onDelivery: (() => void) | null = null;
+  /** The sum of all pauses so far. */
+  stalledTime: Millis = 0;
   #held: (() => void)[] = [];
   #heldAt = 0;
   #draining = false;
@@ -169,6 +171,7 @@ export class SimulatedClock implements Clock, Receiver {
     if (this.#state !== "paused") return;
     this.#state = "running";
     const end = this.#scheduler.now();
+    this.stalledTime += end - this.#pausedAt;
     if (end - this.#pausedAt >= this.stall) this.#lastStall = { length: end - this.#pausedAt, end };
     if (this.#isSuspended) {
       this.#isSuspended = false;

@@ -404,6 +404,7 @@ export class SimulatedHost {
       box,
       loopLag: () => Math.max(this.loopLag, this.#clock?.stall ?? 0),
       busyShare: () => this.busyShare,
+      stalledTime: () => this.#clock?.stalledTime ?? 0,
       observe: this.#setup.observe,
       limits: { ...DEFAULT_NODE_LIMITS, ...SMALL_LIMITS, ...this.#options.limits },
     };

@@ -24,6 +24,8 @@ export interface LoopLag {
   lagMilliseconds(): Millis;
   /** The share of its time, from 0 to 1, that the loop has spent working in about the last second. */
   busyShare(): number;
+  /** For how long in all the loop has stood still while the process did no work. */
+  stalledTime(): Millis;
   /** The longest delay since the previous call. */
   takeLongest(): Millis;
   readonly delays: LoopDelays;
@@ -36,6 +38,10 @@ const WINDOW: Millis = 500;
 const IDLE_PERIOD: Millis = 1000;
 /** The share of a core that an idle process uses at most. */
 const IDLE_SHARE = 0.05;
+/** Shorter waits for a core are usual on a busy machine. */
+const MIN_STALL: Millis = 10;
+/** A starved process uses as little of a core as an idle one, so it counts as idle only this long after a delay. */
+const CALM_AFTER: Millis = 3000;
 
 /**
  * Measures how late a short timer fires. (`monitorEventLoopDelay` measures the same, but learns of a stall
@@ -58,20 +64,27 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
   let usedSince = now();
   let utilization = nodePerformance.eventLoopUtilization();
   let busyShare = 0;
+  let usedAtLook = used;
+  let stalledTime = 0;
+  let lateAt = -Infinity;
 
   const lateness = (): Millis => Math.max(0, now() - expected);
 
   const look = (): void => {
     const late = lateness();
     const time = now();
+    const usedNow = usedMicroseconds();
+    const stall = late - (usedNow - usedAtLook) / 1000;
+    usedAtLook = usedNow;
+    if (stall >= MIN_STALL) stalledTime += stall;
+    if (late >= MIN_STALL) lateAt = time;
     if (time >= windowEnds) {
       previous = time >= windowEnds + WINDOW ? 0 : current;
       current = 0;
       windowEnds = time + WINDOW;
       // Use CPU time, not event-loop utilization, which includes time in which other processes have the CPU.
-      const usedNow = usedMicroseconds();
       const cores = (usedNow - used) / 1000 / (time - usedSince);
-      period = cores > IDLE_SHARE ? PERIOD : IDLE_PERIOD;
+      period = cores > IDLE_SHARE || time - lateAt < CALM_AFTER ? PERIOD : IDLE_PERIOD;
       // CPU time includes that of other threads, so each measure bounds the other.
       busyShare = Math.min(cores, nodePerformance.eventLoopUtilization(utilization).utilization);
       utilization = nodePerformance.eventLoopUtilization();
@@ -96,6 +109,7 @@ export function measureLoopLag(now: () => Millis = () => performance.now()): Loo
   return {
     lagMilliseconds: () => Math.max(lateness(), current, previous),
     busyShare: () => busyShare,
+    stalledTime: () => stalledTime,
     takeLongest() {
       const taken = longest;
       longest = 0;

@@ -11,6 +11,8 @@ import type { ViewManager } from "./views/views.ts";
 /** After this long, and so many round trips, the node closes even if transfers are unfinished. */
 const TRANSFER_TIMEOUT_MS: Millis = 1000;
 const TRANSFER_ROUND_TRIPS = 6;
+/** A Raft leader serves on until the leases that it has given are over, and they last up to this long. */
+const LONGEST_LEASE_MS: Millis = 5500;
 
 /**
  * Transfers each leadership to a replica that can take it, and leaves all views. Calls `done` when that has
@@ -33,7 +35,7 @@ export function handOverEverything(
 }
 
 /** Wraps `done` so that it runs once: when the result is called, or on timeout. */
-function inTime(replicas: readonly Replica[], clock: Clock, done: () => void): () => void {
+function inTime(replicas: readonly Replica[], clock: Clock, done: () => void, extra: Millis = 0): () => void {
   const roundTrip = replicas.reduce(
     (most, replica) => (replica.kind === "ordered" ? Math.max(most, replica.machine.roundTrip) : most),
     0,
@@ -42,7 +44,7 @@ function inTime(replicas: readonly Replica[], clock: Clock, done: () => void): (
     timer.cancel();
     done();
   });
-  const timer = clock.setTimer(TRANSFER_TIMEOUT_MS + TRANSFER_ROUND_TRIPS * roundTrip, finish);
+  const timer = clock.setTimer(TRANSFER_TIMEOUT_MS + TRANSFER_ROUND_TRIPS * roundTrip + extra, finish);
   return finish;
 }
 
@@ -53,7 +55,7 @@ function handOverLeaderships(
   done: () => void,
 ): void {
   let open = 1;
-  const finish = inTime(replicas, clock, done);
+  const finish = inTime(replicas, clock, done, LONGEST_LEASE_MS);
   const settle = (): void => {
     if (--open === 0) finish();
   };

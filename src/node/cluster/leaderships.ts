@@ -225,7 +225,7 @@ export class Leaderships {
       .filter((node) => node !== self)
       .map((node) => ({
         node,
-        fit: this.#node.transport.isUp(node) && !replica.host.hasSlowDisk(node) && isCaughtUp(replica, node),
+        fit: this.#node.transport.isUp(node) && !replica.host.isSlow(node) && isCaughtUp(replica, node),
         busy: this.#loads.isBusy(this.#node.clock.now(), node),
       }));
   }

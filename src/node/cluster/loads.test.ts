@@ -33,7 +33,7 @@ test("a single stall is capped, however long; continuous lag counts in full", ()
   const other = new Loads(() => 0);
   other.onReport(0, n2, stopped.report()!);
   expect([stopped.lateness(0), other.lateness(0)]).toEqual([250, 250]);
-  expect([stopped.lastingLag(0), other.lastingLag(0)]).toEqual([0, 0]);
+  expect([stopped.lastingLag(0, () => true), other.lastingLag(0, () => true)]).toEqual([0, 0]);
   lag = 0;
   expect(stopped.report()).toBe(null);
   expect([stopped.lateness(3000), other.lateness(3000)]).toEqual([0, 0]);
@@ -41,13 +41,17 @@ test("a single stall is capped, however long; continuous lag counts in full", ()
   lag = 700;
   for (const now of [4000, 5000, 6000]) other.onReport(now, n2, stopped.report()!);
   expect([stopped.lateness(6000), other.lateness(6000)]).toEqual([700, 700]);
-  expect([stopped.lastingLag(6000), other.lastingLag(6000), other.lastingLag(9000)]).toEqual([700, 700, 0]);
+  expect([
+    stopped.lastingLag(6000, () => true),
+    other.lastingLag(6000, () => true),
+    other.lastingLag(9000, () => true),
+  ]).toEqual([700, 700, 0]);
 });
 
 test("the reports of a full disk do not count as a lasting lag", () => {
   const [full, other] = [new Loads(() => 0), new Loads(() => 0)];
   for (const now of [0, 1000, 2000]) other.onReport(now, n2, full.report(true)!);
-  expect([other.isBusy(2000, n2), other.lastingLag(2000)]).toEqual([true, 0]);
+  expect([other.isBusy(2000, n2), other.lastingLag(2000, () => true)]).toEqual([true, 0]);
 });
 
 test("a lagging node does not delay the detection of a dead leader process", () => {
@@ -74,3 +78,11 @@ test.each([1, 2])(
     expect(story.do(others[0]!.name, "set k 1")).toBe("OK");
   },
 );
+
+test("one stall among smaller lags is no lasting lag, nor is that of a node which does not count", () => {
+  const loads = new Loads(() => 0);
+  for (const [second, lag] of [150, 150, 800].entries()) loads.onReport(second * 1000, n2, lag);
+  expect([loads.lastingLag(2000, () => true), loads.lastingLag(2000, (node) => node !== n2)]).toEqual([
+    150, 0,
+  ]);
+});

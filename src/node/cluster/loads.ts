@@ -8,7 +8,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import { deleteWhere, type Gone } from "../../core/gone.ts";
 
 /** The event-loop lag from which a node reports. A single GC or disk pause is not overload. */
-const LATE_MS = 100;
+export const LATE_MS = 100;
 const REPORTS_OF_OVERLOAD = 3;
 /**
  * A busy node lags this many times more than this one: on a shared busy machine, none is worse than the
@@ -34,16 +34,15 @@ const SECONDS_TO_RELAX = 30;
 
 interface Heard {
   readonly at: Millis;
-  readonly lag: Millis;
-  /** The number of consecutive reports. */
-  readonly reports: number;
+  /** The latest consecutive reports, up to `REPORTS_OF_OVERLOAD`. */
+  readonly lags: readonly Millis[];
 }
 
 export class Loads {
   readonly #heard = new Map<NodeId, Heard>();
   readonly #lag: () => Millis;
-  /** The number of consecutive reports in which this node lagged. */
-  #reports = 0;
+  /** As `Heard.lags`, for this node. */
+  #lags: readonly Millis[] = [];
   #isSaturated = false;
   /** The number of consecutive seconds that contradict `#isSaturated`. */
   #contrarySeconds = 0;
@@ -60,13 +59,13 @@ export class Loads {
    */
   report(isFull = false): Millis | null {
     const lag = this.#lateness();
-    this.#reports = lag > 0 ? this.#reports + 1 : 0;
+    this.#lags = lag > 0 ? withLatest(this.#lags, lag) : [];
     if (lag > 0) return lag;
     return isFull ? LATE_MS : null;
   }
 
   onReport(now: Millis, from: NodeId, lag: Millis): void {
-    this.#heard.set(from, { at: now, lag, reports: (this.#current(now, from)?.reports ?? 0) + 1 });
+    this.#heard.set(from, { at: now, lags: withLatest(this.#current(now, from)?.lags ?? [], lag) });
   }
 
   /**
@@ -95,25 +94,26 @@ export class Loads {
   }
 
   isBusy(now: Millis, node: NodeId): boolean {
-    const heard = this.#current(now, node);
-    return heard !== null && heard.reports >= REPORTS_OF_OVERLOAD && heard.lag >= FAR_ABOVE * this.#lag();
+    const lags = this.#current(now, node)?.lags ?? [];
+    return lags.length >= REPORTS_OF_OVERLOAD && lags.at(-1)! >= FAR_ABOVE * this.#lag();
   }
 
   /** The extra delay of each election step: the worst lag known, of this node or another. */
   lateness(now: Millis): Millis {
-    let latest = counted(this.#lateness(), this.#reports);
-    for (const { at, lag, reports } of this.#heard.values())
-      if (now - at <= FORGOTTEN_MS) latest = Math.max(latest, counted(lag, reports));
+    let latest = counted(this.#lateness(), this.#lags);
+    for (const { at, lags } of this.#heard.values())
+      if (now - at <= FORGOTTEN_MS) latest = Math.max(latest, counted(lags.at(-1)!, lags));
     return latest;
   }
 
-  /** The worst lag that has lasted for seconds, of this node or another; 0 if none has. */
-  lastingLag(now: Millis): Millis {
-    let worst = this.#reports >= REPORTS_OF_OVERLOAD ? this.#lateness() : 0;
-    for (const { at, lag, reports } of this.#heard.values())
+  /** The worst lag that has lasted for seconds at a node that `counts` (null: this one); 0 if none has. */
+  lastingLag(now: Millis, counts: (node: NodeId | null) => boolean): Millis {
+    const own = this.#lateness() > 0 ? lasting(this.#lags) : 0;
+    let worst = own > 0 && counts(null) ? own : 0;
+    for (const [node, { at, lags }] of this.#heard)
       // A node with a full disk reports exactly `LATE_MS`, although it is not late.
-      if (now - at <= FORGOTTEN_MS && reports >= REPORTS_OF_OVERLOAD && lag > LATE_MS)
-        worst = Math.max(worst, lag);
+      if (now - at <= FORGOTTEN_MS && lasting(lags) > LATE_MS && counts(node))
+        worst = Math.max(worst, lasting(lags));
     return worst;
   }
 
@@ -132,5 +132,12 @@ export class Loads {
   }
 }
 
-const counted = (lag: Millis, reports: number): Millis =>
-  reports < REPORTS_OF_OVERLOAD ? Math.min(lag, MAX_STALL_LAG_MS) : lag;
+const withLatest = (lags: readonly Millis[], lag: Millis): readonly Millis[] =>
+  [...lags, lag].slice(-REPORTS_OF_OVERLOAD);
+
+/** The median, so that one stall does not count. */
+const lasting = (lags: readonly Millis[]): Millis =>
+  lags.length < REPORTS_OF_OVERLOAD ? 0 : lags.toSorted((a, b) => a - b)[1]!;
+
+const counted = (lag: Millis, lags: readonly Millis[]): Millis =>
+  lags.length < REPORTS_OF_OVERLOAD ? Math.min(lag, MAX_STALL_LAG_MS) : lag;

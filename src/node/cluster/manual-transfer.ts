@@ -22,8 +22,8 @@ export function transferAsAsked(
 ): void {
   const { clock } = replica.host;
   const { voters, learners } = replica.configuration;
-  if (replica.host.hasSlowDisk(to) && !replica.host.hasSlowDisk(replica.host.self)) {
-    done({ ok: false, code: "behind", message: "The other node's disk is slow." });
+  if (replica.host.isSlow(to) && !replica.host.isSlow(replica.host.self)) {
+    done({ ok: false, code: "behind", message: "The other node's disk or process is slow." });
     return;
   }
   // A member that stalled is left out of the view, and returns by itself. An attempt would only hold up writes.

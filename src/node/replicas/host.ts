@@ -46,7 +46,7 @@ export interface ReplicaHost {
   leaseMargin(group: GroupId): Millis | null;
   isUp(node: NodeId): boolean;
   reachesAllNodes(): boolean;
-  hasSlowDisk(node: NodeId): boolean;
+  isSlow(node: NodeId): boolean;
   /** How long a write to this node's log takes if its disk is slow; otherwise 0. */
   slowSyncTime(): Millis;
   /** The node is up, but its replica of the group is muted. */

@@ -61,7 +61,7 @@ export abstract class HostedReplica<Host extends ReplicaHost = ReplicaHost> {
   /** Fails the requests that wait here, so that they can be tried elsewhere. The replica keeps running. */
   protected abstract dismiss(): void;
 
-  /** This node's disk is slow, and requests go to other replicas (cluster/withdrawal.ts). */
+  /** This node's disk is slow, and requests go to other replicas (cluster/slow/withdrawal.ts). */
   get isWithdrawn(): boolean {
     return this.#isWithdrawn;
   }

@@ -19,7 +19,7 @@ export function hasCaughtUp(shard: ShardView, replica: ReplicaView): boolean {
   const { node, role, failed } = replica;
   if (failed !== null || role === "unreachable" || role === "catching up") return false;
   const { ordered, views } = promisesOf(shard.replication);
-  if (views && shard.voters?.includes(node) !== true) return false;
+  if (views && shard.voters?.includes(node) !== true && !shard.standby?.includes(node)) return false;
   return !ordered || hasReachedTarget(shard, replica);
 }
 

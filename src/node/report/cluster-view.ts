@@ -81,6 +81,8 @@ export interface ShardView {
   readonly outgoing?: readonly string[];
   /** Under views, by the catalog of the node that was asked. */
   readonly inSync?: InSyncInfo<string>;
+  /** Replicas that are outside the view only because they are slow. They get the log, and join when needed. */
+  readonly standby?: readonly string[];
 }
 
 export interface ClusterView {
@@ -202,10 +204,19 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
     // A deposed primary may have applied writes that the group has lost.
     const followed = known.filter(({ replica }) => replica.term === newest?.term);
     const lags = { ...leading?.replica.lag, ...leading?.replica.readerLag };
+    const standby = (inSync?.barred ?? []).flatMap((node) => {
+      const status = statuses.get(node);
+      return status?.slow !== undefined && status.storage.slow === undefined ? status.name : [];
+    });
     const replicaView = (node: number, votes: boolean): ReplicaView => {
       const report = all.find((each) => each.node === node);
       const own = report?.replica;
-      const lag = node === leading?.node ? 0 : (lags[String(node)] ?? null);
+      // The head of a chain does not know how far the learners are.
+      const told =
+        own && leading && standby.includes(nameOf(node)!)
+          ? Math.max(0, leading.replica.lastIndex - own.lastIndex)
+          : null;
+      const lag = node === leading?.node ? 0 : (lags[String(node)] ?? told);
       const sources = merging && report ? all.filter((other) => mayLack(report, other)) : [];
       return {
         node: nameOf(node)!,
@@ -255,6 +266,7 @@ function shardViews(seen: NodeStatus, nodes: readonly NodeView[]): ShardView[] {
           barred: inSync.barred.map((node) => nameOf(node)!),
         },
       }),
+      ...(standby.length > 0 && { standby }),
       replicas: everyone.map((node) => replicaView(node, !learners.includes(node))),
       ...(onlyReaders.length > 0 && { readers: onlyReaders.map((node) => replicaView(node, false)) }),
     };

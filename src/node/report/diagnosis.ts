@@ -119,6 +119,7 @@ export function diagnose(
   const problems = [...found, ...further].filter((each) => isShown(each) && !noted.includes(each.code));
   const notes = [
     ...found.flatMap(({ code, text, advice }) => (noted.includes(code) ? { code, text, advice } : [])),
+    ...statuses.flatMap(givingWay),
     ...stoppedCopies(statuses, false),
     ...backups.notes,
     ...adviseOnShards(statuses),
@@ -142,6 +143,26 @@ export function diagnose(
     problems,
     notes,
   };
+}
+
+/** A disk that is over a limit has a warning of its own. */
+function givingWay({ name, slow, storage }: NodeStatus): Note[] {
+  if (slow === undefined || storage.slow !== undefined) return [];
+  const [reason, check] =
+    slow.cause === "disk"
+      ? ["its disk is much slower than theirs", "its disk"]
+      : [
+          "its process keeps standing still",
+          "its limit on CPU, its memory, and what else runs on its machine",
+        ];
+  const text = `${name} leaves its work to faster nodes, because ${reason}.`;
+  return [
+    {
+      code: "node-gives-way",
+      text,
+      advice: `Check ${check}. It still gets every write, and returns by itself.`,
+    },
+  ];
 }
 
 function unknownWaitingWork({ waitingWorkUnknown = [] }: NodeStatus): Note[] {

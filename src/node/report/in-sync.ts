@@ -73,7 +73,9 @@ export function* reducedViews(
       text: `${shardsIn(same)}: writes are stored by ${listOf(same[0].inSync!.replicas)} only, fewer than a majority of the replicas`,
       advice: `Bring the others back before a disk fails. \`kvorum keyspace alter ${same[0].keyspace} --min-in-sync majority\` refuses such writes.`,
     };
-  const barred = served.flatMap((shard) => shard.inSync!.barred.map((node) => ({ ...shard, node })));
+  const barred = served.flatMap((shard) =>
+    shard.inSync!.barred.filter((node) => !shard.standby?.includes(node)).map((node) => ({ ...shard, node })),
+  );
   for (const same of alike(barred, ({ keyspace, node }) => `${keyspace} ${node}`)) {
     const [{ node }] = same;
     const others = [...new Set(same.flatMap(({ inSync }) => inSync!.replicas))].sort();

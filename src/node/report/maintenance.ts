@@ -145,7 +145,9 @@ export function whyCatchingUp(view: ClusterView, own: NodeStatus): string | null
     if (to === name && (from !== null || isOldest)) wanted.delete(group);
   for (const [group, outage] of outagesOf(view)) if (outage !== "no-leader") wanted.delete(group);
   const late = view.shards.find((shard) => {
-    if (!wanted.has(shard.group) || shard.orphaned || shard.inSync?.barred.includes(name)) return false;
+    if (!wanted.has(shard.group) || shard.orphaned) return false;
+    const isStandby = shard.standby?.includes(name) === true;
+    if (shard.inSync?.barred.includes(name) && !isStandby) return false;
     const replica = shard.replicas.find(({ node }) => node === name);
     if (replica === undefined || replica.failed !== null) return false;
     const mustVote = shard.group !== SYSTEM_GROUP || view.placement?.systemVoters.includes(name) === true;
@@ -154,7 +156,7 @@ export function whyCatchingUp(view: ClusterView, own: NodeStatus): string | null
     const isJoining =
       promisesOf(shard.replication).needs === "quorum" &&
       view.placement?.moving.some(({ group, to }) => group === shard.group && to === name) === true;
-    return !isCurrent(shard, replica) || isJoining || (mustVote && !votes);
+    return !isCurrent(shard, replica) || isJoining || (mustVote && !votes && !isStandby);
   });
   return late === undefined ? null : `its replica of ${titleOf(late)} to catch up`;
 }

@@ -29,6 +29,7 @@ export const PROBLEM_CODES = {
     "node-waiting": "A node waits for something before it can serve. The text says for what.",
     "node-stopping": "A node is shutting down.",
     "node-slow": "A node's event loop runs late, as after a long command or on an overloaded machine.",
+    "node-gives-way": "A note: a node is much slower than others, which have taken over its work.",
     "link-down": "Two running nodes cannot reach each other directly.",
     "requests-stalled": "Requests through some nodes have not been served for seconds.",
     "clock-skew": "A node's clock differs from the others by more than a second.",

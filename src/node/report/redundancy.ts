@@ -64,8 +64,10 @@ export function unexplainedShortages(view: ClusterView): Finding[] {
   if (view.placement === undefined || isSingleNode(view)) return [];
   const advice =
     "Stop no node until it has them. `kvorum status` shows the copying or migration that it waits for.";
+  const withStandby = (name: string): number =>
+    view.shards.filter(({ keyspace, standby }) => keyspace === name && standby !== undefined).length;
   return view.placement.keyspaces
-    .filter(({ underReplicated }) => underReplicated > 0)
+    .filter(({ keyspace, underReplicated }) => underReplicated > withStandby(keyspace))
     .map((progress) => fewerCopies(progress, advice));
 }
 
@@ -98,10 +100,10 @@ export function missingCopies(view: ClusterView): ReadonlyMap<number, number> {
   const targets = new Map(view.placement.keyspaces.map(({ keyspace, wanted }) => [keyspace, wanted]));
   for (const { keyspace, problem } of view.placement.shortfalls)
     if (problem === "single-copy") targets.set(keyspace, 2);
-  for (const { group, keyspace, replicas } of view.shards) {
+  for (const { group, keyspace, replicas, standby = [] } of view.shards) {
     const wanted = targets.get(keyspace);
     if (wanted === undefined) continue;
-    const copies = replicas.filter(({ votes, role }) => votes && role !== "stand-in").length;
+    const copies = replicas.filter(({ votes, role }) => votes && role !== "stand-in").length + standby.length;
     if (copies < wanted) missing.set(group, wanted - copies);
   }
   return missing;

@@ -167,11 +167,12 @@ export class Report {
           doubt ??
           describeRepeatedDamage(identity, world.clock.wall()),
         ...(identity.damaged === undefined ? {} : { healing: identity.damaged.problem }),
-        ...(running?.disks.own && { slow: running.disks.own }),
+        ...(running?.slow.disk && { slow: running.slow.disk }),
         logBytes: running?.storage.log.stats().bytes ?? 0,
         overlayBytes: running?.storage.state.overlayBytes() ?? 0,
       },
       loopLagMilliseconds: options.loopLag(),
+      ...(running?.slow.own && { slow: running.slow.own }),
     };
     if (running === null) return status;
     const usesEngine = table.catalog.keyspaces.some(({ groups }) => table.isExternal(groups[0]!));
@@ -374,7 +375,9 @@ export class Report {
       quarantined_requests: cases.filter(({ state }) => state === "quarantined").length,
       quarantine_held_writes: held.length,
       storage_healthy: storageProblem === null ? 1 : 0,
-      disk_slow: running?.disks.own ? 1 : 0,
+      gives_way_for_disk: running?.slow.own?.cause === "disk" ? 1 : 0,
+      gives_way_for_process: running?.slow.own?.cause === "process" ? 1 : 0,
+      disk_slow: running?.slow.disk ? 1 : 0,
       shards_stalled: new Set(this.#stalled().map(({ group }) => group)).size,
       storage_healing: identity.damaged === undefined ? 0 : 1,
       ...channels.metrics().gauges,

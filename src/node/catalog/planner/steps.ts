@@ -129,7 +129,8 @@ function isSafe(change: Change, group: CatalogGroup, keyspace: CatalogKeyspace, 
   if (from !== null && (!isUp(from.id) || (!settled.includes(from.id) && reason !== "balance")))
     return canServe;
   const isMoving = [...replicas, ...settled].some(
-    (node) => isUp(node) && replicas.includes(node) !== settled.includes(node),
+    (node) =>
+      isUp(node) && !group.view?.barred?.includes(node) && replicas.includes(node) !== settled.includes(node),
   );
   if (isMoving) return false;
   if (from === null) return true;

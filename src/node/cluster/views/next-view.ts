@@ -10,7 +10,7 @@ export interface ViewFacts {
   isGone(node: NodeId): boolean;
   /** The node no longer holds a lease for this group, as it is not wanted there. */
   isReleased(node: NodeId): boolean;
-  /** The node's disk is much slower than the others'. It is left out if a view can be made without it. */
+  /** The node is much slower than the others. It is left out if a view can be made without it. */
   isSlow?(node: NodeId): boolean;
   /** Neither is gone, but they cannot replicate to each other. */
   isBroken(a: NodeId, b: NodeId): boolean;

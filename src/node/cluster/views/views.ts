@@ -40,9 +40,9 @@ export interface ViewsHost {
   /** Groups whose replica at this node has stopped for good. */
   failed(): readonly GroupId[];
   stalled(): Troubles["stalled"];
-  /** The node's disk is slow, and the group has enough replicas on faster ones. */
+  /** The node is slow, and the group has enough replicas on faster ones. */
   givesWay(node: NodeId, group: GroupId): boolean;
-  /** See `SlowDisks.delay`. */
+  /** See `SlowNodes.delay`. */
   ownDelay(): Millis;
   isUp(node: NodeId): boolean;
   send(to: NodeId, message: LeaseMessage): void;

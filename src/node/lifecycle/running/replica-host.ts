@@ -1,6 +1,6 @@
 /** Connects replicas to their node: the services that they get, and the handling of their events. */
 import { CodecError } from "../../../core/bytes.ts";
-import { type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
+import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
 import type { Committed } from "../../../core/replication/machine.ts";
 import type { OrderedVocabulary } from "../../../core/replication/ordered.ts";
@@ -52,7 +52,7 @@ export interface ReplicaCallbacks
     Pick<
       ReplicaSetHost,
       | "hasRoomFor"
-      | "hasSlowDisk"
+      | "isSlow"
       | "isAbsent"
       | "leaseUntil"
       | "readViews"
@@ -61,6 +61,8 @@ export interface ReplicaCallbacks
       | "onMoved"
       | "onForgotten"
     > {
+  /** See `Withdrawal.givesWay`. */
+  givesWay(node: NodeId, group: GroupId): boolean;
   onLeaderChange(group: GroupId): void;
   /** A replica has reached the seal of a migration. */
   onSeal(): void;
@@ -102,8 +104,11 @@ export function openReplicas(parts: Parts): ReplicaSet {
       // Older nodes neither answer a request for a promise, nor read the record of one.
       if (table().clusterVersion < SINCE.leaseMargins) return null;
       if (group !== SYSTEM_GROUP) return 0;
-      const hasViews = table().catalog.groups.some(({ view }) => view !== undefined);
-      return leaseMarginOf(parts.roundTrips.farthest, hasViews ? parts.loads.lastingLag(clock.now()) : 0);
+      const viewed = table().catalog.groups.filter(({ view }) => view !== undefined);
+      const lag = parts.loads.lastingLag(clock.now(), (node) =>
+        viewed.some(({ id }) => !above.givesWay(node ?? identity.node, id)),
+      );
+      return leaseMarginOf(parts.roundTrips.farthest, lag);
     },
     self: identity.node,
     timings: options.raft,
@@ -120,8 +125,8 @@ export function openReplicas(parts: Parts): ReplicaSet {
     reachesAllNodes: () =>
       table().catalog.nodes.every(({ id }) => id === identity.node || transport.isUp(id)),
     hasRoomFor: above.hasRoomFor,
-    hasSlowDisk: above.hasSlowDisk,
-    slowSyncTime: () => (above.hasSlowDisk(identity.node) ? storage.log.latency.current : 0),
+    isSlow: above.isSlow,
+    slowSyncTime: () => (above.isSlow(identity.node) ? storage.log.latency.current : 0),
     isAbsent: above.isAbsent,
     followsCatalog: () => replicas.ordered(SYSTEM_GROUP)?.cutOff === null,
     versionOf: (node) => transport.versionOf(node),

@@ -32,7 +32,7 @@ import type { LeaseMessage } from "../../cluster/views/leases.ts";
 import { openViews } from "../../cluster/views/open-views.ts";
 import { handOverPlace } from "../../cluster/views/stepping-down.ts";
 import type { ViewManager } from "../../cluster/views/views.ts";
-import { Withdrawal } from "../../cluster/withdrawal.ts";
+import { Withdrawal } from "../../cluster/slow/withdrawal.ts";
 import type { NodeContext } from "../../context.ts";
 import { TurnLoop } from "../../loop.ts";
 import { Migrations } from "../../moving/migration/migrations.ts";
@@ -62,7 +62,7 @@ import { Copies } from "../../replicas/storage/copies.ts";
 import { LogCompaction } from "../../replicas/storage/log-compaction.ts";
 import type { OpenStorage } from "../../replicas/storage/open-storage.ts";
 import { SizeReporter } from "../../replicas/storage/size-reporter.ts";
-import { type DiskReport, SlowDisks } from "../../replicas/storage/slow-disks.ts";
+import { type SpeedReport, SlowNodes } from "../../cluster/slow/slow-nodes.ts";
 import { Space } from "../../replicas/storage/space.ts";
 import { Splitter } from "../../moving/splitting/splitter.ts";
 import { RecentLifetimes } from "../../requests/recent-lifetimes.ts";
@@ -85,7 +85,7 @@ export class Running {
   readonly context: NodeContext;
   readonly space: Space;
   readonly copies: Copies;
-  readonly disks: SlowDisks;
+  readonly slow: SlowNodes;
   readonly quarantine: Quarantine;
   readonly backups: BackupProgress;
   readonly external: ExternalEngine;
@@ -211,14 +211,14 @@ export class Running {
         quarantineGuard: (group) => quarantine.quarantineGuard(group),
         onChanges: (group) => watches.onChanges(group),
       }) ?? NO_ENGINE;
-    this.disks = new SlowDisks(node, storage, {
+    this.slow = new SlowNodes(node, storage, {
       isBackedUp: () => persister.isStalled || state.overloaded,
       onTick: () => loop.turn(() => this.#withdrawal.reconcile()),
     });
-    this.#withdrawal = new Withdrawal(node, this.disks, () => this.#views.renewNow());
+    this.#withdrawal = new Withdrawal(node, this.slow, () => this.#views.renewNow());
     this.#views = openViews(node, {
-      isSlow: () => this.disks.own !== null,
-      ownDelay: () => this.disks.delay,
+      isSlow: () => this.slow.disk !== null,
+      ownDelay: () => this.slow.delay,
       givesWay: (id, group) => this.#withdrawal.givesWay(id, group),
     });
     this.#compaction = new LogCompaction(this.storage, this.replicas);
@@ -289,7 +289,8 @@ export class Running {
       isStopped: () => this.#stopped,
       quarantineGuard: (group) => this.quarantine.quarantineGuard(group),
       hasRoomFor: (group, nodes) => this.copies.hasRoomFor(group, nodes),
-      hasSlowDisk: (node) => this.disks.isSlow(node),
+      isSlow: (node) => this.slow.isSlow(node),
+      givesWay: (node, group) => this.#withdrawal.givesWay(node, group),
       isAbsent: (node, group) => this.#withdrawal.isAbsent(node, group),
       leaseUntil: (group) => this.#views.leaseUntil(group, this.#host.clusterClock.suspensions.resumedAt()),
       readViews: (done) =>
@@ -446,7 +447,7 @@ export class Running {
         this.context.roundTrips.onMessage(from, frame.message as EchoMessage);
         break;
       case "disk":
-        this.disks.onReport(from, frame.message as DiskReport);
+        this.slow.onReport(from, frame.message as SpeedReport);
         break;
       case "room":
         this.space.onReport(from, frame.report);
@@ -552,7 +553,7 @@ export class Running {
     this.#measureRoundTrips();
     this.#maintainShards();
     this.space.sweep();
-    this.disks.sweep();
+    this.slow.sweep();
     this.#sizes.sweep();
     this.#upgradeStore();
     this.#host.requests.deadlines.findStalls();

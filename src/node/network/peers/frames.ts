@@ -10,7 +10,7 @@
  *   load         the sender's event-loop lag
  *   saturated    the sender's event loop has no time to spare (cluster/loads.ts); from version 7 on
  *   room         the sender's free disk space, while it is near its reserve; from version 5 on
- *   disk         the latency of the sender's disk (storage/slow-disks.ts), as JSON; from version 6 on
+ *   disk         the sender's speed (cluster/slow/slow-nodes.ts), as JSON; from version 6 on
  *   clock        clock readings (cluster/cluster-clock.ts), as JSON; from version 5 on
  *   echo         pings that measure round trips (round-trips.ts), as JSON; from version 5 on
  *   marks        how far nodes have written their logs (rollback/SPEC.md), as JSON; from version 6 on

@@ -4,14 +4,14 @@ import { entriesUnderWay } from "../../../protocols/ordered/inflight.ts";
 import type { OrderedReplica } from "./ordered-replica.ts";
 
 /**
- * Picks the leadership transferee: the connected voter that is least behind, and on a slow disk only if all
+ * Picks the leadership transferee: the connected voter that is least behind, and on a slow node only if all
  * are. Returns null if there is none.
  */
 export function bestTransferee(replica: OrderedReplica, isUp: (node: NodeId) => boolean): NodeId | null {
   let best: NodeId | null = null;
   let bestLag = Number.POSITIVE_INFINITY;
   for (const [node, behind] of replica.machine.peersLag()) {
-    const lag = replica.host.hasSlowDisk(node) ? behind + replica.machine.lastIndex + 1 : behind;
+    const lag = replica.host.isSlow(node) ? behind + replica.machine.lastIndex + 1 : behind;
     if (lag >= bestLag || !isUp(node) || !replica.configuration.voters.includes(node)) continue;
     best = node;
     bestLag = lag;

@@ -77,6 +77,9 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
     "Applied records in memory that are not yet in the state store. Near limits.maxOverlayBytes writes are refused: the disk is too slow.",
   storage_healthy:
     "0 if the data directory is damaged or its disk failed; the node then serves nothing. Alert on 0: `kvorum status` gives the reason.",
+  gives_way_for_disk: "1 while this node leaves its work to others, because its disk is much slower.",
+  gives_way_for_process:
+    "1 while this node leaves its work to others, because its process keeps standing still.",
   disk_slow: "1 while the log or the state store of this node hangs or is slow.",
   shards_stalled: "Shards that are asked through this node, and have served no read or no write for 3 s.",
   storage_healing: "1 while a node whose data was damaged fetches it again from the others.",

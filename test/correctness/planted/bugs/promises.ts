@@ -21,7 +21,7 @@ export const PROMISE_BUGS: readonly PlantedBug[] = [
   {
     name: "hung-disk-keeps-leading",
     breaks: "A node whose disk hangs keeps its Raft leaderships, and their shards take no writes.",
-    file: "cluster/withdrawal.ts",
+    file: "cluster/slow/withdrawal.ts",
     find: `leaders.push(replica);`,
     replace: `leaders.push();`,
     scenarios: ["hung-disk"],

@@ -131,6 +131,7 @@ export const allowedStatus = fields<NodeStatus>({
   version,
   ready: flag,
   removed: flag,
+  slow: fields({ cause: word("disk", "process") }),
   obstacle: fields({
     problem: word(
       "starting",

@@ -1,44 +1,51 @@
 /**
- * Takes a node with a slow disk (storage/slow-disks.ts) out of the way of every group that can do without it. It
- * hands Raft leaderships over, is left out of views, and forwards requests as if it had no replica. None of this
- * needs a write to its disk.
+ * Takes a slow node (slow-nodes.ts) out of the way of every group that can do without it. It hands Raft leaderships
+ * over, and is left out of views. If its disk is over a limit, it also forwards requests as if it had no replica. None
+ * of this needs a write to its disk.
  */
-import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
-import { majorityOf } from "../../core/replication/in-sync.ts";
-import { quorumsOf } from "../../core/replication/quorum-sets.ts";
-import { servingHolders } from "../catalog/quorums.ts";
-import type { NodeContext } from "../context.ts";
-import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
-import { bestTransferee } from "../replicas/log/transferee.ts";
-import type { SlowDisks } from "../replicas/storage/slow-disks.ts";
+import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../../core/ids.ts";
+import { majorityOf } from "../../../core/replication/in-sync.ts";
+import { quorumsOf } from "../../../core/replication/quorum-sets.ts";
+import { servingHolders } from "../../catalog/quorums.ts";
+import type { CatalogGroup } from "../../catalog/state.ts";
+import type { NodeContext } from "../../context.ts";
+import type { OrderedReplica } from "../../replicas/log/ordered-replica.ts";
+import { bestTransferee } from "../../replicas/log/transferee.ts";
+import type { SlowNodes } from "./slow-nodes.ts";
 
 /** Each transfer is an election, and too many at once would time out. */
 const MAX_TRANSFERS = 100;
 
+const isMoving = ({ replicas, settled, view }: CatalogGroup): boolean =>
+  view?.replicas !== replicas.length || settled.some((node) => !replicas.includes(node));
+
 export class Withdrawal {
   readonly #node: NodeContext;
-  readonly #disks: SlowDisks;
+  readonly #slow: SlowNodes;
   readonly #onChange: () => void;
   readonly #transferring = new Set<GroupId>();
   /** The nodes that gave way to any other at the last call of `reconcile`. */
   #yielding: readonly NodeId[] = [];
 
   /** `onChange`: a node has begun or ceased to give way. */
-  constructor(node: NodeContext, disks: SlowDisks, onChange: () => void) {
+  constructor(node: NodeContext, slow: SlowNodes, onChange: () => void) {
     this.#node = node;
-    this.#disks = disks;
+    this.#slow = slow;
     this.#onChange = onChange;
   }
 
-  /** Whether the node's disk is slow, and enough replicas of the group are on faster ones. */
+  /** Whether the node is slow, and enough replicas of the group are on faster ones. */
   givesWay(node: NodeId, id: GroupId): boolean {
-    const { faster } = this.#disks.of(node);
+    const { faster, keepsUp } = this.#slow.of(node);
     if (faster.length === 0) return false;
-    const { table, replicas } = this.#node;
-    const count = (nodes: readonly NodeId[]): number => nodes.filter((each) => faster.includes(each)).length;
+    const { table, replicas, isUp } = this.#node;
+    const count = (nodes: readonly NodeId[]): number =>
+      nodes.filter((each) => faster.includes(each) && isUp(each)).length;
     const hasMajority = (nodes: readonly NodeId[]): boolean => count(nodes) >= majorityOf(nodes.length);
     const group = table().group(id);
     if (group?.view !== undefined) {
+      // A move ends only when all replicas are members.
+      if (keepsUp === true && isMoving(group)) return false;
       const { basis, enough, minimum = 1 } = group.view;
       return count(basis) >= enough && count(group.replicas) >= minimum;
     }
@@ -57,14 +64,14 @@ export class Withdrawal {
 
   /** Whether the group may quiesce without the node. The system group does not, so that it knows the leader. */
   isAbsent(node: NodeId, group: GroupId): boolean {
-    return group !== SYSTEM_GROUP && this.#disks.of(node).isBackedUp && this.givesWay(node, group);
+    return group !== SYSTEM_GROUP && this.#slow.of(node).isBackedUp && this.givesWay(node, group);
   }
 
   reconcile(): void {
     const { self, table, replicas, isUp } = this.#node;
     const before = this.#yielding;
     const yielding = table().catalog.nodes.flatMap(({ id }) =>
-      this.#disks.of(id).faster.length > 0 ? id : [],
+      this.#slow.of(id).faster.length > 0 ? id : [],
     );
     this.#yielding = yielding;
     if (yielding.includes(self) || before.includes(self)) this.#reconcileReplicas();
@@ -76,14 +83,15 @@ export class Withdrawal {
 
   #reconcileReplicas(): void {
     const { self, replicas } = this.#node;
-    const { isBackedUp } = this.#disks.of(self);
+    const { isBackedUp } = this.#slow.of(self);
     const leaders: OrderedReplica[] = [];
     for (const replica of replicas.all()) {
       if (!this.givesWay(self, replica.group)) replica.rejoin();
       else if (replica.kind === "ordered" && !replica.hasViews && replica.isLeader) {
         replica.rejoin();
         leaders.push(replica);
-      } else replica.withdraw(isBackedUp);
+      } else if (this.#slow.disk === null) replica.rejoin();
+      else replica.withdraw(isBackedUp);
     }
     // New views wait for the system group, and nobody waits for a quiesced one yet.
     const rank = ({ group, isQuiesced }: OrderedReplica): number =>
@@ -92,12 +100,12 @@ export class Withdrawal {
   }
 
   #handOver(replica: OrderedReplica): void {
-    const { self, logger } = this.#node;
+    const { self, logger, isUp } = this.#node;
     const { group } = replica;
     if (this.#transferring.has(group) || this.#transferring.size >= MAX_TRANSFERS) return;
-    const to = bestTransferee(replica, (node) => this.#disks.of(self).faster.includes(node));
+    const to = bestTransferee(replica, (node) => isUp(node) && this.#slow.of(self).faster.includes(node));
     if (to === null) return;
-    logger.info({ group, to }, "handing a leadership over: the disk is slow");
+    logger.info({ group, to }, "handing a leadership over: this node is slow");
     this.#transferring.add(group);
     // If it fails, the replica still leads at the next call of `reconcile`.
     replica.administer({ type: "transfer", to }, () => this.#transferring.delete(group));

@@ -1,0 +1,221 @@
+/** Stories of a node that is slow, but within the limits for disks. */
+import { expect, test } from "vitest";
+import { extent } from "../../../../test/extent.ts";
+import { PEER_VERSION } from "../../../core/world.ts";
+import { healthReports } from "../../../sim/oracle/service.ts";
+import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
+import type { SimulatedHost } from "../../../sim/simulated-host.ts";
+import { Story } from "../../../sim/stories.testkit.ts";
+import { commandCall } from "../../../sim/workloads/workload.ts";
+import { DEFAULT_PLACEMENT } from "../../options.ts";
+import { diagnose } from "../../report/diagnosis.ts";
+import { whyCatchingUp, whyNeeded } from "../../report/maintenance.ts";
+
+const PROTOCOLS = ["raft", "primary", "chain", "active"] as const;
+const PACE_MS = 50;
+
+/** n1 leads everything, and a client of n2 writes to each keyspace in turn with its answers. */
+class Writing extends Story {
+  readonly #askedAt = new Map<string, number>();
+  #longest = 0;
+
+  constructor(options: Partial<ClusterOptions> = {}) {
+    const placement = {
+      leadersFollowWrites: false,
+      rules: { ...DEFAULT_PLACEMENT.rules, preferredAfter: 1e9 },
+    };
+    super({ peerVersion: PEER_VERSION, defaultShards: 1, writesDurably: true, placement, ...options });
+    for (const name of PROTOCOLS) this.createKeyspace({ name, replication: name, shards: 1, replicas: 3 });
+    this.pass(3000);
+    for (const { group } of this.statusOf("n1").replicas)
+      this.admin("n1", { type: "transfer-leader", group, to: "n1" });
+    for (const name of PROTOCOLS) this.#write(name);
+    this.pass(1000);
+  }
+
+  #write(keyspace: string): void {
+    const { scheduler } = this.cluster;
+    const { node, clock } = this.host("n2");
+    this.#askedAt.set(keyspace, scheduler.now());
+    node!.execute(commandCall("incr", `${keyspace}:a`), {}, () => {
+      this.#longest = Math.max(this.#longest, scheduler.now() - this.#askedAt.get(keyspace)!);
+      this.#askedAt.delete(keyspace);
+      clock!.setTimer(PACE_MS, () => this.#write(keyspace));
+    });
+  }
+
+  /** Lets the time pass, and returns the longest wait of a write. */
+  pauseWithin(milliseconds: number): number {
+    this.#longest = 0;
+    this.pass(milliseconds);
+    return Math.max(this.#longest, this.cluster.scheduler.now() - Math.min(...this.#askedAt.values()));
+  }
+
+  /** Stops the chosen process again and again, until `choose` gives none. */
+  starve(choose: () => SimulatedHost | undefined, stopped: number, running: number): void {
+    const { scheduler } = this.cluster;
+    const clock = choose()?.clock;
+    clock?.pause();
+    scheduler.after(stopped, () => clock?.resume());
+    scheduler.after(stopped + running, () => this.starve(choose, stopped, running));
+  }
+
+  get view() {
+    return healthReports(this.cluster)[0]!.view;
+  }
+
+  get verdicts(): number {
+    return this.logged.filter((line) => line.startsWith("warn this node is slow")).length;
+  }
+}
+
+const STALLS = extent({
+  gate: [
+    [90, 10],
+    [450, 50],
+  ],
+  soak: [
+    [30, 3],
+    [50, 50],
+    [90, 10],
+    [150, 300],
+    [250, 750],
+    [450, 50],
+    [500, 1500],
+    [900, 100],
+    [1500, 200],
+  ],
+});
+
+test.each(
+  STALLS.flatMap(([stopped, running]) => ["n1", "n3"].map((name) => [name, stopped!, running!] as const)),
+)(
+  "%s, which stands still for %i ms and runs for %i, costs nothing after 6 s, and returns when it is well",
+  (name, stopped, running) => {
+    const story = new Writing();
+    let victim: SimulatedHost | undefined = story.host(name);
+    story.starve(() => victim, stopped, running);
+    story.pass(6000);
+    expect(story.pauseWithin(8000)).toBeLessThan(PACE_MS);
+    expect(story.statusOf(name)).toMatchObject({ ready: true, slow: { cause: "process" } });
+    victim = undefined;
+    expect(story.pauseWithin(12_000)).toBeLessThan(PACE_MS);
+    expect(story.view.shards.filter(({ voters }) => voters!.length < 3)).toEqual([]);
+    expect([story.verdicts, story.cluster.violations()]).toEqual([1, []]);
+  },
+);
+
+test.each([20, 100])(
+  "a disk of %i ms gives way and is named, while health and maintenance stay as they were",
+  (delay) => {
+    const story = new Writing();
+    story.host("n1").disk.setDelay(delay);
+    story.pass(6000);
+    expect(story.pauseWithin(4000)).toBeLessThan(delay);
+    const { problems, notes } = diagnose(story.view);
+    expect(problems).toEqual([]);
+    expect(notes.find(({ code }) => code === "node-gives-way")?.text).toMatch(/n1 .* its disk/);
+    expect(story.host("n1").node!.gauges()).toMatchObject({ ready: 1, disk_slow: 0, gives_way_for_disk: 1 });
+    // As `observeProgress` does, this looks twice, and keeps the first targets.
+    const first = story.view;
+    story.pass(500);
+    const view = {
+      ...first,
+      shards: story.view.shards.map((shard, at) => ({ ...shard, target: first.shards[at]!.target })),
+    };
+    expect([whyNeeded(view, "n3"), whyCatchingUp(view, story.statusOf("n1"))]).toEqual([null, null]);
+  },
+);
+
+test.each([
+  ["stops", 500, (host: SimulatedHost) => host.stop(() => undefined)],
+  ["is killed", 1500, (host: SimulatedHost) => host.crash("process")],
+])("a node that has given way steps in when the leader %s", (_, limit, end) => {
+  const story = new Writing();
+  story.host("n3").disk.setDelay(40);
+  story.pass(5000);
+  expect(story.verdicts).toBe(1);
+  end(story.host("n1"));
+  expect(story.pauseWithin(5000)).toBeLessThan(limit);
+});
+
+test("a node that stops after all were busy serves until its long leases are over", () => {
+  const story = new Writing();
+  for (const host of story.cluster.hosts) host.loopLag = 800;
+  story.pass(5000);
+  for (const host of story.cluster.hosts) host.loopLag = 0;
+  story.host("n1").stop(() => undefined);
+  expect(story.pauseWithin(8000)).toBeLessThan(100);
+});
+
+test("a restarted node that is busy stays outside the views until it is steady", () => {
+  const story = new Writing();
+  const host = story.host("n3");
+  const chain = () => story.view.shards.find(({ keyspace }) => keyspace === "chain")!;
+  host.crash("process");
+  story.pass(2000);
+  Object.assign(host, { loopLag: 800, busyShare: 1, laggingShard: chain().group }).start();
+  story.pass(5000);
+  host.laggingShard = null;
+  story.pass(3000);
+  expect(chain().voters).not.toContain("n3");
+  host.loopLag = 0;
+  story.pass(10_000);
+  expect(chain().voters).toContain("n3");
+});
+
+test("replicas move while a node gives way", () => {
+  const story = new Writing({ nodes: 4 });
+  story.host("n1").disk.setDelay(40);
+  story.pass(5000);
+  expect(story.admin("n2", { type: "node-remove", node: "n4" })).toMatchObject({ ok: true });
+  story.pass(30_000);
+  expect(story.statusOf("n2").nodes.map(({ name }) => name)).toEqual(["n1", "n2", "n3"]);
+  expect(story.pauseWithin(2000)).toBeLessThan(40);
+});
+
+test.each<[string, (story: Writing) => void]>([
+  ["all disks are slow", ({ cluster }) => cluster.hosts.forEach(({ disk }) => disk.setDelay(60))],
+  [
+    "all processes stall",
+    (story) => story.cluster.hosts.forEach((host, at) => story.starve(() => host, 70 + 10 * at, 10)),
+  ],
+  [
+    "a second node is not well",
+    (story) => {
+      story.host("n1").disk.setDelay(100);
+      story.starve(() => story.host("n3"), 90, 10);
+    },
+  ],
+  [
+    "a leader is late from its own work",
+    (story) => {
+      story.host("n1").busyShare = 0.9;
+      story.starve(() => story.host("n1"), 180, 20);
+    },
+  ],
+  ["a node stalls once", (story) => story.starve(() => story.host("n1"), 1500, 60_000)],
+])("nobody gives way when %s", (_, strike) => {
+  const story = new Writing();
+  strike(story);
+  story.pass(15_000);
+  expect(story.verdicts).toBe(0);
+});
+
+test("slowness that follows the leadership moves it once", () => {
+  const story = new Writing();
+  story.starve(() => story.findLeader("raft:a"), 90, 10);
+  story.pass(40_000);
+  expect(story.verdicts).toBe(1);
+});
+
+test("an idle cluster whose disks are all a little slow stops measuring", () => {
+  const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1, writesDurably: true });
+  const states = () =>
+    story.cluster.hosts.map(({ node }) => node!.running!.slow.of(node!.status().id!).state);
+  for (const { disk } of story.cluster.hosts) disk.setDelay(40);
+  for (let i = 0; i < 50; i++) story.do("n1", "incr a");
+  expect(states()).toEqual(["suspect", "suspect", "suspect"]);
+  story.pass(8000);
+  expect(states()).toEqual(["quick", "quick", "quick"]);
+});

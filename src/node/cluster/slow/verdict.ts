@@ -1,0 +1,90 @@
+/** Decides from measurements how slow a node is, and to which others it gives way. Pure; the rules are in SPEC.md. */
+import type { SlowNode } from "../../../api/status.ts";
+import type { Millis } from "../../../core/replication/machine.ts";
+
+/** Slowness is a latency as a multiple of its limit. From 1 on, a disk is slow whatever the others do. */
+export const LOG_LIMIT_MS: Millis = 150;
+/** A node below this slowness costs clients too little to give way. */
+const NOTICEABLE = 0.1;
+/** The age of the oldest sample that counts. */
+export const WINDOW_MS: Millis = 5000;
+const LASTING_MS: Millis = 1500;
+/** Stalls that add up to this within the window are a slowness of 1. */
+const STALLED_LIMIT_MS: Millis = 3000;
+/** Another node counts as faster from the first ratio on, and until the ratio falls below the second. */
+const FASTER_FROM = 4;
+const FASTER_UNTIL = 2;
+/** A process that works less than this share of its time is not held up by its own work. */
+const LIGHT_WORK = 0.25;
+
+export interface Sample {
+  readonly at: Millis;
+  /** The slowness of the log, without its waits for the node's own work. */
+  readonly log: number;
+  /** For how long the process has stood still since the sample before. */
+  readonly stalled: Millis;
+  /** The worst slowness of the disk and the event loop, whatever its cause. */
+  readonly worst: number;
+}
+
+export interface Speed {
+  readonly slowness: number;
+  /** The share of its time in which the node works. Absent before 1.3.0. */
+  readonly busy?: number;
+}
+
+export type Trouble = Speed & Pick<SlowNode, "cause">;
+
+export interface Peer extends Speed {
+  readonly roundTrip: Millis;
+}
+
+const quantile = (values: readonly number[], share: number): number =>
+  values.toSorted((a, b) => a - b)[Math.floor(share * values.length)] ?? 0;
+
+const spanOf = (samples: readonly Sample[]): Millis => (samples.at(-1)?.at ?? 0) - (samples[0]?.at ?? 0);
+
+/** The fewest of the latest samples that span `LASTING_MS`, or all. */
+function latest(samples: readonly Sample[]): readonly Sample[] {
+  const first = samples.findLastIndex(({ at }) => samples.at(-1)!.at - at >= LASTING_MS);
+  return samples.slice(Math.max(0, first));
+}
+
+const stallsOf = (samples: readonly Sample[]): Millis =>
+  samples.reduce((sum, { stalled }) => sum + stalled, 0);
+
+/** Leaves out the longest stall, since any process may have one. */
+const slownessByStalls = (samples: readonly Sample[]): number =>
+  (stallsOf(samples) - Math.max(0, ...samples.map(({ stalled }) => stalled))) / STALLED_LIMIT_MS;
+
+/** Whether the node should ask the others how fast they are. */
+export const isSuspect = (samples: readonly Sample[]): boolean =>
+  Math.max(samples.at(-1)!.log, stallsOf(samples) / STALLED_LIMIT_MS) >= NOTICEABLE;
+
+/** What has lastingly slowed the node, if anything (SN1). A process that stalls makes its disk look slow too. */
+export function troubleOf(samples: readonly Sample[], busy: number): Trouble | null {
+  const recent = latest(samples);
+  const stalled = samples.filter((sample) => sample.stalled > 0);
+  const stalls = spanOf(stalled) + (stalled[0]?.stalled ?? 0) >= LASTING_MS ? slownessByStalls(samples) : 0;
+  const logs = recent.map((sample) => sample.log);
+  const log = spanOf(recent) >= LASTING_MS ? quantile(logs, 0.2) : 0;
+  const slowness = Math.max(stalls, log);
+  return slowness < NOTICEABLE ? null : { cause: stalls >= NOTICEABLE ? "process" : "disk", slowness, busy };
+}
+
+/** What a node tells the others. It errs on the slow side, so that no node looks fast by chance (SN2). */
+export function reportedSlowness(samples: readonly Sample[]): number {
+  const recent = latest(samples).map(({ worst }) => worst);
+  const overLimit = recent.filter((slowness) => slowness >= 1);
+  return Math.max(quantile(recent, 0.5), recent.at(-1) ?? 0, ...overLimit, slownessByStalls(samples));
+}
+
+/** Whether the peer would do the node's work much faster (SN3). */
+export function isMuchFaster(peer: Peer, { cause, slowness, busy = 0 }: Trouble): boolean {
+  if (cause === "process" && busy > Math.max(LIGHT_WORK, peer.busy ?? 0)) return false;
+  return FASTER_FROM * peer.slowness + peer.roundTrip / LOG_LIMIT_MS <= slowness;
+}
+
+/** Whether a node goes on giving way to a peer that has become slow too. */
+export const isStillFaster = (peer: Speed, slowness: number): boolean =>
+  FASTER_UNTIL * peer.slowness <= slowness;
