@@ -219,6 +219,14 @@ groups:
           summary: The disk of {{ $labels.instance }} hangs or is slow.
           description: Check the disk, or replace the node. Keep the other nodes running.
 
+      - alert: KvorumNodeGivesWay
+        expr: kvorum_gives_way_for_disk == 1 or kvorum_gives_way_for_process == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is much slower than the other nodes, which do its work."
+          description: "`kvorum doctor` says whether its disk or its process is slow."
+
       - alert: KvorumShardStalled
         expr: kvorum_shards_stalled > 0
         for: 1m

@@ -77,6 +77,8 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
   ["BackupLeavesOut", ['kvorum_backup_left_out{keyspace="a"}', 1, 0]],
   ["StorageUnhealthy", ["kvorum_storage_healthy", 0, 1]],
   ["DiskSlow", ["kvorum_disk_slow", 1, "1 0+0x30"]],
+  ["NodeGivesWay", ["kvorum_gives_way_for_disk", 1, "1 0+0x30"]],
+  ["NodeGivesWay", ["kvorum_gives_way_for_process", 1, "1 0+0x30"]],
   ["ShardStalled", ["kvorum_shards_stalled", 1, "1 0+0x30"]],
   ["ReplicaFailed", ["kvorum_replicas_failed", 1, 0]],
   ["EtcdFailing", ["kvorum_etcd_failing", 1, "1 0+0x30"]],
