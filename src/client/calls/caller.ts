@@ -13,6 +13,7 @@ import { contexts } from "../process/contexts.ts";
 import { encodeText } from "../schema/codec.ts";
 import { fenceCheck } from "../transactions/fence.ts";
 import { abortReason, KEEPS_OUTCOME, onAbort } from "./abort-signal.ts";
+import { afterEarlierWrites } from "./earlier-writes.ts";
 import { mergingRepetition, readProblem, writeProblem } from "./merging.ts";
 import { nameText } from "./name-text.ts";
 import type {
@@ -234,15 +235,7 @@ export class Caller {
     const earlierWrites = this.#isOfServer ? undefined : contexts.earlierWrites?.();
     if (earlierWrites === undefined) return this.#send(bounds, call, anew);
     const traced = { traceparent: this.traceparent(), ...bounds };
-    return new Promise((resolve) =>
-      earlierWrites((areCommitted) =>
-        resolve(
-          areCommitted
-            ? this.#send(traced, call, anew)
-            : refusal("aborted", "The object whose method makes this request has to be loaded again."),
-        ),
-      ),
-    );
+    return afterEarlierWrites(() => this.#send(traced, call, anew), earlierWrites);
   }
 
   #send(

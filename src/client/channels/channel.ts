@@ -12,6 +12,7 @@
  */
 import type { Caller } from "../calls/caller.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { afterEarlierWrites } from "../calls/earlier-writes.ts";
 import { nameText, optionalNameText } from "../calls/name-text.ts";
 import { BOUNDS, type Bounds } from "../calls/options.ts";
 import { encodeText } from "../schema/codec.ts";
@@ -66,7 +67,10 @@ export class Channel<In, Out = In> {
     checkOptions(options, BOUNDS);
     const { timeout = this.#caller.defaultTimeout, signal } = options;
     const publisher = publisherOf(this.#connection, this.#prefix);
-    return publisher.publish(encodeText(this.name), this.#values.encode(message), timeout, signal);
+    const encoded = this.#values.encode(message);
+    // The publisher reports a schema's refusal, which must not count as unhandled until then.
+    if (encoded instanceof Promise) encoded.catch(() => undefined);
+    return afterEarlierWrites(() => publisher.publish(encodeText(this.name), encoded, timeout, signal));
   }
 
   /** Subscribes to this channel, or with `pattern` to its matching topics. Starts at once: see `started`. */

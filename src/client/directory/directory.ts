@@ -14,6 +14,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { Caller } from "../calls/caller.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
+import { afterEarlierWrites } from "../calls/earlier-writes.ts";
 import { nameText } from "../calls/name-text.ts";
 import { type Bounds, BOUNDS } from "../calls/options.ts";
 import { isTransient, waitFor } from "../watch/waiting.ts";
@@ -87,6 +88,10 @@ export class Directory {
     this.#cache = new OwnerCache(this.#remote);
   }
 
+  #ask<R>(call: DirectoryCall<R>): Promise<R> {
+    return afterEarlierWrites(() => this.#remote.ask(call));
+  }
+
   /**
    * Joins as a server. The lease is renewed in the background; if it is lost, the server releases every key
    * and rejoins.
@@ -96,7 +101,9 @@ export class Directory {
     handlers: ServeHandlers<State> = {},
   ): Promise<Serving> {
     checkOptions(options, SERVE_OPTIONS);
-    return Serving.start(this.#remote, { zone: this.#zone ?? "", ...options }, handlers);
+    return afterEarlierWrites(() =>
+      Serving.start(this.#remote, { zone: this.#zone ?? "", ...options }, handlers),
+    );
   }
 
   /**
@@ -106,7 +113,8 @@ export class Directory {
   async lookup(key: string, options?: { readonly fresh?: boolean }): Promise<Owner> {
     checkOptions(options, { fresh: "" } satisfies OptionNames<NonNullable<typeof options>>);
     return (
-      (options?.fresh === true ? undefined : this.cached(key)) ?? this.#anyOf(await this.#cache.fetch(key))
+      (options?.fresh === true ? undefined : this.cached(key)) ??
+      this.#anyOf(await afterEarlierWrites(() => this.#cache.fetch(key)))
     );
   }
 
@@ -119,7 +127,7 @@ export class Directory {
   /** Reads the key's current owners from the directory, without assigning one. */
   async owners(key: string): Promise<readonly Owner[]> {
     checkKey(key);
-    return (await this.#remote.ask(directoryCalls.owners([key]))).keys[0]!.owners;
+    return (await this.#ask(directoryCalls.owners([key]))).keys[0]!.owners;
   }
 
   /** Call after a `not-mine` error: caches the owner that the server named, or else evicts the key. */
@@ -184,7 +192,7 @@ export class Directory {
   async report(server: ServerName, options: ReportOptions = {}): Promise<ServerInfo | null> {
     checkOptions(options, REPORT_OPTIONS);
     const { reporter = this.#reporter, zone = this.#zone, reached } = options;
-    return this.#remote.ask(directoryCalls.report(nameOf(server), reporter, { zone, reached }));
+    return this.#ask(directoryCalls.report(nameOf(server), reporter, { zone, reached }));
   }
 
   /**
@@ -208,7 +216,7 @@ export class Directory {
   /** Resolves when the server has no keys left. It gets none until it is resumed or restarted. */
   async drain(server: ServerName, bounds: Bounds = {}): Promise<void> {
     checkOptions(bounds, BOUNDS);
-    const { lease } = await this.#remote.ask(directoryCalls.drain(nameOf(server)));
+    const { lease } = await this.#ask(directoryCalls.drain(nameOf(server)));
     const isDone = ({ servers }: DirectoryInfo): boolean => {
       const drained = servers.find((one) => one.lease === lease);
       if (drained?.status === "up") throw new KvorumError("aborted", "The server was resumed.");
@@ -220,7 +228,7 @@ export class Directory {
 
   /** Lets a drained or shunned server take keys again. */
   async resume(server: ServerName): Promise<void> {
-    await this.#remote.ask(directoryCalls.resume(nameOf(server)));
+    await this.#ask(directoryCalls.resume(nameOf(server)));
   }
 
   /**
@@ -232,7 +240,7 @@ export class Directory {
     const atRest = (): Promise<void> =>
       this.#until(directoryCalls.info(), ({ moving }) => moving === 0, bounds);
     await atRest();
-    const moves = await this.#remote.ask(directoryCalls.rebalance(budget));
+    const moves = await this.#ask(directoryCalls.rebalance(budget));
     await atRest();
     await this.#cache.catchUp();
     return moves;
@@ -241,12 +249,12 @@ export class Directory {
   /** Changes the given settings, and returns all settings. */
   async configure(settings: Partial<DirectorySettings>): Promise<DirectorySettings> {
     checkOptions(settings, SETTINGS);
-    return this.#remote.ask(directoryCalls.configure(settings));
+    return this.#ask(directoryCalls.configure(settings));
   }
 
   /** Reads the directory's counts, servers and settings. */
   info(): Promise<DirectoryInfo> {
-    return this.#remote.ask(directoryCalls.info());
+    return this.#ask(directoryCalls.info());
   }
 
   /** Reads the servers, with their status and load. */
@@ -259,7 +267,7 @@ export class Directory {
     const server = of === undefined ? undefined : nameOf(of);
     let after: string | undefined;
     do {
-      const page = await this.#remote.ask(directoryCalls.keys({ server, after }));
+      const page = await this.#ask(directoryCalls.keys({ server, after }));
       yield* page.keys;
       after = page.cursor ?? undefined;
     } while (after !== undefined);
@@ -280,7 +288,7 @@ export class Directory {
   }
 
   async #reassign(call: DirectoryCall<Placement>, bounds: Bounds): Promise<readonly Owner[]> {
-    const { key, owners, moving } = await this.#remote.ask(call);
+    const { key, owners, moving } = await this.#ask(call);
     const isNew = ({ token }: Owner): boolean => owners.every((old) => old.token !== token);
     if (moving)
       await this.#until(directoryCalls.owners([key]), ({ keys }) => keys[0]!.owners.every(isNew), bounds);
@@ -295,7 +303,7 @@ export class Directory {
     const { driver, key } = this.#remote;
     const waiting = { key, line: uniqueName(), timeout, signal, onlyReads: true };
     const done = await waitFor(driver, waiting, async () =>
-      isDone(await this.#remote.ask(call)) ? { value: true } : { retryAfter: 5 * RETRY_MS },
+      isDone(await this.#ask(call)) ? { value: true } : { retryAfter: 5 * RETRY_MS },
     );
     if (done === undefined)
       throw new KvorumError(

@@ -1,6 +1,7 @@
 /** The application's handle to a held lock. */
 import { abortError, type AbortSignalLike, onAbort, type RealAbortSignal } from "../calls/abort-signal.ts";
 import type { Fence } from "../calls/options.ts";
+import { afterEarlierWrites } from "../calls/earlier-writes.ts";
 import type { ClientDriver } from "../driver.ts";
 import { LeaseKeeper, type LeaseTerms } from "./lease-keeper.ts";
 import { readable } from "./locked-error.ts";
@@ -39,6 +40,10 @@ export interface Grant {
 
 /** `signal` ends the wait, and nothing afterwards. */
 export function obtain(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSignalLike): Promise<Grant> {
+  return afterEarlierWrites(() => claim(driver, terms, signal));
+}
+
+function claim(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSignalLike): Promise<Grant> {
   if (signal?.aborted === true) return Promise.reject(abortError(signal));
   return new Promise((resolve, reject) => {
     const over = new AbortController();
@@ -60,11 +65,13 @@ export function obtain(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSi
 
 function grantOf(keeper: LeaseKeeper, { key, owner }: LeaseTerms, token: number, signal: AbortSignal): Grant {
   let released: Promise<boolean> | undefined;
-  const release = (): Promise<boolean> =>
+  const releaseNow = (): Promise<boolean> =>
     (released ??= new Promise<boolean>((resolve) => keeper.release(resolve)).then((isConfirmed) => {
       if (!isConfirmed) released = undefined;
       return isConfirmed;
     }));
+  // Also if the earlier writes fail: the object then loses its transient fields, and nobody could release the lock.
+  const release = (): Promise<boolean> => afterEarlierWrites(releaseNow).catch(releaseNow);
   // In browsers without the symbol, bundlers that compile `await using` look for this one.
   const dispose: typeof Symbol.asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
   const lock: Lock = {
@@ -81,8 +88,11 @@ function grantOf(keeper: LeaseKeeper, { key, owner }: LeaseTerms, token: number,
   return {
     lock,
     setValue: (value) =>
-      new Promise((resolve, reject) =>
-        keeper.setValue(value, (outcome) => (outcome.ok ? resolve() : reject(outcome.error))),
+      afterEarlierWrites(
+        () =>
+          new Promise<void>((resolve, reject) =>
+            keeper.setValue(value, (outcome) => (outcome.ok ? resolve() : reject(outcome.error))),
+          ),
       ),
   };
 }

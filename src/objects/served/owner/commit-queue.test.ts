@@ -4,8 +4,10 @@ import { z } from "zod";
 import { extent } from "../../../../test/extent.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import {
+  channel,
   counter,
   type Database,
+  lock,
   map,
   queue,
   register,
@@ -19,7 +21,7 @@ import { codeOf } from "../room.testkit.ts";
 import { Commits } from "../storage/commits.ts";
 
 /** What the methods reach outside their object. */
-const world: { other: Db; runs: number } = { other: null!, runs: 0 };
+const world: { other: Db; runs: number; request?: () => Promise<unknown> } = { other: null!, runs: 0 };
 
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
 
@@ -36,6 +38,9 @@ class Show {
     return ++this.sold;
   }
   _expire(): void {}
+  async request(): Promise<void> {
+    await world.request!();
+  }
   print(length: number): void {
     const { db, writes } = servedContext<Db>();
     writes(db).tickets.set(String(++world.runs), "x".repeat(length));
@@ -79,6 +84,8 @@ const slowSchema: z.ZodString = z.string().refine(async (): Promise<boolean> => 
 
 const keyspaces = {
   shows: served(Show, { shards: 1, batchWrites: true, readOnly: ["peek"] }),
+  news: channel<string>(),
+  locks: lock({ shards: 1 }),
   totals: counter({ shards: 1 }),
   tickets: register<string>({ shards: 1 }),
   reviews: register({ shards: 1, schema: slowSchema }),
@@ -151,6 +158,25 @@ test(
     const [, , first] = await Promise.all([call.book("dan"), call.book("eve"), call.lags().next()]);
     expect(first.value).toBe(0);
   }),
+);
+
+test.each(["acquire", "release", "publish", "drain"] as const)(
+  "a later method's %s waits for the earlier writes",
+  (kind) =>
+    play(async ({ db, call }) => {
+      const held = await db.locks.acquire("held");
+      const requests = {
+        acquire: () => db.locks.acquire("free"),
+        release: () => held.release(),
+        publish: () => db.news.publish("sold"),
+        drain: () => codeOf(db.directory("halls").drain("absent")),
+      };
+      const total = new Promise((resolve) => {
+        world.request = () => requests[kind]().then(resolve);
+      }).then(() => db.totals.get("sold"));
+      await Promise.all([call.book("ada"), call.book("bob"), call.request()]);
+      expect(await total).toBe(2);
+    })(),
 );
 
 test(

@@ -1,0 +1,22 @@
+import { KvorumError } from "../../core/errors.ts";
+import { contexts, type PendingWrites } from "../process/contexts.ts";
+
+/**
+ * Sends a request of the user's code. In a method of a class with `batchWrites`, it first waits for the writes of earlier
+ * calls. Upkeep, such as the renewal of a lease, must not wait, so the driver cannot do this for all requests.
+ */
+export function afterEarlierWrites<R>(
+  send: () => Promise<R>,
+  writes: PendingWrites | undefined = contexts.earlierWrites?.(),
+): Promise<R> {
+  if (writes === undefined) return send();
+  return new Promise((resolve, reject) =>
+    writes((areCommitted) => {
+      if (areCommitted) resolve(send());
+      else
+        reject(
+          new KvorumError("aborted", "The object whose method makes this request has to be loaded again."),
+        );
+    }),
+  );
+}
