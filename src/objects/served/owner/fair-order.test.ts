@@ -1,4 +1,4 @@
-/** The order of a busy object's queue (../capacity/SPEC.md, CP7 and CP8). Capital letters are pages. */
+/** The order of a busy object's queue (../capacity/SPEC.md, CP7 and CP8). Capital letters are pages, and b has a long timeout. */
 import { expect, test } from "vitest";
 import { endOfTimers, FairOrder, insertTimer } from "./fair-order.ts";
 import type { CallTask, Task } from "./tasks.ts";
@@ -10,7 +10,7 @@ const callOf = (id: string, receivedAt = 0): CallTask =>
     origin: id,
     round: 0,
     receivedAt,
-    deadline: 100,
+    deadline: id === "b" ? 1000 : 100,
     request: { caller: id < "a" ? id : undefined },
   }) as CallTask;
 const other = (): Task => ({ kind: "timer", id: "." }) as Task;
@@ -40,6 +40,7 @@ test.each([
   ["the program's calls pass only the pages' calls that came later", "ABCwwwwwDEF", "ABCwwDwwEwF"],
   ["the program's calls pass a flooding page", "AAAAAw", "AAwAAA"],
   ["pages wait for two calls of a flood each", "wwwwwwwABC", "wwAwwBwwCw"],
+  ["pages wait for one call that has more time than they", "bbbbbbABC", "bbAbBbCbb"],
   ["a call that expires uses no turn", "wwwwwwABCDE--!!!", "wwDwwEww"],
   ["a flooding client delays itself", "wwwwwx", "wwxwww"],
   ["a flooding page delays itself", "AAAAAB", "AABAAA"],
@@ -50,8 +51,12 @@ test.each([
   expect(play(events + "-".repeat(queueAfter(events).length)).started).toBe(order);
 });
 
-test("pages that have waited for a third of their timeout let one call pass for every four", () => {
-  expect(play(`wwwwwwABCDEFGHIJKL${"-".repeat(18)}`, 60).started).toMatch(/^ww[A-L]{8}w[A-L]{4}www$/);
+test("no call passes a page that is short of time, even after a call of the program has expired", () => {
+  const order = new FairOrder();
+  order.giveTurn([{ ...callOf("x"), deadline: 50 }], 85);
+  const queue: Task[] = [callOf("A", 1), callOf("B", 80), callOf("w")];
+  order.giveTurn(queue, 85);
+  expect(textOf(queue)).toBe("ABw");
 });
 
 test.each([
