@@ -160,16 +160,11 @@ export class ApplicationFaults {
     this.#suspendedUntil = Math.max(this.#suspendedUntil, this.#application.elapsed + duration + RECOVERY_MS);
   }
 
-  /** Lets the clocks jump. A process that is starting would time out, so where any may crash, it starts anew after that. */
+  /** Lets the clocks jump. That fails the requests of a starting process, so where any may crash, it may start anew. */
   skip(duration: Millis): void {
-    const mayCrash = this.#kinds.includes("process-crashes") && !this.#isHealed;
-    // The test's own faults stay as they are.
-    const starting = (mayCrash ? this.#processes : []).filter(
-      (process) => !process.hasReturned && (process.isHealthy || this.#ends.has(process)),
-    );
-    for (const process of starting) process.kill();
     this.#application.cluster.scheduler.skip(duration);
-    for (const process of starting) this.#restore(process);
+    if (!this.#kinds.includes("process-crashes") || this.#isHealed) return;
+    for (const process of this.#processes) process.restartsUntil = this.#application.elapsed + RECOVERY_MS;
   }
 
   #arm(): void {

@@ -1,5 +1,6 @@
 /** A process of an application, which runs its function anew after each crash. */
 import type { ClientOptions, Database, Keyspaces } from "../../client/connect.ts";
+import { KvorumError } from "../../core/errors.ts";
 import type { Application } from "./application.ts";
 import { Incarnation } from "./incarnation.ts";
 
@@ -21,6 +22,8 @@ export interface Faultable {
   readonly isHealthy: boolean;
   /** Whether its function has returned since the last start. */
   readonly hasReturned: boolean;
+  /** Until this elapsed time, a `KvorumError` from the present run of its function restarts it, and fails no test. */
+  restartsUntil: number;
   kill(): void;
   pause(): void;
   cutOff(): void;
@@ -33,6 +36,7 @@ const RESTART_MS = 300;
 
 export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
   readonly name: string;
+  restartsUntil = 0;
   readonly #application: Application;
   readonly #setup: ProcessSetup<K, T>;
   #incarnation: Incarnation;
@@ -101,14 +105,14 @@ export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
     const { name, client, main, exits, open = (connect) => connect() } = this.#setup;
     const number = ++this.#starts;
     const incarnation = new Incarnation(this.#application, name, number, `The process "${name}"`);
-    incarnation.start(async () => {
+    this.restartsUntil = 0;
+    const restart = (): void => {
+      incarnation.kill();
+      if (!this.#isFaulty) this.restore();
+    };
+    const run = async (): Promise<void> => {
       const db = await open(() => incarnation.connect(client));
-      if (db === null) {
-        await incarnation.sleep(RESTART_MS);
-        incarnation.kill();
-        if (!this.#isFaulty) this.restore();
-        return;
-      }
+      if (db === null) return incarnation.sleep(RESTART_MS).then(restart);
       const value = await main(db, number);
       // A promise of another process can wake code that is dead.
       if (incarnation.clock.killed) return;
@@ -118,7 +122,13 @@ export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
       this.#hasExited = true;
       db.close();
       incarnation.clock.setTimer(EXIT_GRACE_MS, () => incarnation.kill());
-    });
+    };
+    incarnation.start(() =>
+      run().catch((error: unknown) => {
+        if (!(error instanceof KvorumError) || this.#application.elapsed >= this.restartsUntil) throw error;
+        restart();
+      }),
+    );
     return incarnation;
   }
 }

@@ -313,3 +313,11 @@ test("fastForward jumps after two seconds, also beside a killed process whose fu
       expect(wokeAt - start).toBeCloseTo(592_000, -2);
     },
   ));
+
+test("fastForward wakes a process whose function only waits", () =>
+  simulate({ ...CALM, faults: ["process-crashes"], seeds: 1 }, async ({ fastForward, spawn }) => {
+    let wakes = 0;
+    spawn("reporter", () => new Promise(() => void setTimeout(() => wakes++, 500_000)));
+    await fastForward(600_000);
+    expect(wakes).toBe(1);
+  }));
