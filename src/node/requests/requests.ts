@@ -1,13 +1,11 @@
 /**
- * The entry point for requests from endpoints and from the node itself. Each is validated, split by shard,
- * given a deadline, passed to the router, and answered exactly once.
+ * The entry point for requests from endpoints and from the node itself. Each is validated and split by shard, and
+ * `Submitter` takes its parts from there.
  */
 import { binaryBytes } from "../../core/bytes.ts";
-import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { DatabaseKey } from "../../core/keys/databases.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import type { Seen } from "../../core/replication/seen.ts";
 import { Failure, NullArray, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Clock, World } from "../../core/world.ts";
@@ -23,26 +21,19 @@ import { isAbsentVersion } from "../../data/engine/keys/keys.ts";
 import { MAX_REPLY_BYTES } from "../../data/engine/limits/cost.ts";
 import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/engine/limits/meter.ts";
 import { refuseMalformed } from "../../data/engine/malformed.ts";
-import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/engine/state/batch.ts";
-import { heldSentence } from "../../data/engine/transactions/holds.ts";
+import type { Operation } from "../../data/engine/state/batch.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
-import { WritePause } from "../cluster/backup/write-pause.ts";
 import type { NodeContext } from "../context.ts";
 import { RangeRouting, type RoutingHost } from "../moving/ranges/routing.ts";
 import { isOverAllKeys, listsKeys, WholeKeyspace } from "../moving/ranges/whole-keyspace.ts";
 import type { NodeOptions } from "../options.ts";
-import { stepOf } from "../replicas/log/admission.ts";
-import type { Quarantine } from "../replicas/quarantine/quarantine.ts";
-import type { Replica } from "../replicas/replica.ts";
-import { Request, type RequestListener, type RequestSpec } from "../replicas/request.ts";
 import {
   groupOfOneKey,
   deciderOf,
   groupsOfTransaction,
-  lastingAck,
   mergeReplies,
   NO_KEYSPACES,
   refuseContradiction,
@@ -53,122 +44,52 @@ import {
 import { OwnKeys } from "./own-keys.ts";
 import { CommandSample } from "./calls/command-sample.ts";
 import { runsApart } from "./calls/key-groups.ts";
-import { RequestMeter } from "./calls/meter.ts";
 import type { Tracer } from "./calls/tracer.ts";
-import { Deadlines } from "./deadlines.ts";
 import type { GroupOfCall } from "./first-draws.ts";
-import { ShardProgress } from "./progress.ts";
-import type { RecentLifetimes } from "./recent-lifetimes.ts";
-import { argumentBytes } from "../replicas/storage/space-admission.ts";
-import type { Writer } from "./write-pacing.ts";
-import type { Router } from "./router.ts";
 import { refuseAsSecondCluster } from "./second-cluster.ts";
-import { SeenPositions } from "./seen-positions.ts";
 import type { Commit } from "./transactions/attempt.ts";
-import type { Coordinator } from "./transactions/coordinator.ts";
 import { spansShards } from "./transactions/rounds.ts";
 import type { Shards } from "./transactions/shards.ts";
-import { whyUnanswered } from "./unanswered.ts";
 import { watchAnew } from "./watch-anew.ts";
-
-/** The fields of `NodeState` (running/node-state.ts) that requests depend on. */
-interface State {
-  readonly table: RoutingTable;
-  readonly catalogCurrent: boolean;
-  readonly closing: boolean;
-  readonly waiting: { readonly reason: string } | null;
-  readonly unrecoverable: string | null;
-  readonly running: {
-    readonly context: NodeContext;
-    readonly router: Router;
-    readonly lifetimes: RecentLifetimes;
-    readonly quarantine: Quarantine;
-    readonly coordinator: Coordinator;
-    refuseUnsupported(operation: Operation, shards: number): Failure | null;
-  } | null;
-}
+import { NO_FLAGS, type State, Submitter } from "./submitter.ts";
 
 /** Retries one shard's part of a command that was split by `table`, after its keys changed their keyspace. */
 type RetryPart = (call: DatabaseCall, options: CallOptions, table: RoutingTable, done: ReplyCallback) => void;
 
-interface SubmitFlags {
-  readonly leaderOnly?: boolean;
-  /** Internal work, which does not count as a request in flight. */
-  readonly isStep?: boolean;
-  /** A write has passed `FirstDraws`, a read `ReadOrder`. */
-  readonly isAdmitted?: boolean;
-  /** A write has passed `WritePacing`, which comes first. */
-  readonly isPaced?: boolean;
-}
-
-/** Callers that cannot be told apart may pipeline too, so they count as one. */
-const ANONYMOUS = {};
-
-/** A connection of HTTP or RESP, or the session of a typed client. */
-const writerOf = ({ connection, positions, envelope }: CallOptions): Writer =>
-  connection ?? positions ?? (envelope?.kind === "session" ? envelope.token : ANONYMOUS);
-
-/** Infinity unless the caller has set one. */
-const fixedTimeoutOf = ({ timeout = Infinity, isExtensible }: CallOptions): Millis =>
-  isExtensible === true ? Infinity : timeout;
-
-/** As many as a failover takes, so that a request outlasts one at any distance. */
-const TIMEOUT_ROUND_TRIPS = 6;
-
-const NO_FLAGS: SubmitFlags = {};
-
 /** Leaves the database behind, so that the operation has the hidden class of a decoded one. */
 const operationOf = ({ spec, args }: CommandCall): Operation => ({ kind: "command", spec, args });
 
-export class Requests {
+export class Requests extends Submitter {
   readonly #clock: Clock;
   readonly #state: State;
-  readonly #requestTimeout: Millis;
   readonly #maxInFlight: number;
   readonly #retryPart: RetryPart;
   readonly #tracer: Tracer | undefined;
-  readonly deadlines: Deadlines;
-  readonly meter: RequestMeter;
   readonly sample: CommandSample;
   readonly ownKeys = new OwnKeys();
-  readonly pause: WritePause;
   /** For the steps of transactions, which are taken also when clients' requests are too many. */
   readonly shards: Shards;
   readonly ranges: RangeRouting;
   readonly #whole: WholeKeyspace;
-  /** Shared by callers that keep no positions of their own, such as HTTP clients. */
-  readonly #sharedPositions = new SeenPositions(Infinity);
-  /** A transaction or a scan of ranges counts once, however many steps it takes. */
-  inFlight = 0;
-  /** Since the start. */
-  readonly counters = { commands: 0, failures: 0, overloaded: 0 };
 
   constructor({ clock, random }: World, options: NodeOptions, state: State, retryPart: RetryPart) {
+    super(clock, options, state);
     this.#clock = clock;
     this.#state = state;
-    this.#requestTimeout = options.requestTimeout;
     this.#maxInFlight = options.limits.maxInFlight;
     this.#retryPart = retryPart;
     this.#tracer = options.tracer;
-    this.meter = new RequestMeter(clock);
     this.sample = new CommandSample(clock);
-    this.pause = new WritePause(clock);
-    const progress = new ShardProgress(clock, (group) => {
-      const replica = state.running?.context.replicas.get(group);
-      return replica?.kind === "ordered" ? replica.backlog : null;
-    });
-    const timeout = (): Millis => this.defaultTimeout();
-    this.deadlines = new Deadlines(clock, (request) => expire(request, state), progress, timeout);
     const once: RoutingHost = {
       clock,
-      requestTimeout: timeout,
+      requestTimeout: () => this.defaultTimeout(),
       random: () => random.next(),
       context: () => state.running?.context,
       table: () => state.table,
       execute: (call, options, done) => {
         const refusal = this.#refuse();
         if (refusal === null) this.#route(call, options, done);
-        else this.#answer(refusal, done);
+        else this.answer(refusal, done);
       },
       executeOn: (...call) => this.askShard(...call),
       transaction: (...call) => this.#transaction(...call),
@@ -177,12 +98,6 @@ export class Requests {
     const change: NodeContext["change"] = (command, done) => state.running!.context.change(command, done);
     this.#whole = new WholeKeyspace({ ...once, change }, this.ranges);
     this.shards = this.#shardsFor({});
-  }
-
-  /** For a request without a timeout of its own. */
-  defaultTimeout(): Millis {
-    const roundTrip = this.#state.running?.context.roundTrips.farthest ?? 0;
-    return this.#requestTimeout + TIMEOUT_ROUND_TRIPS * roundTrip;
   }
 
   /**
@@ -205,7 +120,7 @@ export class Requests {
         // A catalog from before the start may not know yet what a write has to wait for.
         const isKnown = state.catalogCurrent && state.table.group(group) !== undefined;
         if (state.closing || !isKnown) done(failureReply(state.closing ? "closing" : "no-leader"), null);
-        else this.#submit(group, step, true, options, done as ReplyCallback);
+        else this.submit(group, step, true, options, done as ReplyCallback);
       },
     };
   }
@@ -217,7 +132,7 @@ export class Requests {
     const done = options.unmetered === true ? caller : this.meter.start(call.spec.access, caller);
     const refusal = this.#refuse() ?? this.check(call) ?? refuseEnvelope(call.spec.access, options);
     if (refusal !== null) {
-      this.#answer(refusal, done);
+      this.answer(refusal, done);
       return;
     }
     // A script was sampled before it was wrapped, while it still showed its keys.
@@ -235,7 +150,7 @@ export class Requests {
   #route(call: DatabaseCall, options: CallOptions, done: ReplyCallback, now?: Millis): void {
     const group = this.#state.catalogCurrent ? groupOfOneKey(this.#state.table, call, options) : null;
     if (group === null) this.#routeParts(call, options, done);
-    else this.#submit(group, operationOf(call), call.spec.access === "write", options, done, NO_FLAGS, now);
+    else this.submit(group, operationOf(call), call.spec.access === "write", options, done, NO_FLAGS, now);
   }
 
   /** A separate method, since its closures would make every command allocate a context. */
@@ -243,7 +158,7 @@ export class Requests {
     if (call.spec.keys(call.args).length > 1) this.ownKeys.note(this.#state.table, call);
     const parts = splitByShard(this.#state.table, call);
     if (parts instanceof Failure) {
-      this.#answer(this.#refuseUnlessCurrent([]) ?? parts, done);
+      this.answer(this.#refuseUnlessCurrent([]) ?? parts, done);
       return;
     }
     if (parts === null) {
@@ -253,16 +168,16 @@ export class Requests {
     const contradiction =
       this.#refuseUnlessCurrent(parts) ?? refuseContradiction(this.#state.table, parts, options);
     if (contradiction !== null) {
-      this.#answer(contradiction, done);
+      this.answer(contradiction, done);
       return;
     }
     if (parts.length > 1 && options.envelope?.kind === "session") {
-      this.#answer(SESSION_ACROSS_SHARDS, done);
+      this.answer(SESSION_ACROSS_SHARDS, done);
       return;
     }
     const write = call.spec.access === "write";
     if (parts.length === 1) {
-      this.#submit(parts[0]!.group, operationOf(call), write, options, done);
+      this.submit(parts[0]!.group, operationOf(call), write, options, done);
       return;
     }
     const replies: Reply[] = [];
@@ -276,7 +191,7 @@ export class Requests {
         replies[i] = !write && bytes > MAX_REPLY_BYTES ? REPLY_TOO_LARGE : reply;
         if (--open === 0) done(mergeReplies(call, parts, replies), null);
       };
-      this.#submit(part.group, operationOf(part.call), write, options, (reply) => {
+      this.submit(part.group, operationOf(part.call), write, options, (reply) => {
         if (reply instanceof Failure && reply.code === "wrong-shard")
           this.#retryPart(part.call, options, table, answered);
         else answered(reply);
@@ -285,7 +200,7 @@ export class Requests {
   }
 
   #executeAsTransaction(call: DatabaseCall, options: CallOptions, done: ReplyCallback): void {
-    if (options.envelope?.kind === "session") this.#answer(SESSION_ACROSS_SHARDS, done);
+    if (options.envelope?.kind === "session") this.answer(SESSION_ACROSS_SHARDS, done);
     else
       this.#transaction([call], [], options, (reply) =>
         done(Array.isArray(reply) ? (reply as readonly Reply[])[0]! : reply, null),
@@ -304,7 +219,7 @@ export class Requests {
       refuseEnvelope(call.spec.access, options) ??
       refuseContradiction(this.#state.table, [{ group, call }], options);
     if (refusal !== null) {
-      this.#answer(refusal, done);
+      this.answer(refusal, done);
       return;
     }
     const placed = callIn(this.#state.table.databaseOfGroup(group), call);
@@ -327,27 +242,21 @@ export class Requests {
       return;
     }
     const deadline = this.#clock.now() + (options.timeout ?? this.defaultTimeout());
-    this.#submit(
-      group,
-      { kind: "command", ...call },
-      call.spec.access === "write",
-      options,
-      (reply, seen) => {
-        // The shard knows before this node that its keyspace is being resharded.
-        const isEarly =
-          isOverAllKeys(call) &&
-          reply instanceof Failure &&
-          reply.code === "wrong-shard" &&
-          this.#state.table.group(group) !== undefined;
-        if (!isEarly || this.#clock.now() >= deadline) return done(reply, seen);
-        return this.ranges.park(() => {
-          const refusal = this.#refuse();
-          const timeout = Math.max(1, deadline - this.#clock.now());
-          if (refusal === null) this.#executeAt(group, call, { ...options, timeout }, done);
-          else this.#answer(refusal, done);
-        });
-      },
-    );
+    this.submit(group, { kind: "command", ...call }, call.spec.access === "write", options, (reply, seen) => {
+      // The shard knows before this node that its keyspace is being resharded.
+      const isEarly =
+        isOverAllKeys(call) &&
+        reply instanceof Failure &&
+        reply.code === "wrong-shard" &&
+        this.#state.table.group(group) !== undefined;
+      if (!isEarly || this.#clock.now() >= deadline) return done(reply, seen);
+      return this.ranges.park(() => {
+        const refusal = this.#refuse();
+        const timeout = Math.max(1, deadline - this.#clock.now());
+        if (refusal === null) this.#executeAt(group, call, { ...options, timeout }, done);
+        else this.answer(refusal, done);
+      });
+    });
   }
 
   /**
@@ -360,7 +269,7 @@ export class Requests {
     else if (listsKeys(call) && this.#state.table.keyspaceOfGroup(group)?.layout?.bySlot === true)
       this.#executeAt(group, call, options, done);
     else
-      this.#submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done, {
+      this.submit(group, { kind: "command", ...call }, call.spec.access === "write", options, done, {
         isStep: true,
       });
   }
@@ -396,14 +305,14 @@ export class Requests {
   ): void {
     const refusal = this.#refuse() ?? this.#refuseUnlessCurrent([]) ?? refuseEnvelope("write", options);
     if (refusal !== null) {
-      this.#answer(refusal, done);
+      this.answer(refusal, done);
       return;
     }
     const clock = this.#clock;
     const table = this.#state.table;
     const groups = groupsOfTransaction(table, calls, watched, options);
     if (groups instanceof Failure) {
-      this.#answer(groups, done);
+      this.answer(groups, done);
       return;
     }
     const { envelope, mode, ack, asCommand } = options;
@@ -417,7 +326,7 @@ export class Requests {
         return;
       }
       const ask = (key: DatabaseKey, call: CommandCall, answer: (reply: Reply) => void): void =>
-        this.#submit(groupOf(key), { kind: "command", ...call }, false, left(), answer, { leaderOnly: true });
+        this.submit(groupOf(key), { kind: "command", ...call }, false, left(), answer, { leaderOnly: true });
       const shard = {
         version: (one: DatabaseKey, answer: (reply: Reply) => void) =>
           ask(one, internalCall(".version", one.key), answer),
@@ -440,9 +349,9 @@ export class Requests {
     const groupOfCall: GroupOfCall = (at) => groupOf(databaseKeysOf(calls[at]!)[0]!);
     const isApart = (call: DatabaseCall): boolean => spansShards(call, groupOf) || runsApart(table, call);
     if (groups.length === 1 && !calls.some((call) => runsApart(table, call)))
-      this.#submit(groups[0]!, transaction, true, options, answered);
+      this.submit(groups[0]!, transaction, true, options, answered);
     else if (!isAdmitted && router.firstDraws.concerns(transaction))
-      this.#afterDraws(router, transaction, groupOfCall, options, done, (later) =>
+      this.afterDraws(router, transaction, groupOfCall, options, done, (later) =>
         this.#transaction(calls, watched, later, done, true),
       );
     else {
@@ -451,7 +360,7 @@ export class Requests {
       const refused =
         this.#state.running!.refuseUnsupported(transaction, groups.length) ??
         refuseAsSecondCluster(table.catalog, transaction);
-      if (refused !== null) this.#answer(refused, done);
+      if (refused !== null) this.answer(refused, done);
       else
         this.#commit(
           { transaction, groupOf, isApart, groups, decider, deadline, ack, asCommand, shards },
@@ -484,9 +393,9 @@ export class Requests {
     const flags =
       causes && this.#state.table.clusterVersion >= SINCE.remoteCauses ? [binaryBytes("causes")] : [];
     const call = internalCall(".changes", binaryBytes(String(after)), prefix, ...flags);
-    if (refusal !== null) this.#answer(refusal, done);
+    if (refusal !== null) this.answer(refusal, done);
     else
-      this.#submit(group, { kind: "command", ...call }, false, { consistency: "stale" }, done, {
+      this.submit(group, { kind: "command", ...call }, false, { consistency: "stale" }, done, {
         leaderOnly: true,
       });
   }
@@ -498,7 +407,7 @@ export class Requests {
     const refusal = this.#refuse();
     const call = internalCall(".changes", binaryBytes("-1"), binaryBytes(""));
     if (refusal === null) this.askShard(group, call, {}, done);
-    else this.#answer(refusal, done);
+    else this.answer(refusal, done);
   }
 
   /** Why no request for an ordered keyspace can be routed now, or null. */
@@ -546,260 +455,8 @@ export class Requests {
     );
   }
 
-  #answer(failure: Failure, done: ReplyCallback, isMetered = true): void {
-    this.counters.failures++;
-    if (isMetered) this.meter.failed(failure);
-    done(failure, null);
-  }
-
-  #submit(
-    group: GroupId,
-    operation: Operation,
-    write: boolean,
-    options: CallOptions,
-    done: ReplyCallback,
-    { leaderOnly = false, isStep = false, isAdmitted = false, isPaced = isAdmitted }: SubmitFlags = NO_FLAGS,
-    now: Millis = this.#clock.now(),
-  ): void {
-    const counts = !isStep && (operation.kind === "command" || operation.step === undefined);
-    const refusal =
-      this.#state.running!.refuseUnsupported(operation, 1) ??
-      (write && counts ? refuseAsSecondCluster(this.#state.table.catalog, operation) : null);
-    if (refusal !== null) {
-      this.#answer(refusal, done);
-      return;
-    }
-    const { router, lifetimes } = this.#state.running!;
-    const timeout = options.timeout ?? this.defaultTimeout();
-    const deadline = now + timeout;
-    if (
-      write &&
-      counts &&
-      !isPaced &&
-      router.pacing.concerns(group, argumentBytes(operation), writerOf(options))
-    ) {
-      this.#submitPaced(router, group, operation, options, done);
-      return;
-    }
-    if (write && counts && !isAdmitted && router.firstDraws.concerns(operation)) {
-      this.#submitAfterDraws(router, group, operation, options, done);
-      return;
-    }
-    const { envelope, consistency = "linearizable" } = options;
-    if (consistency === "sequential" && !write && !isAdmitted && options.positions !== undefined) {
-      this.#readInOrder(group, operation, options, done, { leaderOnly, isStep, isAdmitted: true });
-      return;
-    }
-    if (counts) this.inFlight++;
-    const positions = this.#positionsOf(group, options);
-    if (write && options.positions !== undefined && this.#state.table.merges(group))
-      options.positions.hasMergingWrites = true;
-    const wanted = positions !== null && !write && consistency === "sequential" ? positions.of(group) : 0;
-    const atLeast = options.atLeast ?? wanted;
-    const isInDoubt = write && counts && this.#state.table.isUnordered(group) && lifetimes.isInDoubt;
-    const request = new Request(
-      {
-        group,
-        operation:
-          envelope === undefined
-            ? operation
-            : inEnvelope(operation, isInDoubt ? lifetimes.outlasting(envelope) : envelope),
-        write,
-        consistency,
-        atLeast: consistency === "linearizable" ? atLeast : this.#withArrivals(group, atLeast),
-        maxStaleness: options.maxStaleness ?? null,
-        quorum: options.quorum ?? null,
-        ack: isLasting(operation)
-          ? lastingAck(
-              this.#state.table.keyspaceOfGroup(group),
-              options.ack,
-              this.#state.table.clusterVersion,
-            )
-          : (options.ack ?? null),
-        deadline,
-      },
-      router.retry,
-      this.#onSettled,
-    );
-    request.caller = { done, counts, positions, group, wanted };
-    request.leaderOnly = leaderOnly;
-    request.isDirect = options.isDirect === true;
-    request.isExtensible = counts && (options.isExtensible ?? options.timeout === undefined);
-    request.keepsOrder = wanted > 0 || (consistency === "sequential" && options.positions !== undefined);
-    // Steps and clients' sessions have retries of their own, and must not wait in line with other writes.
-    if (write && counts && envelope === undefined && !opensSession(operation))
-      request.isNumbered = this.#state.table.takesNumberedWrites(group);
-    if (this.#tracer !== undefined && options.traceparent !== undefined)
-      this.trace(request, options.traceparent);
-    this.deadlines.watch(request, timeout);
-    // Transactions that have begun must be able to end.
-    if (write && this.pause.holds(group) && stepOf(operation) === undefined)
-      this.#submitLater(router, request);
-    else if (isInDoubt) this.#submitOnceAdmitted(router, lifetimes, request);
-    else router.submit(request);
-  }
-
-  /** One listener for all requests, so that `#submit` allocates no closure. */
-  readonly #onSettled: RequestListener = (reply, failure, seen, request) => {
-    const { done, counts, positions, group, wanted } = request.caller!;
-    request.caller = null;
-    if (counts) this.inFlight--;
-    if (failure === null) this.deadlines.answered(request);
-    else this.deadlines.failed(request, failure.error);
-    if (counts && reply instanceof Failure) this.meter.failed(reply);
-    if (typeof seen === "number") positions?.note(group, seen, wanted);
-    if (failure === null) done(reply, seen);
-    else this.#answer(failureReply(failure.error, failure.detail), done, counts);
-  };
-
-  forget(gone: Gone): void {
-    this.#sharedPositions.forget(gone);
+  override forget(gone: Gone): void {
+    super.forget(gone);
     this.ownKeys.forget(gone);
   }
-
-  /** Null: the caller keeps track of what it has seen. */
-  #positionsOf(group: GroupId, { atLeast, positions }: CallOptions): SeenPositions | null {
-    if (atLeast !== undefined) return null;
-    return positions?.admits(group) === true ? positions : this.#sharedPositions;
-  }
-
-  /** Not even a stale read may miss the keys that have come from `default`, or from another shard. */
-  #withArrivals(group: GroupId, atLeast: Seen): Seen {
-    const { table } = this.#state;
-    const { takenOver, shard = 0 } = table.group(group) ?? {};
-    const moved = table.hasRanges ? table.keyspaceOfGroup(group)?.layout?.arrivals[shard] : 0;
-    return typeof atLeast === "number" ? Math.max(atLeast, takenOver?.index ?? 0, moved ?? 0) : atLeast;
-  }
-
-  #submitPaced(
-    router: Router,
-    group: GroupId,
-    write: Operation,
-    options: CallOptions,
-    done: ReplyCallback,
-  ): void {
-    const resume = this.#hold(options, "It waited behind large writes.");
-    const submit = (answered: () => void): void => {
-      const end: ReplyCallback = (reply, seen) => {
-        answered();
-        done(reply, seen);
-      };
-      resume(end, (left) => this.#submit(group, write, true, left, end, { isPaced: true }));
-    };
-    const timeout = fixedTimeoutOf(options);
-    router.pacing.admit(group, { bytes: argumentBytes(write), writer: writerOf(options), timeout, submit });
-  }
-
-  #submitAfterDraws(
-    router: Router,
-    group: GroupId,
-    write: Operation,
-    options: CallOptions,
-    done: ReplyCallback,
-  ): void {
-    this.#afterDraws(
-      router,
-      write,
-      () => group,
-      options,
-      done,
-      (left) => this.#submit(group, write, true, left, done, { isAdmitted: true }),
-    );
-  }
-
-  #afterDraws(
-    router: Router,
-    write: Operation,
-    groupOf: GroupOfCall,
-    options: CallOptions,
-    done: ReplyCallback,
-    submit: (left: CallOptions) => void,
-  ): void {
-    const resume = this.#hold(options, "A large collection was being counted for a random draw.");
-    router.firstDraws.admit(write, groupOf, options.positions, () => resume(done, submit));
-  }
-
-  /** Counts a write as in flight while it waits. The result submits it with the time that is left, or fails it. */
-  #hold(
-    options: CallOptions,
-    why: string,
-  ): (done: ReplyCallback, submit: (left: CallOptions) => void) => void {
-    const began = this.#clock.now();
-    this.inFlight++;
-    return (done, submit) => {
-      this.inFlight--;
-      // A write must not begin after a deadline that its caller has set.
-      const isFixed = fixedTimeoutOf(options) < Infinity;
-      const left = isFixed
-        ? { ...options, timeout: options.timeout! - (this.#clock.now() - began) }
-        : options;
-      if (this.#state.closing || this.#state.running === null) this.#answer(failureReply("closing"), done);
-      else if (isFixed && left.timeout! <= 0) this.#answer(failureReply("overloaded", why), done);
-      else submit(left);
-    };
-  }
-
-  #readInOrder(
-    group: GroupId,
-    read: Operation,
-    options: CallOptions,
-    done: ReplyCallback,
-    flags: SubmitFlags,
-  ): void {
-    options.positions!.readsOf(group).add((answer) => {
-      if (this.#state.closing || this.#state.running === null) this.#answer(failureReply("closing"), answer);
-      else this.#submit(group, read, false, options, answer, flags);
-    }, done);
-  }
-
-  #submitLater(router: Router, request: Request): void {
-    request.hindrance = "A backup paused writes until the deadline.";
-    this.pause.wait(() => {
-      request.hindrance = null;
-      if (!request.settled) router.submit(request);
-    });
-  }
-
-  #submitOnceAdmitted(router: Router, lifetimes: RecentLifetimes, request: Request): void {
-    lifetimes.admit(request.operation, () => request.settled || router.submit(request));
-  }
-
-  trace(request: Request, traceparent: string): void {
-    request.trace = this.#tracer?.follow(request, traceparent, this.#state.table) ?? null;
-  }
-
-  /**
-   * A write that the node itself needs (expiry), at this replica only and without another attempt elsewhere.
-   */
-  internalWrite(
-    replica: Exclude<Replica, { readonly kind: "per-key" }>,
-    wanted: Pick<RequestSpec, "group" | "operation" | "quorum">,
-    done: (reply: Reply | null) => void,
-  ): void {
-    if (this.#state.closing || this.pause.holds(wanted.group)) {
-      done(null);
-      return;
-    }
-    const timeout = this.defaultTimeout();
-    const deadline = this.#clock.now() + timeout;
-    const request = new Request({ ...wanted, write: true, deadline }, null, (reply, failure) =>
-      done(failure === null ? reply : null),
-    );
-    this.deadlines.watch(request, timeout);
-    replica.propose(request);
-  }
-}
-
-function expire(request: Request, { closing, running }: State): void {
-  request.exposed ||= request.isBatched;
-  if (request.heldKey !== null && !request.exposed) {
-    // The node that forwarded it may have more time (`refuseHeld`).
-    request.giveUp("contended", heldSentence(request.heldKey), running?.router.leaderOf(request.group));
-    return;
-  }
-  if (request.behind && !request.exposed) return request.giveUp("behind");
-  const cause =
-    closing || running === null ? ERRORS.closing.sentence : whyUnanswered(running.context, request);
-  if (request.exposed) request.giveUp("timeout", `${ERRORS.timeout.sentence} ${cause}`);
-  else request.giveUp("no-leader", cause);
 }

@@ -5,7 +5,7 @@ export const CONNECTION_BUGS: readonly PlantedBug[] = [
   {
     name: "readonly-ignores-position",
     breaks: "A sequential read takes any state, and misses its connection's own write.",
-    file: "requests/requests.ts",
+    file: "requests/submitter.ts",
     find: `const atLeast = options.atLeast ?? wanted;`,
     replace: `const atLeast = options.atLeast ?? 0;`,
     scenarios: ["connections"],

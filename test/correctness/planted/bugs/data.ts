@@ -53,11 +53,11 @@ export const DATA_BUGS: readonly PlantedBug[] = [
     breaks: "The commands of a transaction are ordered one by one: others come between them.",
     file: "requests.ts",
     find: `if (groups.length === 1 && !calls.some((call) => runsApart(table, call)))
-      this.#submit(groups[0]!, transaction, true, options, answered);`,
+      this.submit(groups[0]!, transaction, true, options, answered);`,
     replace: `const replies = [];
     const next = () => {
       if (replies.length === calls.length) return done(replies, null);
-      this.#submit(groups[0]!, { kind: "command", ...calls[replies.length] }, true, options, (reply) => {
+      this.submit(groups[0]!, { kind: "command", ...calls[replies.length] }, true, options, (reply) => {
         if (reply instanceof Failure) return done(failureReply("unknown"), null);
         replies.push(reply);
         next();

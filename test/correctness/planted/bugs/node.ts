@@ -53,7 +53,7 @@ export const NODE_BUGS: readonly PlantedBug[] = [
   {
     name: "timeout-is-definite",
     breaks: "A write that ran out of time is answered as surely not done, though it may have been ordered.",
-    file: "requests.ts",
+    file: "submitter.ts",
     find: `if (request.exposed) request.giveUp("timeout",`,
     replace: `if (request.exposed) request.giveUp("no-leader",`,
     scenarios: ["late-commits", "partitions"],
