@@ -100,7 +100,7 @@ class Directory {
   /** Puts the watermark above all files. Damage done before is then like that of a disk, which leaves no trace. */
   async passAll(scrubbed = 0): Promise<void> {
     const file = await WatermarkFile.open(this.folder, true);
-    await file.write({ watermark: Date.now() + 10_000, scrubbed });
+    await file.write({ watermark: Date.now() + 10_000, scrubbed, unclosedRuns: 0 });
     await file.close();
   }
 }
@@ -184,7 +184,9 @@ test("the watermark stays at the start if the system reports no changes", async 
   const clock = vi.spyOn(Date, "now").mockReturnValue(began);
   const write = vi.spyOn(WatermarkFile.prototype, "write");
   await directory.start({ onUnwatched: () => clock.mockReturnValue(began + 100) });
-  await vi.waitFor(() => expect(write).toHaveBeenCalledWith({ watermark: began, scrubbed: 0 }));
+  await vi.waitFor(() =>
+    expect(write).toHaveBeenCalledWith({ watermark: began, scrubbed: 0, unclosedRuns: 1 }),
+  );
 });
 
 test.each<[string, string, (directory: Directory) => void]>([
@@ -217,7 +219,7 @@ test("a value file that was changed while the node was stopped is read", async (
   const watermark = await WatermarkFile.open(directory.folder, true);
   // The start takes a second off, which leaves the watermark between the files and the change.
   const newest = Math.max(...directory.tables.map((path) => statSync(path).ctimeMs));
-  await watermark.write({ watermark: newest + 1001, scrubbed: 0 });
+  await watermark.write({ watermark: newest + 1001, scrubbed: 0, unclosedRuns: 0 });
   await watermark.close();
   await vi.waitUntil(() => Date.now() > newest + 50);
   fs.truncateSync(directory.valueFile, 100);
@@ -244,4 +246,28 @@ test("the scrubber reaches every table although the node restarts after each ste
   }
   vi.useRealTimers();
   expect(scrubbed).toEqual(tables.toReversed());
+});
+
+test.each([
+  ["at once", false],
+  ["after it has renewed the watermark", true],
+])("a node that twice dies %s then finds silent damage", async (_, renews) => {
+  const directory = await Directory.filled();
+  flip(directory.tables[1]!, (bytes) => bytes.indexOf(noise(1, 500).slice(-6)));
+  await directory.passAll();
+  // Keeps the renewed watermark above the damage.
+  const ahead = Date.now() + 10_000;
+  const write = vi.spyOn(WatermarkFile.prototype, "write");
+  for (let run = 0; run < 2; run++) {
+    write.mockClear();
+    expect(await directory.start()).toEqual(NONE);
+    await vi.waitUntil(() => write.mock.calls.length > 1);
+    const [atDeath] = write.mock.calls.at(renews ? -1 : 0)!;
+    await directory.stop();
+    expect(await readProgress(directory.folder)).toMatchObject({ unclosedRuns: 0 });
+    const file = await WatermarkFile.open(directory.folder, true);
+    await file.write({ ...atDeath, watermark: ahead });
+    await file.close();
+  }
+  await expect(directory.start()).rejects.toMatchObject(CORRUPT);
 });

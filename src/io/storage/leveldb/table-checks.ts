@@ -16,6 +16,7 @@ const SAVE_DELAY_MS = 250;
 export class TableChecks implements Verification {
   readonly watch: TableWatch;
   readonly #folder: string;
+  /** Counts this run as unclosed. */
   readonly #earlier: Progress | null;
   readonly #alwaysVerifiedBytes: number;
   /** Stays at the time of the start if the system reports no changes. */
@@ -33,7 +34,7 @@ export class TableChecks implements Verification {
     unwatched: (error: Error) => void,
   ) {
     this.#folder = folder;
-    this.#earlier = earlier;
+    this.#earlier = earlier && { ...earlier, unclosedRuns: earlier.unclosedRuns + 1 };
     this.#alwaysVerifiedBytes = alwaysVerifiedBytes;
     this.watch = new TableWatch(folder, unwatched, earlier?.watermark);
   }
@@ -69,6 +70,7 @@ export class TableChecks implements Verification {
   /** Call once this process holds LevelDB's lock. */
   async opened(): Promise<void> {
     this.#file = await WatermarkFile.open(this.#folder, this.#earlier !== null);
+    if (this.#earlier !== null) await this.#file.write(this.#earlier);
   }
 
   /** `report` is called for damage, and `problem` when a file cannot be read or written. */
@@ -105,6 +107,7 @@ export class TableChecks implements Verification {
     this.#cancelTimer();
     const file = this.#file;
     this.#file = null;
+    if (this.#trust === "trusted") await file?.write(this.#progress(0)).catch(this.#problem);
     await file?.close();
   }
 
@@ -124,6 +127,10 @@ export class TableChecks implements Verification {
     for (let turn = 0; turn < 2; turn++) await setImmediate();
     if (this.#file === null) return;
     if (this.watch.hasVerifiedAll()) this.#watermark = now;
-    await this.#file.write({ watermark: this.#watermark, scrubbed: this.#scrubber!.position });
+    await this.#file.write(this.#progress(this.#earlier?.unclosedRuns ?? 0));
+  }
+
+  #progress(unclosedRuns: number): Progress {
+    return { watermark: this.#watermark, scrubbed: this.#scrubber!.position, unclosedRuns };
   }
 }

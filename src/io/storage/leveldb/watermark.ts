@@ -27,12 +27,16 @@ const REBOOT_MARGIN_MS = 60_000;
 const MAX_WRITE_MS = 10_000;
 /** No scrubber runs in a closed store. After this long, a full check adds little to the downtime. */
 const MAX_AGE_MS = 24 * 60 * 60 * 1000;
+/** Damage in a skipped table can make LevelDB abort the process, at any time and before anything reports it. */
+const MAX_UNCLOSED_RUNS = 2;
 
 /** Times are milliseconds of the wall clock. */
 export interface Progress {
   readonly watermark: number;
   /** The number of the table that the scrubber verified last; 0 before its first. */
   readonly scrubbed: number;
+  /** How many runs in a row have relied on the watermark, and not closed the store. */
+  readonly unclosedRuns: number;
 }
 
 /** Null if all files must be verified. */
@@ -41,7 +45,8 @@ export async function readProgress(folder: string): Promise<Progress | null> {
   const bytes = await readFile(path).catch(nullIfMissing);
   const reading = bytes === null ? null : decodeChecked(bytes);
   if (reading?.type !== "fields" || !reading.isChecked) return null;
-  const { watermark, scrubbed, written } = reading.fields;
+  const { watermark, scrubbed, written, unclosedRuns = 0 } = reading.fields;
+  if (typeof unclosedRuns !== "number" || unclosedRuns >= MAX_UNCLOSED_RUNS) return null;
   if (typeof watermark !== "number" || typeof scrubbed !== "number" || typeof written !== "number")
     return null;
   // Otherwise the file is a copy, or the file system has another clock.
@@ -50,7 +55,7 @@ export async function readProgress(folder: string): Promise<Progress | null> {
   const age = Date.now() - written;
   if (!isOriginal || age < 0 || age > MAX_AGE_MS) return null;
   const hasRebooted = age > 1000 * uptime();
-  return { watermark: watermark - (hasRebooted ? REBOOT_MARGIN_MS : MARGIN_MS), scrubbed };
+  return { watermark: watermark - (hasRebooted ? REBOOT_MARGIN_MS : MARGIN_MS), scrubbed, unclosedRuns };
 }
 
 /** Synchronous, because a process that has found damage may be about to exit. */
