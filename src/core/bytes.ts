@@ -383,6 +383,9 @@ export function binaryBytes(text: string): Uint8Array {
   return out;
 }
 
+/** A copy of a binary string that is to outlive its request. In V8, a part of a string keeps the whole alive. */
+export const ownString = (text: string): string => binaryString(binaryBytes(text));
+
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false;
   for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;

@@ -4,6 +4,7 @@
  * Heads follow writes, and share the bound of the record cache.
  */
 import { search } from "../../../core/algorithms/search.ts";
+import { ownString } from "../../../core/bytes.ts";
 import type { LoadedRange, LoadedRecord, RangeRequest } from "../../../core/records.ts";
 import { Halves } from "./halves.ts";
 import type { HeapBudget } from "./halves.ts";
@@ -117,7 +118,10 @@ export class HeadCache {
 }
 
 /** The value is copied, because a view would keep its whole slab alive. */
-const toKeep = (id: string, value: Uint8Array): LoadedRecord => ({ id, value: new Uint8Array(value) });
+const toKeep = (id: string, value: Uint8Array): LoadedRecord => ({
+  id: ownString(id),
+  value: new Uint8Array(value),
+});
 
 const costOf = ({ id, value }: LoadedRecord): number => ENTRY_OVERHEAD + id.length + value.length;
 

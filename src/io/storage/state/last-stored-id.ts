@@ -3,6 +3,7 @@
  * replies do, a new record lies beyond it. Looking for that record then needs no read, and deleting it before
  * its first flush needs no write.
  */
+import { ownString } from "../../../core/bytes.ts";
 import type { ScanHost } from "./indexed-space.ts";
 import { idOf, type KeyRange } from "./keys.ts";
 import { readLastKey } from "./stored-spaces.ts";
@@ -32,6 +33,6 @@ export class LastStoredId {
 
   /** Call before the record is written to the store. */
   note(id: string): void {
-    if (this.#last !== null && id > this.#last) this.#last = id.length > MAX_ID_LENGTH ? null : id;
+    if (this.#last !== null && id > this.#last) this.#last = id.length > MAX_ID_LENGTH ? null : ownString(id);
   }
 }

@@ -4,6 +4,7 @@
  * follows writes, and lives in memory only. Results never depend on it, so replicas agree.
  */
 import { search } from "../../../core/algorithms/search.ts";
+import { ownString } from "../../../core/bytes.ts";
 import type { LoadedRange, LoadedRecord, RangeRequest } from "../../../core/records.ts";
 import type { DiskError, Done } from "../../../core/world.ts";
 
@@ -159,7 +160,7 @@ class RankIndex {
 function shortestAfter(previous: string, id: string): string {
   let same = 0;
   while (same < previous.length && previous[same] === id[same]) same++;
-  return id.slice(0, same + 1);
+  return ownString(id.slice(0, same + 1));
 }
 
 /** The result ends with the id that exceeds the limit of bytes, wherever the blocks begin. */

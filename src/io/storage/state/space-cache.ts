@@ -4,7 +4,7 @@
  * cache.
  */
 import { search } from "../../../core/algorithms/search.ts";
-import { binaryBytes } from "../../../core/bytes.ts";
+import { binaryBytes, ownString } from "../../../core/bytes.ts";
 import type { LoadedRange, LoadedRecord } from "../../../core/records.ts";
 import { Halves } from "./halves.ts";
 import type { HeapBudget } from "./halves.ts";
@@ -92,7 +92,7 @@ export class SpaceCache {
 
 /** The value is copied, because a view would keep its whole slab alive. */
 const toKeep = (id: string, value: Uint8Array): LoadedRecord => ({
-  id,
+  id: ownString(id),
   value: value.length === 0 ? value : new Uint8Array(value),
   idBytes: binaryBytes(id),
 });
