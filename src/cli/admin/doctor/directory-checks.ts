@@ -3,9 +3,11 @@ import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { DiskError } from "../../../core/world.ts";
 import { FencedError } from "../../../io/storage/fence.ts";
+import type { ExportedChunk, SnapshotHandle } from "../../../io/storage/state/snapshot-export.ts";
 import { HAS_FILE_MODES } from "../../../io/world/platform/files.ts";
 import { examine, newestCatalog } from "../../../node/lifecycle/recovery/examine.ts";
 import type { ShardReport } from "../../../node/lifecycle/recovery/losses.ts";
+import { promised } from "../../../node/lifecycle/recovery/offline-records.ts";
 import type { Survivor } from "../../../node/lifecycle/recovery/survivor.ts";
 import { critical, type Problem, warning } from "../../../node/report/diagnosis.ts";
 import { listOf } from "../../../node/report/phrases.ts";
@@ -58,12 +60,27 @@ export async function checkDirectory(directory: string, open: OpenCopy): Promise
             "That write was never acknowledged. Start the node: it cuts it off.",
           ),
         );
+      await readAllRecords(survivor);
       holds = await holdingsOf(survivor);
     }
   } catch (error) {
     problems.unshift(whyUnusable(error));
   }
   return { directory, holds, problems };
+}
+
+/** Finds damage that the checksums of files cannot show, such as a missing table for compression. */
+async function readAllRecords({ storage: { state } }: Survivor): Promise<void> {
+  for (const group of state.groups()) {
+    const snapshot = await promised<SnapshotHandle>((done) => state.exportSnapshot(group, done));
+    try {
+      let cursor: Uint8Array | null = new Uint8Array(0);
+      while (cursor !== null)
+        cursor = (await promised<ExportedChunk>((done) => snapshot.read(cursor!, 1024 * 1024, done))).next;
+    } finally {
+      snapshot.release();
+    }
+  }
 }
 
 async function holdingsOf(survivor: Survivor): Promise<Holdings> {
