@@ -1,3 +1,4 @@
+/** Parses and adds the 64-bit integers of commands, with the syntax and the overflow rules of Redis. */
 import { type Binary, putBinary } from "../../../core/bytes.ts";
 
 /**
