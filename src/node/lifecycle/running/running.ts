@@ -585,7 +585,8 @@ export class Running {
     const { clusterVersion } = this.context.table();
     if (clusterVersion >= SINCE.recordChecksums) this.storage.state.addChecksums(() => !this.space.isFull);
     if (clusterVersion >= SINCE.sharedValueFiles) this.storage.state.shareFiles(() => this.space.room);
-    if (clusterVersion >= SINCE.compressedValues) this.storage.state.compressValues();
+    if (clusterVersion >= SINCE.compressedValues && this.context.options.limits.compressionTables)
+      this.storage.state.compressValues();
   }
 
   #measureRoundTrips(): void {

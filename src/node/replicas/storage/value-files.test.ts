@@ -2,6 +2,7 @@
 import { expect, test, vi } from "vitest";
 import { SINCE } from "../../../core/versions.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
+import { Compressor } from "../../../io/storage/state/values/compressor.ts";
 import { References } from "../../../io/storage/state/values/reference.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 
@@ -94,4 +95,12 @@ test("a node that has lost its log stops reading its value files, and is repaire
   story.ready();
   expect(story.statusOf("n1").id).not.toBe(id);
   expect(read(story)).toEqual(KEYS.map(valueOf));
+});
+
+test("a node without tables for compression samples no value", () => {
+  const story = new Story({ defaultShards: 1, nodes: 1, limits: { compressionTables: false } });
+  const compress = vi.spyOn(Compressor.prototype, "compress");
+  write(story);
+  expect(compress).not.toHaveBeenCalled();
+  compress.mockRestore();
 });

@@ -150,3 +150,13 @@ test("a lost table is damage, also after another one has been trained", () => {
   story.restart();
   expect(() => node.load(node.state.openGroup(G1), everything("s"))).toThrow(corrupt);
 });
+
+test.each([1, 3])("no table keeps what only %i keys say, however often they are written", (keys) => {
+  const story = new Sharing(0, 1, STATE_LIMITS.fileBytes);
+  story.compresses = true;
+  story.padding = () => "secret,";
+  story.restart();
+  for (let i = 0; i < KEYS; i++) write(story, upTo(keys));
+  const tables = tablesOf(story).map((key) => binaryString(story.node.store.get(key)!));
+  expect(tables.join()).not.toContain("secret");
+});

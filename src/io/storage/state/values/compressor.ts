@@ -5,6 +5,7 @@
  * The symbol tables are trained on samples of what is written. Each is stored with the first write that can use it, and
  * is never changed or deleted, since only a scan could tell that no record needs it.
  */
+import { binaryString } from "../../../../core/bytes.ts";
 import { DiskError, type Random, type StoreEntry, type StoreOperation } from "../../../../core/world.ts";
 import { symbolTableKey, symbolTableNumberOf } from "../keys.ts";
 import { type Compressed, COMPRESSED_HEADER_BYTES, FIRST_TABLE } from "./reference.ts";
@@ -47,7 +48,7 @@ export class Compressor {
   /** By number. Each is decoded when it is first needed. */
   readonly #tables: Map<number, Uint8Array | SymbolTable>;
   #newest: NumberedTable | null = null;
-  #sample: Uint8Array[] = [];
+  #sample: [key: string, piece: Uint8Array][] = [];
   #periodBytes: number;
   #bytesUntilPiece = 0;
 
@@ -67,9 +68,9 @@ export class Compressor {
   }
 
   /** For a value that it `takes`. The result is valid until the next call; null: store the value as it is. */
-  compress(value: Uint8Array): Compressed | null {
+  compress(key: Uint8Array, value: Uint8Array): Compressed | null {
     this.#bytesUntilPiece -= value.length;
-    if (this.#bytesUntilPiece <= 0 && !this.isTrainingDue) this.#addPiece(value);
+    if (this.#bytesUntilPiece <= 0 && !this.isTrainingDue) this.#addPiece(key, value);
     const codes = codesOf(this.#newest?.symbols, value);
     return codes === null ? null : { table: this.#newest!.number, length: value.length, codes };
   }
@@ -88,7 +89,8 @@ export class Compressor {
 
   /** Goes on with a new table if that is clearly better. Run its steps between two writes. */
   *train(): Generator<void, void> {
-    const sample = this.#sample;
+    // One piece for each key, so that a value does not seem common because it is written often.
+    const sample = [...new Map(this.#sample).values()];
     this.#sample = [];
     this.#periodBytes = Math.min(2 * this.#periodBytes, MAX_PERIOD_BYTES);
     const symbols = yield* trainTable(sample.filter((_, i) => i % 2 === 0));
@@ -97,7 +99,7 @@ export class Compressor {
         (sum, piece, i) => (i % 2 === 0 ? sum : sum + (codesOf(table, piece) ?? piece).length),
         0,
       );
-    if (bytesWith(symbols) > (1 - MIN_IMPROVEMENT) * bytesWith(this.#newest?.symbols)) return;
+    if (bytesWith(symbols) >= (1 - MIN_IMPROVEMENT) * bytesWith(this.#newest?.symbols)) return;
     const number = (this.#newest?.number ?? FIRST_TABLE) + 1 + Math.floor(this.#random.next() * MAX_STEP);
     const value = symbols.encode();
     this.#newest = { number, symbols };
@@ -105,11 +107,11 @@ export class Compressor {
     this.unstored = { type: "put", key: symbolTableKey(number), value };
   }
 
-  #addPiece(value: Uint8Array): void {
+  #addPiece(key: Uint8Array, value: Uint8Array): void {
     if (this.#tables.size >= MAX_TABLES) return;
     // Random steps, so that no pattern in the writes hides a kind of value.
     this.#bytesUntilPiece = (2 * this.#random.next() * this.#periodBytes) / SAMPLE_PIECES;
     const from = Math.floor(this.#random.next() * Math.max(0, value.length - PIECE_BYTES));
-    this.#sample.push(new Uint8Array(value.subarray(from, from + PIECE_BYTES)));
+    this.#sample.push([binaryString(key), new Uint8Array(value.subarray(from, from + PIECE_BYTES))]);
   }
 }

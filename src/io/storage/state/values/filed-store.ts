@@ -378,7 +378,7 @@ export class FiledStore implements Store {
   }
 
   #compressed(put: StorePut): StorePut {
-    const compressed = this.#compressor.compress(put.value);
+    const compressed = this.#compressor.compress(put.key, put.value);
     return compressed === null
       ? put
       : { type: "put", key: put.key, value: this.#references.encodeCompressed(compressed) };
