@@ -25,6 +25,15 @@ test.each<[string, Partial<RangeRequest> | null, boolean, number?]>([
   ["the index of ranks", { ranks: [0] }, false],
 ])("no argument stays in %s", (_, request, isIndexed, valueBytes = 100) => {
   const node = new TestNode(1, {}, () => isIndexed);
+  // LevelDB copies what it is given, and the simulated store does not.
+  const write = node.store.write.bind(node.store);
+  node.store.write = (operations, ...rest) =>
+    write(
+      operations.map((each) =>
+        each.type === "put" ? { type: "put", key: each.key, value: each.value.slice() } : each,
+      ),
+      ...rest,
+    );
   const records = node.state.openGroup(G1);
   const prefix = "a long common prefix ";
   const use = (space: string): void => {
