@@ -92,6 +92,9 @@ export interface CatalogState {
   readonly isCurrent: boolean;
 }
 
+/** For each slow node, the faster ones that it gives way to (src/node/cluster/slow/SPEC.md). */
+export type FasterNodes = Readonly<Partial<Record<NodeId, readonly NodeId[]>>>;
+
 export interface Topology {
   readonly nodes: readonly NodeId[];
   readonly keyspaces: readonly KeyspaceInfo[];
@@ -103,6 +106,7 @@ export interface Topology {
   /** As in `WireTopology`. */
   readonly clusterVersion?: number | undefined;
   readonly catalog?: CatalogState | undefined;
+  readonly fasterNodes?: FasterNodes | undefined;
 }
 
 /**

@@ -10,12 +10,14 @@ export function topologyFrom({
   clusterVersion,
   cluster,
   catalog,
+  fasterNodes,
 }: WireTopology): Topology {
   return {
     nodes: nodes.map(({ id }) => id),
     keyspaces,
     clusterVersion,
     catalog,
+    fasterNodes,
     sites: new Map(nodes.map((node) => [node.id, node])),
     ...(cluster !== undefined && { cluster }),
     ...(self !== null && { toldBy: self }),

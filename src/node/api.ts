@@ -1,6 +1,7 @@
 /**
  * The interface that a node offers to its endpoints (RESP, HTTP, the command line) and to simulated clients.
  */
+import type { FasterNodes } from "../api/transport.ts";
 import type { AdminRequest, AdminResult } from "../api/admin.ts";
 import type { Envelope } from "../api/envelope.ts";
 import type { KeyspaceInfo, KeyspaceSpec, ShardInfo } from "../api/keyspaces.ts";
@@ -325,6 +326,8 @@ export interface KvorumNode {
   status(): NodeStatus;
   /** Whether this node reaches no majority of the system group, so that its clients may fare better elsewhere. */
   isCutOff(): boolean;
+  /** Undefined until a node first gives way, and another object after each change. */
+  readonly fasterNodes?: FasterNodes | undefined;
   /** The members of the cluster, as in `status`. */
   nodes(): readonly NodeInfo[];
   /** The liveness of members, as far as this node knows. The catalog alone defines who is a member. */

@@ -1,6 +1,7 @@
 /**
  * The node as its callers see it: one data directory, one identity, its replicas, and routing to all others.
  */
+import type { FasterNodes } from "../api/transport.ts";
 import type { AdminRequest, AdminResult } from "../api/admin.ts";
 import type { KeyspaceInfo, KeyspaceSpec, ShardInfo } from "../api/keyspaces.ts";
 import type { LeadershipInfo, MembershipInfo, NodeInfo, NodeStatus } from "../api/status.ts";
@@ -378,6 +379,10 @@ export class Node implements KvorumNode {
   timesAlone(groups: readonly GroupId[], done: (times: readonly TimeAlone[]) => void): void {
     if (this.#state.running === null || this.#state.closing) done([]);
     else this.#state.running.administration.timesAlone(groups, done);
+  }
+
+  get fasterNodes(): FasterNodes | undefined {
+    return this.#state.running?.withdrawal.fasterNodes;
   }
 
   isCutOff(): boolean {

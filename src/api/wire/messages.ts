@@ -20,7 +20,7 @@ import type { AdminResult } from "../admin.ts";
 import type { KeyspaceInfo } from "../keyspaces.ts";
 import { encodeWireOperation, type WireOperation } from "../operation.ts";
 import { decodeRequest, encodeRequest, type NumberedRequest } from "../request.ts";
-import type { CatalogState } from "../transport.ts";
+import type { CatalogState, FasterNodes } from "../transport.ts";
 import type { WatchEvent } from "../watch.ts";
 import { decodeEvents, encodeEvents } from "./watch-events.ts";
 
@@ -49,6 +49,8 @@ export interface WireTopology {
    */
   readonly clusterVersion?: number | undefined;
   readonly catalog?: CatalogState | undefined;
+  /** After a change, a node follows the client's next message with a topology. */
+  readonly fasterNodes?: FasterNodes | undefined;
 }
 
 export type ClientMessage<Operation = WireOperation> =

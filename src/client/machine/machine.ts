@@ -373,8 +373,8 @@ export class ClientMachine {
       atLeast: this.#seenBefore(lane, spec),
     };
     this.#effects.push({ type: "send", attempt, node, request });
-    for (const shunned of this.#reach.dueProbes(lane, this.#now))
-      this.#effects.push({ type: "send", attempt: -shunned, node: shunned, request: probeOf(call, request) });
+    for (const probed of this.#reach.dueProbes(node, call, lane, this.#now))
+      this.#effects.push({ type: "send", attempt: -probed, node: probed, request: probeOf(call, request) });
     this.#setAlarm(call, this.#attemptDeadline(call));
   }
 

@@ -2,9 +2,10 @@
  * Restricts a client to a subset of nodes, or prefers those of its zone and region: docs/operating/meshes.md.
  *
  * A node that fails a call is *shunned* until it answers a probe, so that no call waits for a zone that is
- * down.
+ * down. Calls bypass a node that the cluster has found slow, but only for one that has answered this client: the slow
+ * one may be the only one that it can reach.
  */
-import type { ClientRequest, Topology } from "../../api/transport.ts";
+import type { ClientRequest, FasterNodes, Topology } from "../../api/transport.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import { subsetOrder } from "../../core/placement/subsets.ts";
@@ -79,6 +80,10 @@ export class Reach {
   #subsets: (readonly NodeId[])[] | null = null;
   /** Each shunned node, with the time of its next probe. */
   readonly #shunned = new Map<NodeId, Millis>();
+  #faster: FasterNodes | undefined;
+  /** The nodes that have answered, and not failed since. */
+  readonly #answering = new Set<NodeId>();
+  #probeFasterAt: Millis = 0;
 
   constructor(options: ReachOptions, random: () => number, probeInterval: Millis) {
     this.#options = options;
@@ -89,7 +94,8 @@ export class Reach {
     this.#region = options.region;
   }
 
-  follow({ nodes, sites, toldBy }: Topology): void {
+  follow({ nodes, sites, toldBy, fasterNodes }: Topology): void {
+    this.#faster = fasterNodes;
     const { mesh = "full", subsetSize = 3, zone: givenZone, region: givenRegion } = this.#options;
     const teller = toldBy === undefined ? undefined : sites?.get(toldBy);
     // A client that names its place may be far from the first node, and so learns nothing from it.
@@ -102,7 +108,8 @@ export class Reach {
     this.#nearest = new Set(inZone);
     this.#near = new Set([...inZone, ...inRegion]);
     for (const node of this.#shunned.keys()) if (!nodes.includes(node)) this.#shunned.delete(node);
-    if (mesh === "full" && this.#near.size === 0) return;
+    for (const node of this.#answering) if (!nodes.includes(node)) this.#answering.delete(node);
+    if (mesh === "full" && this.#near.size === 0 && fasterNodes === undefined) return;
     const index = (this.#index ??= Math.floor(this.#random() * INDEXES));
     if (mesh === "full") return;
     const servers = nodes.filter((node) => (sites?.get(node)?.mesh === "proxy") === (mesh === "proxy"));
@@ -124,6 +131,7 @@ export class Reach {
   }
 
   shun(node: NodeId, now: Millis): void {
+    this.#answering.delete(node);
     if (this.#shunned.has(node) || (this.#subsets === null && !this.#near.has(node))) return;
     this.#shunned.set(node, now + this.#probeInterval);
     // If all nodes are shunned, try them all again.
@@ -131,12 +139,38 @@ export class Reach {
   }
 
   onReply(node: NodeId, reply: Reply, now: Millis): void {
-    if (reply instanceof Failure && SHUNNED_FOR.includes(reply.code)) this.shun(node, now);
-    else this.#shunned.delete(node);
+    if (reply instanceof Failure && SHUNNED_FOR.includes(reply.code)) return this.shun(node, now);
+    this.#shunned.delete(node);
+    this.#answering.add(node);
   }
 
-  /** The shunned nodes that calls of this lane would prefer, each once per interval. */
-  dueProbes(lane: Lane, now: Millis): readonly NodeId[] {
+  /** The chosen node, or a faster one if it is slow. */
+  bypass(chosen: NodeId, call: Call, lane: Lane): NodeId {
+    if (this.#faster?.[chosen] === undefined) return chosen;
+    const good = this.#fasterThan(chosen, call, lane).filter(
+      (node) => node !== call.avoid && this.#answering.has(node),
+    );
+    return this.#pick(this.nearestOf(good), call, lane) ?? this.#pick(good, call, lane) ?? chosen;
+  }
+
+  #fasterThan(slow: NodeId, call: Call, lane: Lane): readonly NodeId[] {
+    return (call.subset ?? lane.copies).filter((node) => this.#faster?.[slow]?.includes(node));
+  }
+
+  /** The same node for each call, so that reads do not jump between states. */
+  #pick(nodes: readonly NodeId[], call: Call, lane: Lane): NodeId | undefined {
+    return nodes[(this.#index! + lane.group + call.failures) % nodes.length];
+  }
+
+  /** The nodes that this call would prefer to the chosen one if they answered, each once per interval. */
+  dueProbes(chosen: NodeId, call: Call, lane: Lane, now: Millis): readonly NodeId[] {
+    if (this.#faster?.[chosen] !== undefined && now >= this.#probeFasterAt) {
+      const untried = this.#fasterThan(chosen, call, lane).filter((node) => !this.#answering.has(node));
+      if (untried.length > 0) {
+        this.#probeFasterAt = now + this.#probeInterval;
+        return untried;
+      }
+    }
     if (this.#shunned.size === 0) return NONE;
     const due = (this.#subsets?.[0] ?? lane.copies).filter(
       (node) => (this.#shunned.get(node) ?? Infinity) <= now,
@@ -149,9 +183,7 @@ export class Reach {
   choose(call: Call, lane: Lane, anyReplica: boolean): NodeId | null | undefined {
     if (this.#subsets === null && !(anyReplica && this.#near.size > 0)) return undefined;
     const isGood = (node: NodeId): boolean => node !== call.avoid && !this.#shunned.has(node);
-    // The same node for each call, so that reads do not jump between states.
-    const pick = (nodes: readonly NodeId[]): NodeId | undefined =>
-      nodes[(this.#index! + lane.group + call.failures) % nodes.length];
+    const pick = (nodes: readonly NodeId[]): NodeId | undefined => this.#pick(nodes, call, lane);
     if (this.#subsets === null) return pick(this.nearestOf(lane.copies.filter(isGood)));
     // A call that got no answer may be what took its node down: it never moves on to another subset.
     if (!call.unresolved || call.settle.kind === "session") call.subset = this.subset;

@@ -233,13 +233,16 @@ export function chooseNode(
   const anyReplica =
     routes.isLeaderless(lane.group) || (!call.spec.write && call.spec.consistency !== "linearizable");
   const close = reach.choose(call, lane, anyReplica || (!call.spec.write && routes.readsLocally(lane.group)));
-  if (close !== undefined) return close;
+  // Any other node would forward the call to a slow leader.
+  const orFaster = (node: NodeId | null): NodeId | null =>
+    node === null || (!anyReplica && node === lane.leader) ? node : reach.bypass(node, call, lane);
+  if (close !== undefined) return orFaster(close);
   const preferred = anyReplica ? lane.reader : lane.leader;
-  if (isUsable(preferred)) return preferred;
+  if (isUsable(preferred)) return orFaster(preferred);
   const replicas = lane.replicas.filter(isUsable);
   const others = replicas.length > 0 ? replicas : routes.nodes.filter(isUsable);
   const candidates = others.length > 0 ? others : routes.nodes;
   const chosen = candidates[Math.floor(random * candidates.length)] ?? null;
   if (anyReplica && !call.hedged) lane.reader = chosen;
-  return chosen;
+  return orFaster(chosen);
 }

@@ -5,6 +5,7 @@
  * Reading pauses while too much is unanswered or unsent, and resumes when half of that has drained. It also
  * pauses while frames wait for the user's rate.
  */
+import type { FasterNodes } from "../../api/transport.ts";
 import type { AdminResult } from "../../api/admin.ts";
 import type { FrameStreamOwner } from "../../api/socket/frame-stream.ts";
 import { decodeChannelNotice } from "../../api/wire/channel-messages.ts";
@@ -107,6 +108,7 @@ export class AttachedClient implements FrameStreamOwner {
   /** The steps of all layouts when the client was last told of them unasked. */
   #toldSteps = 0;
   #movesToldAt = -Infinity;
+  #toldFaster: FasterNodes | undefined;
 
   constructor(host: AttachedHost, who: AttachedPeer, open: (owner: FrameStreamOwner) => ClientStream) {
     this.#host = host;
@@ -218,6 +220,8 @@ export class AttachedClient implements FrameStreamOwner {
         this.#watches.close(message.number);
         break;
     }
+    if (this.#host.node.fasterNodes !== this.#toldFaster && this.#firstTopology !== "waiting")
+      this.#tellTopology();
     this.#settle();
   }
 
@@ -341,6 +345,7 @@ export class AttachedClient implements FrameStreamOwner {
    */
   #tellTopology(isCurrent = false): void {
     const { node } = this.#host;
+    this.#toldFaster = node.fasterNodes;
     node.whenReady(() => {
       const access = this.#who.access();
       if (access === null) {

@@ -18,6 +18,7 @@ export function topologyOf(node: KvorumNode, access: Access, isCurrent = false):
     ...(cluster !== null && { cluster: clusterTag(cluster) }),
     catalog: catalogStateOf(node, catalogVersion, isCurrent),
     clusterVersion: node.clusterVersion,
+    fasterNodes: node.fasterNodes,
     ...(node.takesTraces === true && { takesTraces: true }),
     nodes: nodes.map(({ id, name, resp, ...rest }) => ({ id, name, resp, ...siteOf(rest) })),
     keyspaces: node

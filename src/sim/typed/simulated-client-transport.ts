@@ -9,6 +9,7 @@ import {
   type ChannelLinkListener,
   type ClientRequest,
   type ClientTransport,
+  type FasterNodes,
   type ReplyListener,
   toForwarded,
   type TransportListener,
@@ -56,6 +57,7 @@ interface Connection {
   state: "opening" | "open" | "closed";
   /** The process at the other end. */
   clock: SimulatedClock | null;
+  toldFaster?: FasterNodes | undefined;
   readonly pending: Set<Pending>;
   /** Ends each of its watches, and of its links. */
   readonly watches: Set<WatchListener["onEnd"]>;
@@ -106,6 +108,11 @@ export class SimulatedClientTransport implements ClientTransport {
   cutOff(): void {
     this.#isCutOff = true;
     for (const connection of this.#connections.values()) this.#break(connection);
+  }
+
+  /** Lets no new connection to this host open, as a firewall would. */
+  block(host: string): void {
+    this.#unreachableUntil.set(host, Infinity);
   }
 
   reconnect(): void {
@@ -236,7 +243,11 @@ export class SimulatedClientTransport implements ClientTransport {
       ask(() => session.close(false));
     };
     const send = (request: Uint8Array): void => {
-      if (open && connection.state !== "closed") ask(() => session.onRequest(request));
+      if (open && connection.state !== "closed")
+        ask(() => {
+          session.onRequest(request);
+          this.#tellVerdict(connection, node);
+        });
     };
     connection.watches.add(end);
     ask(() => tell(() => listener.onOpen({ send, close })));
@@ -266,20 +277,33 @@ export class SimulatedClientTransport implements ClientTransport {
       if (node === null || node === undefined || clock === null || clock === undefined) return;
       if (!this.#isReachable(name)) return;
       const tell = (refusal: Failure | null): void => {
-        if (!node.ready || refusal !== null) return;
-        const { id: self, nodes, catalogVersion } = node.status();
-        const keyspaces = node.keyspaces();
-        const { clusterVersion } = node;
-        const catalog = catalogStateOf(node, catalogVersion, isCurrent);
-        this.#later(this.#delay(name), () => {
-          if (this.#closed) return;
-          this.#asking = false;
-          for (const { id, name } of nodes) this.#names.set(id, name);
-          this.#listener!.onTopology(topologyFrom({ self, nodes, keyspaces, clusterVersion, catalog }));
-        });
+        if (refusal === null) this.#tellTopology(name, node, isCurrent);
       };
       clock.deliver(() => (isCurrent ? node.catalog.catchUp(tell) : tell(null)));
     });
+  }
+
+  #tellTopology(name: string, node: Node, isCurrent: boolean): void {
+    if (!node.ready) return;
+    const { id: self, nodes, catalogVersion } = node.status();
+    const keyspaces = node.keyspaces();
+    const { clusterVersion, fasterNodes } = node;
+    const catalog = catalogStateOf(node, catalogVersion, isCurrent);
+    this.#later(this.#delay(name), () => {
+      if (this.#closed) return;
+      this.#asking = false;
+      for (const { id, name } of nodes) this.#names.set(id, name);
+      this.#listener!.onTopology(
+        topologyFrom({ self, nodes, keyspaces, clusterVersion, catalog, fasterNodes }),
+      );
+    });
+  }
+
+  /** As `AttachedClient` does at each message. */
+  #tellVerdict(connection: Connection, node: Node): void {
+    if (connection.state === "closed" || connection.toldFaster === node.fasterNodes) return;
+    connection.toldFaster = node.fasterNodes;
+    this.#tellTopology(connection.name, node, false);
   }
 
   // Connections
@@ -383,13 +407,14 @@ export class SimulatedClientTransport implements ClientTransport {
     const { node, clock } = this.#hostOf(connection.name) ?? {};
     if (!node || !clock || clock !== connection.clock) return;
     pending.atNode++;
-    clock.deliver(() =>
+    clock.deliver(() => {
+      this.#tellVerdict(connection, node);
       submitTo(node, pending.request, (reply, leader, seen) => {
         if (clock.killed) return;
         pending.atNode--;
         this.#answer(connection, pending, reply, leader, seen);
-      }),
-    );
+      });
+    });
   }
 
   /** A definite error is told only when it holds for every copy of the request. */

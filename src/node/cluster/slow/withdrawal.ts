@@ -3,9 +3,11 @@
  * over, and is left out of views. If its disk is over a limit, it also forwards requests as if it had no replica. None
  * of this needs a write to its disk.
  */
+import type { FasterNodes } from "../../../api/transport.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { majorityOf } from "../../../core/replication/in-sync.ts";
 import { quorumsOf } from "../../../core/replication/quorum-sets.ts";
+import { SINCE } from "../../../core/versions.ts";
 import { servingHolders } from "../../catalog/quorums.ts";
 import type { CatalogGroup } from "../../catalog/state.ts";
 import type { NodeContext } from "../../context.ts";
@@ -20,6 +22,8 @@ const isMoving = ({ replicas, settled, view }: CatalogGroup): boolean =>
   view?.replicas !== replicas.length || settled.some((node) => !replicas.includes(node));
 
 export class Withdrawal {
+  /** As `KvorumNode.fasterNodes`. */
+  fasterNodes: FasterNodes | undefined;
   readonly #node: NodeContext;
   readonly #slow: SlowNodes;
   readonly #onChange: () => void;
@@ -74,6 +78,9 @@ export class Withdrawal {
       this.#slow.of(id).faster.length > 0 ? id : [],
     );
     this.#yielding = yielding;
+    const faster = Object.fromEntries(yielding.map((node) => [node, this.#slow.of(node).faster]));
+    const isNews = JSON.stringify(faster) !== JSON.stringify(this.fasterNodes ?? {});
+    if (isNews && table().clusterVersion >= SINCE.slowNodes) this.fasterNodes = faster;
     if (yielding.includes(self) || before.includes(self)) this.#reconcileReplicas();
     const returned = before.filter((node) => !yielding.includes(node));
     for (const node of returned)

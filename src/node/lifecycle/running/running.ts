@@ -86,6 +86,7 @@ export class Running {
   readonly space: Space;
   readonly copies: Copies;
   readonly slow: SlowNodes;
+  readonly withdrawal: Withdrawal;
   readonly quarantine: Quarantine;
   readonly backups: BackupProgress;
   readonly external: ExternalEngine;
@@ -100,7 +101,6 @@ export class Running {
   readonly #host: RunningHost;
   readonly #loop: TurnLoop;
   readonly #views: ViewManager;
-  readonly #withdrawal: Withdrawal;
   readonly #recovery: Recovery;
   readonly #ranges: RangeKeeper;
   readonly #handovers: HandoverKeeper;
@@ -213,13 +213,13 @@ export class Running {
       }) ?? NO_ENGINE;
     this.slow = new SlowNodes(node, storage, {
       isBackedUp: () => persister.isStalled || state.overloaded,
-      onTick: () => loop.turn(() => this.#withdrawal.reconcile()),
+      onTick: () => loop.turn(() => this.withdrawal.reconcile()),
     });
-    this.#withdrawal = new Withdrawal(node, this.slow, () => this.#views.renewNow());
+    this.withdrawal = new Withdrawal(node, this.slow, () => this.#views.renewNow());
     this.#views = openViews(node, {
       isSlow: () => this.slow.disk !== null,
       ownDelay: () => this.slow.delay,
-      givesWay: (id, group) => this.#withdrawal.givesWay(id, group),
+      givesWay: (id, group) => this.withdrawal.givesWay(id, group),
     });
     this.#compaction = new LogCompaction(this.storage, this.replicas);
     this.router = new Router(node, {
@@ -290,8 +290,8 @@ export class Running {
       quarantineGuard: (group) => this.quarantine.quarantineGuard(group),
       hasRoomFor: (group, nodes) => this.copies.hasRoomFor(group, nodes),
       isSlow: (node) => this.slow.isSlow(node),
-      givesWay: (node, group) => this.#withdrawal.givesWay(node, group),
-      isAbsent: (node, group) => this.#withdrawal.isAbsent(node, group),
+      givesWay: (node, group) => this.withdrawal.givesWay(node, group),
+      isAbsent: (node, group) => this.withdrawal.isAbsent(node, group),
       leaseUntil: (group) => this.#views.leaseUntil(group, this.#host.clusterClock.suspensions.resumedAt()),
       readViews: (done) =>
         // Replicas get the views of a new catalog in a deferred task, which this one follows.

@@ -6,7 +6,7 @@
  *           check              welcome
  *   idle ─────────▶ opening ───────────▶ open
  *    ▲                 │                   │
- *    └─────────────────┴───────────────────┘ ended; the node is silent or cut off
+ *    └─────────────────┴───────────────────┘ ended; the node is silent, cut off or slow
  * ```
  */
 import { serversKeyOf } from "../../../api/objects/served.ts";
@@ -25,6 +25,8 @@ import { type ErrorCode, KvorumError, mayPass } from "../../../core/errors.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
+import { uniqueId } from "../unique-id.ts";
+import { probeRelay } from "./relay-probe.ts";
 
 export const HEARTBEAT_MS = 250;
 /** How long a node may be silent, besides some round trips. */
@@ -32,6 +34,7 @@ const NODE_TIMEOUT_MS = 700;
 const MAX_NODE_TIMEOUT_MS = 10_000;
 const BACKOFF: Backoff = { base: 10, cap: 500 };
 const REFUSED_MS = 1_000;
+const PROBE_MS = 1_000;
 /** A smaller step of the wall clock does not count as a suspension. */
 const MIN_SUSPENSION_MS = 1_000;
 
@@ -59,8 +62,15 @@ export class RelayLink {
   /** The nodes that have failed since one last served. */
   readonly #avoid = new Set<NodeId>();
   #phase: "idle" | "opening" | "open" = "idle";
+  #node: NodeId | null = null;
   #link: ChannelLink | null = null;
   #generation = 0;
+  /** The slow node that the link has left, and will return to. */
+  #left: NodeId | null = null;
+  /** The nodes that were probed in vain since the link opened. */
+  readonly #probed = new Set<NodeId>();
+  #probedAt: Millis = -Infinity;
+  #cancelProbe: (() => void) | null = null;
   #address: string | null = null;
   #retry: TimerHandle | null = null;
   #failures = 0;
@@ -124,6 +134,7 @@ export class RelayLink {
     // A pause of this process says nothing about the node.
     const passed = Math.min(HEARTBEAT_MS, now - this.#checkedAt);
     this.#checkedAt = now;
+    if (this.#phase !== "idle") this.#followVerdict(this.#node!, now);
     if (this.#phase === "idle") {
       if (this.#retry === null) this.#open();
     } else if (this.#silence === null) {
@@ -148,13 +159,40 @@ export class RelayLink {
     this.#link?.close();
     this.#link = null;
     this.#retry?.cancel();
+    this.#cancelProbe?.();
+    this.#probed.clear();
   }
 
-  #open(): void {
-    const node = this.#choose();
+  /** Leaves a node that gives way, or returns to one that no longer does. */
+  #followVerdict(node: NodeId, now: Millis): void {
+    const { topology, nodes, transport } = this.#driver;
+    const verdict = topology?.fasterNodes;
+    const faster = verdict?.[node];
+    const left = this.#left;
+    const wanted = faster ?? (left !== null && verdict?.[left] === undefined ? [left] : null);
+    if (wanted === null || now - this.#probedAt < PROBE_MS) return;
+    // One try is enough for a return, since the present node serves well.
+    if (faster === undefined) this.#left = null;
+    const next = this.#choose(
+      nodes.filter((each) => each !== node && wanted.includes(each)),
+      this.#probed,
+    );
+    if (next === undefined) return;
+    this.#probed.add(next);
+    this.#probedAt = now;
+    this.#cancelProbe?.();
+    this.#cancelProbe = probeRelay(transport, next, this.#keyspace, uniqueId(this.#driver), () => {
+      if (faster !== undefined) this.#left ??= node;
+      this.close();
+      this.#open(next);
+    });
+  }
+
+  #open(node = this.#choose(this.#driver.nodes, this.#avoid)): void {
     if (node === undefined) return this.#lose("unreachable", "");
     const generation = this.#generation;
     this.#avoid.add(node);
+    this.#node = node;
     this.#phase = "opening";
     this.#silence = 0;
     this.#driver.transport.relay!(node, {
@@ -173,10 +211,10 @@ export class RelayLink {
   }
 
   /** Callers and servers prefer the same node, so that most packets pass only one. */
-  #choose(): NodeId | undefined {
+  #choose(nodes: readonly NodeId[], avoid: Set<NodeId>): NodeId | undefined {
     const driver = this.#driver;
-    if (driver.nodes.every((node) => this.#avoid.has(node))) this.#avoid.clear();
-    const usable = driver.nodes.filter((node) => !this.#avoid.has(node));
+    if (nodes.every((node) => avoid.has(node))) avoid.clear();
+    const usable = nodes.filter((node) => !avoid.has(node));
     const near = driver.nearestOf(usable);
     const choices = near.length > 0 ? near : usable;
     const group = driver.groupOfKey(serversKeyOf(this.#keyspace));
