@@ -302,6 +302,19 @@ test("the first topology waits for a current catalog, but precedes the replies t
   expect(client.received.map(({ type }) => type)).toEqual(["topology", "reply"]);
 });
 
+test("a client is told once that a node gives way, and once that it has returned", async () => {
+  const client = await attach();
+  const verdicts = [{ 1: [2, 3] }, {}];
+  let id = 0;
+  for (const fasterNodes of [undefined, verdicts[0], verdicts[0], verdicts[1], verdicts[1]]) {
+    Object.assign(node, { fasterNodes });
+    client.command(++id, node.groupOf("k"), "get", "k");
+    await client.until(() => client.received.filter(({ type }) => type === "reply").length === id);
+  }
+  const told = client.received.filter((message) => message.type === "topology");
+  expect(told.map(({ topology }) => topology.fasterNodes)).toEqual(verdicts);
+});
+
 test("a throttled client gets a heartbeat every second, which does not count against its rate", () => {
   vi.useFakeTimers();
   const throttle = new Throttle();
