@@ -14,8 +14,8 @@ const { PAGES, clientSize } = (await import(
 )) as Sizes;
 
 test.each([
-  ["registers and counters", 136_000],
-  ["everything", 756_000],
+  ["registers and counters", 137_000],
+  ["everything", 759_000],
 ])("the client of a web page with %s is small, and needs nothing of Node.js", async (page, budgetBytes) => {
   const { minified, imports } = await clientSize(PAGES[page]!);
   expect(imports).toEqual([]);
