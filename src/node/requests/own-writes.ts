@@ -64,7 +64,7 @@ export class OwnWrites {
   }
 
   /** The other holder to ask, a nearby one if possible. Null if none is known to serve. */
-  holderFor(request: Request): NodeId | null {
+  holderFor(request: Request, givesWay: (node: NodeId) => boolean): NodeId | null {
     const { self, transport, clock } = this.#node;
     const table = this.#node.table();
     const { home, avoidedUntil } = this.#sessionOf(request.group);
@@ -73,7 +73,8 @@ export class OwnWrites {
       !avoidedUntil.has(node) || avoidedUntil.get(node)! <= clock.now();
     const serving = servingHolders(table.group(request.group)!).filter(isOther);
     const nearby = table.nearby(self, request).filter((node) => isOther(node) && isWelcome(node));
-    const holders = nearby.length > 0 ? nearby : serving.filter(isWelcome);
+    const welcome = nearby.length > 0 ? nearby : serving.filter(isWelcome);
+    const holders = welcome.every(givesWay) ? welcome : welcome.filter((node) => !givesWay(node));
     if (home !== null && holders.includes(home)) return home;
     if (holders.length > 0) return holders[(self + request.group) % holders.length]!;
     return serving.sort((a, b) => avoidedUntil.get(a)! - avoidedUntil.get(b)!)[0] ?? null;

@@ -3,6 +3,7 @@
  * each **definite** failure that another leader may not share, until the deadline. Reads, writes in an
  * envelope and numbered writes are also retried after an unknown outcome.
  */
+import { getOrInsert } from "../../core/algorithms/maps.ts";
 import { replyBytes } from "../../core/encoding/reply-codec.ts";
 import { ERRORS, type ErrorCode, mayPass } from "../../core/errors.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
@@ -14,6 +15,7 @@ import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import { SINCE } from "../../core/versions.ts";
 import { type Operation, opensSession, withSerial } from "../../data/engine/state/batch.ts";
 import { refusalOf } from "../../data/merging/index.ts";
+import { soleKeyOf } from "../../data/shard/per-key/refusals.ts";
 import { deleteWhere, type Gone } from "../../core/gone.ts";
 import { servingHolders } from "../catalog/quorums.ts";
 import { whyRestoreRefuses } from "../catalog/restoring.ts";
@@ -49,6 +51,8 @@ export interface RouterParts {
   readonly short: Pick<ShortShards, "of">;
   readonly external: ExternalEngine;
   readonly deadlines: Pick<Deadlines, "watch" | "answered" | "failed">;
+  /** Whether the node is slow, and gives way to faster ones. */
+  readonly givesWay: (node: NodeId) => boolean;
   /** Continues another node's trace, if tracing is enabled here. */
   trace(request: Request, traceparent: string): void;
 }
@@ -65,8 +69,10 @@ interface Forward {
   readonly lane: Lane | null;
 }
 
-/** This node's writes for one group that are on their way to one other node. */
+/** This node's writes for one group, or one `paxos` key, that are on their way to one other node. */
 interface Lane {
+  /** Null: the lane is for a whole group. */
+  readonly key: string | null;
   readonly peer: NodeId;
   open: number;
   /** When later writes began to wait because the group's leader changed. */
@@ -94,6 +100,9 @@ const ON_TRIAL = "The quarantine delayed the request until the deadline (kvorum 
  * without waiting out a dead one.
  */
 const EARLIER_WRITES_TIMEOUT_MS = 250;
+
+/** A forwarded write travels to its proposer, which then needs two phases. */
+const PAXOS_ROUND_TRIPS = 3;
 
 /** Errors by which a holder of a merging shard shows that another one should be asked. */
 const CANNOT_SERVE: ReadonlySet<ErrorCode> = new Set([
@@ -127,6 +136,9 @@ export class Router {
   readonly #parkedWrites = new Set<GroupId>();
   #retryTimer = false;
   readonly #lanes = new Map<GroupId, Lane>();
+  readonly #keyLanes = new Map<string, Lane>();
+  /** Since when each node has had `paxos` writes from this one, and answered none. */
+  readonly #awaitedSince = new Map<NodeId, Millis>();
   /** A lane for which writes have waited is empty now. */
   #laneCleared = false;
   /** Requests sent to another node since the start, each attempt counted. */
@@ -331,11 +343,12 @@ export class Router {
 
   #sendToHolder(request: Request): void {
     const { group, write, forwarded } = request;
-    const home = forwarded || request.behind ? null : this.#ownWrites.holderFor(request);
+    const home =
+      forwarded || request.behind ? null : this.#ownWrites.holderFor(request, this.#parts.givesWay);
     const other = forwarded ? null : (home ?? this.#otherHolder(group));
     if (other !== null) {
       if (this.#followsOwnWrites(request, other, false))
-        this.#forward(request, other, write ? this.#laneTo(other, group) : null);
+        this.#forward(request, other, write ? this.#laneTo(other, request) : null);
       return;
     }
     if (request.elsewhere) {
@@ -378,7 +391,15 @@ export class Router {
     const isOther = (node: NodeId): boolean => node !== this.#node.self && this.#node.transport.isUp(node);
     const serving = servingHolders(shard).filter(isOther);
     const others = serving.length > 0 ? serving : shard.replicas.filter(isOther);
-    return others.length === 0 ? null : others[turn % others.length]!;
+    const prompt = others.filter((node) => !this.#isLate(node));
+    return prompt[turn % prompt.length] ?? others[turn % others.length] ?? null;
+  }
+
+  /** Whether the node should be passed over where any replica will do. */
+  #isLate(node: NodeId): boolean {
+    const waited = this.#node.clock.now() - (this.#awaitedSince.get(node) ?? Infinity);
+    const limit = EARLIER_WRITES_TIMEOUT_MS + PAXOS_ROUND_TRIPS * this.#node.roundTrips.farthest;
+    return waited > limit || this.#parts.givesWay(node);
   }
 
   #sendToLeader(request: Request, replica: Replica | undefined): void {
@@ -400,7 +421,7 @@ export class Router {
     if (target === null) this.#park(request);
     else if (!request.write) this.#forward(request, target);
     else if (!this.#waitsForEarlier(request, target))
-      this.#forward(request, target, this.#laneTo(target, request.group));
+      this.#forward(request, target, this.#laneTo(target, request));
   }
 
   /**
@@ -408,29 +429,44 @@ export class Router {
    * one. Parks the request until they are answered.
    */
   #waitsForEarlier(request: Request, to: NodeId, group = request.group): boolean {
-    const lane = this.#lanes.get(group);
+    const lane = this.#lanes.get(group) ?? this.#keyLaneOf(request);
     if (lane === undefined || lane.peer === to || lane.open === 0 || request.forwarded) return false;
     const now = this.#node.clock.now();
     lane.blockedAt ??= now;
     const isOverdue =
       now - lane.blockedAt > EARLIER_WRITES_TIMEOUT_MS + this.#node.roundTrips.to([lane.peer]);
     // Unlike a former leader, a former proposer can still decide the writes that it has.
-    if (isOverdue && !this.#node.table().isPerKey(group)) return false;
+    if (isOverdue && lane.key === null) return false;
     this.#park(request);
     return true;
   }
 
-  #laneTo(peer: NodeId, group: GroupId): Lane {
+  #keyLaneOf(request: Request): Lane | undefined {
+    if (this.#keyLanes.size === 0 || !this.#node.table().isPerKey(request.group)) return undefined;
+    return this.#keyLanes.get(laneKeyOf(request));
+  }
+
+  #laneTo(peer: NodeId, request: Request): Lane {
+    const { group } = request;
+    if (this.#node.table().isPerKey(group)) {
+      const key = laneKeyOf(request);
+      getOrInsert(this.#awaitedSince, peer, () => this.#node.clock.now());
+      return getOrInsert(this.#keyLanes, key, () => ({ key, peer, open: 0, blockedAt: null }));
+    }
     let lane = this.#lanes.get(group);
     if (lane === undefined || lane.peer !== peer) {
-      lane = { peer, open: 0, blockedAt: null };
+      lane = { key: null, peer, open: 0, blockedAt: null };
       this.#lanes.set(group, lane);
     }
     return lane;
   }
 
   #leaveLane({ lane }: Forward): void {
-    if (lane === null || --lane.open > 0 || lane.blockedAt === null) return;
+    if (lane === null) return;
+    if (lane.key !== null) this.#awaitedSince.delete(lane.peer);
+    if (--lane.open > 0) return;
+    if (lane.key !== null) this.#keyLanes.delete(lane.key);
+    if (lane.blockedAt === null) return;
     lane.blockedAt = null;
     this.#laneCleared = true;
   }
@@ -441,15 +477,29 @@ export class Router {
     this.retryParked();
   }
 
-  #target({ group, keepsOrder, retries }: Request, replica: Replica | undefined): NodeId | null {
+  #target(request: Request, replica: Replica | undefined): NodeId | null {
+    const { group, keepsOrder, retries, write } = request;
     const { self } = this.#node;
+    // A write follows the open ones of its key. If it were parked, the writes of all other keys would wait too.
+    const lane = write && retries === 0 ? this.#keyLaneOf(request) : undefined;
+    if (lane !== undefined) return lane.peer;
+    const isPerKey = this.#node.table().isPerKey(group);
     const known = replica?.leader ?? this.#hints.get(group) ?? null;
-    if (known !== null && known !== self && this.#node.transport.isUp(known)) return known;
+    if (
+      known !== null &&
+      known !== self &&
+      this.#node.transport.isUp(known) &&
+      !(isPerKey && this.#isLate(known))
+    )
+      return known;
     // A voter will hear of the next leader. A reader may not have been contacted yet.
     const lacksVote = replica?.kind === "ordered" && (replica.isReader || isJoiningOrLeaving(replica));
     if (replica?.failure === null && !lacksVote && this.#parts.space.canLog) return null;
     // Reads that took different ways would overtake each other, and have to be repeated.
-    return this.#otherHolder(group, keepsOrder ? self + group + retries : this.forwardedTotal);
+    return this.#otherHolder(
+      group,
+      keepsOrder || (isPerKey && write) ? self + group + retries : this.forwardedTotal,
+    );
   }
 
   #forward(request: Request, peer: NodeId, lane: Lane | null = null): void {
@@ -695,6 +745,12 @@ export class Router {
     this.#numbered.sweep();
     this.#ownWrites.sweep();
   }
+}
+
+/** The commands without a key share a lane. */
+function laneKeyOf({ group, operation }: Request): string {
+  const key = soleKeyOf(operation);
+  return typeof key === "string" ? `${group} ${key}` : `${group}`;
 }
 
 function isRetried({ write, operation, isNumbered, doubtful }: Request, error: ErrorCode): boolean {

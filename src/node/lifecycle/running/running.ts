@@ -229,6 +229,7 @@ export class Running {
       short: this.#views.short,
       external: this.external,
       deadlines: requests.deadlines,
+      givesWay: (peer) => this.slow.of(peer).faster.length > 0,
       trace: (request, traceparent) => requests.trace(request, traceparent),
     });
     this.coordinator = new Coordinator(requests.shards, self, node.epoch, () => roundTrips.farthest, table);

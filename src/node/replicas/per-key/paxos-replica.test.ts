@@ -222,6 +222,23 @@ test("writes at a new replica wait for those that its node has forwarded to a sl
   for (const writes of asked) expect(story.answers(writes)).toEqual(upTo(100));
 });
 
+test.each([0, 1, 2])("a node without a replica writes other keys while replica %i is silent", (at) => {
+  const story = new PaxosStory(4);
+  const holders = story.cluster.hosts.filter(({ name }) =>
+    story.statusOf(name).replicas.some(({ keyspace }) => keyspace === "p"),
+  );
+  const { name } = story.othersThan(...holders)[0]!;
+  story.do(name, "incr p:a");
+  holders[at]!.clock!.pause();
+  const first = story.ask(name, "incr p:a");
+  story.pass(300);
+  const [second, other] = [story.ask(name, "incr p:a"), story.ask(name, "incr p:b")];
+  story.pass(300);
+  expect(other.answer).toBe(1);
+  holders[at]!.clock!.resume();
+  expect(story.answers([first, second])).toEqual([2, 3]);
+});
+
 test("a shard is scanned and counted over several pages", () => {
   const story = new PaxosStory();
   story.onShard("n1", ".session-open");
