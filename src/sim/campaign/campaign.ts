@@ -19,7 +19,8 @@ export function optionsOfSeed(seed: number, chosen: Chosen): SimulationOptions {
   const random = new SimulatedRandom(seed).fork("campaign");
   const drawn = {
     workload: random.pick(workloadsFor(chosen.replication ?? "raft")),
-    mix: random.pick(MIX_NAMES),
+    // One more mix to draw from would change what every known seed means.
+    mix: random.pick(MIX_NAMES.filter((name) => name !== "slow-node")),
     nodes: random.pick([3, 3, 3, 4, 5]),
     clients: random.integer(2, 8),
     duration: random.pick([5000, 10_000, 20_000]),

@@ -193,6 +193,15 @@ export const MIXES = {
     maxStall: 15_000,
     world: { requestTimeout: 5000 },
   },
+  "slow-node": {
+    meaning:
+      "one disk or process is slow by any degree, and after 6 s writers at other nodes keep their pace",
+    faults: faultsOf("slow-node"),
+    interval: 500,
+    knobs: false,
+    duration: 18_000,
+    slowdown: 8,
+  },
 } as const satisfies Record<string, Mix>;
 
 export type MixName = keyof typeof MIXES;

@@ -47,6 +47,7 @@ const MIN_SNAPSHOT_AGE_MS = 2000;
  */
 export class Nemesis {
   readonly done: StrikeReport[] = [];
+  onSlowNode: ((host: SimulatedHost) => void) | null = null;
   readonly #cluster: SimulatedCluster;
   readonly #schedule: readonly (Strike & { readonly number: number })[];
   readonly #random: SimulatedRandom;
@@ -59,6 +60,7 @@ export class Nemesis {
   #outages = 0;
   #slowDisks = 0;
   #isStarved = false;
+  #hadSlowNode = false;
   #isRegionLost = false;
   #lostDisks = 0;
   #lastDiskLoss = Number.NEGATIVE_INFINITY;
@@ -159,8 +161,8 @@ export class Nemesis {
     const { hosts, scheduler } = this.#cluster;
     const host = hosts[Math.floor(strike.target * hosts.length)]!;
     const random = this.#random.fork(strike.number);
-    const note = (where: string): void => {
-      const text = `${describeStrike(strike)}${where === "" ? "" : `, ${where}`}`;
+    const note = (where: string, detail = ""): void => {
+      const text = `${describeStrike(strike)}${where === "" ? "" : `, ${where}`}${detail}`;
       this.done.push({ number: strike.number, time: scheduler.now(), text, where });
       scheduler.trace(text);
       this.#cluster.timeline.note({ time: scheduler.now(), host: null, text });
@@ -310,6 +312,22 @@ export class Nemesis {
         note(host.name);
         this.#slowDown(host, strike);
         return;
+      case "slow-disk":
+      case "slow-process":
+        if (!mayFail || this.#hadSlowNode) return;
+        this.#hadSlowNode = true;
+        if (fault === "slow-disk") {
+          const delay = 2 * 15_000 ** amount;
+          note(host.name, `, ${Math.round(delay)} ms an operation`);
+          this.#slowDown(host, { ...strike, amount: delay });
+        } else {
+          const period = 10 * 300 ** random.next();
+          note(host.name, `, every ${Math.round(period)} ms`);
+          this.#failFor(host, lasts, () => this.#restart(host));
+          this.#stallRepeatedly(host, period, amount);
+        }
+        this.onSlowNode?.(host);
+        return;
       case "all-disks-slow":
         if (this.#faulty.size > 0) return;
         note("");
@@ -449,6 +467,15 @@ export class Nemesis {
       default:
         unreachable(fault);
     }
+  }
+
+  #stallRepeatedly(host: SimulatedHost, period: Millis, share: number): void {
+    if (!this.#faulty.has(host)) return;
+    const { scheduler } = this.#cluster;
+    const { clock } = host;
+    clock?.pause();
+    scheduler.after(share * period, () => clock?.resume());
+    scheduler.after(period, () => this.#stallRepeatedly(host, period, share));
   }
 
   #slowDown(host: SimulatedHost, { fault, amount, lasts }: Strike): void {

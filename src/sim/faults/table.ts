@@ -26,6 +26,7 @@ export type FaultArea =
   | "lasting-outage"
   | "lasting-disk"
   | "starvation"
+  | "slow-node"
   | "region";
 
 interface FaultRow {
@@ -285,6 +286,19 @@ export const FAULTS = {
     meaning: "all processes get a turn only now and then, for long: timers fire late, and messages wait",
     lasts: { from: 30_000, to: 60_000 },
     amount: { from: 10, to: 250, unit: "milliseconds between turns" },
+  },
+  // One slow node of any degree, once in a history
+  "slow-disk": {
+    area: "slow-node",
+    meaning: "every operation of one disk is slow, by any degree",
+    lasts: LASTING,
+    amount: { from: 0, to: 1, unit: "on a logarithmic scale from 2 ms to 30 s" },
+  },
+  "slow-process": {
+    area: "slow-node",
+    meaning: "one process stands still for a share of each period, which is from 10 ms to 3 s long",
+    lasts: LASTING,
+    amount: { from: 0.01, to: 0.99, unit: "of its time" },
   },
   // More than a cluster survives
   outage: {

@@ -15,9 +15,12 @@ import type { Outcome } from "../actors/carry-out.ts";
 import type { Verdict } from "../checkers/verdict.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
+import type { SimulatedHost } from "../simulated-host.ts";
 import type { PlannedOperation } from "../workloads/workload.ts";
 import { DurabilityChecker, type PendingWrite } from "./durability.ts";
 import { GroundTruth } from "./ground-truth.ts";
+import { watchPace } from "./pace.ts";
+import { shardProbes } from "./probes.ts";
 import { ServiceChecker } from "./service.ts";
 import { shardSpecOf } from "./shard-spec.ts";
 
@@ -56,6 +59,7 @@ export class Oracle {
   readonly #truth: GroundTruth;
   readonly #durability: DurabilityChecker;
   readonly #service: ServiceChecker | null;
+  #paces: readonly (() => Verdict)[] = [];
   #isStopped = false;
 
   /** Starts the oracle. Returns null if no node knows the keyspace. */
@@ -88,7 +92,24 @@ export class Oracle {
       ? new ServiceChecker(cluster, this.#truth, node, table.catalog, options.ack)
       : null;
     cluster.onDurable = (host, bytes) => this.#durability.onDurable(host, bytes);
+    const canSpareOne = (shard.choice.quorum?.w ?? 1) < shard.replicas.length;
+    if (options.hasFixedLayout && options.startsCalm && canSpareOne)
+      nemesis.onSlowNode = (slow) => this.#watchPaces(slow, options);
     this.#tick();
+  }
+
+  /** Each shard gets a writer, for as long as the slow node is the only fault. */
+  #watchPaces(slow: SimulatedHost, { keyspace, ack }: OracleOptions): void {
+    const { hosts, scheduler } = this.#cluster;
+    const isSlow = (): boolean => this.#nemesis.done.length === 1 && this.#nemesis.isFaulty(slow);
+    if (!isSlow()) return;
+    const random = this.#cluster.random.fork("paces");
+    const healthy = hosts.filter((host) => host !== slow);
+    const spec = this.#node.running!.context.table().keyspace(keyspace)!;
+    this.#paces = spec.groups
+      .flatMap((group) => shardProbes(this.#cluster, this.#node, spec, group, ack))
+      .filter(({ access }) => access === "write")
+      .map((probe) => watchPace(scheduler, probe, random.pick(healthy), isSlow));
   }
 
   /** The faults are over: no more probes. Acknowledgements are still judged. */
@@ -125,7 +146,11 @@ export class Oracle {
   }
 
   verdicts(): readonly Verdict[] {
-    return [this.#durability.verdict(), ...(this.#service?.refusals() ?? [])];
+    return [
+      this.#durability.verdict(),
+      ...(this.#service?.refusals() ?? []),
+      ...this.#paces.map((verdict) => verdict()),
+    ];
   }
 
   get counts(): OracleCounts {

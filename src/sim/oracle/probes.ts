@@ -13,7 +13,7 @@ import { deleteCommand, getCommand, setCommand } from "../workloads/workload.ts"
 
 /** Longer than a group takes to quiesce, so that faults also hit quiesced groups. */
 const QUIET_MS = 2500;
-const ROUND_MS = 1000;
+export const ROUND_MS = 1000;
 
 /** One probe request. Calls back only if it was served. */
 type Attempt = (node: Node, served: () => void) => void;

@@ -8,6 +8,7 @@ const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^following:/, "the moments of a backup"],
   [/disks that are promised/, "the disks of an acknowledged write"],
   [/though its stated condition holds|though others could relay/, "service while faults last"],
+  [/one slow node holds up/, "service while faults last"],
   [/health does not say so|health denies it|says that it is ready/, "truthful health"],
   [/^violated: not strictly serializable/, "strict serializability"],
   [/^violated: not conserved/, "conservation"],

@@ -517,6 +517,14 @@ export const SCENARIOS = {
     duration: 16_000,
     faults: ["disk-hangs"],
   },
+  "slow-node": {
+    ...LASTING,
+    meaning: "a chain, and one node that is slow by any degree",
+    replication: "chain",
+    shards: 1,
+    duration: 17_000,
+    faults: ["slow-disk", "slow-process"],
+  },
   "lasting-isolation": {
     ...LASTING,
     meaning: "paxos on five nodes, two of which stay cut off",

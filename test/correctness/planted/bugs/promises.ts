@@ -27,6 +27,14 @@ export const PROMISE_BUGS: readonly PlantedBug[] = [
     scenarios: ["hung-disk"],
   },
   {
+    name: "only-very-slow-nodes-give-way",
+    breaks: "A node that is slow, but within the limits for disks, keeps holding up its shards.",
+    file: "cluster/slow/verdict.ts",
+    find: `slowness < NOTICEABLE`,
+    replace: `slowness < 1`,
+    scenarios: ["slow-node"],
+  },
+  {
     name: "nobody-relays",
     breaks: "Requests fail at a node that cannot reach their leader, though a third node reaches both.",
     file: "mesh/bridges.ts",
