@@ -4,17 +4,21 @@
  *
  *   node bench/failover.mjs [kills=5] [secondsBetween=12] [--replication raft,paxos,…] [--signal SIGTERM] [--shards 3]
  *     [--pause 50]
+ *   node bench/failover.mjs --slow [--only CPU,disk,…] [--replication raft,paxos,…]
  *
  * Each protocol gets a keyspace, and each of its shards a writer, which writes through all nodes in turn. Every
  * `secondsBetween` the node that leads most shards gets the signal, and is started again. For each shard: the longest
  * time without an acknowledged write from then on. Writers wait `--pause` ms between writes, and with 0 they
  * saturate the cores.
+ *
+ * `--slow` instead measures what one slow node costs the clients of the other two, in Kvorum and in etcd.
  */
 import { Redis } from "ioredis";
 import { hashSlot, shardOfSlot } from "../dist/core/placement/hash-slot.js";
 import { promisesOf } from "../dist/core/replication/replications.js";
 import { Cluster, sleep } from "./lib/cluster.mjs";
 import { readFlags, replicationOf } from "./lib/flags.mjs";
+import { longestPause, slowEventsTable } from "./lib/slow-events.mjs";
 import { figure, markdown, spread } from "./lib/table.mjs";
 
 /**
@@ -27,6 +31,8 @@ const flags = readFlags({
   signal: "SIGKILL",
   shards: 3,
   pause: 50,
+  slow: false,
+  only: "",
   port: 17420,
   positionals: [],
 });
@@ -104,21 +110,17 @@ async function ledShards() {
   throw new Error("a shard has no leader");
 }
 
-/**
- * Milliseconds. Answers that were on their way at the kill still come, so the first one says nothing.
- * @type {(times: number[], from: number) => number}
- */
-function longestPause(times, from) {
-  const after = times.filter((time) => time > from);
-  return Math.round(Math.max(...after.map((time, i) => time - (i === 0 ? from : after[i - 1]))));
-}
-
 /** @param {number[]} pauses */
 const describe = (pauses) => (pauses.length === 0 ? "" : spread(pauses, figure));
 
+const protocols = flags.replication.split(",").map(replicationOf);
+if (flags.slow) {
+  console.log(await slowEventsTable(protocols, flags));
+  process.exit(0);
+}
+
 const cluster = new Cluster({ nodes: 3, port: flags.port });
 await cluster.start();
-const protocols = flags.replication.split(",").map(replicationOf);
 for (const replication of protocols) {
   await cluster.createKeyspace({ name: `by-${replication}`, replication, shards: SHARDS, replicas: 3 });
 }

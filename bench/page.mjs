@@ -1,10 +1,11 @@
 /**
  * Measures the tables of docs/reference/performance.md, and writes them, the chart and the README's summary.
  *
- *   npm run bench -- [SECTION …] [--out FOLDER] [--smoke]
+ *   npm run bench -- [SECTION …] [--out FOLDER] [--keep] [--smoke]
  *
  * A section is written as soon as it is measured. If one fails, the others still run, and the exit code is 1.
  * `--out` writes copies of the files to another folder. `--smoke` needs it, since its figures mean nothing.
+ * `--keep` leaves the tables of another machine or version in place, and names the setup below each new one.
  */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -29,6 +30,7 @@ const SECTIONS = {
   objects: { command: "cold-objects.mjs", minutes: 4, smoke: SHORT, peers: ["postgres"] },
   queues: { command: "queues.mjs", minutes: 2, smoke: SHORT, peers: ["redis"] },
   failover: { command: "failover.mjs", minutes: 1, smoke: "1 2" },
+  slow: { command: "failover.mjs --slow", minutes: 4, smoke: "--only SIGTERM", peers: ["etcd"] },
   owners: { command: "objects.mjs --only failover --objects 1000 --rounds 5", minutes: 1, smoke: SHORT },
   protocols: { command: "protocols.mjs", minutes: 7, smoke: SHORT },
   regions: { command: "wide-area.mjs", minutes: 2, smoke: "--rounds 1 --seconds 1 --delay 15" },
@@ -72,7 +74,8 @@ async function measure(name) {
 /** @type {(name: string, table: string) => void} */
 function publish(name, table) {
   let page = readFileSync(join(out, PAGE), "utf8");
-  if (!page.includes(setup)) {
+  const isOtherSetup = !page.includes(setup);
+  if (isOtherSetup && !flags.keep) {
     // Figures of different machines or versions must not stand side by side.
     for (const other of Object.keys(SECTIONS)) page = withBlock(page, other, "");
     page = withBlock(
@@ -81,7 +84,11 @@ function publish(name, table) {
       `${setup}- **Disk:** syncs a small write in ${milliseconds(sync)} ms.\n`,
     );
   }
-  page = withBlock(page, name, table);
+  page = withBlock(
+    page,
+    name,
+    isOtherSetup && flags.keep ? `${table}\nThis table has its own setup:\n\n${setup}` : table,
+  );
   writeFileSync(join(out, PAGE), page);
   writeFileSync(join(out, CHART), comparisonPlot(page));
   writeFileSync(join(out, README), readmeWithFigures(page, readFileSync(join(out, README), "utf8")));
@@ -90,7 +97,7 @@ function publish(name, table) {
 ensure();
 // This module imports the build, which may not have existed until now.
 const { readFlags } = await import("./lib/flags.mjs");
-const flags = readFlags({ out: ROOT, port: undefined, positionals: [] });
+const flags = readFlags({ out: ROOT, keep: false, port: undefined, positionals: [] });
 const out = resolve(flags.out);
 const names = flags.positionals.length > 0 ? flags.positionals : Object.keys(SECTIONS);
 for (const name of names)

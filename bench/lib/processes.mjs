@@ -39,6 +39,10 @@ export class Processes {
     }
   }
 
+  get children() {
+    return this.#children;
+  }
+
   /** @param {number} i */
   #logOf(i) {
     return join(this.#directory, `output-${i}`);

@@ -144,6 +144,11 @@ export const RUNS = {
       prints: /ZPOPMIN, 10\^4 +[\d.]+ +\d/,
       needs: ["redis-server"],
     },
+    {
+      command: "failover.mjs --smoke --slow --only disk,SIGTERM --replication raft --port PORT",
+      prints: /100 ms \| \d+%[^]*stall( \| [\d,]+ ms){2}/,
+      needs: ["etcd"],
+    },
     // CI installs neither NATS nor ZooKeeper.
     {
       command: "peers.mjs --smoke --only etcd,redis --rounds 1 --seconds 0.05 --port PORT",
