@@ -116,10 +116,11 @@ async function whileWriting(store, victim, maxOpen, during) {
       due += PACE_MS;
       if (open >= maxOpen) continue;
       open++;
-      void Promise.allSettled([write()]).then(([{ status }]) => {
-        open--;
-        if (status === "fulfilled") acks[at % acks.length].push(performance.now());
-      });
+      void write()
+        .then(() => acks[at % acks.length].push(performance.now()))
+        // A failed write shows as a missing acknowledgement.
+        .catch(() => undefined)
+        .finally(() => open--);
     }
   });
   await until("the leaderships", store.lead);
