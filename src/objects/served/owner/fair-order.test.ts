@@ -1,4 +1,4 @@
-/** The order of a busy object's queue (../capacity/SPEC.md, CP7 and CP8). Capital letters are pages, and b has a long timeout. */
+/** The order of a busy object's queue (../capacity/SPEC.md, CP7 and CP8). Capital letters are pages, b has a long timeout, and m a medium one. */
 import { expect, test } from "vitest";
 import { endOfTimers, FairOrder, insertTimer } from "./fair-order.ts";
 import type { CallTask, Task } from "./tasks.ts";
@@ -10,7 +10,7 @@ const callOf = (id: string, receivedAt = 0): CallTask =>
     origin: id,
     round: 0,
     receivedAt,
-    deadline: id === "b" ? 1000 : 100,
+    deadline: { b: 1000, m: 200 }[id] ?? 100,
     request: { caller: id < "a" ? id : undefined },
   }) as CallTask;
 const other = (): Task => ({ kind: "timer", id: "." }) as Task;
@@ -40,7 +40,8 @@ test.each([
   ["the program's calls pass only the pages' calls that came later", "ABCwwwwwDEF", "ABCwwDwwEwF"],
   ["the program's calls pass a flooding page", "AAAAAw", "AAwAAA"],
   ["pages wait for two calls of a flood each", "wwwwwwwABC", "wwAwwBwwCw"],
-  ["pages wait for one call that has more time than they", "bbbbbbABC", "bbAbBbCbb"],
+  ["pages wait for one call that has far more time than they", "bbbbbbABC", "bbAbBbCbb"],
+  ["a somewhat longer timeout costs the program no turn", "mmmmmmmABC", "mmAmmBmmCm"],
   ["a call that expires uses no turn", "wwwwwwABCDE--!!!", "wwDwwEww"],
   ["a flooding client delays itself", "wwwwwx", "wwxwww"],
   ["a flooding page delays itself", "AAAAAB", "AABAAA"],
@@ -49,6 +50,10 @@ test.each([
   ["a call that passes no call passes no other task", "..w", "..w"],
 ])("%s", (_, events, order) => {
   expect(play(events + "-".repeat(queueAfter(events).length)).started).toBe(order);
+});
+
+test("few calls pass pages that have waited for a third of their timeout", () => {
+  expect(play("bbbbbbABCDEF" + "-".repeat(12), 60).started).toContain("ABCD");
 });
 
 test("no call passes a page that is short of time, even after a call of the program has expired", () => {

@@ -12,6 +12,11 @@ import type { CallTask, Task } from "./tasks.ts";
 export const LONG_QUEUE = 16;
 /** A page's call often causes further work, such as a job's result and a webhook. So much may go before each page. */
 const WORK_PER_PAGE = 2;
+/** Work whose timeout is over so many times a page's is bulk work, of which only one call goes before each page. */
+const BULK_FACTOR = 4;
+/** Once a page's call has waited for this share of its timeout, far less work passes it: the page may give up sooner. */
+const YIELDING_SHARE = 1 / 3;
+const WORK_PER_LATE_PAGE = 1 / 4;
 /** No work passes if the pages alone will make one of them wait for this share of its timeout. */
 const STOPPING_SHARE = 0.8;
 
@@ -31,14 +36,16 @@ const isOf =
   (task: Task): task is CallTask =>
     task.kind === "call" && groupOf(task) === group;
 
-const hasWaited = (share: number, { receivedAt, deadline }: CallTask, now: Millis): boolean =>
-  now - receivedAt >= share * (deadline - receivedAt);
+const timeoutOf = ({ deadline, receivedAt }: CallTask): Millis => deadline - receivedAt;
+const hasWaited = (share: number, call: CallTask, now: Millis): boolean =>
+  now - call.receivedAt >= share * timeoutOf(call);
 
 export class FairOrder {
   /** By origin, the round of the latest call. */
   readonly #rounds = new RecentMap<string, number>(MAX_QUEUED_CALLS);
   #lastRound = 0;
-  /** How many of the program's calls have started since the last page's call. */
+  /** How many of the program's calls may go before a page's, and how many have gone that pages have not made up for. */
+  #share = WORK_PER_PAGE;
   #ahead = 0;
   /** Whether a page's call has expired. Holding the program back would then starve it, and not save the pages. */
   #isOverloaded = false;
@@ -66,7 +73,7 @@ export class FairOrder {
     if (head?.kind !== "call") return;
     const first = this.#workBefore(head, queue, now) ?? head;
     const isInTime = (task: Task): task is CallTask =>
-      isOf(groupOf(first))(task) && task.deadline - now > SPARE_SHARE * (task.deadline - task.receivedAt);
+      isOf(groupOf(first))(task) && task.deadline - now > SPARE_SHARE * timeoutOf(task);
     if (first.deadline <= now) this.#hasExpired = true;
     if (first.deadline <= now && groupOf(first) === "pages") this.#isOverloaded = true;
     const next = (this.#hasExpired && first.deadline > now ? queue.find(isInTime) : undefined) ?? first;
@@ -79,17 +86,22 @@ export class FairOrder {
   onStart(task: Task, now: Millis): void {
     if (this.#pageSince !== null) this.#pageMs = now - this.#pageSince;
     this.#pageSince = isOf("pages")(task) ? now : null;
-    if (task.kind === "call") this.#ahead = groupOf(task) === "pages" ? 0 : this.#ahead + 1;
+    if (task.kind !== "call") return;
+    const ahead = this.#ahead + (groupOf(task) === "pages" ? -this.#share : 1);
+    this.#ahead = Math.max(0, Math.min(WORK_PER_PAGE, ahead));
   }
 
   /** The program's call that passes this one, if any. */
   #workBefore(call: CallTask, queue: readonly Task[], now: Millis): CallTask | undefined {
-    if (groupOf(call) === "program" || this.#ahead >= WORK_PER_PAGE) return undefined;
+    if (groupOf(call) === "program") return undefined;
+    this.#share =
+      this.#isOverloaded || !hasWaited(YIELDING_SHARE, call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
+    if (this.#ahead >= this.#share) return undefined;
     const work = queue.find(
       (task): task is CallTask => isOf("program")(task) && task.receivedAt < call.receivedAt,
     );
     if (work === undefined || this.#isOverloaded) return work;
-    if (this.#ahead > 0 && work.deadline > call.deadline) return undefined;
+    if (this.#ahead > 0 && timeoutOf(work) > BULK_FACTOR * timeoutOf(call)) return undefined;
     const isLate = (page: CallTask, at: number): boolean =>
       hasWaited(STOPPING_SHARE, page, now + (at + 1) * this.#pageMs);
     return queue.filter(isOf("pages")).some(isLate) ? undefined : work;
