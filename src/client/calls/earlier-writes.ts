@@ -20,3 +20,9 @@ export function afterEarlierWrites<R>(
     }),
   );
 }
+
+/** Like `afterEarlierWrites`, but also sends the request if those writes fail. */
+export function onceEarlierWritesEnd<R>(send: () => Promise<R>): Promise<R> {
+  const writes = contexts.earlierWrites?.();
+  return writes === undefined ? send() : new Promise((resolve) => writes(() => resolve(send())));
+}

@@ -12,7 +12,7 @@
  */
 import type { Caller } from "../calls/caller.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
-import { afterEarlierWrites } from "../calls/earlier-writes.ts";
+import { onceEarlierWritesEnd } from "../calls/earlier-writes.ts";
 import { nameText, optionalNameText } from "../calls/name-text.ts";
 import { BOUNDS, type Bounds } from "../calls/options.ts";
 import { encodeText } from "../schema/codec.ts";
@@ -70,7 +70,8 @@ export class Channel<In, Out = In> {
     const encoded = this.#values.encode(message);
     // The publisher reports a schema's refusal, which must not count as unhandled until then.
     if (encoded instanceof Promise) encoded.catch(() => undefined);
-    return afterEarlierWrites(() => publisher.publish(encodeText(this.name), encoded, timeout, signal));
+    // Also if the earlier writes fail: few await a message, so a rejection would end the process.
+    return onceEarlierWritesEnd(() => publisher.publish(encodeText(this.name), encoded, timeout, signal));
   }
 
   /** Subscribes to this channel, or with `pattern` to its matching topics. Starts at once: see `started`. */

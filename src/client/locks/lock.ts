@@ -1,7 +1,7 @@
 /** The application's handle to a held lock. */
 import { abortError, type AbortSignalLike, onAbort, type RealAbortSignal } from "../calls/abort-signal.ts";
 import type { Fence } from "../calls/options.ts";
-import { afterEarlierWrites } from "../calls/earlier-writes.ts";
+import { afterEarlierWrites, onceEarlierWritesEnd } from "../calls/earlier-writes.ts";
 import type { ClientDriver } from "../driver.ts";
 import { LeaseKeeper, type LeaseTerms } from "./lease-keeper.ts";
 import { readable } from "./locked-error.ts";
@@ -71,7 +71,7 @@ function grantOf(keeper: LeaseKeeper, { key, owner }: LeaseTerms, token: number,
       return isConfirmed;
     }));
   // Also if the earlier writes fail: the object then loses its transient fields, and nobody could release the lock.
-  const release = (): Promise<boolean> => afterEarlierWrites(releaseNow).catch(releaseNow);
+  const release = (): Promise<boolean> => onceEarlierWritesEnd(releaseNow);
   // In browsers without the symbol, bundlers that compile `await using` look for this one.
   const dispose: typeof Symbol.asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
   const lock: Lock = {

@@ -286,3 +286,14 @@ test("under faults and kills, each booking has one job, and each job its booking
       120,
     ]);
   }));
+
+test(
+  "a later method's publish is not rejected because an earlier write is refused",
+  play(async ({ db, call }) => {
+    const failures: unknown[] = [];
+    world.request = () => db.news.publish("sold").catch((error: unknown) => failures.push(error));
+    await Promise.allSettled([call.book("ada"), call.book("bob", "a map"), call.request()]);
+    expect(await call.buyers()).toEqual(["ada"]);
+    expect(failures).toEqual([]);
+  }),
+);
