@@ -34,6 +34,9 @@ export interface Faultable {
 const EXIT_GRACE_MS = 1_000;
 const RESTART_MS = 300;
 
+const stemsFromKvorum = (error: unknown): boolean =>
+  error instanceof KvorumError || (error instanceof Error && stemsFromKvorum(error.cause));
+
 export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
   readonly name: string;
   restartsUntil = 0;
@@ -125,7 +128,7 @@ export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
     };
     incarnation.start(() =>
       run().catch((error: unknown) => {
-        if (!(error instanceof KvorumError) || this.#application.elapsed >= this.restartsUntil) throw error;
+        if (!stemsFromKvorum(error) || this.#application.elapsed >= this.restartsUntil) throw error;
         restart();
       }),
     );

@@ -321,3 +321,20 @@ test("fastForward wakes a process whose function only waits", () =>
     await fastForward(600_000);
     expect(wakes).toBe(1);
   }));
+
+test("fastForward restarts a process that wraps the error of an interrupted request", () =>
+  simulate({ ...CALM, faults: ["process-crashes"] }, async ({ fastForward, spawn }) => {
+    let hasFailed = false;
+    const importer = spawn("importer", async ({ hits }) => {
+      if (hasFailed) return;
+      try {
+        for (;;) await hits.increment("rows");
+      } catch (cause) {
+        hasFailed = true;
+        throw new Error("cannot import", { cause });
+      }
+    });
+    await fastForward(600_000);
+    await importer.ready();
+    expect(hasFailed).toBe(true);
+  }));
