@@ -14,6 +14,7 @@
 import type { ClassicLevel, IteratorOptions, Snapshot } from "classic-level";
 import { invariant } from "../../../core/assert.ts";
 import type { StoreEntry, StorePage, StoreRange } from "../../../core/world.ts";
+import { reportAbandoned } from "./native-memory.ts";
 
 type Engine = ClassicLevel<Uint8Array, Uint8Array>;
 
@@ -68,7 +69,9 @@ async function readSnapshot(level: Level, snapshot: Snapshot, range: StoreRange)
   });
   try {
     // Asking for more than the iterator's limit makes it end in the same step.
-    return await fillPage(iterator, range, range.limit + 2, stepBytes);
+    const page = await fillPage(iterator, range, range.limit + 2, stepBytes);
+    reportAbandoned(page);
+    return page;
   } finally {
     await iterator.close();
   }
