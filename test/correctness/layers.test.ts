@@ -83,7 +83,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["caller", "capacity"],
     ["messaging"],
     ["schedule"],
-    ["storage", "context.ts"],
+    ["computed", "storage", "context.ts"],
     ["owner"],
     ["crashes", "following", "sockets", "streams"],
     ["background", "triggers", "views"],

@@ -7,6 +7,7 @@ import { survivable } from "../state/calls/floating.ts";
 /** Returns the context of the running call. Throws `bad-request` outside the methods of an object. */
 export function context(): CallContext {
   const scope = currentScope();
+  scope?.onUntracked?.("context()");
   if (scope !== undefined && !scope.ended) return scope.context;
   const problem =
     scope === undefined

@@ -25,6 +25,7 @@ import {
 } from "../state/values/inspect.ts";
 import { unstorable, utf8Length } from "../state/values/storable.ts";
 import type { ValueClass, ValueClasses } from "../state/values/value-classes.ts";
+import { computedMethod } from "./computed.ts";
 import { DEFAULT_MAX_ARGUMENT_BYTES, decodeValue, encodeArguments, tooLarge } from "./encoding.ts";
 import { membersOfClass } from "./outline.ts";
 import { idOfCode, idOfName, isNamed, MAX_RELEASE_LENGTH, type Release } from "./releases/release.ts";
@@ -36,6 +37,11 @@ export interface ClassOptions<T> {
   readonly methods?: readonly MethodName<T>[];
   /** Methods that fail if they write. Served ones store nothing, and do not wait for a method that awaits. */
   readonly readOnly?: readonly MethodName<T>[];
+  /**
+   * For a served class: methods that derive a value from fields, rows and their arguments, and change nothing. Each
+   * returns a copy of what running it now would return. The server reuses a result until what it has read changes.
+   */
+  readonly computed?: readonly ((keyof T & string) | (string & {}))[];
   /**
    * For a served class: calls that use `writes(db)` share their commits, so the next method starts before those writes
    * are stored. Its requests through `connect`'s clients wait for them, but a Redis client or `fetch` does not. If a
@@ -102,7 +108,8 @@ export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   readOnly: "reads queries",
   batchWrites: "batch groupCommit shareCommits",
   classes: "types",
-  getters: "computed",
+  getters: "",
+  computed: "cached memoized derived",
   transient: "ephemeral volatile",
   version: "",
   release: "build commit deployment",
@@ -153,6 +160,8 @@ export class Definition<T extends object = object> {
   readonly classes: ValueClasses;
   readonly declaresGetters: boolean;
   readonly transient: readonly string[];
+  /** What runs in the place of each computed method. Null without any. */
+  readonly computed: ReadonlyMap<unknown, Method> | null = null;
   readonly isReplicated: boolean;
   readonly writesNatively: boolean;
   readonly allowsAudits: boolean;
@@ -210,6 +219,16 @@ export class Definition<T extends object = object> {
         `getters can only be "declared". The toJSON of each class then says which ones pages get.`,
       );
     for (const name of this.methods) checkCallable(Class, name, this.functionOf(name), replicated);
+    if (options.computed !== undefined) {
+      if (replicated) throw badRequest("computed is for served classes.");
+      const eligible = [...this.#functions.keys()].filter(
+        (name) => !hooks.includes(name) && !kindOfMethod(this.functionOf(name)).includes("Generator"),
+      );
+      const names = namesIn("computed", options.computed, eligible);
+      this.computed = new Map(
+        names.map((name) => [name, computedMethod(name, this.functionOf(name), this.classes)]),
+      );
+    }
     if (typeof schemas !== "object" || schemas === null || "~standard" in schemas)
       throw badRequest("schemas is an object with a schema for each method: { bid: z.tuple([…]) }.");
     this.#schemas = new Map(Object.entries(schemas));
@@ -294,7 +313,7 @@ export class Definition<T extends object = object> {
 
   /** Returns a method or a hook, or throws a definite `bad-request`. */
   functionOf(method: string): Method {
-    const found = this.#functions.get(method);
+    const found = this.computed?.get(method) ?? this.#functions.get(method);
     if (found === undefined) throw this.#unknown(method);
     return found;
   }

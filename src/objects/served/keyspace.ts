@@ -48,6 +48,7 @@ import {
   termsOf,
 } from "./options.ts";
 import { ServerHost } from "./host/host.ts";
+import { currentScope } from "../state/calls/scope.ts";
 import { currentRun, isInAbortedRun } from "./owner/run.ts";
 import { ObjectServer } from "./server.ts";
 import { iterable, readStream } from "./streams/reader.ts";
@@ -167,7 +168,8 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
     containRejections();
     const terms = termsOf(options, this.#names.keyspace);
     const definition = declared.servedWith(terms.dependencies ?? [], (error) => host.report(error));
-    if (definition.batchesWrites) contexts.earlierWrites = () => currentRun()?.earlierWrites();
+    if (definition.batchesWrites || definition.computed !== null)
+      contexts.earlierWrites = () => currentRun()?.earlierWrites();
     const host: ServerHost = new ServerHost(callerOfServer(this.#caller), this.#names, definition, terms);
     await host.start();
     this.#isServedHere = true;
@@ -266,6 +268,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
           }
         });
       };
+      currentScope()?.onUntracked?.("another object");
       const maker = currentRun();
       if (maker === undefined) return send(null);
       maker

@@ -31,6 +31,7 @@ import type { ValueClasses } from "./values/value-classes.ts";
 export interface Layout extends NativeWrites {
   readonly Class: { readonly prototype: object };
   readonly classes: ValueClasses;
+  readonly computed?: ReadonlyMap<unknown, unknown> | null;
   readonly maxStateBytes: number;
   readonly isReplicated: boolean;
   /** False if the option `guard` is. */
@@ -66,6 +67,10 @@ export class Graph implements Tracker, WrittenState {
   view: { readonly scope: Scope; onField(name: unknown): void } | null = null;
   /** Collects what commits change, while named views are open. */
   changed: Slots | null = null;
+  /** Hears of the changes of each commit, and again if it is taken back. */
+  observer: { onChanged(changes: readonly Change[]): void } | null = null;
+  /** Rises at the same moments. */
+  version = 0;
   /** Set while writes that were made earlier in the call are being recorded. */
   isCatchingUp = false;
   /** Whether its patches hold only the new end of a string that has grown. All their readers must know that form. */
@@ -118,6 +123,11 @@ export class Graph implements Tracker, WrittenState {
 
   get isOpen(): boolean {
     return this.#scope !== null;
+  }
+
+  /** Whether the running call has written, also past a proxy. */
+  get hasChanges(): boolean {
+    return this.#changes.length > 0 || (this.#touched?.written().length ?? 0) > 0;
   }
 
   /** Lets the code of this scope write, until `commit` or `rollBack`. */
@@ -189,7 +199,11 @@ export class Graph implements Tracker, WrittenState {
 
   /** Keeps the state of the calls that have ended, until `release`. */
   pin(): Pin {
-    const pin = (this.#latestPin ??= new Pin(this.#changes, this.isOpen ? this.#emptied : null));
+    const pin = (this.#latestPin ??= new Pin(
+      this.#changes,
+      this.isOpen ? this.#emptied : null,
+      this.version,
+    ));
     (this.#pins ??= new Set()).add(pin);
     pin.users++;
     return pin;
@@ -451,6 +465,7 @@ export class Graph implements Tracker, WrittenState {
     const { size, nextId, digest, fields } = this;
     const [changes, overlap] = [this.#changes, this.overlap];
     if (this.changed !== null) for (const change of changes) this.changed.addChange(change);
+    this.#onChanged(changes);
     this.size += counts.bytes;
     this.advance(patch, newParts, addedFields);
     this.#updateIndex(counts);
@@ -461,6 +476,7 @@ export class Graph implements Tracker, WrittenState {
       undo: () => {
         if (this.digest !== after || this.isOpen) throw new Error("Only the last call can be taken back.");
         undo(changes);
+        this.#onChanged(changes);
         // The generators have been told of copies that are now gone.
         if (overlap !== null) overlap.isRolledBack = overlap.isDependent = true;
         counts.undo();
@@ -472,6 +488,11 @@ export class Graph implements Tracker, WrittenState {
         this.fields = fields;
       },
     };
+  }
+
+  #onChanged(changes: readonly Change[]): void {
+    this.version++;
+    this.observer?.onChanged(changes);
   }
 
   #updateIndex({ gained, lost }: ReferenceCounts): void {

@@ -89,21 +89,14 @@ const carts = served(Cart, {
 
 class Basket {
   prices: number[] = [];
-  revision = "";
-  cache: { revision: string; total: number } | null = null; // transient
-
   add(price: number) {
     this.prices.push(price);
-    this.revision = crypto.randomUUID(); // unlike a counter, it is not repeated after a call has thrown
   }
   total() {
-    if (this.cache?.revision !== this.revision)
-      this.cache = { revision: this.revision, total: this.prices.reduce((sum, price) => sum + price, 0) };
-    return this.cache.total;
+    return this.prices.reduce((sum, price) => sum + price, 0);
   }
 }
-
-const baskets = served(Basket, { readOnly: ["total"], transient: ["cache"] });
+const baskets = served(Basket, { readOnly: ["total"], computed: ["total"] });
 
 test("examples of served and replicated objects, class options, a schema and a migration", async () => {
   const environment = await createTestEnvironment();

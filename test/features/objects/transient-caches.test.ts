@@ -82,7 +82,7 @@ test.each(["during", "before"])(
     }),
 );
 
-/** The cache of docs/concepts/objects.md. */
+/** The cache that the manual of 1.2.0 advised. */
 class Basket {
   prices: number[] = [];
   revision = "";

@@ -36,6 +36,8 @@ export interface Resident extends Linked<Resident> {
   weight: number;
   /** Unloads and removes the object, unless it is in use. */
   evict(): boolean;
+  /** Drops what an object in use can compute again. */
+  shrink?(): void;
 }
 
 const memories = /* @__PURE__ */ new WeakMap<object, ObjectMemory>();
@@ -152,8 +154,10 @@ export class ObjectMemory {
       const oldest = this.#byUse.first;
       const hasToUnload = wanted > 0 || this.#removed < this.#estimate.unloadUntil;
       if (oldest === null || !this.isTight || !hasToUnload) break;
-      if (!oldest.evict()) this.touch(oldest, oldest.weight);
-      else if (!this.isFull) wanted--;
+      if (!oldest.evict()) {
+        oldest.shrink?.();
+        this.touch(oldest, oldest.weight);
+      } else if (!this.isFull) wanted--;
     }
     this.loads.advance();
   }

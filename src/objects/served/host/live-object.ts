@@ -13,6 +13,7 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { recordOf, refusal as ofTheCall } from "../../state/errors.ts";
 import { UNOWNED } from "../caller/targets.ts";
+import { ComputedResults } from "../computed/results.ts";
 import { CrashGuard } from "../crashes/crash-guard.ts";
 import { PausedError } from "../owner/paused-error.ts";
 import type { Followers } from "../following/followers.ts";
@@ -315,12 +316,22 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** Does what can be done now. Whatever delays a task calls this when it no longer does. */
   resume(): void {
-    const { active, scheduler } = this.host;
-    active.add(this);
+    this.host.active.add(this);
     this.guard(() => this.#advance());
-    const weight = this.#grants?.awaits("load") === true ? 0 : EMPTY_WEIGHT + (this.loaded?.size ?? 0);
-    scheduler.memory.touch(this, weight);
+    this.weigh();
     if (this.#grants !== null) this.guard(() => this.#returnGrants());
+  }
+
+  weigh(): void {
+    const results = ComputedResults.of(this.loaded?.state.graph);
+    results?.checkRows(this.tables?.revisions.latest);
+    const weight = EMPTY_WEIGHT + (this.loaded?.size ?? 0) + (results?.weight ?? 0);
+    this.host.scheduler.memory.touch(this, this.#grants?.awaits("load") === true ? 0 : weight);
+  }
+
+  shrink(): void {
+    ComputedResults.of(this.loaded?.state.graph)?.clear();
+    this.weigh();
   }
 
   // Grants

@@ -7,6 +7,7 @@ import { type Transactional, type TransactionScope, WITHIN } from "../../../clie
 import { guardedController } from "../../../client/user-code.ts";
 import { murmur128 } from "../../../core/encoding/hash64.ts";
 import { KvorumError } from "../../../core/errors.ts";
+import type { ComputedCall, ComputingContext, Encoded } from "../../classes/computed.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { decodeValue } from "../../classes/encoding.ts";
 import { type CallMaker, IS_RUN, type MadeCall } from "../../classes/maker.ts";
@@ -18,6 +19,7 @@ import { currentScope, type Report } from "../../state/calls/scope.ts";
 import { recordOf } from "../../state/errors.ts";
 import { WorkDraft } from "../schedule/work-draft.ts";
 import type { Maker } from "../caller/outgoing.ts";
+import { compute, computedReads } from "../computed/compute.ts";
 import type { ServedContext, Writes } from "../context.ts";
 import { MessageDraft, type MessageRefusal } from "../messaging/draft.ts";
 import type { Schedule } from "../schedule/schedule.ts";
@@ -55,6 +57,8 @@ export interface RunHost {
   readonly tables: Tables | null;
   /** Commits the time of the run, unless that has ended. */
   keepTime(run: Run): void;
+  /** Tells the server how much memory the object takes now. */
+  weigh(): void;
   onBroken(error: unknown): void;
   sockets(): readonly ObjectSocket[];
   /** The running calls that wait for this object. */
@@ -71,7 +75,7 @@ export interface Cause {
   readonly stamp: number | null;
 }
 
-export class Run implements ServedContext, Maker, CallMaker, TableContext {
+export class Run implements ServedContext, Maker, CallMaker, TableContext, ComputingContext {
   readonly [IS_RUN] = true;
   readonly name: string;
   readonly host: RunHost;
@@ -202,7 +206,11 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext {
   }
 
   openTable(name: string): Table<unknown> {
-    return new OpenTable(this.tableDraft!, name);
+    return new OpenTable(this.tableDraft!, name, computedReads());
+  }
+
+  compute(call: ComputedCall): Encoded | null {
+    return compute(this, call);
   }
 
   get #work(): WorkDraft {
@@ -327,6 +335,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext {
 
   /** What its requests to the cluster wait for (../SPEC.md, SV11). */
   earlierWrites(): PendingWrites | undefined {
+    currentScope()?.onUntracked?.("a keyspace");
     // Reads and generators run beside later calls, whose commit may fail, or await a schema of this generator.
     if (!this.definition.batchesWrites || this.isReadOnly || this.beforeEffect !== null) return undefined;
     // The method is going to run again.

@@ -146,6 +146,14 @@ export class TableDraft {
     return this.#triggers?.isRunning === true;
   }
 
+  /** Whether the run may see rows that differ from its revision's. */
+  get hasChanges(): boolean {
+    return (
+      [...this.#written.values()].some(({ rows, isCleared }) => isCleared || rows.size > 0) ||
+      [this.#objects, ...this.tables.generators].some((objects) => objects?.hasChanges === true)
+    );
+  }
+
   get revision(): Revision {
     if (!this.run.isReadOnly) return this.tables.revisions.latest;
     if (this.pinned !== null) return this.pinned.revision;

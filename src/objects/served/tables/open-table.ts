@@ -75,14 +75,22 @@ const isCount = (count: number): boolean => count >= 0 && (Number.isInteger(coun
 export class OpenTable implements Table<unknown> {
   readonly #draft: TableDraft;
   readonly #name: string;
+  /** The reads of a computed method whose result may be kept. It gets copies of rows, and none of the run's writes. */
+  readonly #computed: TableReads | null;
 
-  constructor(draft: TableDraft, name: string) {
+  constructor(draft: TableDraft, name: string, computed: TableReads | null) {
+    this.#computed = computed;
     this.#draft = draft;
     this.#name = name;
   }
 
+  #checkWrite(method: string): void {
+    if (this.#computed !== null) throw badRequest(`A computed method cannot use ${this.#name}.${method}.`);
+    this.#draft.run.check(`${this.#name}.${method}`);
+  }
+
   add(row: unknown): string {
-    this.#draft.run.check(`${this.#name}.add`);
+    this.#checkWrite("add");
     const number = this.#draft.nextOf(this.#name);
     this.#store(addedKey(number), row, "add");
     this.#draft.writtenTo(this.#name).next = number + 1;
@@ -90,7 +98,7 @@ export class OpenTable implements Table<unknown> {
   }
 
   set(key: string, row: unknown): void {
-    this.#draft.run.check(`${this.#name}.set`);
+    this.#checkWrite("set");
     this.#store(checkedKey(key), row, "set");
   }
 
@@ -101,12 +109,12 @@ export class OpenTable implements Table<unknown> {
   }
 
   delete(key: string): void {
-    this.#draft.run.check(`${this.#name}.delete`);
+    this.#checkWrite("delete");
     this.#draft.put(this.#name, checkedKey(key), undefined, "delete");
   }
 
   clear(): void {
-    this.#draft.run.check(`${this.#name}.clear`);
+    this.#checkWrite("clear");
     this.#draft.clear(this.#name);
   }
 
@@ -264,7 +272,8 @@ export class OpenTable implements Table<unknown> {
     if (draft.isInTrigger) throw badRequest(`A trigger cannot read ${this.#name}, since it cannot await.`);
     if (draft.run.hasEnded)
       throw badRequest(`${this.#name} was read after its call had ended. Await what the method starts.`);
-    draft.pinned?.reads?.tables.add(this.#name);
+    const tracked = this.#computed ?? draft.pinned?.reads ?? null;
+    tracked?.tables.add(this.#name);
     draft.readsUnderWay++;
     try {
       const waits = index !== null && !isUsable(named(draft.revision.stored, this.#name), index);
@@ -272,7 +281,7 @@ export class OpenTable implements Table<unknown> {
       const { stepping } = draft;
       if (stepping === null) {
         if (index !== null) draft.catchUpIndexes(this.#name);
-        let source = this.#source(draft.pinned?.reads ?? null);
+        let source = this.#source(tracked);
         if (waits && draft.isReadOnlyStream && !isUsable(source.stored, index))
           source = { ...source, ...(await laterIndex(draft.tables, source.revision, source.stored!, index)) };
         return finish(await read(source), source);
@@ -294,6 +303,7 @@ export class OpenTable implements Table<unknown> {
         }
       });
     } catch (error) {
+      if (this.#computed !== null) this.#computed.hasFailed = true;
       draft.isSuperseded ||= error instanceof SupersededError;
       throw error;
     } finally {
@@ -304,7 +314,7 @@ export class OpenTable implements Table<unknown> {
   #source(reads: TableReads | null): Source {
     this.#draft.beginRead();
     const { revision } = this.#draft;
-    const written = this.#draft.writtenTo(this.#name);
+    const written = this.#computed === null ? this.#draft.writtenTo(this.#name) : new Written(1);
     return {
       revision,
       stored: written.isCleared ? undefined : named(revision.stored, this.#name),
@@ -319,9 +329,10 @@ export class OpenTable implements Table<unknown> {
     const { backend, declared } = draft.tables;
     const copy = (text: Text): unknown =>
       text === null ? undefined : decodeRow(backend, declared.get(name)!, text);
-    if (draft.run.isReadOnly || draft.run.hasEnded) {
+    const isReadOnly = draft.run.isReadOnly || this.#computed !== null;
+    if (isReadOnly || draft.run.hasEnded) {
       const copies = found.map(({ key, value }) => ({ key, value: copy(value) }));
-      if (draft.run.isReadOnly) return copies;
+      if (isReadOnly) return copies;
       const unawaited = copies.map(({ key, value }) => ({ name, key, contents: contentsOf(value) }));
       backend.caller.driver.defer(() => reportIfChanged(backend, unawaited));
       return copies;
@@ -349,6 +360,8 @@ export class OpenTable implements Table<unknown> {
   async #waitFor(field: string): Promise<void> {
     const { backend, revisions } = this.#draft.tables;
     const { driver } = backend.caller;
+    // A computed method would take this use of the clock for its own.
+    if (this.#computed !== null) await Promise.resolve();
     const since = driver.clock.now();
     for (let pause = 1; ; pause = Math.min(2 * pause, 50)) {
       await driver.sleep(pause);

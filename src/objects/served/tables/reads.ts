@@ -1,5 +1,6 @@
 /** What one run has read of its object's tables, by which a view knows whether to be computed again. */
 import { isUsable, type Span, type StoredTables } from "../../../api/objects/tables.ts";
+import { NestedReads } from "../../state/parts/nested-reads.ts";
 import { named } from "./catalog.ts";
 import { growthIn } from "./counts.ts";
 import { compare, contains, positionOf } from "./order.ts";
@@ -38,16 +39,29 @@ function changedSince(revision: Revision): Changed {
   return changed;
 }
 
-export class TableReads {
+export class TableReads extends NestedReads {
   readonly tables = new Set<string>();
   readonly fields = new Set<string>();
   readonly spans: Span[] = [];
   readonly counted: Span[] = [];
+  /** A read of a computed method has thrown, which another attempt may not. */
+  hasFailed = false;
   /** Null once the reads are stale. */
   #revision: Revision | null;
 
   constructor(revision: Revision) {
+    super();
     this.#revision = revision;
+  }
+
+  protected get ownSize(): number {
+    return 1 + this.fields.size + this.spans.length + this.counted.length;
+  }
+
+  override include(other: this): void {
+    super.include(other);
+    for (const name of other.tables) this.tables.add(name);
+    this.hasFailed ||= other.hasFailed;
   }
 
   /**
@@ -55,6 +69,10 @@ export class TableReads {
    * kept.
    */
   isStale(): boolean {
+    return this.all().some((each) => each.#isStale());
+  }
+
+  #isStale(): boolean {
     const revision = this.#revision;
     if (revision === null) return true;
     if (revision.next === null) return false;
@@ -68,7 +86,9 @@ export class TableReads {
   }
 
   #hasRead(touched: readonly string[]): boolean {
-    for (const field of this.fields) if (touched[positionOf(touched, field)] === field) return true;
+    if (touched.length < this.fields.size) {
+      if (touched.some((field) => this.fields.has(field))) return true;
+    } else for (const field of this.fields) if (touched[positionOf(touched, field)] === field) return true;
     return this.spans.some((span) => {
       const first = touched[positionOf(touched, span.from)];
       return first !== undefined && contains(span, first);

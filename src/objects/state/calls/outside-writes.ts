@@ -24,7 +24,7 @@ export const readOnlyError = (): KvorumError =>
   refusal(
     new KvorumError(
       "bad-request",
-      "A view or a method that readOnly lists cannot change the state. Change a copy of it.",
+      `${currentScope()?.onUntracked ? "A computed method" : "A view or a method that readOnly lists"} cannot change the state. Change a copy of it.`,
     ),
   );
 

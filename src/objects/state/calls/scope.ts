@@ -32,6 +32,8 @@ export interface Scope {
   readonly pin?: { partAt(part: Part): Part };
   /** A run of a replicated call at its caller, which alone may refuse it for what only this copy can see. */
   readonly isTrial?: boolean;
+  /** Tells a computed method that it uses something whose changes no commit shows. */
+  readonly onUntracked?: (what: string) => void;
   hasFailed?: boolean;
   builtIns?: BuiltInsWatch;
   /** Told when the code of an aborted method has ended. */

@@ -6,6 +6,7 @@ type Reporter = Pick<WrittenState, "report">;
 
 const erasing = new WeakSet<Reporter>();
 const caching = new WeakSet<Reporter>();
+const computing = new WeakSet<Reporter>();
 
 function reportOnce(reported: WeakSet<Reporter>, layout: Reporter, problem: string, hint: string): void {
   if (reported.has(layout)) return;
@@ -20,10 +21,16 @@ export function reportErasedWrite(layout: Reporter, method: string | undefined):
   reportOnce(erasing, layout, problem, hint);
 }
 
+/** Not refused, since the result is right. */
+export function reportNotKept(layout: Reporter, method: string, what: string): void {
+  const problem = `The computed method ${method}() runs at each call, because it uses ${what}.`;
+  reportOnce(computing, layout, problem, "Pass what it needs as strings, numbers or booleans.");
+}
+
 /** Not taken back, since the field may as well hold waiters, a buffer, or data from outside. */
 export function reportOutdatedCache(layout: Reporter, field: unknown): void {
   const problem = `A view or read-only method has filled the transient field "${String(field)}" without seeing the call that emptied it.`;
   const hint =
-    "If it caches stored fields, it is now outdated. Keep a stored revision with the cache, and compare that.";
+    "If it caches stored fields, it is now outdated. Derive the value in a method that the option computed lists.";
   reportOnce(caching, layout, problem, hint);
 }

@@ -9,6 +9,8 @@ export interface Tracker {
   readonly classes: ValueClasses;
   /** The fields of the instance that are not stored. */
   readonly transient: Map<unknown, unknown> | null;
+  /** `computed` has what runs in the place of some methods of the instance. */
+  readonly layout: { readonly computed?: ReadonlyMap<unknown, unknown> | null };
   readonly isOpen: boolean;
   readonly needsReload: boolean;
   readonly audit: { addMirror(part: Part): void } | null;

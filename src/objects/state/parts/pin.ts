@@ -7,10 +7,13 @@ export class Pin {
   users = 0;
   /** The transient fields that later calls have emptied. Its readers would fill them from a state that is gone. */
   emptied: Set<unknown> | null;
+  /** That of the graph, when it had this state. */
+  readonly version: number;
   readonly #copies = new Map<Part, Part>();
 
   /** `open`: the changes of the running call, which the pin leaves out. */
-  constructor(open: readonly Change[], emptied: Pin["emptied"]) {
+  constructor(open: readonly Change[], emptied: Pin["emptied"], version: number) {
+    this.version = version;
     this.emptied = emptied && new Set(emptied);
     // Undone on copies, since the running method may be iterating over the parts themselves.
     const changes = open.map((change) => {

@@ -1,9 +1,15 @@
 /** Places in a state: those that a view has read, or that calls have changed. */
+import { NestedReads } from "./nested-reads.ts";
 import type { Change, Part } from "./part.ts";
+import type { Pin } from "./pin.ts";
 
-export class Slots {
+export class Slots extends NestedReads {
   /** The keys of each part. Null stands for all of them. */
   readonly #parts = new Map<Part, Set<unknown> | null>();
+
+  protected get ownSize(): number {
+    return [...this.#parts.values()].reduce((sum, keys) => sum + 1 + (keys?.size ?? 0), 0);
+  }
 
   addPart(part: Part): void {
     this.#parts.set(part, null);
@@ -22,8 +28,27 @@ export class Slots {
     else this.addPart(part);
   }
 
-  overlaps(other: Slots): boolean {
-    if (other.#parts.size < this.#parts.size) return other.overlaps(this);
+  /** Whether any of these places may differ between two states. */
+  differ(one: Pin, other: Pin): boolean {
+    for (const each of one === other ? [] : this.all())
+      for (const [part, keys] of each.#parts) {
+        const [first, second] = [one.partAt(part), other.partAt(part)];
+        if (first === second) continue;
+        if (keys === null) return true;
+        for (const key of keys) {
+          if (first.has(key) !== second.has(key)) return true;
+          if (first.has(key) && !Object.is(first.get(key), second.get(key))) return true;
+        }
+      }
+    return false;
+  }
+
+  overlaps(changed: Slots): boolean {
+    return this.all().some((each) => each.#overlaps(changed));
+  }
+
+  #overlaps(other: Slots): boolean {
+    if (other.#parts.size < this.#parts.size) return other.#overlaps(this);
     for (const [part, keys] of this.#parts) {
       const others = other.#parts.get(part);
       if (others === undefined) continue;

@@ -9,6 +9,7 @@ import { undeclaredNames } from "../values/value-classes.ts";
 
 /** A key under which the proxy of the instance has `true`. */
 export const IS_PINNED_ROOT: unique symbol = Symbol("pinned root");
+const MAKER = Symbol("maker of a pinned proxy");
 
 type Callable = (...args: unknown[]) => unknown;
 
@@ -19,17 +20,25 @@ function refuse(): never {
 }
 
 export class PinnedProxies {
-  readonly #pin: Pin;
-  readonly #reads: Slots | undefined;
+  readonly pin: Pin;
+  readonly reads: Slots | undefined;
+  readonly onTransient: ((name: unknown) => void) | undefined;
   readonly #proxies = new Map<Part, object>();
   /** The live proxies by the pinned ones, for objects that are used as keys. */
   readonly #originals = new Map<unknown, object>();
   readonly #handler: ProxyHandler<object>;
 
+  /** Those that have made `instance`. Null unless it is a pinned proxy of `root`. */
+  static of(instance: unknown, root: Part): PinnedProxies | null {
+    const maker = (instance as { [MAKER]?: PinnedProxies } | undefined)?.[MAKER];
+    return maker !== undefined && maker.#proxies.get(root) === instance ? maker : null;
+  }
+
   /** `reads` collects what is read. */
   constructor(pin: Pin, onTransient?: (name: unknown) => void, reads?: Slots) {
-    this.#pin = pin;
-    this.#reads = reads;
+    this.pin = pin;
+    this.reads = reads;
+    this.onTransient = onTransient;
     const contents = (raw: object, key: unknown): object => this.#atKey(partOf(raw)!, key).raw;
     this.#handler = {
       get: (raw, key, receiver) => {
@@ -39,6 +48,9 @@ export class PinnedProxies {
           return this.proxyOf(part.tracker.transient!.get(key));
         }
         if (key === IS_PINNED_ROOT) return part.id === 0;
+        if (key === MAKER) return this;
+        if (part.id === 0 && part.tracker.layout.computed?.has(key))
+          return part.tracker.layout.computed.get(key);
         const then = this.#atKey(part, key).raw;
         return key === "__proto__" && !Object.hasOwn(then, key)
           ? undefined
@@ -84,7 +96,7 @@ export class PinnedProxies {
   /** Throws if the method has written to a date or a typed array, which are plain copies. */
   checkUnchanged(): void {
     this.#proxies.forEach((proxy, part) => {
-      const { kind, raw } = this.#pin.partAt(part);
+      const { kind, raw } = this.pin.partAt(part);
       if (kind === "date" && !Object.is(Number(proxy), Number(raw))) refuse();
       if (kind === "bytes" && !sameBytes(bytesIn(proxy as ArrayBufferView), raw as Uint8Array)) refuse();
     });
@@ -92,18 +104,18 @@ export class PinnedProxies {
 
   /** The part as it was, of which only this key is read. */
   #atKey(part: Part, key: unknown): Part {
-    this.#reads?.addKey(part, key);
-    return this.#pin.partAt(part);
+    this.reads?.addKey(part, key);
+    return this.pin.partAt(part);
   }
 
   #whole(part: Part): Part {
-    this.#reads?.addPart(part);
-    return this.#pin.partAt(part);
+    this.reads?.addPart(part);
+    return this.pin.partAt(part);
   }
 
   #newProxy(part: Part): object {
-    const { kind, type, raw } = this.#pin.partAt(part);
-    if (kind === "date" || kind === "bytes") this.#reads?.addPart(part);
+    const { kind, type, raw } = this.pin.partAt(part);
+    if (kind === "date" || kind === "bytes") this.reads?.addPart(part);
     if (kind === "date") return new Date(Number(raw));
     if (kind === "bytes") return viewOf(type, (raw as Uint8Array).slice());
     return kind === "map" || kind === "set" ? this.#collection(part) : new Proxy(part.raw, this.#handler);
@@ -117,7 +129,7 @@ export class PinnedProxies {
     let copy = empty();
     const filled = (): object => {
       // A proxy that has outlived its readers shows the present state, which may have changed since the last copy.
-      if (this.#pin.users === 0) copy = empty();
+      if (this.pin.users === 0) copy = empty();
       if (copy.size === 0)
         for (const key of then().keys())
           if (copy instanceof Set) copy.add(this.proxyOf(key));

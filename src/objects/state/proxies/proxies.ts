@@ -170,7 +170,8 @@ const ROOT: ProxyHandler<object> = {
   get(raw, key, receiver) {
     const { tracker } = partOf(raw)!;
     tracker.view?.onField(key);
-    if (tracker.transient?.has(key) !== true) return INSTANCE.get!(raw, key, receiver);
+    if (tracker.transient?.has(key) !== true)
+      return tracker.layout.computed?.get(key) ?? INSTANCE.get!(raw, key, receiver);
     const value = tracker.transient.get(key);
     tracker.useTransient(key);
     tracker.touch(value);

@@ -1,0 +1,172 @@
+/** Answers a call of a computed method with a kept result, or runs the method and notes what it reads (SPEC.md). */
+import { inSameContext } from "../../../client/process/contexts.ts";
+import { andThen, type ComputedCall, type Encoded } from "../../classes/computed.ts";
+import { encodeValue } from "../../classes/encoding.ts";
+import { currentScope, type Scope, withinAsync } from "../../state/calls/scope.ts";
+import { reportNotKept } from "../../state/calls/warnings.ts";
+import { watchingSources } from "../../state/determinism/guard.ts";
+import type { Graph } from "../../state/graph.ts";
+import { Slots } from "../../state/parts/slots.ts";
+import { PinnedProxies } from "../../state/proxies/pinned-proxies.ts";
+import { isTable } from "../../state/values/table-field.ts";
+import type { TableDraft } from "../tables/draft.ts";
+import { TableReads } from "../tables/reads.ts";
+import { ComputedResults, type ReadSet } from "./results.ts";
+
+/** How long a reader waits for another's run of the same call, which may never end. */
+const MAX_SHARED_WAIT_MS = 1_000;
+/** Clocks can be watched only up to a method's first `await`, so its source is searched too. */
+const CLOCK_OR_RANDOM = /\bDate\.now\b|\bnew Date\b(?!\([^)])|\bMath\.random\b|\brandomUUID\b/;
+
+/** The run that calls a computed method. */
+interface CallingRun {
+  readonly tableDraft: TableDraft | null;
+  readonly host: { weigh(): void };
+}
+
+interface ComputedScope extends Scope {
+  readonly rows?: TableReads | null;
+}
+
+/** Collects the rows that the running computed method reads. Null outside one. */
+export const computedReads = (): TableReads | null =>
+  (currentScope() as ComputedScope | undefined)?.rows ?? null;
+
+const isScalar = (value: unknown): boolean => Object(value) !== value && typeof value !== "symbol";
+
+/** Null if the caller may see anything but a state of calls that have ended, or the arguments make no key. */
+export function compute(run: CallingRun, call: ComputedCall): Encoded | null {
+  const scope = currentScope()!;
+  const graph = scope.state as Graph;
+  const draft = run.tableDraft;
+  if (scope.ended || scope.generator !== undefined || draft?.isReadOnlyStream || draft?.isInTrigger)
+    return null;
+  if (!call.args.every(isScalar)) {
+    reportNotKept(graph.layout, call.name, "an object as an argument");
+    return null;
+  }
+  const proxies = PinnedProxies.of(call.instance, graph.root);
+  const seesEndedCalls =
+    scope.isReadOnly === true
+      ? proxies !== null && proxies.pin.users > 0
+      : call.instance === graph.root.proxy &&
+        graph.scope === scope &&
+        !graph.hasChanges &&
+        !draft?.hasChanges;
+  return seesEndedCalls ? new Lookup(run, call, scope, proxies).result() : null;
+}
+
+class Lookup {
+  readonly #run: CallingRun;
+  readonly #call: ComputedCall;
+  readonly #scope: ComputedScope;
+  /** The caller's. Null for a method that may write. */
+  readonly #proxies: PinnedProxies | null;
+  readonly #graph: Graph;
+  readonly #results: ComputedResults;
+  readonly #key: string;
+  readonly #version: number;
+  readonly #revision: number;
+  #isKeepable = true;
+
+  constructor(run: CallingRun, call: ComputedCall, scope: Scope, proxies: PinnedProxies | null) {
+    this.#run = run;
+    this.#call = call;
+    this.#scope = scope;
+    this.#proxies = proxies;
+    this.#graph = scope.state as Graph;
+    this.#results = ComputedResults.of(this.#graph) ?? new ComputedResults(this.#graph);
+    this.#key = call.name + encodeValue(call.args);
+    this.#version = (proxies?.pin ?? this.#graph).version;
+    this.#revision = run.tableDraft?.revision.stored.revision ?? 0;
+  }
+
+  result(): Encoded {
+    const kept = this.#find();
+    if (kept !== null) return kept;
+    const draft = this.#run.tableDraft;
+    if (!draft?.pinned) return this.#compute();
+    // The views of many visitors ask at the same moment.
+    const { running } = this.#results;
+    const id = `${this.#version} ${this.#revision} ${this.#key}`;
+    if (running.has(id)) return this.#after(running.get(id)!, draft);
+    const result = this.#compute();
+    const forget = (): boolean => running.delete(id);
+    if (typeof result !== "string") running.set(id, result.then(forget, forget));
+    return result;
+  }
+
+  #find(): Encoded | null {
+    this.#results.checkRows(this.#run.tableDraft?.tables.revisions.latest);
+    const kept = this.#results.find(this.#key, this.#version, this.#revision);
+    if (kept === null) return null;
+    this.#addToCaller(kept);
+    return kept.isAsync ? Promise.resolve(kept.text) : kept.text;
+  }
+
+  async #after(other: Promise<unknown>, draft: TableDraft): Promise<string> {
+    draft.readsUnderWay++;
+    // A computed method around this one would take the timer for its own use of a clock.
+    await Promise.resolve();
+    await new Promise<void>((resolve) => {
+      const timer = draft.tables.backend.caller.driver.clock.setTimer(MAX_SHARED_WAIT_MS, resolve);
+      void other.then(() => resolve(timer.cancel()));
+    });
+    draft.readsUnderWay--;
+    return this.#find() ?? this.#compute();
+  }
+
+  #addToCaller({ slots, rows }: ReadSet): void {
+    this.#proxies?.reads?.include(slots);
+    if (rows !== null) (this.#scope.rows ?? this.#run.tableDraft!.pinned?.reads)?.include(rows);
+  }
+
+  readonly #onUntracked = (what: string): void => {
+    this.#isKeepable = false;
+    reportNotKept(this.#graph.layout, this.#call.name, what);
+    this.#scope.onUntracked?.(what);
+  };
+
+  #compute(): Encoded {
+    const [graph, { body, args }, { tableDraft, host }] = [this.#graph, this.#call, this.#run];
+    const reads: ReadSet = { slots: new Slots(), rows: tableDraft && new TableReads(tableDraft.revision) };
+    const pin = this.#proxies?.pin ?? graph.pin();
+    const onTransient = (name: unknown): void => {
+      this.#proxies?.onTransient?.(name);
+      if (!isTable(graph.transient!.get(name))) this.#onUntracked(`the unstored field "${String(name)}"`);
+    };
+    const proxies = new PinnedProxies(pin, onTransient, reads.slots);
+    // It inherits, so that it ends with the caller's scope.
+    const own = { isReadOnly: true, rows: reads.rows, onUntracked: this.#onUntracked };
+    const scope: ComputedScope = Object.assign(Object.create(this.#scope) as Scope, own);
+    const onSource = (): void => this.#onUntracked("a clock or random numbers");
+    const keep = (value: unknown, isAsync: boolean): string => {
+      const text = encodeValue(value, graph.classes);
+      proxies.checkUnchanged();
+      if (this.#isKeepable && !scope.ended && pin.users > 0 && reads.rows?.hasFailed !== true) {
+        this.#results.keep(this.#key, { ...reads, text, isAsync }, pin, this.#revision);
+        host.weigh();
+      }
+      return text;
+    };
+    const start = (): Encoded => {
+      if (CLOCK_OR_RANDOM.test(String(body))) onSource();
+      const instance = proxies.proxyOf(graph.root.proxy) as object;
+      const returned = watchingSources(onSource, () => body.apply(instance, args));
+      return andThen(returned, (value) => keep(value, !Object.is(value, returned)));
+    };
+    // Also after an error, which the caller may catch.
+    const end = (): void => {
+      this.#addToCaller(reads);
+      this.#scope.failure ??= scope.failure;
+      if (this.#proxies === null) graph.release(pin);
+    };
+    let result: Encoded = "";
+    try {
+      result = withinAsync(scope, start, inSameContext);
+      return typeof result === "string" ? result : result.finally(end);
+    } finally {
+      if (typeof result === "string") end();
+    }
+  }
+}

@@ -1,0 +1,100 @@
+/** The results of one state's computed methods. Each is dropped when something that it has read changes (SPEC.md). */
+import type { Graph } from "../../state/graph.ts";
+import type { Change } from "../../state/parts/part.ts";
+import type { Pin } from "../../state/parts/pin.ts";
+import { Slots } from "../../state/parts/slots.ts";
+import type { TableReads } from "../tables/reads.ts";
+import type { Revision } from "../tables/revisions.ts";
+
+/** Each commit checks all results. */
+const MAX_RESULTS = 1_000;
+const MAX_WEIGHT = 8 * 2 ** 20;
+/** In stored bytes, like the weight of an object. */
+const RESULT_WEIGHT = 256;
+const READ_WEIGHT = 16;
+
+export interface ReadSet {
+  readonly slots: Slots;
+  /** Null for an object without tables. */
+  readonly rows: TableReads | null;
+}
+
+interface Result extends ReadSet {
+  readonly text: string;
+  readonly isAsync: boolean;
+}
+
+interface Kept extends Result {
+  readonly weight: number;
+  /** The versions of the fields that it was computed from and kept at. Those in between may have differed. */
+  readonly computedAt: number;
+  readonly keptAt: number;
+  readonly revision: number;
+}
+
+export class ComputedResults {
+  weight = 0;
+  /** Resolve when the runs that await have ended. */
+  readonly running = new Map<string, Promise<unknown>>();
+  readonly #graph: Graph;
+  /** By method and arguments, least recently used first. */
+  readonly #kept = new Map<string, Kept>();
+  #checkedRevision: number | undefined;
+
+  static of(graph: Graph | undefined): ComputedResults | null {
+    return (graph?.observer ?? null) as ComputedResults | null;
+  }
+
+  constructor(graph: Graph) {
+    this.#graph = graph;
+    graph.observer = this;
+  }
+
+  /** The result for a caller that sees this version of the fields, and this revision of the tables. After `checkRows`. */
+  find(key: string, version: number, revision: number): Result | null {
+    const kept = this.#kept.get(key);
+    if (kept === undefined || (version < kept.keptAt && version !== kept.computedAt)) return null;
+    if (revision < kept.revision) return null;
+    this.#kept.delete(key);
+    this.#kept.set(key, kept);
+    return kept;
+  }
+
+  /** Keeps the result, unless calls have changed what it has read since `pin` and `revision`. */
+  keep(key: string, result: Result, pin: Pin, revision: number): void {
+    const { text, slots, rows } = result;
+    const present = this.#graph.pin();
+    const isStale = slots.differ(pin, present) || rows?.isStale() === true;
+    this.#graph.release(present);
+    const weight = RESULT_WEIGHT + key.length + text.length + READ_WEIGHT * (slots.size + (rows?.size ?? 0));
+    if (isStale || weight > MAX_WEIGHT) return;
+    this.#drop(key);
+    this.#kept.set(key, { ...result, weight, computedAt: pin.version, keptAt: present.version, revision });
+    this.weight += weight;
+    while (this.#kept.size > MAX_RESULTS || this.weight > MAX_WEIGHT)
+      this.#drop(this.#kept.keys().next().value!);
+  }
+
+  onChanged(changes: readonly Change[]): void {
+    const changed = new Slots();
+    for (const change of changes) changed.addChange(change);
+    for (const [key, { slots }] of this.#kept) if (slots.overlaps(changed)) this.#drop(key);
+  }
+
+  /** Drops the results whose rows have changed. Until then, a result keeps all later revisions in memory. */
+  checkRows(latest: Revision | undefined): void {
+    if (latest?.stored.revision === this.#checkedRevision) return;
+    this.#checkedRevision = latest?.stored.revision;
+    for (const [key, { rows }] of this.#kept) if (rows?.isStale() === true) this.#drop(key);
+  }
+
+  clear(): void {
+    this.#kept.clear();
+    this.weight = 0;
+  }
+
+  #drop(key: string): void {
+    this.weight -= this.#kept.get(key)?.weight ?? 0;
+    this.#kept.delete(key);
+  }
+}
