@@ -1,4 +1,4 @@
-/** What goes on at an object now: its visitors, and the timers and recent calls of a served one. */
+/** What goes on at an object now: its visitors, and the background work, timers and recent calls of a served one. */
 import type { ReactNode } from "react";
 import { type Input, type Output, useApi } from "../api/index.ts";
 import { Line, REFRESH } from "../listing/index.ts";
@@ -20,6 +20,12 @@ const ACTIVITY = "GET /v1/keyspaces/{keyspace}/objects/{name}/activity";
 const VISITOR_COLUMNS: readonly Column<Output<typeof VISITORS>["visitors"][number]>[] = [
   { header: "Visitor", cell: ({ id }) => <Line value={id} /> },
   { header: "Since", cell: ({ since }) => formatTime(since) },
+];
+
+const WORK_COLUMNS: readonly Column<Output<typeof ACTIVITY>["work"][number]>[] = [
+  { header: "Call", cell: ({ call }) => <Line value={call} /> },
+  { header: "Started", cell: ({ startedAt }) => formatTime(startedAt) },
+  { header: "Attempts", end: true, cell: ({ attempts }) => attempts },
 ];
 
 const TIMER_COLUMNS: readonly Column<Output<typeof ACTIVITY>["timers"][number]>[] = [
@@ -78,8 +84,14 @@ export function Activity(input: Input<typeof ACTIVITY>): ReactNode {
   const query = useApi(ACTIVITY, input, REFRESH);
   return (
     <Loaded query={query}>
-      {({ timers, recentCalls, running, waiting, problem }) => (
+      {({ work, timers, recentCalls, running, waiting, problem }) => (
         <>
+          <List
+            title="Background work"
+            description="Started, and not yet ended. Up to 100, the oldest first."
+            columns={WORK_COLUMNS}
+            rows={work}
+          />
           <List
             title="Timers"
             description="Up to 100, the next first."

@@ -1,7 +1,7 @@
 /** The Objects page: the objects of replicated and served classes, and the state and log of one. */
 import type { ReactNode } from "react";
 import { pauseText } from "../../../src/api/objects/crashes.ts";
-import { SERVERS_KEY } from "../../../src/api/objects/served.ts";
+import { serverLabel, SERVERS_KEY } from "../../../src/api/objects/served.ts";
 import { upkeepText } from "../../../src/api/objects/tables.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import { Block, DetailPage, type Keyed, KeyedPage, Line, REFRESH, type Subject } from "../listing/index.ts";
@@ -65,7 +65,7 @@ const COLUMNS: readonly Column<Listed>[] = [
       </>
     ),
   },
-  { header: "Owner", cell: ({ owner }) => (owner === null ? "–" : <Line value={owner} />) },
+  { header: "Owner", cell: ({ owner }) => (owner === null ? "–" : <Line value={serverLabel(owner)} />) },
   { header: "Version", end: true, cell: ({ version }) => version ?? "–" },
   { header: "Size", end: true, cell: ({ size }) => known(size, formatBytes) ?? "–" },
   { header: "Calls", end: true, cell: ({ calls }) => known(calls) ?? "–" },
@@ -159,7 +159,7 @@ function Owner({ keyspace, name }: { readonly keyspace: string; readonly name: s
   if (name === null) return "none until its next call";
   return (
     <a href={href(["services"], { keyspace, key: SERVERS_KEY })}>
-      <Line value={name} />
+      <Line value={serverLabel(name)} />
     </a>
   );
 }

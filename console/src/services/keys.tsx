@@ -1,5 +1,6 @@
 /** The keys of a directory, with their owners. */
 import type { ReactNode } from "react";
+import { serverLabel } from "../../../src/api/objects/served.ts";
 import { call, type Output } from "../api/index.ts";
 import {
   asking,
@@ -28,7 +29,7 @@ const COLUMNS: readonly Column<Placement>[] = [
     header: "Owner",
     cell: ({ owners, moving }) => (
       <>
-        {owners.map(({ name }) => name).join(", ")} {moving && <Badge tone="info">moving</Badge>}
+        {owners.map(({ name }) => serverLabel(name)).join(", ")} {moving && <Badge tone="info">moving</Badge>}
       </>
     ),
   },

@@ -74,6 +74,10 @@ export const isRelayed = (name: string): boolean => name.endsWith(RELAYED_SUFFIX
 export const versionOf = (server: string): number =>
   Number(/\.v(\d+)\.\w+$/.exec(unmarked(server))?.[1] ?? 0);
 
+/** A server as people read it: the option `name` of `serve`, and enough of the random part to tell servers apart. */
+export const serverLabel = (server: string): string =>
+  unmarked(server).replace(/\.v\d+\.(\w{4})\w{8}(?:_[a-z])*$/, " ($1)");
+
 /** An object has format 1 until it uses something that needs this one. */
 export const SERVED_FORMAT = 2;
 /** The format of an object that has had a trigger, which a server of 0.5.0 would skip. */

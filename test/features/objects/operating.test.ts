@@ -618,7 +618,7 @@ test("waiting work is shown with and without a server, and ends by a retry or a 
   expect(await Promise.all(["a", "b"].map((name) => db.mail.get(name).call.add(0)))).toEqual([0, 1]);
 });
 
-test("object show lists timers and messages, also without a server", async () => {
+test("object show lists background work, timers and messages, also without a server", async () => {
   class Planner extends Tally {
     plan(): void {
       const { db, send, timers } = servedContext<Database<typeof keyspaces>>();
@@ -626,6 +626,10 @@ test("object show lists timers and messages, also without a server", async () =>
       timers.set("refuse", { cron: "0 9 29 2 *", timeZone: "Europe/Oslo" });
       send(db.plans, "b").refuse();
       for (let amount = 0; amount < 600; amount++) send(db.unserved, "c").add(amount);
+      servedContext().start("_think", "hard");
+    }
+    async *_think(_how: string): AsyncGenerator<unknown> {
+      yield await new Promise((resolve) => servedContext().signal.addEventListener("abort", resolve));
     }
   }
   const keyspaces = { plans: served(Planner, { shards: 1 }), unserved: served(Tally, { shards: 1 }) };
@@ -637,6 +641,7 @@ test("object show lists timers and messages, also without a server", async () =>
   await server.drain();
   const text = await cli("object show plans:a");
   expect(text).toMatch(/every 1 h 0 m +0 +add\(7\)/);
+  expect(text).toMatch(/BACKGROUND WORK.*\n.* 1 +_think\("hard"\)/);
   expect(text).toContain("0 9 29 2 * (Europe/Oslo)");
   expect(text).toMatch(/unserved:c .* undelivered +add\(98\)\nand 501 more/);
   expect(text).not.toContain("\u001b");

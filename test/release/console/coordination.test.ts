@@ -193,7 +193,8 @@ test("served and replicated objects are listed, with their state and calls shown
   await db.desks.get("front").call.pin("bob", MARKUP);
   await (await db.boards.open(MARKUP)).call.pin("ada", MARKUP);
   await visit("objects");
-  await row("Objects", "front").getByText(server.name).waitFor();
+  const owner = `alpha (${server.name.split(".").at(-1)!.slice(0, 4)})`;
+  await row("Objects", "front").getByText(owner, { exact: true }).waitFor();
   await expectAccessible();
   await follow(MARKUP);
   await row("Recent calls", `pin("ada","${MARKUP}")`).waitFor();
@@ -201,17 +202,22 @@ test("served and replicated objects are listed, with their state and calls shown
   await page.goBack();
   await follow("front");
   await page.getByRole("group", { name: "State as JSON" }).getByText(MARKUP).waitFor();
-  await follow(server.name);
-  await row("Keys", "front").waitFor();
+  await follow(owner);
+  await row("Keys", "front").getByText(owner).waitFor();
 });
 
-test("a served object is called, and shows its visitors, recent calls and timers, also without an owner", async () => {
+test("a served object is called, and shows its visitors, recent calls, work and timers, also without an owner", async () => {
   class Oven {
     loaves = 0;
 
     bake(name: string, loaves: number): string {
       servedContext().timers.set(name, { after: HOUR_MS, method: "finish" });
+      servedContext().start("_heat", name);
       return `${(this.loaves += loaves)} loaves`;
+    }
+
+    async *_heat(_name: string): AsyncGenerator<void> {
+      yield void (await once(servedContext().signal, "abort"));
     }
 
     finish(): void {
@@ -249,11 +255,13 @@ test("a served object is called, and shows its visitors, recent calls and timers
   await act("Call method", { Method: "bake", Arguments: '"wheat", 3' });
   await see('"5 loaves"');
   await row("Timers", "wheat").getByText("finish").waitFor();
+  await row("Background work", '_heat("rye")').waitFor();
   await expectAccessible();
   await app.close();
   await server.drain();
   expect(await http("keyspaces/ovens/objects/left/activity")).toMatchObject({
     timers: [{ name: "rye", method: "finish" }, { name: "wheat" }],
+    work: [{ call: '_heat("rye")', attempts: 1 }, { call: '_heat("wheat")' }],
     recentCalls: [],
     problem: null,
   });

@@ -81,17 +81,18 @@ export function defineObject(parent: Command, context: CliContext): void {
       else if (migrations !== "")
         stderr.write("Only a list of all objects says whether migrations can go.\n");
     });
-  subcommand("show <object>", "Show its state, and its timers and messages or its recent log.").action(
-    async (name: string, flags: Flags) => {
-      const reached = await reachCurrent(flags.url, { env, stderr });
-      const object = await showObject(reached, name, stderr);
-      stdout.write(flags.json ? jsonText(object) : objectText(object, style));
-      // Nodes before 1.0.0 do not tell.
-      if (flags.json || object.way !== "served" || object.waitingSince === undefined) return;
-      for (const each of await listWaiting(reached, `${object.keyspace}:${object.name}`, 1))
-        stdout.write(`\n${style.bold("WAITING IN")} ${waitingText(each, style)}`);
-    },
-  );
+  subcommand(
+    "show <object>",
+    "Show its state, and its background work, timers and messages or its log.",
+  ).action(async (name: string, flags: Flags) => {
+    const reached = await reachCurrent(flags.url, { env, stderr });
+    const object = await showObject(reached, name, stderr);
+    stdout.write(flags.json ? jsonText(object) : objectText(object, style));
+    // Nodes before 1.0.0 do not tell.
+    if (flags.json || object.way !== "served" || object.waitingSince === undefined) return;
+    for (const each of await listWaiting(reached, `${object.keyspace}:${object.name}`, 1))
+      stdout.write(`\n${style.bold("WAITING IN")} ${waitingText(each, style)}`);
+  });
   subcommand("rows <object> <table> [key]", "List or find rows.")
     .option("--by <field>", "use this index, whose keys are the field's values: JSON, text or dates")
     .option("--from <key>", "the lowest")
@@ -244,13 +245,18 @@ function repeatsText(schedule: Schedule["timers"][number]["schedule"]): string {
 }
 
 function scheduleParts(object: Partial<Schedule>, style: Style): string[] {
-  const { timers = [], timerCount = 0, messages = [], messageCount = 0 } = object;
+  const { timers = [], timerCount = 0, messages = [], messageCount = 0, work = [], workCount = 0 } = object;
   const part = (header: string[], total: number, rows: string[][]): string[] => {
     const cells = rows.map((row) => row.map((cell) => oneLine(cell)));
     const rest = total > rows.length ? `and ${figure(total - rows.length)} more\n` : "";
     return total === 0 ? [] : [table(header, cells, style) + rest];
   };
   return [
+    ...part(
+      ["BACKGROUND WORK", "STARTED", "ATTEMPTS", "CALL"],
+      workCount,
+      work.map(({ id, startedAt, attempts, call }) => [id, moment(startedAt), figure(attempts), call]),
+    ),
     ...part(
       ["TIMER", "DUE", "REPEATS", "FAILURES", "CALL"],
       timerCount,

@@ -1,11 +1,13 @@
-/** The timers and recent calls of a served object. One without an owner is not loaded for this. */
+/** The timers, background work and recent calls of a served object. One without an owner is not loaded for this. */
 import { z } from "zod";
 import { NO_BYTES, textOf } from "../../../../api/objects/messages.ts";
 import { servedKey } from "../../../../api/objects/served.ts";
 import { scanElements } from "../../../../api/types/key/calls.ts";
+import { SINCE } from "../../../../core/versions.ts";
 import { HttpProblem } from "../../problems.ts";
 import type { Incoming } from "../route.ts";
 import { OwnerRequests, parsed, resultOf } from "./owner.ts";
+import { schedule, workOf } from "./schedule.ts";
 import type { Keys, Summary } from "./summaries.ts";
 
 const OWNER_TIMEOUT_MS = 3_000;
@@ -39,7 +41,11 @@ const inspection = z.object({
 });
 
 export const activity = inspection.extend({
-  problem: z.string().nullable().describe("Why its owner did not answer. Only `timers` is known then."),
+  work: schedule.shape.work,
+  problem: z
+    .string()
+    .nullable()
+    .describe("Why its owner did not answer. Only `timers` and `work` are known then."),
 });
 
 type Activity = z.infer<typeof activity>;
@@ -60,6 +66,8 @@ export async function storedTimers(keys: Keys, name: string): Promise<Activity["
 }
 
 export async function activityOf(incoming: Incoming, keys: Keys, object: Summary): Promise<Activity> {
+  const readsRanges = (incoming.node.clusterVersion ?? 1) >= SINCE.tables;
+  const work = readsRanges ? (await workOf(keys, object.name)).work : [];
   let problem: string | null = null;
   if (object.owner !== null) {
     const request = { object: object.name, method: "", args: NO_BYTES, timeout: OWNER_TIMEOUT_MS };
@@ -69,7 +77,7 @@ export async function activityOf(incoming: Incoming, keys: Keys, object: Summary
     try {
       const live = resultOf(outcome, inspection);
       // The alarm is in the object's summary.
-      return { ...live, timers: live.timers.filter(({ name }) => name !== "onAlarm"), problem };
+      return { ...live, timers: live.timers.filter(({ name }) => name !== "onAlarm"), work, problem };
     } catch (error) {
       if (!(error instanceof HttpProblem)) throw error;
       problem = error.message;
@@ -77,6 +85,7 @@ export async function activityOf(incoming: Incoming, keys: Keys, object: Summary
   }
   return {
     timers: await storedTimers(keys, object.name),
+    work,
     running: null,
     waiting: 0,
     recentCalls: [],

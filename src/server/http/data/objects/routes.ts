@@ -150,7 +150,7 @@ export const objectRoutes = [
   route("GET /objects/{name}/activity", {
     id: "getObjectActivity",
     group,
-    summary: "Get the timers and recent calls of a served object",
+    summary: "Get the timers, background work and recent calls of a served object",
     query: COMMON,
     answers: {
       200: { description: "Its activity.", schema: activity },
@@ -167,10 +167,10 @@ export const objectRoutes = [
   route("GET /objects/{name}/schedule", {
     id: "getObjectSchedule",
     group,
-    summary: "Get the stored timers and messages of a served object",
+    summary: "Get the stored timers, messages and background work of a served object",
     query: READING,
     answers: {
-      200: { description: "Its timers and messages.", schema: schedule },
+      200: { description: "Its timers, messages and background work.", schema: schedule },
       404: { description: "There is no such served object.", schema: null },
     },
     async run(request) {

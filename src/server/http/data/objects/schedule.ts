@@ -1,7 +1,13 @@
-/** The timers and the sent messages of a served object, as its hash has them (src/objects/served/schedule/SPEC.md). */
+/** The stored timers, sent messages and background work of a served object (src/objects/served/schedule/SPEC.md). */
 import { z } from "zod";
 import { textOf } from "../../../../api/objects/messages.ts";
-import { servedKey } from "../../../../api/objects/served.ts";
+import {
+  MESSAGE_PREFIX,
+  REFUSAL_PREFIX,
+  servedKey,
+  TIMER_PREFIX,
+  WORK_PREFIX,
+} from "../../../../api/objects/served.ts";
 import { fieldRange } from "../../../../api/objects/tables.ts";
 import { callText } from "./contents.ts";
 import { parsed } from "./owner.ts";
@@ -21,12 +27,18 @@ const timer = z.object({
   schedule: recurrence.optional(),
 });
 const message = z.object({ keyspace: z.string(), object: z.string(), sentAt: z.number() });
+const work = z.object({
+  id: z.string(),
+  startedAt: z.number(),
+  attempts: z.int().describe("How often it has begun to run."),
+});
 const call = z.string().describe('Such as `remind("ada")`, cut if it is long.');
 
 const storedCall = { method: z.string(), args: z.string() };
 /** The timers of refused messages are not the user's. */
 const storedTimer = timer.extend({ ...storedCall, refused: z.never().optional() });
 const storedMessage = message.extend({ ...storedCall, id: z.int() });
+const storedWork = work.extend(storedCall);
 const storedRefusal = z.object({ message: z.string() });
 
 export const schedule = z.strictObject({
@@ -38,26 +50,50 @@ export const schedule = z.strictObject({
     .array(message.extend({ call, refusal: z.string().nullable().describe("The receiver's error.") }))
     .describe(`The oldest ${MAX_LISTED} that it has sent, and that are undelivered or refused.`),
   messageCount: z.int(),
+  work: z
+    .array(work.extend({ call }))
+    .describe(`Background work that has not ended: the oldest ${MAX_LISTED}.`),
+  workCount: z.int(),
 });
 
-export async function scheduleOf(keys: Keys, name: string): Promise<z.infer<typeof schedule>> {
-  /** The fields that begin with `letter`, by the rest of their names. */
-  async function records<T>(letter: string, schema: z.ZodType<T>): Promise<Map<string, T>> {
-    const found = new Map<string, T>();
-    for (let from = letter; ;) {
-      const page = await keys(servedKey(name))(fieldRange({ from, to: `${letter}~` }, FIELDS_PER_READ));
-      for (const [field, value] of page.fields) {
-        const record = parsed(textOf(value), schema);
-        if (record !== undefined) found.set(field.slice(1), record);
-        from = `${field}\0`;
-      }
-      if (!page.hasMore) return found;
+type Schedule = z.infer<typeof schedule>;
+
+/** The fields that begin with `letter`, by the rest of their names. */
+async function records<T>(
+  keys: Keys,
+  name: string,
+  letter: string,
+  schema: z.ZodType<T>,
+): Promise<Map<string, T>> {
+  const found = new Map<string, T>();
+  for (let from = letter; ;) {
+    const page = await keys(servedKey(name))(fieldRange({ from, to: `${letter}~` }, FIELDS_PER_READ));
+    for (const [field, value] of page.fields) {
+      const record = parsed(textOf(value), schema);
+      if (record !== undefined) found.set(field.slice(1), record);
+      from = `${field}\0`;
     }
+    if (!page.hasMore) return found;
   }
-  const [timers, messages, refusals] = await Promise.all([
-    records("t", storedTimer),
-    records("q", storedMessage),
-    records("x", storedRefusal),
+}
+
+export async function workOf(keys: Keys, name: string): Promise<Pick<Schedule, "work" | "workCount">> {
+  const all = await records(keys, name, WORK_PREFIX, storedWork);
+  return {
+    work: [...all.values()]
+      .sort((a, b) => a.startedAt - b.startedAt)
+      .slice(0, MAX_LISTED)
+      .map(({ method, args, ...rest }) => ({ ...rest, call: callText(method, args) })),
+    workCount: all.size,
+  };
+}
+
+export async function scheduleOf(keys: Keys, name: string): Promise<Schedule> {
+  const [timers, messages, refusals, background] = await Promise.all([
+    records(keys, name, TIMER_PREFIX, storedTimer),
+    records(keys, name, MESSAGE_PREFIX, storedMessage),
+    records(keys, name, REFUSAL_PREFIX, storedRefusal),
+    workOf(keys, name),
   ]);
   return {
     timers: [...timers.values()]
@@ -74,5 +110,6 @@ export async function scheduleOf(keys: Keys, name: string): Promise<z.infer<type
         refusal: refusals.get(String(id))?.message ?? null,
       })),
     messageCount: messages.size,
+    ...background,
   };
 }
