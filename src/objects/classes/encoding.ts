@@ -104,7 +104,7 @@ export function tooLarge(what: "arguments" | "result", maxBytes: number): Kvorum
     what === "result"
       ? ["The result exceeds", "maxResultBytes"]
       : ["The arguments exceed", "maxArgumentBytes"];
-  return refusal(new KvorumError("too-large", `${subject} ${option} (${maxBytes}). Nothing was changed.`));
+  return refusal(new KvorumError("too-large", `${subject} ${option} (${maxBytes}).`));
 }
 
 const NOT_A_STREAM =

@@ -17,6 +17,7 @@ import { type AnyExposure, Exposed } from "./exposed.ts";
 import { forbidden, hasCode } from "./failures.ts";
 import { type ObjectName, objectKey } from "./object-name.ts";
 import { OpenObject, type Viewer } from "./open-object.ts";
+import { ReportThrottle } from "../classes/telemetry/report-throttle.ts";
 import type { Presence } from "./presence/contract.ts";
 import { openPresence } from "./presence/presence.ts";
 import { TokenBucket, Quotas } from "./quota.ts";
@@ -31,7 +32,6 @@ const MAX_CUT_OFF_MS = 8_000;
 const STALLED_TICKS = 4;
 /** Pages can cause errors at will, which must not fill the server's log. */
 const REPORTS_PER_SECOND = 10;
-const REPORT_OUTDATED_EVERY_MS = 60_000;
 const READ_TIME_EVERY_MS = 15_000;
 
 /** These guard the gateway against the network, and not against its own server. JSON has no Infinity. */
@@ -96,8 +96,7 @@ export class GatewayCore {
   readonly #laterObjects = new Map<Exposed, LaterObjects>();
   readonly #versionChecks: readonly (VersionCheck | LaterObjects)[];
   readonly #reports = new TokenBucket(REPORTS_PER_SECOND);
-  /** By keyspace: when a request was last reported as `outdated`. */
-  readonly #outdatedAt = new Map<string, Millis>();
+  readonly #outdatedReports = new ReportThrottle();
   /** When the first of the reads began that have failed since the cluster last answered. */
   #failingSince: Millis = Infinity;
   /** Ticks are counted, not time, so that a process that was busy itself does not blame the cluster. */
@@ -246,13 +245,13 @@ export class GatewayCore {
     if (this.#mayReport()) this.#tell(reportOf(what, thrown));
   };
 
-  /** As `report`, for a page's request. In a deploy, each attempt of each page may be `outdated`, which is no defect. */
+  /**
+   * As `report`, for a page's request. In a deploy, each attempt of each page may be `outdated`, which is no defect.
+   * A login has the keyspace "".
+   */
   reportRequest(what: string, keyspace: string, thrown: unknown): void {
     if (!hasCode(thrown, "outdated")) return this.report(what, thrown);
-    const now = this.clock.now();
-    if (now - (this.#outdatedAt.get(keyspace) ?? -Infinity) < REPORT_OUTDATED_EVERY_MS || !this.#mayReport())
-      return;
-    this.#outdatedAt.set(keyspace, now);
+    if (this.driver.closed || !this.#outdatedReports.admits(keyspace, this.clock.now())) return;
     const error = reportOf(what, thrown);
     // A log gets one line, without the stacks of the error and its cause.
     const line =

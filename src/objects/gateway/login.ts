@@ -67,7 +67,7 @@ export async function logIn(core: GatewayCore, link: Arriving, token = ""): Prom
     const shown = shownFailure(error);
     if (shown !== null) return { error: shown, retry: false };
     // With these codes jose refuses a token, which is no fault of the server.
-    if (!/^ERR_JW[TS]_/.test(String(recordOf(error).code))) core.report("authenticate", error);
+    if (!/^ERR_JW[TS]_/.test(String(recordOf(error).code))) core.reportRequest("authenticate", "", error);
     return { error: REFUSED, retry: true };
   }
 }

@@ -421,7 +421,8 @@ export class ViewSubscription implements Viewer {
     else {
       if (isNews)
         session.link.send({ type: "closed", id: this.request.id, error: error!, retry: false, waits: true });
-      else if (error === null) session.core.report(`${what} ${describeObject(this.request)}`, thrown);
+      else if (error === null)
+        session.core.reportRequest(`${what} ${describeObject(this.request)}`, this.request.keyspace, thrown);
       if (status === "refused") this.#askAgainAt = this.#afterPause();
       // A view that refuses because of the join would make the visitor come and go without end.
       else if (isNews && this.#view === undefined && this.#member !== null)

@@ -40,6 +40,7 @@ export interface ObjectServerOptions<Dependencies extends unknown[] = never> {
   readonly streamTimeout?: Millis;
   /**
    * Gets the errors that have no caller: of alarms, sockets, loading and leases. Default: `console.error`.
+   * A load that keeps failing is reported once a minute.
    */
   readonly onError?: (error: unknown) => void;
   readonly onStatus?: (status: ServingStatus) => void;

@@ -53,6 +53,7 @@ const refusals = new WeakSet<object>();
 /**
  * Marks an error as Kvorum's refusal of the running call. Any other `KvorumError` that a method lets through
  * is about a request of that method, and must not pass for the outcome of the call itself.
+ * Its message must not say that nothing was changed, since a generator may have committed earlier steps.
  */
 export function refusal<E extends KvorumError>(error: E): E {
   refusals.add(error);

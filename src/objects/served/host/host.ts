@@ -29,6 +29,7 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import type { Definition } from "../../classes/definition.ts";
 import type { Backlog } from "../../classes/telemetry/metrics.ts";
+import { ReportThrottle } from "../../classes/telemetry/report-throttle.ts";
 import { hasRelay, hasWaking } from "../../compat/served/old-nodes.ts";
 import { writeAnswerTo } from "../../compat/served/old-servers.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
@@ -156,6 +157,7 @@ export class ServerHost implements HostServices {
   #opening: ((error?: KvorumError) => void) | null = null;
   #queuedBytes = 0;
   #timer: TimerHandle | null = null;
+  readonly loadReports = new ReportThrottle();
   #lastProblem = "";
   #isShutDown = false;
 

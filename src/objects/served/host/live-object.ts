@@ -32,6 +32,7 @@ import type { OpenStreams } from "../streams/streams.ts";
 import { ObjectTables } from "../owner/tables/tables.ts";
 import { TriggerRunner } from "../triggers/runner.ts";
 import type { Feeds } from "../views/feeds.ts";
+import type { ReportThrottle } from "../../classes/telemetry/report-throttle.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { isUnawaited, ObjectGrants } from "./grants.ts";
 import { EMPTY_WEIGHT } from "../capacity/heap-estimate.ts";
@@ -53,6 +54,7 @@ const HAS_LEFT = "its object has left the server";
 const NO_NEEDS = { slot: false, load: false, timer: false };
 
 type Host = HostServices & {
+  readonly loadReports: ReportThrottle;
   readonly socketIndex: SocketIndex;
   readonly streams: OpenStreams;
   /** Gives up an object to free its memory, unless something pins it. */
@@ -644,7 +646,9 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     const { code, hint } = error instanceof KvorumError ? error : new KvorumError("invalid-value");
     const detail = `${JSON.stringify(name)} of "${this.keyspace}" cannot be loaded. ${recordOf(error).message}`;
     const reason = Object.assign(new KvorumError(code, detail, hint), { cause: error });
-    host.report(reason);
+    // A version that no server has is one problem, however many objects have it.
+    const problem = error instanceof OutdatedError ? error.message : detail;
+    if (host.loadReports.admits(problem, host.caller.driver.clock.now())) host.report(reason);
     this.#turnAway(refusal(reason));
   }
 

@@ -49,8 +49,7 @@ export const copyOf = ({
   backlog: backlog?.map((each) => ({ ...each })),
 });
 
-export const tooLarge = (problem: string): KvorumError =>
-  refusal(new KvorumError("too-large", `${problem} Nothing was changed.`));
+export const tooLarge = (problem: string): KvorumError => refusal(new KvorumError("too-large", problem));
 
 export const named = (stored: StoredTables | undefined, name: string): StoredTable | undefined =>
   stored?.tables.find((table) => table.name === name);

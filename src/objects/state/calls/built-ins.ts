@@ -127,12 +127,7 @@ export class BuiltInsWatch {
     for (const snapshot of this.#always) if (snapshot.seemsChanged) changed = snapshot.restore() ?? changed;
     if (changed === undefined) return undefined;
     const problem = `The member ${JSON.stringify(changed)} was written to something that all objects inherit, through a key such as "constructor".`;
-    return refusal(
-      new KvorumError(
-        "bad-request",
-        `${problem} Keep keys that come from callers in a Map. Nothing was changed.`,
-      ),
-    );
+    return refusal(new KvorumError("bad-request", `${problem} Keep keys that come from callers in a Map.`));
   }
 
   /** Runs synchronous code, and throws the refusal in the place of its outcome. */

@@ -133,7 +133,7 @@ export class Audit {
     const { part, step, how } = this.#found;
     this.#found = null;
     const path = ["this", ...pathTo(root, part), ...step].map(String).join(".");
-    const problem = `A write to ${path} would be lost. It was made in this call or since the last, ${how}. Nothing was changed.`;
+    const problem = `A write to ${path} would be lost. It was made in this call or since the last, ${how}.`;
     // Other copies skip a call only if its caller's guard has refused it with this code.
     return refusal(new KvorumError(this.#isReplicated ? "nondeterministic" : "bad-request", problem));
   }

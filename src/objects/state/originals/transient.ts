@@ -93,9 +93,7 @@ export class TransientLinks {
         continue;
       const names = [...this.#used].filter((name) => this.#opaque.has(name)).join(" or this.");
       const problem = `The call changed an object of which the state has stored a copy, probably through this.${names}.`;
-      throw refusal(
-        new KvorumError("bad-request", `${problem} Reach it through a stored field. Nothing was changed.`),
-      );
+      throw refusal(new KvorumError("bad-request", `${problem} Reach it through a stored field.`));
     }
   }
 

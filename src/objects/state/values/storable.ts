@@ -30,9 +30,7 @@ export const tooDeep = (path: Path): InvalidValueError =>
   unstorable(`This is nested deeper than ${MAX_DEPTH} levels.`, path.slice(0, 3));
 
 export const stateTooLarge = (what: string, maxBytes: number): KvorumError =>
-  refusal(
-    new KvorumError("too-large", `${what}, more than maxStateBytes (${maxBytes}). Nothing was changed.`),
-  );
+  refusal(new KvorumError("too-large", `${what}, more than maxStateBytes (${maxBytes}).`));
 
 /** Refuses an array before its holes are walked, as after `list[userId] = user`. */
 export function checkLength(length: number, maxBytes: number): void {
