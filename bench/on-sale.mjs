@@ -2,7 +2,7 @@
  * An on-sale: many buyers book at one object, as in docs/guides/payments.md. A booking adds a row, sets a timer and
  * enqueues a job. The rows of the output take turns: without the job, with it and `batchWrites`, and with it alone.
  * This process is both server and caller, beside three nodes, and "CPU" counts all four. No worker takes the jobs.
- * The benchmark fails unless each booking has exactly one.
+ * The benchmark fails unless each booking has exactly one. On two cores, the rows were about 1,500, 800 and 90 a second.
  *
  *   npm run build && node bench/on-sale.mjs [--callers 64] [--rounds 3] [--seconds 5] [--port 24700]
  *

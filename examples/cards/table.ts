@@ -1,5 +1,4 @@
 /** A table of Crazy Eights. It knows every card, and `view` decides who sees which. */
-import { randomInt } from "node:crypto";
 import { context, PublicError, servedContext } from "kvorum/client";
 import { type Card, DECK, fits, isWild, rankOf, type Suit, suitOf } from "./rules.ts";
 
@@ -21,10 +20,11 @@ const TURN_MS = 60_000;
 const RETURN_MS = 10_000;
 const NEXT_ROUND_MS = 5000;
 
-/** Not by `context().random`, which a player could predict. */
+/** Not by `context().random`, which a player could predict. A simulation takes these numbers from its seed. */
 function shuffled(cards: readonly Card[]): Card[] {
   const rest = [...cards];
-  return cards.map(() => rest.splice(randomInt(rest.length), 1)[0]!);
+  const numbers = crypto.getRandomValues(new Uint32Array(cards.length));
+  return Array.from(numbers, (number) => rest.splice(number % rest.length, 1)[0]!);
 }
 
 export class Table {

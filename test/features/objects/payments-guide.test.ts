@@ -1,4 +1,4 @@
-/** The code of docs/guides/payments.md, under faults, deploys and restores, with a provider that fails and repeats itself. */
+/** The code of docs/guides/payments.md and its sequel, under faults, deploys and restores, with a provider that fails. */
 import { readFileSync } from "node:fs";
 import { context, type Database, PublicError, queue, served, servedContext, table } from "kvorum-client";
 import { gateway } from "kvorum-client/gateway";
@@ -7,10 +7,13 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
 import { extent } from "../../extent.ts";
 import { simulateOperations } from "./operations.testkit.ts";
+import { simulateTakeovers, TURNS } from "./takeovers.testkit.ts";
 
 test("every code block of the guide is in this file", () => {
   const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
-  const blocks = [...read("../../../docs/guides/payments.md").matchAll(/^```ts\n([^]*?)^```/gm)];
+  const pages =
+    read("../../../docs/guides/payments.md") + read("../../../docs/guides/payments-in-production.md");
+  const blocks = [...pages.matchAll(/^```ts\n([^]*?)^```/gm)];
   expect(blocks).toHaveLength(6);
   for (const [, block] of blocks) expect(read(import.meta.url)).toContain(block);
 });
@@ -31,7 +34,7 @@ class Show {
     const { db, name, timers, writes } = servedContext<Db>();
     if (this.taken.has(seat)) throw new PublicError("This seat is taken.");
     this.taken.add(seat);
-    const id = `${context().now}-${crypto.randomUUID()}`;
+    const id = `${context().now}-${context().random().toString(36).slice(2)}`;
     this.bookings.set(id, { seat, buyer: context().caller!.id, status: "held" });
     timers.set(`hold ${id}`, { after: 10 * 60_000, method: "_expire", args: [id] });
     writes(db).payments.enqueue({ action: "checkout", show: name, booking: id });
@@ -319,3 +322,36 @@ test("each section of a hall sells only its own seats, and its jobs name it", ()
     expect(jobs.map(({ data }) => data?.show).sort()).toEqual(["gala/A", "gala/B"]);
   });
 });
+
+test.each(Object.entries({ Show, Section }))(
+  "two buyers race for each seat of a %s, which is then sold once or released",
+  (_, Class) => {
+    muteErrors();
+    return simulateTakeovers({ ...keyspaces, shows: served(Class, options) }, async (simulation) => {
+      const { db, spawn, inTakeovers, until, fastForward } = simulation;
+      const [provider, app, show] = [new FlakyProvider(), gatewayOf(db), "gala/A"];
+      spawn("worker", (own) => runPayments(own, provider, new AbortController().signal));
+      await inTakeovers(async (own, id, turn) => {
+        const booking = await app
+          .as({ id })
+          .shows.get(show)
+          .call.book(`A${turn}`)
+          .catch((error: Error) => {
+            if (error.message !== "This seat is taken.") throw error;
+          });
+        if (booking && turn % 2)
+          await Promise.all([1, 2].map(() => record(own, { show, booking, status: "paid" })));
+      });
+      const bookings = async () =>
+        (await Promise.all(["ada", "bob"].map((id) => db.shows.get(show).call.mine({ id })))).flat();
+      await until("each booking has its link", async () =>
+        (await bookings()).every(({ value }) => value.url),
+      );
+      await fastForward(11 * 60_000);
+      expect((await bookings()).map(({ value }) => `${value.seat} ${value.status}`).sort()).toEqual(
+        Array.from({ length: TURNS }, (_, turn) => `A${turn} ${turn % 2 ? "paid" : "expired"}`),
+      );
+      expect([provider.done.size, provider.refunds]).toEqual([TURNS, []]);
+    });
+  },
+);

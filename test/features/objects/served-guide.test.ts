@@ -73,7 +73,7 @@ test("jobs, writes, timers and versions, on an embedded node", async () => {
     pay(amount: number): void {
       if (this.paid) throw new Error("already paid");
       this.paid = true;
-      const { name, writes } = servedContext();
+      const { db, name, writes } = servedContext();
       writes(db).revenue.increment("total", amount);
       writes(db).receipts.enqueue({ order: name, amount });
     }

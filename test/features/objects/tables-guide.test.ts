@@ -4,6 +4,7 @@ import { context, type Database, queue, served, servedContext, table } from "kvo
 import { expect, test } from "vitest";
 import { extent } from "../../extent.ts";
 import { simulateOperations } from "./operations.testkit.ts";
+import { simulateTakeovers, TURNS } from "./takeovers.testkit.ts";
 
 test("the guide's code for ids, triggers and copies is in this file", () => {
   const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
@@ -19,7 +20,7 @@ type Message = { author: string; text: string; tags: string[] };
 type MessageV2 = { userId: string; text: string; tags: string[] };
 type Change = { channel: string; key?: string; text?: string | undefined };
 
-const newId = () => `${context().now}-${crypto.randomUUID()}`;
+const newId = () => `${context().now}-${context().random().toString(36).slice(2)}`;
 
 class Channel {
   members = table<Member>({ onChange: "_onMember" });
@@ -47,7 +48,14 @@ class Channel {
 }
 
 class User {
-  listChannel(_channel: string, _isMember: boolean): void {}
+  heard: boolean[] = [];
+
+  listChannel(_channel: string, isMember: boolean): void {
+    this.heard.push(isMember);
+  }
+  read(): boolean[] {
+    return this.heard;
+  }
 }
 
 class OldSearch {
@@ -172,3 +180,35 @@ test.each([
     expect(keys).toEqual([...new Set(keys)]);
   }),
 );
+
+test("the index, the users and an outside copy follow two writers through a drain and a kill", () => {
+  class Joinable extends Channel {
+    setMember(user: string, isMember: boolean): void {
+      if (isMember) this.members.set(user, { since: context().now });
+      else this.members.delete(user);
+    }
+  }
+  return simulateTakeovers(
+    { ...keyspaces, channels: served(Joinable, one) },
+    async ({ db, spawn, inTakeovers, sleep }) => {
+      const copy = new Map<string, string | undefined>();
+      spawn("worker", async (own) => {
+        for await (const job of own.changes.consume())
+          await job.run(({ key, text }) => void (key === undefined ? copy.clear() : copy.set(key, text)));
+      });
+      const texts = await inTakeovers(async (own, user, turn) => {
+        const { call } = own.channels.get("a");
+        await Promise.all([call.post(message(user + turn)), call.setMember(user, turn % 2 === 0)]);
+        if (user === "ada" && turn % 3 === 1) await call.copyAgain();
+        return user + turn;
+      });
+      await sleep(15_000);
+      const indexed = (await db.search.get("all").call.all()) as Message[];
+      expect(indexed.map(({ text }) => text).sort()).toEqual(texts.sort());
+      expect([...copy.values()].map(String).sort()).toEqual(texts);
+      expect(await db.users.get("bob").call.read()).toEqual(
+        Array.from({ length: TURNS }, (_, turn) => turn % 2 === 0),
+      );
+    },
+  );
+});

@@ -1,4 +1,4 @@
-/** The code and the commands of docs/guides/tenants.md, on real nodes. */
+/** The code and the commands of docs/guides/tenants.md, on real nodes and in simulations. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -8,6 +8,7 @@ import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { connect, type Database, queue, served, servedContext, table } from "../../../src/entries/client.ts";
 import { gateway } from "../../../src/entries/gateway.ts";
 import { TestCluster } from "../../cluster/cluster.testkit.ts";
+import { simulateTakeovers, TURNS } from "./takeovers.testkit.ts";
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
 const GUIDE = read("../../../docs/guides/tenants.md");
@@ -15,12 +16,35 @@ const blocksOf = (language: string): string[] =>
   [...GUIDE.matchAll(new RegExp(`^\`{3}${language}\\n([^]*?)^\`{3}`, "gm"))].map(([, block]) => block!);
 
 test("every code block of the guide is in this file", () => {
-  expect(blocksOf("ts")).toHaveLength(5);
+  expect(blocksOf("ts")).toHaveLength(6);
   for (const block of blocksOf("ts")) expect(read(import.meta.url)).toContain(block);
 });
 
 const allow = (visitor: { tenant: string }, name: string) =>
   name.startsWith(`${visitor.tenant}/`) && !name.includes(":");
+
+class Team {
+  members = new Set<string>();
+
+  add(id: string): void {
+    this.members.add(id);
+  }
+  has(id: string): boolean {
+    return this.members.has(id);
+  }
+  remove(id: string): void {
+    const { db, writes } = servedContext();
+    if (this.members.delete(id)) writes(db).logouts.enqueue(id);
+  }
+}
+
+const isMember = async (db: Db, visitor: { id: string; tenant: string }, name: string) =>
+  allow(visitor, name) && (await db.teams.get(`${visitor.tenant}/main`).call.has(visitor.id));
+
+async function runLogouts(db: Db, app: { revoke(id: string): Promise<void> }, signal: AbortSignal) {
+  for await (const job of db.logouts.consume({ concurrency: 20, signal }))
+    await job.run((id) => app.revoke(id));
+}
 
 class Ticket {
   subject = "";
@@ -32,6 +56,10 @@ class Ticket {
     this.comments.add({ author: requester, text: "Help!" });
     servedContext().timers.set("publish", { every: 3_600_000 });
     return requester;
+  }
+
+  view(): string {
+    return this.subject;
   }
 
   publish(): void {
@@ -52,6 +80,9 @@ class Inbox {
   put(ticket: string, subject: string): void {
     this.subjects.set(ticket, subject);
   }
+  get(ticket: string): Promise<string | undefined> {
+    return this.subjects.get(ticket);
+  }
   count(): Promise<number> {
     return this.subjects.count();
   }
@@ -60,6 +91,8 @@ class Inbox {
 const keyspaces = {
   tickets: served(Ticket, { shards: 1, schemas: { open: z.tuple([z.string(), z.string()]) } }),
   inboxes: served(Inbox, { shards: 1 }),
+  teams: served(Team, { shards: 1, readOnly: ["has"] }),
+  logouts: queue<string>({ shards: 1 }),
   mail: queue<string>({ shards: 1 }),
 };
 type Db = Database<typeof keyspaces>;
@@ -70,7 +103,7 @@ async function backfill(db: Db, tenant: string) {
 }
 
 async function removeTenant(db: Db, tenant: string) {
-  for (const objects of [db.tickets, db.inboxes])
+  for (const objects of [db.tickets, db.inboxes, db.teams])
     for await (const name of objects.list({ prefix: `${tenant}/` })) await objects.delete(name);
 }
 
@@ -92,7 +125,7 @@ async function startCluster() {
     url: cluster.url,
     db,
     hasOnDisk,
-    serve: () => Promise.all([db.tickets.serve(), db.inboxes.serve()]),
+    serve: () => Promise.all([db.tickets.serve(), db.inboxes.serve(), db.teams.serve()]),
   };
 }
 
@@ -124,6 +157,7 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
   await expect(tickets.get("acme2/1").call.open("", "")).rejects.toMatchObject({ code: "forbidden" });
   await app.close();
   await db.tickets.get("acme2/1").call.open("Door", KEPT);
+  await db.teams.get("acme/main").call.add("ada");
   await db.mail.enqueue("Welcome aboard");
 
   await backfill(db, "acme");
@@ -150,7 +184,7 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
   // One message is undelivered during the move.
   await servers[1].drain();
   await backfill(db, "acme2");
-  await servers[0].drain();
+  await Promise.all([servers[0].drain(), servers[2].drain()]);
   await shell(moving!);
   await fresh.serve();
   await expect.poll(() => fresh.db.inboxes.get("acme2/main").call.count()).toBe(1);
@@ -164,3 +198,49 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
   );
   expect(fresh.hasOnDisk(ERASED)).toBe(true);
 });
+
+test("a backfill never overwrites a newer subject", () =>
+  simulateTakeovers(keyspaces, async ({ db, inTakeovers, sleep }) => {
+    await inTakeovers(async (own, caller, turn) => {
+      if (caller === "bob") return backfill(own, "acme");
+      const { call } = own.tickets.get(`acme/${turn % 3}`);
+      await Promise.all([call.open(`${turn}`, caller), call.publish()]);
+    });
+    await sleep(15_000);
+    for (let turn = TURNS - 3; turn < TURNS; turn++)
+      expect(await db.inboxes.get("acme/main").call.get(`acme/${turn % 3}`)).toBe(`${turn}`);
+  }));
+
+test("removed members lose their open pages at every gateway, and the others keep theirs", () =>
+  simulateTakeovers(keyspaces, async ({ db, spawn, visit, inTakeovers, sleep, until }) => {
+    const gateways = ["left", "right"].map((name) =>
+      spawn(name, async (own) => {
+        const app = gateway(own, {
+          authenticate: ({ token }) => ({ id: token, tenant: "acme" }),
+          objects: {
+            tickets: {
+              allow: (visitor, name) => isMember(own, visitor, name),
+              expose: ["open"],
+              view: "view",
+            },
+          },
+        });
+        void runLogouts(own, app, new AbortController().signal);
+        return app;
+      }),
+    );
+    const ids = [...Array.from({ length: TURNS }, (_, turn) => `member${turn}`), "staying"];
+    for (const id of ids) await db.teams.get("acme/main").call.add(id);
+    const tabs = ids.map((token, at) => visit(token, gateways[at % 2]!, { token }));
+    const tickets = tabs.map(({ page }) => page.tickets.get("acme/1"));
+    for (const ticket of tickets) ticket.subscribe(() => {});
+    await until("all see the ticket", () => tickets.every(({ view }) => view === ""));
+
+    await inTakeovers((own, _, turn) => own.teams.get("acme/main").call.remove(ids[turn]!));
+    await sleep(1500);
+    await db.tickets.get("acme/1").call.open("Salaries", "ada");
+    await sleep(10_000);
+    expect(ids.filter((_, at) => tabs[at]!.frames.join().includes("Salaries"))).toEqual(["staying"]);
+    const again = visit("again", gateways, { token: ids[0]! }).page.tickets.get("acme/1");
+    await expect(again.read()).rejects.toMatchObject({ code: "forbidden" });
+  }));

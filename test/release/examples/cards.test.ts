@@ -1,9 +1,12 @@
 /** The card table's clock and seats, in virtual time. */
 import { expect, test } from "vitest";
+import { z } from "zod";
+import { DECK } from "../../../examples/cards/rules.ts";
 import { Table } from "../../../examples/cards/table.ts";
 import { served } from "../../../src/entries/client.ts";
 import { gateway } from "../../../src/entries/gateway.ts";
 import { simulate } from "../../../src/entries/testing.ts";
+import { CALLERS, simulateTakeovers } from "../../features/objects/takeovers.testkit.ts";
 
 const keyspaces = { tables: served(Table, { shards: 1 }) };
 
@@ -35,3 +38,33 @@ test("a turn lasts a minute whoever joins or leaves, and a player who reloads ke
     await sleep(4_000);
     expect(bob.table.view!.moves).toBeGreaterThan(1);
   }));
+
+test("through a drain and a kill, each move counts once, the bots play on, and no card is lost", () => {
+  class Counted extends Table {
+    cards(): string[] {
+      return [...this.stock, ...this.pile, ...this.seats.flatMap(({ hand }) => hand)].sort();
+    }
+  }
+  const schemas = { join: z.tuple([z.string()]), draw: z.tuple([z.int()]) };
+  return simulateTakeovers(
+    { tables: served(Counted, { shards: 1, schemas }) },
+    async ({ db, inTakeovers, until }) => {
+      const app = gateway(db, {
+        authenticate: ({ token }) => ({ id: token, name: token }),
+        objects: { tables: { allow: () => true, view: "view", expose: ["join", "draw"] } },
+      });
+      const as = (id: string) => app.as({ id, name: id }).tables.get("friday").call;
+      const { call } = db.tables.get("friday");
+      for (const id of CALLERS) await as(id).join(id);
+      await inTakeovers(async (_, id) => {
+        const view = () => call.view({ id, name: id });
+        await until("the bots have moved", () => view().then(({ turn, isOver }) => turn < 2 && !isOver));
+        const { me, turn, moves } = await view();
+        // A double click, also by the player whose turn it is not.
+        const clicks = await Promise.allSettled([as(id).draw(moves), as(id).draw(moves)]);
+        expect(clicks.filter(({ status }) => status === "fulfilled")).toHaveLength(me === turn ? 1 : 0);
+        expect(await call.cards()).toEqual([...DECK].sort());
+      });
+    },
+  );
+});

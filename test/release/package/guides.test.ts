@@ -175,6 +175,7 @@ const CONTINUATIONS = [
   "messages",
   "object-servers",
   "payments",
+  "payments-in-production",
   "presence",
   "second-deploy",
   "streams",

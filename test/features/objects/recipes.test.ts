@@ -1,0 +1,171 @@
+/** Lists the recipes that have timers, messages or background work, and runs the short ones straight from their pages. */
+import { readdirSync, readFileSync } from "node:fs";
+import { context, counter, queue, served, servedContext } from "kvorum-client";
+import { simulate } from "kvorum/testing";
+import { transformWithOxc } from "vite";
+import { expect, test } from "vitest";
+import { CALLERS, simulateTakeovers, TURNS } from "./takeovers.testkit.ts";
+
+const ROOT = new URL("../../../", import.meta.url);
+const read = (path: string): string => readFileSync(new URL(path, ROOT), "utf8");
+const blocksOf = (path: string): string[] =>
+  path.endsWith(".md") ? (read(path).match(/(?<=^```[jt]sx?\n)[^]*?(?=^```)/gm) ?? []) : [read(path)];
+
+test("no recipe is added without a test of two callers, a drain and a kill", () => {
+  const found = ["docs/guides", "docs/start", "examples", "starter"]
+    .flatMap((folder) =>
+      readdirSync(new URL(folder, ROOT), { recursive: true, encoding: "utf8" }).map(
+        (file) => `${folder}/${file.replaceAll("\\", "/")}`,
+      ),
+    )
+    .filter((path) => /\.(md|ts)$/.test(path) && !path.includes("node_modules"))
+    .flatMap((path) =>
+      blocksOf(path)
+        .filter(
+          (code) =>
+            code.includes("servedContext") && /\b(timers\.set\(|setAlarm\(|send\(db|start\(")/.test(code),
+        )
+        .map((code) => `${path} ${(/class ([A-Z]\w+)/.exec(code) ?? /(\w+)\(/.exec(code))![1]}`),
+    );
+  expect(found.sort()).toEqual([
+    "docs/guides/messages.md Account",
+    "docs/guides/payments.md Show", // payments-guide.test.ts
+    "docs/guides/streams.md Assistant", // served-guide.test.ts
+    "docs/guides/tables.md Channel", // tables-guide.test.ts
+    "docs/guides/tables.md copyAgain", // tables-guide.test.ts
+    "docs/guides/tenants.md publish", // tenants-guide.test.ts
+    "docs/guides/testing.md Seat",
+    "docs/guides/timers.md Cart",
+    "docs/guides/timers.md Quota",
+    "examples/cards/table.ts Table", // test/release/examples
+    "examples/chat/chat.ts Channel", // test/release/examples
+  ]);
+});
+
+/** The value of the expression that `pattern` finds in a guide. */
+async function valueIn<T>(guide: string, pattern: RegExp): Promise<T> {
+  const [source] = pattern.exec(read(`docs/guides/${guide}.md`))!;
+  const { code } = await transformWithOxc(`const value = ${source};`, "recipe.ts");
+  return new Function("context", "servedContext", `${code} return value;`)(context, servedContext) as T;
+}
+
+const classIn = <T>(guide: string, name: string): Promise<new () => T> =>
+  valueIn(guide, new RegExp(`^class ${name} [^]*?^}`, "m"));
+
+const one = { shards: 1 };
+const MINUTE = 60_000;
+
+test("a cart keeps each item once, and deletes itself only when nothing has been added for a while", async () => {
+  const Cart = await classIn<{ add(item: string, keepFor: number): number }>("timers", "Cart");
+  await simulateTakeovers({ carts: served(Cart, one) }, async ({ db, inTakeovers, fastForward }) => {
+    await db.carts.get("forgotten").call.add("lamp", 10 * MINUTE);
+    const counts = await inTakeovers((own, caller) => own.carts.get("busy").call.add(caller, 10 * MINUTE));
+    expect(counts.sort((a, b) => a - b)).toEqual(counts.map((_, at) => at + 1));
+    for (const more of [1, 2]) {
+      await fastForward(6 * MINUTE);
+      expect(await db.carts.get("busy").call.add("bulb", 10 * MINUTE)).toBe(2 * TURNS + more);
+    }
+    const names: string[] = [];
+    for await (const name of db.carts.list()) names.push(name);
+    expect(names).toEqual(["busy"]);
+  });
+});
+
+test("a quota is given to one caller after each refill, until it is closed", async () => {
+  const Quota = await classIn<{ open(every: number): void; close(): void; take(): boolean }>(
+    "timers",
+    "Quota",
+  );
+  await simulateTakeovers({ quotas: served(Quota, one) }, async ({ db, inTakeovers, fastForward }) => {
+    const { call } = db.quotas.get("shared");
+    await call.open(10 * MINUTE);
+    await fastForward(11 * MINUTE);
+    const taken = await inTakeovers((own) => own.quotas.get("shared").call.take());
+    expect(taken.filter(Boolean)).toHaveLength(1);
+    await fastForward(100 * MINUTE);
+    expect([await call.take(), await call.take()]).toEqual([true, false]);
+    await call.close();
+    await fastForward(11 * MINUTE);
+    expect(await call.take()).toBe(false);
+  });
+});
+
+test("a seat is held by one buyer, for ten minutes", async () => {
+  const Seat = await classIn<{ hold(buyer: string): boolean }>("testing", "Seat");
+  await simulateTakeovers({ seats: served(Seat, one) }, async ({ db, inTakeovers, fastForward }) => {
+    const held = await inTakeovers((own, buyer, turn) => own.seats.get(`A${turn}`).call.hold(buyer));
+    expect(held.filter(Boolean)).toHaveLength(TURNS);
+    for (const isFree of [false, true]) {
+      await fastForward(6 * MINUTE);
+      for (let turn = 0; turn < TURNS; turn++)
+        expect(await db.seats.get(`A${turn}`).call.hold("eve")).toBe(isFree);
+    }
+  });
+});
+
+test("each transfer arrives once, or is paid back once", async () => {
+  const Account = await classIn<{
+    deposit(amount: number): number;
+    transfer(to: string, amount: number): void;
+  }>("messages", "Account");
+  class Closable extends Account {
+    override deposit(amount: number): number {
+      if (context().name === "closed") throw new Error("closed");
+      return super.deposit(amount);
+    }
+  }
+  await simulateTakeovers({ accounts: served(Closable, one) }, async ({ db, inTakeovers, sleep }) => {
+    const deposit = (amount: number) =>
+      Promise.all(CALLERS.map((name) => db.accounts.get(name).call.deposit(amount)));
+    await deposit(10_000);
+    await inTakeovers((own, caller) => {
+      const { call } = own.accounts.get(caller);
+      return Promise.all([
+        caller === "ada" ? call.transfer("bob", 11) : call.transfer("ada", 1),
+        call.transfer("closed", 500),
+      ]);
+    });
+    await sleep(15_000);
+    expect(await deposit(0)).toEqual([10_000 - 10 * TURNS, 10_000 + 10 * TURNS]);
+  });
+});
+
+test("an order that two callers pay is counted once, and has one receipt", async () => {
+  const Order = await classIn<{ pay(amount: number): void }>("messages", "Order");
+  const keyspaces = { orders: served(Order, one), revenue: counter(one), receipts: queue(one) };
+  await simulateTakeovers(keyspaces, async ({ db, inTakeovers }) => {
+    const errors = await inTakeovers((own, _, turn) => own.orders.get(`${turn}`).call.pay(5).catch(String));
+    expect(errors.filter(Boolean)).toEqual(Array(TURNS).fill("Error: already paid"));
+    expect([await db.revenue.get("total"), (await db.receipts.stats()).waiting]).toEqual([5 * TURNS, TURNS]);
+  });
+});
+
+test("the id of the guides can be passed to another object by a method that runs again", async () => {
+  const newId = await valueIn<() => string>("tables", /(?<=const newId = ).*(?=;)/);
+  expect(read("docs/guides/payments.md")).toContain(/`.*`/.exec(String(newId))![0]);
+  const made: string[] = [];
+  class Shop {
+    ids: string[] = [];
+
+    note(id: string): number {
+      return this.ids.push(id);
+    }
+    async order(): Promise<unknown> {
+      const id = newId();
+      const count: unknown = await servedContext().db.shops.get("books").call.note(id);
+      // The first run is killed here.
+      if (made.push(id) === 1) await new Promise(() => {});
+      return count;
+    }
+  }
+  const keyspaces = { shops: served(Shop, one) };
+  await simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db, spawn, until }) => {
+    made.length = 0;
+    const first = spawn("first", (own) => own.shops.serve());
+    const ordered = db.shops.get("front").call.order();
+    await until("the other object has the id", () => made.length === 1);
+    first.kill();
+    await db.shops.serve();
+    expect([await ordered, made]).toEqual([1, [made[0], made[0]]]);
+  });
+});
