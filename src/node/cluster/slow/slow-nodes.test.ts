@@ -105,6 +105,13 @@ test.each(
   },
 );
 
+test("a node gives way although each of its stalls closes its links", () => {
+  const story = new Writing();
+  story.starve(() => story.host("n3"), 2600, 200);
+  story.pass(9000);
+  expect(story.pauseWithin(8000)).toBeLessThan(PACE_MS);
+});
+
 test.each([20, 100])(
   "a disk of %i ms gives way and is named, while health and maintenance stay as they were",
   (delay) => {

@@ -155,6 +155,11 @@ export class SlowNodes {
     if (!this.#isTicking && report.state !== "quick") this.#tick();
   }
 
+  /** A node with long stalls may have no link at any of its ticks. */
+  onPeerUp(): void {
+    this.#tell();
+  }
+
   #tick(): void {
     const { clock, isStopped, self } = this.#node;
     if (isStopped()) return;
@@ -258,12 +263,13 @@ export class SlowNodes {
   }
 
   #fasterNodes(now: Millis, trouble: Trouble | null): readonly NodeId[] {
-    const { isUp, roundTrips } = this.#node;
+    const { roundTrips } = this.#node;
     const before = this.#report.faster;
     const faster = [...this.#heard].filter(([node, { at, report }]) => {
       if (before.includes(node))
         return report.state !== "slow" || isStillFaster(report, trouble?.slowness ?? 0);
-      if (trouble === null || !isUp(node) || now - at > FRESH_MS) return false;
+      // The link may be down, since a long stall closes it.
+      if (trouble === null || now - at > FRESH_MS) return false;
       if (this.#disk !== null) return isMuchFaster({ ...report, roundTrip: 0 }, trouble);
       return (
         report.state !== "slow" && isMuchFaster({ ...report, roundTrip: roundTrips.to([node]) }, trouble)

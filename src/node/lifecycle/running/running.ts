@@ -463,6 +463,7 @@ export class Running {
   }
 
   onPeerUp(peer: NodeId): void {
+    this.slow.onPeerUp();
     this.#marks.onPeerUp(peer);
     this.#host.clusterClock.onPeerUp(peer);
     this.quarantine.onPeerUp(peer);
