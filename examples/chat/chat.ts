@@ -10,6 +10,8 @@ class Channel {
   messages = table<{ author: string; text: string; answer?: string }>({ by: ["author"] });
   /** For `allow`, which reads only fields. */
   admitted = new Set<string>();
+  /** The unfinished answers, by the key of their question. A row would be stored whole for each token. */
+  drafts: Record<string, string> = {};
 
   allow({ id }: Visitor, method?: string) {
     return method === "join" ? NAME.test(context().name) : this.admitted.has(id);
@@ -32,6 +34,9 @@ class Channel {
   history(_visitor: Visitor, page: TablePage) {
     return this.messages.last(30, page);
   }
+  answering() {
+    return this.drafts;
+  }
   async unread({ id }: Visitor) {
     return this.messages.count({ after: await this.members.get(id) }, 100);
   }
@@ -40,7 +45,10 @@ class Channel {
     const { db, name, send } = servedContext<Db>();
     const written = await this.messages.by("author", user).last(100);
     this.members.delete(user);
-    for (const { key } of written) this.messages.delete(key);
+    for (const { key } of written) {
+      this.messages.delete(key);
+      delete this.drafts[key];
+    }
     if (written.length > 0) send(db.channels, name).forget(user);
   }
   /** The trigger: however a member comes or goes, their rights and their list of channels follow. */
@@ -54,8 +62,17 @@ class Channel {
   async *_answer(key: string) {
     const message = await this.messages.get(key);
     if (message === undefined) return;
-    message.answer = "";
-    for await (const token of askModel(message.text)) yield (message.answer += token);
+    this.drafts[key] = "";
+    for await (const token of askModel(message.text)) {
+      if (this.drafts[key] === undefined) return; // Its author was deleted.
+      yield (this.drafts[key] += token);
+    }
+  }
+  /** The ending: it runs once, however the work has ended. */
+  async _onAnswered(key: string) {
+    const message = await this.messages.get(key);
+    if (message !== undefined) message.answer = this.drafts[key] ?? "";
+    delete this.drafts[key];
   }
 }
 
@@ -84,8 +101,9 @@ export const NAME = /^\w{1,20}$/;
 const me = () => context().caller!.id;
 const [none, text] = [z.tuple([]), z.tuple([z.string().trim().min(1).max(2000)])];
 const schemas = { join: none, leave: none, post: text, ask: text, markRead: z.tuple([z.string().max(12)]) };
+const endings = { _answer: "_onAnswered" };
 export const keyspaces = {
-  channels: served(Channel, { replication: "active", shards: 2, getters: "declared", schemas }),
+  channels: served(Channel, { replication: "active", shards: 2, getters: "declared", schemas, endings }),
   users: served(User, { replication: "active", getters: "declared", schemas: { deleteAccount: none } }),
 };
 export type Db = Database<typeof keyspaces>;

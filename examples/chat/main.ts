@@ -13,6 +13,7 @@ const site = createReactSite(pageOf("chat", import.meta.url));
 app.attach(site.server);
 closeOnSignal(async () => {
   await app.close();
+  await app.handOver();
   await site.close();
   db.close();
 });

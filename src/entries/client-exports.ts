@@ -207,6 +207,7 @@ export type { ServedCallOptions, ServedKeyspace, ServedObject } from "../objects
 export type { ObjectServerOptions } from "../objects/served/options.ts";
 export { type Messages, type ServedContext, servedContext } from "../objects/served/context.ts";
 export type { BackgroundWork } from "../objects/served/schedule/work-draft.ts";
+export type { EndedWork } from "../objects/served/timers/table.ts";
 export type { MessageRefusal, RefusedMessage, SendOptions } from "../objects/served/messaging/draft.ts";
 export type { TimerInfo, TimerOptions, Timers } from "../objects/served/timers/draft.ts";
 export type { TracedCall, TracedEnd } from "../objects/classes/telemetry/trace.ts";

@@ -38,11 +38,15 @@ export async function startServer(store: string | EmbeddedNode, pages: Handler) 
     const polls = await db.polls.serve({ name: serverName, namesInMetrics: true });
     const servers = [polls];
 
-    /** Hands pages and objects over to the other servers. Streamed replies get `timeout` ms to end. */
+    /** Hands pages and objects over to the other servers. Streams and background work get `timeout` ms to end. */
     const stop = async (timeout = 20_000): Promise<void> => {
+      const deadline = Date.now() + timeout;
       http.close();
       await app.drain({ timeout });
-      await Promise.all(servers.map((server) => server.drain())).finally(() => db.close());
+      const rest = { timeout: Math.max(0, deadline - Date.now()) };
+      // After a failed handover, the objects move as they do after a crash.
+      await Promise.all(servers.map((server) => server.drain(rest).catch(console.error)));
+      db.close();
     };
     return { http, stop };
   } catch (error) {

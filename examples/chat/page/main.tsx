@@ -21,8 +21,12 @@ function ChannelLink({ name, isOpen }: { name: string; isOpen: boolean }) {
   );
 }
 
+const Answer = ({ text }: { text: string | undefined }) =>
+  text !== undefined && <blockquote>Assistant: {text}</blockquote>;
+
 function Channel({ name }: { name: string }) {
   const { view = [], call, hasMore, loadMore } = useView(app.channels, name, "history");
+  const { view: drafts } = useView(app.channels, name, "answering");
   const last = view.at(-1)?.key;
   useEffect(() => void (last && call.markRead(last).catch(console.warn)), [call, last]);
   return (
@@ -35,7 +39,7 @@ function Channel({ name }: { name: string }) {
         {view.toReversed().map(({ key, value }) => (
           <article key={key}>
             <b>{value.author}</b> {value.text}
-            {value.answer !== undefined && <blockquote>Assistant: {value.answer}</blockquote>}
+            <Answer text={value.answer ?? drafts?.[key]} />
           </article>
         ))}
         {hasMore && <button onClick={loadMore}>Load older</button>}

@@ -63,4 +63,6 @@ export function ageText(milliseconds: number): string {
 }
 
 export const timerText = ({ name, method }: { readonly name: string; readonly method: string }): string =>
-  name === method ? `The timer ${method}()` : `The timer ${JSON.stringify(name)} with ${method}()`;
+  name === method || name.startsWith("\0")
+    ? `The timer ${method}()`
+    : `The timer ${JSON.stringify(name)} with ${method}()`;

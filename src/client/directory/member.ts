@@ -77,6 +77,7 @@ export class Member {
   /** The status that the directory last reported. */
   #standing: ServerStatus = "up";
   #wantsToLeave = false;
+  #kept: ReadonlySet<string> = new Set();
   #failure: KvorumError | null = null;
   /** The latest lease's orders that are not yet executed. */
   #orders: Order[] = [];
@@ -149,6 +150,12 @@ export class Member {
       this.#drainTimer = this.#remote.driver.clock.setTimer(this.#remote.timeout, () =>
         this.close(new KvorumError("fenced", "The lease was lost, and the directory does not answer.")),
       );
+  }
+
+  /** A drain goes on serving these keys, until a later call leaves them out. */
+  keep(keys: ReadonlySet<string>): void {
+    this.#kept = keys;
+    this.#advance();
   }
 
   /** Leaves without handing anything over. */
@@ -332,7 +339,10 @@ export class Member {
         if (this.#standing === "up" || byUse.first === null) break;
         // A batch at a time: the other keys are served until it is their turn.
         if (ending.size + lease.releasing >= BATCH || lease.isAhead) break;
-        this.holdings.end(byUse.first, "drained");
+        let next: Holding | null = byUse.first;
+        while (next !== null && this.#kept.has(next.key)) next = next.next;
+        if (next === null) break;
+        this.holdings.end(next, "drained");
       } else this.#obey(lease, order);
       if (clock.now() >= until) return false;
     }

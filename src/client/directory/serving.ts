@@ -225,6 +225,11 @@ export class Serving {
     return new Promise((resolve) => lease.askFor(key, resolve));
   }
 
+  /** A drain goes on serving these keys, until a later call leaves them out. @internal */
+  keep(keys: ReadonlySet<string>): void {
+    this.#member.keep(keys);
+  }
+
   /** Resolves when the key may be here. */
   async #awaitKey(key: string, deadline: Millis): Promise<void> {
     const { clock } = this.#remote.driver;

@@ -48,6 +48,11 @@ export interface ClassOptions<T> {
    * write is refused, its call fails, and the methods of the calls around it run again. Default: false.
    */
   readonly batchWrites?: boolean;
+  /**
+   * For a served class: `{ _answer: "_onAnswered" }` runs `_onAnswered` once for each piece of background work of the
+   * generator `_answer`, however that has ended. It gets the work's arguments, and `servedContext().ended`.
+   */
+  readonly endings?: Readonly<Record<string, string>>;
   /** The classes whose instances may be in the state, in arguments and in results. Their keys are stored. */
   readonly classes?: Readonly<Record<string, ValueClass>>;
   /**
@@ -107,6 +112,7 @@ export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   methods: "callable expose actions",
   readOnly: "reads queries",
   batchWrites: "batch groupCommit shareCommits",
+  endings: "ending onEnd onEnded finally",
   classes: "types",
   getters: "",
   computed: "cached memoized derived",
@@ -157,6 +163,8 @@ export class Definition<T extends object = object> {
   readonly batchesWrites: boolean;
   /** The names of the methods that callers may call. */
   readonly methods: readonly string[];
+  /** The names of the endings, by those of their generators. */
+  readonly endings: ReadonlyMap<string, string>;
   readonly classes: ValueClasses;
   readonly declaresGetters: boolean;
   readonly transient: readonly string[];
@@ -212,6 +220,7 @@ export class Definition<T extends object = object> {
     this.methods = namesIn("methods", options.methods ?? all, all);
     this.#readOnly = namesIn("readOnly", options.readOnly ?? [], all);
     this.transient = namesIn("transient", options.transient ?? []);
+    this.endings = this.#checkedEndings(options.endings ?? {});
     this.classes = valueClassesOf(options.classes);
     this.declaresGetters = options.getters === "declared";
     if (!this.declaresGetters && options.getters !== undefined)
@@ -350,6 +359,23 @@ export class Definition<T extends object = object> {
     } catch (thrown) {
       return refuseInvalid(thrown);
     }
+  }
+
+  #checkedEndings(given: Readonly<Record<string, string>>): Map<string, string> {
+    if (typeof given !== "object" || Array.isArray(given))
+      throw badRequest('endings names a method for each generator: { _answer: "_onAnswered" }.');
+    const endings = new Map(Object.entries(given));
+    for (const [generator, ending] of endings) {
+      if (!this.isStream(generator))
+        throw badRequest(
+          `endings lists "${generator}", which is not an async generator method of a served class.`,
+        );
+      if (!this.has(ending) || this.isStream(ending) || !ending.startsWith("_"))
+        throw badRequest(
+          `endings.${generator} has to name a method of ${this.name} that begins with _ and is not a generator.`,
+        );
+    }
+    return endings;
   }
 
   #unknown(method: string): KvorumError {

@@ -12,7 +12,7 @@ type AnyGateway = Pick<Gateway, "fetch" | "drain">;
 interface Started<App> {
   readonly app: App;
   /** What `serve()` has returned. They hand their objects over after an edit, and when the process ends. */
-  readonly servers?: readonly { drain(): Promise<void> }[];
+  readonly servers?: readonly { drain(options?: { readonly timeout?: number }): Promise<void> }[];
 }
 
 export interface NextOptions<Db, App> {
@@ -21,6 +21,8 @@ export interface NextOptions<Db, App> {
   readonly start: (db: Db) => Started<App> | Promise<Started<App>>;
   /** Each gateway of an application needs its own. Default "kvorum". */
   readonly name?: string;
+  /** When the process ends, the servers get this `timeout` for their `drain`, so that background work can finish. */
+  readonly drainTimeout?: number;
   /** Awaited before the exit, after all gateways have handed over. For closing an embedded node. */
   readonly onStopped?: () => unknown;
 }
@@ -126,13 +128,19 @@ const notStarted = (): KvorumError => new KvorumError("unreachable", "The edited
 async function run<Db extends { close(): unknown }, App extends AnyGateway>({
   connect,
   start,
+  drainTimeout,
 }: NextOptions<Db, App>): Promise<Running<App>> {
   const db = await connect();
   try {
     const { app, servers = [] } = await start(db);
     const stop = async (timeout?: number): Promise<void> => {
       const drained = app.drain(timeout === undefined ? {} : { timeout });
-      for (const result of await Promise.allSettled([drained, ...servers.map((server) => server.drain())]))
+      // Edited code takes over without waiting for background work.
+      const waits = timeout === undefined && drainTimeout !== undefined;
+      const handovers = servers.map((server) =>
+        waits ? server.drain({ timeout: drainTimeout }) : server.drain(),
+      );
+      for (const result of await Promise.allSettled([drained, ...handovers]))
         if (result.status === "rejected") logError("kvorum: the handover has failed:", result.reason);
       db.close();
     };

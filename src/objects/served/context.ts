@@ -9,6 +9,7 @@ import type { BackgroundWork } from "./schedule/work-draft.ts";
 import type { MessageRefusal, RefusedMessage, SendOptions } from "./messaging/draft.ts";
 import type { ObjectSocket } from "./base/socket.ts";
 import type { Timers } from "./timers/draft.ts";
+import type { EndedWork } from "./timers/table.ts";
 
 export type Writes<Db> = unknown extends Db
   ? Untyped
@@ -70,6 +71,8 @@ export interface ServedContext<Db = Untyped> extends CallContext {
   readonly background: readonly BackgroundWork[];
   /** In background work: 1, and more each time that it begins again. Elsewhere 0. */
   readonly attempt: number;
+  /** In a method of the option `endings`: which background work has ended, and how. */
+  readonly ended?: EndedWork | undefined;
   /** Named timers and schedules, which run methods of this object. Changes commit with the call. */
   readonly timers: Timers;
   /** When the timer `onAlarm` is due, in milliseconds since 1970; null without one, and during `onAlarm`. */

@@ -9,6 +9,7 @@
 import { NotMineError } from "../../client/directory/errors.ts";
 import type { ServingStatus } from "../../client/directory/member.ts";
 import { KvorumError } from "../../core/errors.ts";
+import type { Millis } from "../../core/replication/machine.ts";
 import { type ClassMetrics, METRICS, type MetricsSource, metricsText } from "../classes/telemetry/metrics.ts";
 import { checkedName } from "./options.ts";
 import type { ServerHost } from "./host/host.ts";
@@ -127,11 +128,21 @@ export class ObjectServer {
   /**
    * Lets streams and methods end and commit, hands all objects over, and leaves. Waiting calls go to the next
    * owners. Rejects with `fenced` if the lease is lost first, and the objects then move as after a crash.
+   *
+   * With `timeout`, running background work and streams get that many milliseconds to end, up to five minutes. Their
+   * objects take calls meanwhile, and the others move at once. Without it, background work begins again elsewhere.
    */
-  async drain(): Promise<void> {
+  async drain(options?: { readonly timeout?: Millis | undefined }): Promise<void> {
+    const timeout = options?.timeout;
+    if (timeout !== undefined && !(typeof timeout === "number" && timeout >= 0))
+      throw new KvorumError("bad-request", "timeout is a number of milliseconds from 0.");
     try {
-      if (this.#host.streams.isRead) await this.#host.streams.ended();
-      await this.#host.serving.drain();
+      if (timeout !== undefined)
+        await Promise.all([this.#host.finishWork(timeout), this.#host.serving.drain()]);
+      else {
+        if (this.#host.streams.isRead) await this.#host.streams.ended();
+        await this.#host.serving.drain();
+      }
     } finally {
       await this.#host.shutDown();
     }

@@ -13,10 +13,12 @@ import {
   counter,
   type Keyspaces,
   type ObjectSocket,
+  PublicError,
   queue,
   served,
   servedContext,
 } from "../../../src/entries/client.ts";
+import { ACCESS } from "../../../src/objects/classes/access.ts";
 import { createTestEnvironment } from "../../../src/entries/index.ts";
 import { PASSWORD, served as realNode } from "../queues/served.testkit.ts";
 
@@ -157,54 +159,93 @@ test("a transfer arrives at the other account", async () => {
   await expect.poll(() => Promise.all([eve.deposit(0), max.deposit(0)])).toEqual([7, 3]);
 });
 
-test("an assistant answers in the background, until it is stopped", async () => {
-  async function* askModel(_question: string, signal: AbortSignal): AsyncGenerator<string> {
-    yield* ["Be", "cause"];
-    await new Promise((resolve) => signal.addEventListener("abort", resolve));
-  }
-  class Assistant {
-    messages: string[] = [];
-    draft = "";
-
-    ask(question: string): void {
-      this.messages.push(question);
-      servedContext().start("_answer", question);
+test.each([
+  ["drain", false, 1],
+  ["drain", true, 1],
+  ["kill", false, 2],
+  ["kill", true, 1],
+] as const)(
+  "an assistant answers one of two questions through a %s, and charges once (stopped: %s)",
+  async (fault, stops, attempts) => {
+    let requests = 0;
+    async function* askModel(question: string, _signal: AbortSignal): AsyncGenerator<string> {
+      requests++;
+      for (let at = 0; at < 20; at++)
+        yield await new Promise<string>((done) => setTimeout(done, 100, question));
     }
+    class Assistant {
+      messages: string[] = [];
+      draft = "";
+      answering = false;
 
-    stop(): boolean {
-      return servedContext().cancel("_answer"); // or the id that start returned
-    }
+      ask(question: string): void {
+        if (this.answering) throw new PublicError("Wait for the answer, or stop it.");
+        this.answering = true;
+        this.messages.push(question);
+        servedContext().start("_answer", question);
+      }
 
-    async *_answer(question: string): AsyncGenerator<void> {
-      this.draft = ""; // it may be beginning again
-      try {
+      stop(): boolean {
+        return servedContext().cancel("_answer"); // or the id that start returned
+      }
+
+      async *_answer(question: string): AsyncGenerator<void> {
+        this.draft = ""; // it may be beginning again
         for await (const token of askModel(question, servedContext().signal)) {
           this.draft += token;
           yield;
         }
-      } finally {
+      }
+
+      _onAnswered(): void {
+        const { db, name, send, ended } = servedContext();
+        if (ended?.outcome !== "threw") send(db.accounts, name).charge(this.draft.length);
         this.messages.push(this.draft);
         this.draft = "";
+        this.answering = false;
       }
     }
-  }
-  class Shown extends Assistant {
-    read(): unknown[] {
-      return [this.messages, this.draft];
+
+    const assistants = served(Assistant, { endings: { _answer: "_onAnswered" } });
+    class Account {
+      charges: number[] = [];
+      charge(amount: number): void {
+        this.charges.push(amount);
+      }
+      read(): number[] {
+        return this.charges;
+      }
     }
-  }
-  await simulate(
-    { keyspaces: { assistants: served(Shown, { shards: 1 }) }, seeds: 1, faults: [] },
-    async ({ db, sleep }) => {
-      await db.assistants.serve();
-      const { call } = db.assistants.get("help");
-      await call.ask("Why?");
-      await sleep(500);
-      expect([await call.read(), await call.stop()]).toEqual([[["Why?"], "Because"], true]);
-      expect(await call.read()).toEqual([["Why?", "Because"], ""]);
-    },
-  );
-});
+    const keyspaces = { assistants, accounts: served(Account) };
+    await simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db, run, spawn, sleep, until }) => {
+      await db.accounts.serve();
+      const first = spawn("first", (own) => own.assistants.serve());
+      const server = await first.ready();
+      const refusals = await Promise.all(
+        ["a", "b"].map((question) =>
+          run(question, (own) => own.assistants.get("ada").call.ask(question).catch(String)),
+        ),
+      );
+      expect(refusals.filter(Boolean)).toEqual([expect.stringContaining("Wait for the answer")]);
+      await spawn("second", (own) => own.assistants.serve()).ready();
+      const follower = db.assistants[ACCESS]().follow("ada", () => undefined);
+      const shown = (): Partial<Assistant> => ({ ...(follower.state as object | null) });
+      await until("the draft has grown", () => (shown().draft ?? "").length >= 5);
+      const left = fault === "kill" ? first.kill() : server.drain({ timeout: 20_000 });
+      if (stops) await db.assistants.get("ada").call.stop();
+      await Promise.all([left, sleep(5000)]);
+      const charges = await db.accounts.get("ada").call.read();
+      const question = refusals[0] === undefined ? "a" : "b";
+      expect(shown()).toEqual({
+        messages: [question, question.repeat(charges[0]!)],
+        draft: "",
+        answering: false,
+      });
+      expect([charges.length, charges[0]! < 20, requests]).toEqual([1, stops, attempts]);
+      follower.close();
+    });
+  },
+);
 
 test("an answer streams, and a payment with a key counts once", async () => {
   async function* askModel(_question: string, _signal: AbortSignal): AsyncGenerator<string> {

@@ -22,7 +22,7 @@ function sceneOf({ spawn, visit, until }: Simulation<typeof keyspaces>) {
     );
     unsubscribe();
   };
-  return { errors, ada: pageOf("ada"), bob: pageOf("bob"), shows };
+  return { servers, errors, ada: pageOf("ada"), bob: pageOf("bob"), shows };
 }
 
 test("under faults, members get their channels, unread counts and answers, and a deleted user leaves nothing", () =>
@@ -52,6 +52,39 @@ test("under faults, members get their channels, unread counts and answers, and a
     await shows(ada.users.get("ada", "myChannels"), null);
     await expect(news.post("again")).rejects.toMatchObject({ code: "forbidden" });
   }));
+
+test.each(["drain", "kill"])("two answers at once grow at all pages, and outlast a %s", (fault) =>
+  simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async (sim) => {
+    const { ada, bob, shows, errors, servers } = sceneOf(sim);
+    const [owner, other] = [servers[0]!, servers[1]!];
+    const app = await owner.ready();
+    await (await other.ready()).handOver();
+    const calls = [ada, bob].map(({ channels }) => channels.get("news").call);
+    for (const call of calls) await call.join();
+    await sim.spawn("third", (db) => serve(db, (error) => errors.push(error))).ready();
+    const drafts = bob.channels.get("news", "answering");
+    const lengths: number[] = [];
+    drafts.subscribe(() => {
+      const texts = Object.values(drafts.view ?? {});
+      if (texts.length === 2) lengths.push(texts.join("").length);
+    });
+    await Promise.all([calls[0]!.ask("why"), calls[1]!.ask("why not")]);
+    await shows(drafts, [true, true], (view) => Object.values(view).map((text) => text.includes("words,")));
+    if (fault === "kill") owner.kill();
+    else await app.handOver();
+    await shows(
+      ada.channels.get("news", "history"),
+      [
+        "ada: I only count words, and your question has 1. ",
+        "bob: I only count words, and your question has 2. ",
+      ],
+      (rows) => rows.map(({ value }) => `${value.author}: ${value.answer}`).sort(),
+    );
+    await shows(drafts, {});
+    const beganAgain = lengths.some((length, at) => length < (lengths[at - 1] ?? 0));
+    expect([beganAgain, errors]).toEqual([fault === "kill", []]);
+  }),
+);
 
 test("only members read and write, no page calls the trigger, and deleting a channel unlists it", () =>
   simulate({ keyspaces, seed: 1, faults: [], nodes: 1 }, async (sim) => {

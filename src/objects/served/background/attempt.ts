@@ -14,7 +14,7 @@ import type { TableDraft } from "../tables/draft.ts";
 import type { Work } from "../schedule/work-table.ts";
 
 /** After an interruption, the work is still stored. */
-export type Ending =
+export type AttemptEnd =
   | { readonly kind: "returned" }
   | { readonly kind: "threw"; readonly error: unknown }
   | { readonly kind: "interrupted"; readonly why: string };
@@ -24,7 +24,7 @@ interface Listener {
   onProgress(): void;
   /** It has not reached a `yield` in time, and is to be cancelled. */
   onStalled(): void;
-  onEnded(ending: Ending): void;
+  onEnded(end: AttemptEnd): void;
 }
 
 const aborted = (problem: string): KvorumError => refusal(new KvorumError("aborted", problem));
@@ -165,14 +165,12 @@ export class WorkAttempt extends WritingSource {
     else this.#timer = caller.driver.clock.setTimer(left, () => this.#watchProgress());
   }
 
-  #end(ending: Ending): void {
+  #end(end: AttemptEnd): void {
     if (this.hasEnded) return;
     this.#timer?.cancel();
     this.end();
-    if (ending.kind !== "returned")
-      this.cancel(
-        aborted(`The background work has ended, because ${"why" in ending ? ending.why : "it threw"}.`),
-      );
-    this.#listener.onEnded(ending);
+    if (end.kind !== "returned")
+      this.cancel(aborted(`The background work has ended, because ${"why" in end ? end.why : "it threw"}.`));
+    this.#listener.onEnded(end);
   }
 }

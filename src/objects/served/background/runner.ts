@@ -12,7 +12,8 @@ import type { StreamingObject } from "../streams/streaming-object.ts";
 import type { Run } from "../owner/run.ts";
 import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
-import { WorkAttempt, CAUSE_PREFIX, causeOf, type Ending } from "./attempt.ts";
+import { WorkAttempt, CAUSE_PREFIX, causeOf, type AttemptEnd } from "./attempt.ts";
+import { endWork, type Outcome } from "../schedule/endings.ts";
 import type { Work } from "../schedule/work-table.ts";
 
 /** From one try at this owner to the next, from the third on. */
@@ -32,7 +33,13 @@ interface Entry {
   triedAt: Millis;
 }
 
+/** The generators that have ended, and whose ending has yet to run. */
+const methodsThatEnd = ({ schedule }: LoadedState): Set<string> =>
+  new Set(schedule?.timers.pendingEndings.map(({ ending }) => ending!.ended.method));
+
 export class BackgroundRunner {
+  /** Whether work waits for the ending of earlier work, so that each commit has to reconcile. */
+  awaitsEnding = false;
   readonly #object: StreamingObject;
   readonly #entries = new Map<string, Entry>();
   /** The attempts whose triggers have failed a commit. Their work is removed once the object is loaded again. */
@@ -48,12 +55,19 @@ export class BackgroundRunner {
     return [...this.#entries.values()].flatMap(({ attempt }) => attempt ?? []);
   }
 
+  /** The methods that have an attempt. */
+  get running(): string[] {
+    return [...this.#entries.values()].flatMap(({ attempt, method }) => (attempt === null ? [] : method));
+  }
+
   /** Cancels what is no longer stored, and plans a try of what is not running. */
-  reconcile({ schedule }: LoadedState): void {
+  reconcile(loaded: LoadedState): void {
+    const { schedule } = loaded;
     const { host, name } = this.#object;
     const stored = schedule?.work.all ?? new Map<string, Work>();
     if (schedule !== null) schedule.work.hasChanged = false;
-    const stopping = new Set<string>();
+    const stopping = methodsThatEnd(loaded);
+    this.awaitsEnding = stopping.size > 0;
     for (const [id, { timer, attempt, method }] of this.#entries) {
       if (stored.has(id)) continue;
       timer?.cancel();
@@ -61,7 +75,7 @@ export class BackgroundRunner {
       if (attempt === null) this.#entries.delete(id);
       else stopping.add(method);
     }
-    // The `finally` blocks of cancelled work come before the work that replaces it.
+    // The `finally` blocks and endings of earlier work come before the work that replaces it.
     for (const work of stored.values()) if (!stopping.has(work.method)) this.#plan(work);
     if (this.#entries.size > 0) this.#unpin ??= host.pin(name);
     else this.#release();
@@ -83,12 +97,20 @@ export class BackgroundRunner {
     const table = loaded.schedule!.work;
     const stored = table.all.get(task.timer.id)!;
     const entry = this.#entryOf(stored);
+    // Either may have come about while the task waited.
+    if (host.isFinishing || methodsThatEnd(loaded).has(stored.method)) {
+      entry.timer?.cancel();
+      entry.timer = null;
+      return queue.settle(task, AGAIN);
+    }
     const now = host.caller.driver.clock.now();
     entry.tries = now - entry.triedAt > 2 * PAUSES.cap ? 1 : entry.tries + 1;
     entry.triedAt = now;
     entry.timer?.cancel();
-    if (this.#failed.delete(causeOf(stored)))
+    if (this.#failed.delete(causeOf(stored))) {
+      this.#remove(stored, loaded, { outcome: "threw", error: "A trigger has failed on its changes." });
       return this.#onEnded(task, stored, loaded, { kind: "returned" });
+    }
     if (task.verdict !== null || !host.definition.isStream(stored.method)) {
       this.#report(stored, `waits for a server that can run it. ${task.verdict?.message ?? ""}`);
       const reason = task.verdict?.message ?? `The running class has no generator ${stored.method}().`;
@@ -107,13 +129,18 @@ export class BackgroundRunner {
           work,
           `is cancelled, since it yielded nothing within streamTimeout (${host.streams.timeout} ms).`,
         );
-        this.#remove(work, loaded);
+        this.#remove(work, loaded, { outcome: "timed-out" });
       },
-      onEnded: (ending) => this.#onEnded(task, work, loaded, ending),
+      onEnded: (end) => this.#onEnded(task, work, loaded, end),
     }));
     table.set(work);
     this.#commit(loaded, UNCHANGED);
     this.#object.guard(() => host.telemetry.run(task, name, work.method, () => attempt.run()));
+  }
+
+  /** The ending of this work begins. A cancelled attempt that has not returned yet changes nothing more (BG9). */
+  abandon(id: string): void {
+    this.#entries.get(id)?.attempt?.abandon("it was cancelled");
   }
 
   /** Has the next `reconcile` try the work without a pause. */
@@ -169,17 +196,17 @@ export class BackgroundRunner {
       }
   }
 
-  #onEnded(task: TimerTask, work: Work, loaded: LoadedState, ending: Ending): void {
+  #onEnded(task: TimerTask, work: Work, loaded: LoadedState, end: AttemptEnd): void {
     const object = this.#object;
     const entry = this.#entries.get(work.id)!;
     entry.attempt = entry.timer = null;
-    if (ending.kind === "threw") {
-      object.host.report(ending.error);
-      if (task.measurement !== undefined) task.measurement.error = recordOf(ending.error);
-    }
-    if (ending.kind !== "interrupted") this.#remove(work, loaded);
+    if (end.kind === "threw") {
+      object.host.report(end.error);
+      if (task.measurement !== undefined) task.measurement.error = recordOf(end.error);
+      this.#remove(work, loaded, { outcome: "threw", error: recordOf(end.error).message });
+    } else if (end.kind === "returned") this.#remove(work, loaded, { outcome: "returned" });
     else if (entry.tries > 1 && loaded.schedule!.work.all.has(work.id))
-      this.#report(work, `begins again, because ${ending.why}.`);
+      this.#report(work, `begins again, because ${end.why}.`);
     // Settled before a failed commit has the object loaded again, whose next try has the same id.
     if (loaded.schedule!.work.all.has(work.id) || object.loaded !== loaded) object.queue.settle(task, AGAIN);
     else void object.commitQueue.committed().then((is) => object.queue.settle(task, is ? null : AGAIN));
@@ -190,7 +217,8 @@ export class BackgroundRunner {
     const { host, name } = this.#object;
     const { clock } = host.caller.driver;
     const entry = this.#entryOf(work);
-    if (entry.timer !== null || entry.attempt !== null || host.caller.driver.closed) return;
+    if (entry.timer !== null || entry.attempt !== null || host.isFinishing || host.caller.driver.closed)
+      return;
     const { id, method, args, signature, startedAt: at } = work;
     const timer = { name: id, id, at, failures: 0, method, args, signature, isWork: true } as const;
     const pause = entry.tries < 2 ? 0 : entry.triedAt + delayAfter(entry.tries - 1, PAUSES) - clock.now();
@@ -211,10 +239,9 @@ export class BackgroundRunner {
     return entry;
   }
 
-  #remove({ id }: Work, loaded: LoadedState): void {
-    const table = loaded.schedule!.work;
-    if (!table.all.has(id)) return;
-    table.remove(id);
+  #remove({ id }: Work, loaded: LoadedState, outcome: Outcome): void {
+    if (!loaded.schedule!.work.all.has(id)) return;
+    endWork(this.#object.host, loaded.schedule!, id, outcome);
     this.#commit(loaded, UNCHANGED);
   }
 

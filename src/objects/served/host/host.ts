@@ -35,7 +35,7 @@ import { writeAnswerTo } from "../../compat/served/old-servers.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
 import { UNOWNED } from "../caller/targets.ts";
 import { directoryOf } from "../caller/requests.ts";
-import { Liveness } from "../network/liveness.ts";
+import { Liveness, WATCHED_LEASE_MS } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
 import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
@@ -50,7 +50,7 @@ import { SocketIndex } from "../sockets/socket-index.ts";
 import { Commits } from "../storage/commits.ts";
 import { BatchedReads } from "../storage/batched-reads.ts";
 import { readFirst } from "../storage/first-read.ts";
-import { OpenStreams } from "../streams/streams.ts";
+import { DRAIN_CHECK_MS, OpenStreams } from "../streams/streams.ts";
 import { uniqueId } from "../unique-id.ts";
 import { Deploys } from "../owner/deploys.ts";
 import { LiveObject } from "./live-object.ts";
@@ -129,6 +129,7 @@ export class ServerHost implements HostServices {
   readonly methodTimeout: Millis;
   readonly server: string;
   readonly running = new Map<OwnedObject, Millis>();
+  isFinishing = false;
   active = new Set<OwnedObject>();
   #activeBefore = new Set<OwnedObject>();
   #compactedAt: Millis = 0;
@@ -181,7 +182,11 @@ export class ServerHost implements HostServices {
     this.loads = new BatchedReads(caller, names.keyspace, ".hload");
     this.streams = new OpenStreams(this, terms.streamTimeout);
     const isStreaming = (name: string): boolean => this.streams.countOf(name) > 0;
-    this.deploys = new Deploys(this, isStreaming, (error) => this.#reportOnce(error));
+    const prefersToStay = (name: string): boolean =>
+      this.#objects
+        .get(name)
+        ?.runningWork.some((method) => this.isFinishing || definition.endings.has(method)) === true;
+    this.deploys = new Deploys(this, { isStreaming, prefersToStay }, (error) => this.#reportOnce(error));
     this.telemetry = new Telemetry(this, terms.trace);
     this.methodTimeout = terms.methodTimeout;
     this.#terms = terms;
@@ -342,6 +347,23 @@ export class ServerHost implements HostServices {
       for (const [name, live] of objects) add(name, live.waitingCalls);
     const { waits, expired } = this.telemetry;
     return { waiting: counts, namesObjects: this.#terms.namesInMetrics === true, waits, expired };
+  }
+
+  /** Keeps each object out of a drain until its background work and its streams have ended, or the time is over. */
+  async finishWork(timeout: Millis): Promise<void> {
+    const { driver } = this.caller;
+    // The directory stops renewing the lease of a draining server that releases nothing.
+    const deadline = driver.clock.now() + Math.min(timeout, WATCHED_LEASE_MS);
+    this.isFinishing = true;
+    let kept = new Set(this.#objects.keys());
+    while (!this.#isShutDown && driver.clock.now() < deadline) {
+      const working = [...kept].filter((name) => this.#objects.get(name)?.hasWorkToFinish);
+      kept = new Set([...working, ...this.streams.objectsRead]);
+      if (kept.size === 0) break;
+      this.serving.keep(kept);
+      await driver.sleep(DRAIN_CHECK_MS);
+    }
+    this.serving.keep(new Set());
   }
 
   abandonCalls(): void {

@@ -139,6 +139,20 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     return this.#queue?.waitingCalls ?? 0;
   }
 
+  /** The generators that run in the background. */
+  get runningWork(): readonly string[] {
+    return this.#runner?.background?.running ?? [];
+  }
+
+  /** Whether background work runs, or an ending is about to. */
+  get hasWorkToFinish(): boolean {
+    const schedule = this.loaded?.schedule;
+    return (
+      this.runningWork.length > 0 ||
+      schedule?.timers.pendingEndings.some(({ name }) => !schedule.waiting.get("timer", name)) === true
+    );
+  }
+
   /** Whether a load, a commit or a step of a trigger is under way. */
   get #isBusy(): boolean {
     return (

@@ -8,6 +8,7 @@ import { refusal } from "../../state/errors.ts";
 import { findReceiver } from "../messaging/draft.ts";
 import type { Message } from "../messaging/sent.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
+import { endWork } from "../schedule/endings.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import type { Note } from "../schedule/waiting-list.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -68,10 +69,11 @@ function retry(object: OwnedObject, { timers, work, sent, waiting }: Schedule, n
   return true;
 }
 
-function discard(object: OwnedObject, { timers, work, sent }: Schedule, note: Note, isAll: boolean): boolean {
+function discard(object: OwnedObject, schedule: Schedule, note: Note, isAll: boolean): boolean {
+  const { timers, sent } = schedule;
   const { kind, key } = note;
   if (kind === "trigger") return note.cause === "failing" && object.tables!.triggers.skipFailed(key);
-  if (kind === "work") work.remove(key);
+  if (kind === "work") endWork(object.host, schedule, key, { outcome: "discarded" });
   else if (kind === "timer") {
     const { refused } = timers.get(key)!;
     if (refused !== undefined) sent.discard(refused);

@@ -72,6 +72,7 @@ export class TaskRunner {
     generators?.commitOpen();
     if (task.kind === "step") return task.start(loaded);
     if (task.kind === "timer" && task.timer.isWork) return this.background!.start(task, loaded);
+    if (task.kind === "timer" && task.timer.ending) this.background?.abandon(task.timer.ending.ended.id);
     if (task.kind === "call" && this.#endsWithoutRun(task, loaded)) return;
     const run = scheduleRunner.begin(task, loaded);
     if (!(run instanceof Run)) return this.#end(task, loaded, run);
@@ -342,6 +343,7 @@ export class TaskRunner {
       writes: run?.operations.splice(0) ?? NONE,
       kept,
     });
-    if (loaded.schedule?.work.hasChanged === true) this.reconcileWork(loaded);
+    if (loaded.schedule?.work.hasChanged === true || this.background?.awaitsEnding === true)
+      this.reconcileWork(loaded);
   }
 }

@@ -15,7 +15,7 @@ import { HEARTBEAT_MS, type Heartbeats } from "./relay-link.ts";
  * The lease of a server that nodes watch. It runs out only if the server dies together with the whole cluster,
  * and nobody calls or serves afterwards.
  */
-const WATCHED_LEASE_MS = 300_000;
+export const WATCHED_LEASE_MS = 300_000;
 /** For so long a server that is alone keeps its objects at a breakpoint. */
 const MAX_BREAKPOINT_MS = 3_600_000;
 

@@ -100,10 +100,18 @@ function argumentsOf(task: CallTask | TimerTask): string {
 const forSignatures = (asked: Release, own: Release): Release =>
   asked.id === own.id ? { version: asked.version, id: "" } : asked;
 
+/** What a move of an object would interrupt. */
+interface Activity {
+  readonly isStreaming: (object: string) => boolean;
+  /** Its background work is to finish here, so it moves only for a task that cannot run here (../background/SPEC.md). */
+  readonly prefersToStay: (object: string) => boolean;
+}
+
 export class Deploys {
   readonly placement: Placement;
   readonly #backend: Backend;
   readonly #report: (error: unknown) => void;
+  readonly #prefersToStay: Activity["prefersToStay"];
   readonly #publisher: Publisher;
   readonly #entries: readonly string[];
   readonly #survey = sharedRead(() => Promise.all([this.#serversUp(), published(this.#backend)]));
@@ -115,9 +123,10 @@ export class Deploys {
   #harmless = { keys: new Set<string>(), until: -Infinity };
   #hasRecordedVersion = false;
 
-  constructor(backend: Backend, isStreaming: (object: string) => boolean, report: (error: unknown) => void) {
+  constructor(backend: Backend, { isStreaming, prefersToStay }: Activity, report: (error: unknown) => void) {
     this.#backend = backend;
     this.#report = report;
+    this.#prefersToStay = prefersToStay;
     this.#callable = new Set(backend.definition.methods);
     const { release } = backend.definition;
     const builds = isNamed(release) ? [buildEntryOf(release)] : [];
@@ -333,13 +342,15 @@ export class Deploys {
     // A server has set the timer, so its release has run, and is unknown only if that was very long ago.
     const isForgotten = needs.isTimer && mayBeForgotten(all, SERVES + asked.id);
     const isEarlier = !covers(all, own, isForgotten ? { ...asked, id: "" } : asked);
-    if (lacksMethod || dropped.error !== null) {
-      if (await this.#move(object, lateEnough.length > 0 || isNamed(asked) ? lateEnough : able)) return true;
-    } else if (isEarlier && (await this.#move(object, lateEnough))) return true;
-    if (await this.#move(object, this.#betterBuilds(needs, able, all))) return true;
     // A build that no server has run may be this very source from another compiler.
     const isForOtherPages = firstServed(all, asked) < Infinity && haveOtherPages(all, asked, own);
     const isOtherRelease = asked.id !== own.id && (isNamed(asked) || isForOtherPages);
+    const isCompatible = !isOtherRelease && asked.version === own.version && mismatch === null;
+    const stays = isCompatible && this.#prefersToStay(object);
+    if (lacksMethod || dropped.error !== null) {
+      if (await this.#move(object, lateEnough.length > 0 || isNamed(asked) ? lateEnough : able)) return true;
+    } else if (isEarlier && !stays && (await this.#move(object, lateEnough))) return true;
+    if (await this.#move(object, this.#betterBuilds(needs, able, all, stays))) return true;
     if (isView && (asked.version > own.version || isOtherRelease || mayMisreadVersion(all, asked, own))) {
       // Background work would bring the object back, and begin again each time.
       if (!loaded?.schedule?.work.all.size && (await this.placement.handsBack(object, asked))) return true;
@@ -353,12 +364,12 @@ export class Deploys {
     // Where a later release has narrowed the schema, the run fails with `invalid-value`, which pages are not shown.
     if ((isEarlier || isLaterBuild(all, asked, own) || needs.isOfPage) && mismatch !== null) return mismatch;
     // What the other work of this object has decided does not hold for other objects.
-    if (error === null && work.length <= 1) needs.onHarmless();
+    if (error === null && work.length <= 1 && !stays) needs.onHarmless();
     return error ?? false;
   }
 
   /** The later builds of this release that suit the task better. It never waits for one (DP7). */
-  #betterBuilds(needs: Needs, able: readonly Server[], all: readonly Published[]): Server[] {
+  #betterBuilds(needs: Needs, able: readonly Server[], all: readonly Published[], stays: boolean): Server[] {
     const { definition } = this.#backend;
     const [own, { asked }] = [definition.release, needs];
     const later = able.filter((server) => isLaterBuild(all, server, own));
@@ -367,6 +378,7 @@ export class Deploys {
     const others = { all, running: later.flatMap(({ entries }) => entries), now: this.#backend.time() };
     const dropped = droppedInputs(definition, needs, forSignatures(asked, own), others);
     if (dropped.error !== null) return later.filter(({ entries }) => dropped.isSafeAt(entries));
+    if (stays) return [];
     // A build that lacks a method would send the object back for each call of it.
     return later.filter(
       ({ build, entries }) =>

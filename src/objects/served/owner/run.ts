@@ -30,7 +30,7 @@ import { TableDraft, type Tables } from "../tables/draft.ts";
 import { OpenTable } from "../tables/open-table.ts";
 import { TimerDraft } from "../timers/draft.ts";
 import { isTime } from "../timers/due-times.ts";
-import { ALARM } from "../timers/table.ts";
+import { ALARM, type EndedWork } from "../timers/table.ts";
 
 /** The run that the calling code belongs to, unless it has ended. */
 export function currentRun(): Run | undefined {
@@ -89,6 +89,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   /** The message that is run. */
   delivery: Delivery | null = null;
   refusal: MessageRefusal | undefined = undefined;
+  ended: EndedWork | undefined = undefined;
   timerDraft: TimerDraft | null = null;
   messageDraft: MessageDraft | null = null;
   /** Null for an object without tables. */
@@ -214,7 +215,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   get #work(): WorkDraft {
-    return (this.workDraft ??= new WorkDraft(this, this.#schedule?.work));
+    return (this.workDraft ??= new WorkDraft(this, this.#schedule));
   }
 
   get background(): ServedContext["background"] {
@@ -267,7 +268,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
     return () => {
       this.check("erase");
       this.erases = true;
-      this.workDraft?.changes.clear();
+      this.workDraft?.reset();
       this.timerDraft?.reset();
     };
   }

@@ -4,6 +4,7 @@ import type { Progress } from "../../../api/objects/served.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
+import { scheduleMissedEndings } from "../../compat/served/missed-endings.ts";
 import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
@@ -16,6 +17,7 @@ import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
+import { endWork, startWork } from "../schedule/endings.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import { WaitingWork, type Why, whyOf } from "./waiting-work.ts";
 
@@ -125,6 +127,10 @@ export class ScheduleRunner implements SendingObject {
     }
     if (task.kind !== "timer") return null;
     const { timer } = task;
+    if (timer.ending !== undefined) {
+      run.ended = timer.ending.ended;
+      run.setCaller(timer.ending);
+    }
     if (timer.refused === undefined) {
       run.timers.ring(timer, this.host.time());
       return timer.name === ALARM && !definition.has(ALARM) ? null : timer;
@@ -179,6 +185,7 @@ export class ScheduleRunner implements SendingObject {
     this.#schedule = schedule;
     this.#loadedAt = this.host.time();
     if (schedule === null) return;
+    scheduleMissedEndings(schedule, this.host.time());
     this.#arm();
     for (const channel of schedule.sent.channels.values()) this.#dispatch(channel);
     this.waiting.prune();
@@ -329,14 +336,14 @@ export class ScheduleRunner implements SendingObject {
 
   #saveWork({ workDraft, isErasurePending }: Run, loaded: LoadedState): void {
     if (workDraft === null || isErasurePending) return;
-    for (const [id, work] of workDraft.changes) {
-      if (work === null) loaded.schedule?.work.remove(id);
-      else {
-        this.#scheduleOf(loaded).work.set(work);
-        loaded.isBlank = false;
-      }
+    const { started, cancelled } = workDraft;
+    for (const work of started) {
+      if (cancelled.has(work.id) && !this.host.definition.endings.has(work.method)) continue;
+      startWork(this.host, this.#scheduleOf(loaded), work);
+      loaded.isBlank = false;
     }
-    workDraft.changes.clear();
+    for (const id of cancelled) endWork(this.host, this.#scheduleOf(loaded), id, { outcome: "cancelled" });
+    workDraft.reset();
   }
 
   // Timers

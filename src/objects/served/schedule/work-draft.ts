@@ -4,7 +4,8 @@ import { encodeArguments, encodeValue } from "../../classes/encoding.ts";
 import type { Identity } from "../../state/calls/call-context.ts";
 import { refusal } from "../../state/errors.ts";
 import { type Drafting } from "../timers/draft.ts";
-import type { Work, WorkTable } from "./work-table.ts";
+import type { Schedule } from "./schedule.ts";
+import type { Work } from "./work-table.ts";
 
 /** Work that was started, and has neither ended nor been cancelled. */
 export interface BackgroundWork {
@@ -16,19 +17,35 @@ export interface BackgroundWork {
 }
 
 const MAX_WORK = 100;
+/** Endings pile up only while they fail. */
+const MAX_PENDING_ENDINGS = 200;
 
-type StartingRun = Drafting & { readonly origin: string; readonly caller: Identity | undefined };
+type StartingRun = Drafting & {
+  readonly origin: string;
+  readonly caller: Identity | undefined;
+  readonly ended: object | undefined;
+};
 
 export class WorkDraft {
-  /** Null cancels. */
-  readonly changes = new Map<string, Work | null>();
+  /** Also what the run has cancelled again, which still has its ending. */
+  readonly started: Work[] = [];
+  readonly cancelled = new Set<string>();
   readonly #run: StartingRun;
-  readonly #table: WorkTable | undefined;
-  #started = 0;
+  readonly #schedule: Schedule | null;
+  #count = 0;
 
-  constructor(run: StartingRun, table: WorkTable | undefined) {
+  constructor(run: StartingRun, schedule: Schedule | null) {
     this.#run = run;
-    this.#table = table;
+    this.#schedule = schedule;
+  }
+
+  get #stored(): Schedule | null {
+    return this.#run.erases ? null : this.#schedule;
+  }
+
+  reset(): void {
+    this.started.length = 0;
+    this.cancelled.clear();
   }
 
   start(method: string, given: readonly unknown[]): string {
@@ -45,9 +62,12 @@ export class WorkDraft {
       throw refusal(
         new KvorumError("overloaded", `An object runs at most ${MAX_WORK} generators in the background.`),
       );
+    const pending = (this.#stored?.timers.pendingEndings.length ?? 0) + this.cancelled.size;
+    if (definition.endings.has(method) && pending >= MAX_PENDING_ENDINGS && this.#run.ended === undefined)
+      throw refusal(new KvorumError("overloaded", `${pending} endings of background work have yet to run.`));
     // The same if the method runs again, which may pass it to another object.
-    const id = `${origin}-${++this.#started}`;
-    this.changes.set(id, {
+    const id = `${origin}-${++this.#count}`;
+    this.started.push({
       id,
       method,
       args,
@@ -63,16 +83,13 @@ export class WorkDraft {
   cancel(idOrMethod: string): boolean {
     this.#run.check("cancel");
     const found = this.list().filter(({ id, method }) => id === idOrMethod || method === idOrMethod);
-    for (const { id } of found) this.changes.set(id, null);
+    for (const { id } of found) this.cancelled.add(id);
     return found.length > 0;
   }
 
   list(): BackgroundWork[] {
-    const stored = this.#run.erases ? undefined : this.#table?.all;
-    return [...new Map([...(stored ?? []), ...this.changes]).values()]
-      .flatMap((work) =>
-        work === null ? [] : { id: work.id, method: work.method, startedAt: work.startedAt },
-      )
+    return [...(this.#stored?.work.all.values() ?? []), ...this.started]
+      .flatMap(({ id, method, startedAt }) => (this.cancelled.has(id) ? [] : { id, method, startedAt }))
       .sort((a, b) => a.startedAt - b.startedAt);
   }
 }

@@ -12,7 +12,7 @@ import { uniqueId } from "../unique-id.ts";
 import { OpenStream, type SourceOf, type StreamHost } from "./stream.ts";
 import { type Batch, interrupted, opening } from "./wire.ts";
 
-const DRAIN_CHECK_MS = 50;
+export const DRAIN_CHECK_MS = 50;
 
 export class OpenStreams {
   /** The option `streamTimeout`. */
@@ -89,8 +89,13 @@ export class OpenStreams {
     for (const stream of this.#open.values()) stream.tick(this.timeout);
   }
 
+  /** The objects of the streams that are being read. */
+  get objectsRead(): string[] {
+    return [...this.#open.values()].flatMap(({ hasReader, task }) => (hasReader ? task.request.object : []));
+  }
+
   get isRead(): boolean {
-    return [...this.#open.values()].some(({ hasReader }) => hasReader);
+    return this.objectsRead.length > 0;
   }
 
   /** Resolves when no stream is being read, or after `methodTimeout`. */

@@ -5,7 +5,7 @@ import type { Definition } from "../../classes/definition.ts";
 import { encodeArguments } from "../../classes/encoding.ts";
 import { refusal } from "../../state/errors.ts";
 import { firstTime, timeAfter, type TimerTime } from "./due-times.ts";
-import { ALARM, NO_ARGUMENTS, type Timer, type TimerTable } from "./table.ts";
+import { ALARM, isOfUser, NO_ARGUMENTS, type Timer, type TimerTable } from "./table.ts";
 
 export interface TimerOptions extends TimerTime {
   /** The method to run, which callers need not be allowed to call. Default: the timer's name. */
@@ -145,7 +145,7 @@ export class TimerDraft implements Timers {
 
   #find(name: string): Unsaved | undefined {
     const timer = this.changes.has(name) ? this.changes.get(name) : this.#stored?.get(name);
-    return timer === null || timer?.refused !== undefined ? undefined : timer;
+    return timer && isOfUser(timer) ? timer : undefined;
   }
 
   #change(name: string, timer: Unsaved | null): void {

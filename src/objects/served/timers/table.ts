@@ -7,7 +7,21 @@ import type { Recurrence } from "./due-times.ts";
 /** The name and the method of the timer that `setAlarm` sets. It is stored in the progress. */
 export const ALARM = "onAlarm";
 export const NO_ARGUMENTS = "[]";
+/** The time of an ending whose work has not ended. It still fits into its part of the index of due objects. */
+export const NEVER: number = 2 ** 47;
 const FEW = 4;
+
+/** What a method of the option `endings` learns of its background work. */
+export interface EndedWork {
+  /** What `start` returned. */
+  readonly id: string;
+  /** The name of the generator. */
+  readonly method: string;
+  /** `timed-out`: by `streamTimeout`. `discarded`: by an operator. `unknown`: at a server of 1.2.0 or earlier. */
+  readonly outcome: "returned" | "threw" | "cancelled" | "timed-out" | "discarded" | "unknown";
+  /** After `threw`: the first 1,000 characters of the error's message. */
+  readonly error?: string | undefined;
+}
 
 export interface Timer extends Alarm {
   readonly name: string;
@@ -18,12 +32,21 @@ export interface Timer extends Alarm {
   readonly schedule?: Recurrence;
   /** The id of the refused message whose `onRefused` this runs. Such a timer is not the user's. */
   readonly refused?: number;
+  /** The background work whose ending this runs, and who started it. Such a timer is not the user's either. */
+  readonly ending?: {
+    readonly ended: EndedWork;
+    readonly caller: string | undefined;
+    readonly onBehalfOf: string | undefined;
+  };
   /** It is not stored, and only begins the background work with its id. */
   readonly isWork?: true;
 }
 
 /** No name of a user's timer has a NUL. */
 export const timerOfRefused = (id: number): string => `\0${id}`;
+
+export const isOfUser = ({ refused, ending }: Omit<Timer, "id">): boolean =>
+  (refused ?? ending) === undefined;
 
 export class TimerTable {
   alarm: Alarm | null;
@@ -32,6 +55,8 @@ export class TimerTable {
   length = 0;
   readonly #records: Records;
   readonly #timers = new Map<string, Timer>();
+  /** Null until there is one, as in most objects. */
+  #endings: Set<Timer> | null = null;
   /** Undefined: to be searched. */
   #nextNamed: Timer | null | undefined;
 
@@ -60,6 +85,15 @@ export class TimerTable {
     return this.alarm === null ? this.nextNamed : earlier(this.nextNamed, this.#timers.get(ALARM)!);
   }
 
+  get endings(): Timer[] {
+    return [...(this.#endings ?? [])];
+  }
+
+  /** The endings whose work has ended. */
+  get pendingEndings(): Timer[] {
+    return this.endings.filter(({ at }) => at !== NEVER);
+  }
+
   /** The earliest but for those with these ids. */
   nextExcept(ids: ReadonlySet<string>): Timer | null {
     return [...this.#timers.values()].filter(({ id }) => !ids.has(id)).reduce<Timer | null>(earlier, null);
@@ -75,7 +109,7 @@ export class TimerTable {
 
   /** The names of the user's timers. */
   names(): string[] {
-    return [...this.#timers.values()].flatMap(({ name, refused }) => (refused === undefined ? name : []));
+    return [...this.#timers.values()].flatMap((timer) => (isOfUser(timer) ? timer.name : []));
   }
 
   set(timer: Timer): void {
@@ -90,6 +124,7 @@ export class TimerTable {
     const timer = this.#timers.get(name);
     if (timer === undefined) return;
     this.#timers.delete(name);
+    this.#endings?.delete(timer);
     this.#count(timer, -1);
     if (timer === this.#nextNamed) this.#nextNamed = undefined;
     if (name === ALARM) this.alarm = null;
@@ -98,19 +133,21 @@ export class TimerTable {
 
   erase(): void {
     for (const name of this.names()) this.remove(name);
+    for (const { name } of this.endings) this.remove(name);
   }
 
   #insert(timer: Timer): void {
     this.#timers.set(timer.name, timer);
+    if (timer.ending !== undefined) (this.#endings ??= new Set()).add(timer);
     this.#count(timer, 1);
     if (this.#nextNamed !== undefined && timer.name !== ALARM)
       this.#nextNamed = earlier(this.#nextNamed, timer);
   }
 
-  #count({ args, refused }: Timer, sign: 1 | -1): void {
-    if (refused !== undefined) return;
+  #count(timer: Timer, sign: 1 | -1): void {
+    if (!isOfUser(timer)) return;
     this.count += sign;
-    this.length += sign * args.length;
+    this.length += sign * timer.args.length;
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * Objects that write texts in the background, while their owners are killed, paused, cut off and drained, and one
- * server has an older class. The work of each call has to end once, with its whole text, or be cancelled. Names
- * change as time passes, so that many objects are left with work and no caller.
+ * server has an older class. The work of each call has to end once, with its whole text, or be cancelled, and then
+ * have its ending once. Names change as time passes, so that many objects are left with work and no caller.
  */
 import type { Database } from "../../../client/connect.ts";
 import { ACCESS } from "../../../objects/classes/access.ts";
@@ -22,6 +22,8 @@ type Db = Database<Keyspaces>;
 const SERVERS = 3;
 const NAMES_LAST_MS = 1_500;
 const LEDGER = "ledger";
+/** The ledger of the endings. */
+const ENDINGS = "endings";
 /** All work has ended within this time after the last fault and call. */
 const END_LIMIT_MS = 40_000;
 
@@ -33,6 +35,8 @@ class Writer extends Journal {
   drafts = new Map<number, string>();
   /** The id of the last call, and that of its work. */
   last: readonly [call: number, work: string] | null = null;
+  /** The calls whose work has ended, until its ending has run. */
+  outcomes = new Map<number, string>();
   ticks = 0;
   lines: Line[] = [];
 
@@ -83,6 +87,19 @@ class Writer extends Journal {
   _report(id: number, text: string | null): void {
     const { db, name, send } = servedContext<Db>();
     send(db.sim, LEDGER).note(name, id, text);
+    this.outcomes.set(id, text === null ? "cancelled" : "returned");
+  }
+
+  _onWritten(id: number): void {
+    const { db, name, send, ended } = servedContext<Db>();
+    send(db.sim, ENDINGS).note(name, id, ended!.outcome === this.outcomes.get(id) ? null : ended!.outcome);
+    this.outcomes.delete(id);
+    this.drafts.delete(id);
+  }
+
+  /** Only work that goes on after its ending leaves one. */
+  leftDrafts(): number {
+    return this.drafts.size;
   }
 
   async *_write(id: number): AsyncGenerator<void> {
@@ -94,7 +111,6 @@ class Writer extends Journal {
       this.drafts.set(id, this.drafts.get(id)! + token);
     }
     if (!signal.aborted) this._report(id, this.drafts.get(id)!);
-    this.drafts.delete(id);
   }
 
   async *_tick(): AsyncGenerator<void> {
@@ -120,9 +136,13 @@ class NextWriter extends Writer {
 
 export function backgroundWork(options: SimulationOptions): ObjectWorkload<Keyspaces> {
   const choice = checkedChoice(options) as { readonly replication: "raft" };
-  const [older, newer] = [Writer, NextWriter].map((Class) => ({ sim: served(Class, choice) }));
+  const endings = { _write: "_onWritten" };
+  const older: Keyspaces = { sim: served(Writer, { ...choice, endings }) };
+  const newer: Keyspaces = {
+    sim: served(NextWriter, { ...choice, endings: { ...endings, _writeAnew: "_onWritten" } }),
+  };
   return {
-    client: { keyspaces: newer! },
+    client: { keyspaces: newer },
     promises: { keepsOrder: true },
     async test(simulation, recorder, isHealed) {
       const { run, spawn } = simulation;
@@ -131,11 +151,11 @@ export function backgroundWork(options: SimulationOptions): ObjectWorkload<Keysp
           const server = await db.sim.serve({ idle: 300 + below(1_500), onError: throwUnlessOfKvorum });
           await sleep(below(5_000));
           if (isHealed()) return;
-          await (below(2) === 0 ? server.drain() : server.close()).catch(throwUnlessOfKvorum);
+          const timeout = below(2) === 0 ? below(1_500) : undefined;
+          await (below(2) === 0 ? server.drain({ timeout }) : server.close()).catch(throwUnlessOfKvorum);
         }
       };
-      for (let i = 1; i <= SERVERS; i++)
-        spawn(`server ${i}`, serve, { keyspaces: i === 1 ? older! : newer! });
+      for (let i = 1; i <= SERVERS; i++) spawn(`server ${i}`, serve, { keyspaces: i === 1 ? older : newer });
       const erased: string[] = [];
       const callers = Array.from({ length: options.clients }, (_, i) =>
         run(`caller ${i + 1}`, async (db, incarnation) => {
@@ -199,9 +219,9 @@ async function view({ sim }: Db, recorder: Recorder): Promise<void> {
 async function recordEnd({ db }: Simulation<Keyspaces>, recorder: Recorder): Promise<void> {
   await recorder.demandAppend("writer last", (id) => db.sim.get("writer last").call.append(id));
   const deadline = Date.now() + END_LIMIT_MS;
-  const linesOf = async (ids: readonly unknown[]): Promise<readonly Line[]> => {
+  const linesOf = async (ids: readonly unknown[], ledger = LEDGER): Promise<readonly Line[]> => {
     for (; ; await sleep(500)) {
-      const lines = await db.sim.get(LEDGER).call.noted();
+      const lines = await db.sim.get(ledger).call.noted();
       if (ids.every((id) => lines.some((line) => line[1] === id)) || Date.now() > deadline) return lines;
     }
   };
@@ -219,9 +239,15 @@ async function recordEnd({ db }: Simulation<Keyspaces>, recorder: Recorder): Pro
   for (const [key, id, text] of lines)
     if (text !== null && text !== tokensOf(id).join(""))
       recorder.refuse(key, `background work has written "${text}"`);
+  const endings = await linesOf(lists.flat(), ENDINGS);
+  for (const [key, , outcome] of endings)
+    if (outcome !== null) recorder.refuse(key, `an ending was wrongly told "${outcome}"`);
   for (const [at, key] of keys.entries()) {
     recorder.see({ session: "test", f: "final", key }, lists[at]!);
     const ended = lines.flatMap(([object, id]) => (object === key ? id : []));
     recorder.see({ session: "test", f: "effects", key, value: "end of the work" }, ended);
+    const run = endings.flatMap(([object, id]) => (object === key ? id : []));
+    recorder.see({ session: "test", f: "effects", key, value: "ending" }, run);
+    if ((await db.sim.get(key).call.leftDrafts()) > 0) recorder.refuse(key, "a draft has outlasted its work");
   }
 }

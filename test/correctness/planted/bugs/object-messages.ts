@@ -51,6 +51,22 @@ export const OBJECT_MESSAGE_BUGS: readonly PlantedBug[] = [
     scenarios: ["crash-as-work-ends", "background-work"],
   },
   {
+    name: "cancelled-work-has-no-ending",
+    breaks: "The ending of cancelled background work does not become due.",
+    file: "owner/schedule-runner.ts",
+    find: `endWork(this.host, this.#scheduleOf(loaded), id, { outcome: "cancelled" });`,
+    replace: `this.#scheduleOf(loaded).work.remove(id);`,
+    scenarios: ["background-work"],
+  },
+  {
+    name: "work-outlasts-its-ending",
+    breaks: "Cancelled background work changes its object after its ending has run.",
+    file: "background/runner.ts",
+    find: `this.#entries.get(id)?.attempt?.abandon("it was cancelled");`,
+    replace: `this.#entries.get(id)?.attempt?.stop();`,
+    scenarios: ["background-work"],
+  },
+  {
     name: "work-is-rolled-back",
     breaks: "A method that fails takes back what background work wrote while it awaited.",
     file: "background/runner.ts",

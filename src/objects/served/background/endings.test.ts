@@ -1,0 +1,260 @@
+/** The endings of background work, and drains that let work finish, in virtual time. */
+import { expect, onTestFinished, test, vi } from "vitest";
+import { bytesOfText } from "../../../api/objects/messages.ts";
+import {
+  context,
+  type ObjectServer,
+  type ObjectServerOptions,
+  served,
+  servedContext,
+} from "../../../entries/client.ts";
+import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
+import { ACCESS } from "../../classes/access.ts";
+import { RequestSender } from "../caller/requests.ts";
+import { TimerTable } from "../timers/table.ts";
+
+const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
+
+class Job {
+  log: string[] = [];
+  isBroken = false;
+
+  start(label: string, duration: number, times = 1): void {
+    for (let started = 0; started < times; started++) {
+      this.stop();
+      servedContext().start("_work", label, duration);
+    }
+  }
+  add(label: string, duration: number): void {
+    servedContext().start("_work", label, duration);
+  }
+  stop(): boolean {
+    return servedContext().cancel("_work");
+  }
+  setBroken(isBroken: boolean): void {
+    this.isBroken = isBroken;
+  }
+  read(): string {
+    return [
+      ...this.log,
+      ...servedContext()
+        .timers.list()
+        .map(({ method }) => method),
+    ].join(", ");
+  }
+  /** It ignores its signal. */
+  async *_work(label: string, duration: number): AsyncGenerator<void> {
+    yield void this.log.push(`${label} begins`);
+    await sleep(duration);
+    if (label === "bad") throw new Error("no");
+    this.log.push(`${label} writes`);
+  }
+  _onEnded(label: string): void {
+    if (this.isBroken) throw new Error("broken");
+    const { outcome, error } = servedContext().ended!;
+    this.log.push([label, outcome, error, context().caller?.id].filter(Boolean).join(" "));
+  }
+}
+
+const options = { shards: 1, endings: { _work: "_onEnded" } };
+const keyspaces = { jobs: served(Job, options) };
+type Sim = Simulation<typeof keyspaces>;
+
+interface Scene extends Sim {
+  readonly call: ReturnType<Sim["db"]["jobs"]["get"]>["call"];
+  readonly errors: string[];
+  serve(
+    terms?: ObjectServerOptions<[]>,
+    jobs?: typeof keyspaces.jobs,
+  ): Promise<SimulatedProcess<ObjectServer>>;
+  logAfter(delay: number): Promise<string>;
+}
+
+const play = (story: (scene: Scene) => Promise<void>, declared = keyspaces): Promise<void> =>
+  simulate({ keyspaces: declared, nodes: 1, seed: 1, faults: [] }, (sim) => {
+    const errors: string[] = [];
+    const onError = (error: unknown): void => void errors.push((error as Error).message);
+    const { call } = sim.db.jobs.get("job");
+    let servers = 0;
+    return story({
+      ...sim,
+      errors,
+      call,
+      logAfter: (delay) => sleep(delay).then(() => call.read()),
+      async serve(terms, jobs = declared.jobs) {
+        const server = sim.spawn(`server ${++servers}`, (db) => db.jobs.serve({ onError, ...terms }), {
+          keyspaces: { jobs },
+        });
+        await server.ready();
+        return server;
+      },
+    });
+  });
+
+test.each([
+  ["a", 100, "a begins, a writes, a returned ada"],
+  ["bad", 100, "bad begins, bad threw no ada"],
+  ["slow", 1500, "slow begins, slow timed-out ada"],
+])("an ending gets the arguments, the outcome and the caller: %s", (label, duration, log) =>
+  play(async ({ db, serve, logAfter }) => {
+    await serve({ streamTimeout: 1000 });
+    const id = { origin: "page", sequence: 1, acknowledged: 1, stamp: Date.now() };
+    const args = JSON.stringify([label, duration]);
+    await db.jobs[ACCESS]().call({
+      name: "job",
+      method: "start",
+      args,
+      caller: '{"id":"ada"}',
+      id,
+      timeout: 5000,
+    });
+    expect(await logAfter(2000)).toBe(log);
+  }),
+);
+
+test("cancelled work ends at once, also if it never began, and then changes nothing", () =>
+  play(async ({ call, serve, logAfter, errors }) => {
+    await serve();
+    await call.start("a", 1000);
+    expect(await logAfter(200)).toBe("a begins");
+    await call.start("b", 10, 2);
+    const log = "a begins, a cancelled, b cancelled, b begins, b writes, b returned";
+    expect([await logAfter(200), await logAfter(1500), errors]).toEqual([log, log, []]);
+  }));
+
+test("an ending that throws is retried, also by the next owner, and later work waits for it", () =>
+  play(async ({ call, serve, logAfter }) => {
+    const first = await serve();
+    await call.setBroken(true);
+    await call.start("a", 10, 2);
+    await expect(call.start("b", 10, 200)).rejects.toMatchObject({ code: "overloaded" });
+    await serve();
+    first.kill();
+    expect(await logAfter(2000)).toBe("");
+    await call.setBroken(false);
+    expect(await logAfter(6000)).toBe("a cancelled, a begins, a writes, a returned");
+  }));
+
+test("an erasure removes endings too", () =>
+  play(async ({ db, call, serve, logAfter }) => {
+    const first = await serve();
+    await call.setBroken(true);
+    await call.start("a", 1000, 2);
+    await db.jobs.delete("job");
+    expect(await logAfter(2000)).toBe("");
+    await serve();
+    first.kill();
+    expect(await logAfter(2000)).toBe("");
+  }));
+
+test("work has the ending that a deploy has added since its start", () =>
+  play(async ({ call, serve, logAfter }) => {
+    const first = await serve({}, served(Job, { shards: 1 }));
+    await call.start("a", 1000);
+    await Promise.all([serve(), sleep(200)]);
+    first.kill();
+    expect(await logAfter(4000)).toBe("a begins, a begins, a writes, a returned");
+  }));
+
+test("discarded work has its ending, also at a class that has lost the generator", () =>
+  play(async ({ db, call, serve }) => {
+    const outcomes: string[] = [];
+    class Rest {
+      _onEnded(_label: string): void {
+        outcomes.push(servedContext().ended!.outcome);
+      }
+    }
+    const first = await serve();
+    await call.start("a", 1000);
+    await serve({}, served(Rest, { shards: 1 }) as never);
+    first.kill();
+    await sleep(4000);
+    // Only nodes send an operator's requests.
+    const send = Reflect.get(RequestSender.prototype, "send");
+    const spy = vi.spyOn(RequestSender.prototype, "send").mockImplementationOnce(function (
+      this: RequestSender,
+      outgoing,
+      settle,
+    ) {
+      return send.call(
+        this,
+        { ...outgoing, kind: "discard", method: "", args: bytesOfText("null"), signature: undefined },
+        settle,
+      );
+    });
+    onTestFinished(() => spy.mockRestore());
+    await db.jobs.get("job").call.stop();
+    await sleep(500);
+    expect(outcomes).toEqual(["discarded"]);
+  }));
+
+test("the next owner runs an ending that a server of 1.2.0 has missed", () =>
+  play(async ({ call, serve, logAfter }) => {
+    const first = await serve();
+    await call.start("a", 500);
+    // Such a server removes the work, and leaves the timer as it is.
+    const set = vi.spyOn(TimerTable.prototype, "set").mockImplementationOnce(() => undefined);
+    onTestFinished(() => set.mockRestore());
+    expect(await logAfter(1000)).toBe("a begins, a writes");
+    await serve();
+    first.kill();
+    await call.read();
+    expect(await logAfter(100)).toBe("a begins, a writes, a unknown");
+  }));
+
+test.each(
+  [["_work"], "_work", { read: "_onEnded" }, { _work: "read" }, { _work: "_work" }, { _work: "_no" }].map(
+    (each) => [each],
+  ),
+)("endings cannot be %j", (endings) =>
+  expect(() => served(Job, { endings: endings as never })).toThrow(/^endings/),
+);
+
+test("a drain keeps only the objects whose work runs, which take calls, and leaves new work to the next owner", () =>
+  play(async ({ db, call, serve, logAfter, errors }) => {
+    const first = await (await serve({ methodTimeout: 1000 })).ready();
+    // Longer than the directory's time for a handover.
+    await Promise.all([call.start("a", 40_000), db.jobs.get("idle").call.setBroken(true)]);
+    await Promise.all([serve(), sleep(200)]);
+    const [start, drained] = [Date.now(), first.drain({ timeout: 60_000 })];
+    await sleep(500);
+    await call.add("b", 10);
+    expect([await logAfter(35_000), first.objects()]).toEqual(["a begins", ["job"]]);
+    await drained;
+    expect(Date.now() - start).toBeLessThan(40_500);
+    await call.read();
+    expect([await logAfter(200), errors]).toEqual([
+      "a begins, a writes, a returned, b begins, b writes, b returned",
+      [],
+    ]);
+  }));
+
+test.each([undefined, 0, 500])("work that outlasts a drain with the timeout %s begins again", (timeout) =>
+  play(async ({ call, serve, logAfter }) => {
+    const first = await (await serve()).ready();
+    await call.start("a", 2000);
+    await Promise.all([serve(), sleep(200)]);
+    await expect(first.drain({ timeout: -1 })).rejects.toThrow("timeout");
+    await first.drain({ timeout });
+    expect(await logAfter(5000)).toBe("a begins, a begins, a writes, a returned");
+  }),
+);
+
+class NextJob extends Job {
+  added(): void {}
+}
+
+test.each([undefined, "1"])(
+  "a later build of the release %s takes an object only after its work",
+  (release) =>
+    play(
+      async ({ call, serve, logAfter }) => {
+        const first = await (await serve({}, served(Job, { ...options, release }))).ready();
+        await call.start("a", 3000);
+        await serve();
+        expect(await logAfter(1500)).toBe("a begins");
+        expect([await logAfter(2000), first.objects()]).toEqual(["a begins, a writes, a returned", []]);
+      },
+      { jobs: served(NextJob, { ...options, release }) },
+    ),
+);
