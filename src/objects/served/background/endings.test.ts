@@ -188,6 +188,23 @@ test("discarded work has its ending, also at a class that has lost the generator
     expect(outcomes).toEqual(["discarded"]);
   }));
 
+test("work that moves to a server with its generator begins there before the object is idle", () =>
+  play(async ({ call, serve, until }) => {
+    class Other {
+      log: string[] = [];
+    }
+    const first = await serve();
+    await call.start("a", 60_000);
+    await sleep(20_000);
+    const other = await (await serve({}, served(Other, { shards: 1 }) as never)).ready();
+    first.kill();
+    await until("it is loaded", () => other.objects().length > 0);
+    const able = await (await serve({ idle: 300 })).ready();
+    await until("it has left", () => other.objects().length === 0);
+    await sleep(200);
+    expect(able.objects()).toEqual(["job"]);
+  }));
+
 test("the next owner runs an ending that a server of 1.2.0 has missed", () =>
   play(async ({ call, serve, logAfter }) => {
     const first = await serve();
@@ -222,7 +239,6 @@ test("a drain keeps only the objects whose work runs, which take calls, and leav
     expect([await logAfter(35_000), first.objects()]).toEqual(["a begins", ["job"]]);
     await drained;
     expect(Date.now() - start).toBeLessThan(40_500);
-    await call.read();
     expect([await logAfter(200), errors]).toEqual([
       "a begins, a writes, a returned, b begins, b writes, b returned",
       [],

@@ -56,7 +56,7 @@ import { Deploys } from "../owner/deploys.ts";
 import { LiveObject } from "./live-object.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { RecentCalls } from "../owner/recent-calls.ts";
-import { callTask, isAwaitedCall, mayBeRefused, type Task } from "../owner/tasks.ts";
+import { callTask, event, isAwaitedCall, mayBeRefused, type Task } from "../owner/tasks.ts";
 import { Telemetry } from "../owner/telemetry.ts";
 import { CallAdmission } from "./admission.ts";
 import { WaitingSweep } from "./waiting-sweep.ts";
@@ -66,8 +66,14 @@ const SETTLE_DELAY_MS = 500;
 /** An object is compacted after one to two such periods without work. */
 const COMPACT_AFTER_MS = 1_000;
 
-/** The only state that the directory hands over: it tells the next owner that it was chosen on purpose. */
+/** A state that the directory hands over: it tells the next owner that it was chosen on purpose. */
 const MOVED = "moved";
+/**
+ * These have the next owner load the object at once, since its background work waits for that owner. By its wake, the
+ * object may have become idle, and would go back to the server that could not run the work.
+ */
+const MOVED_FOR_WORK = "moved for work";
+const DRAINED_WITH_WORK = "drained with work";
 
 const PERMITTED_KINDS: ReadonlySet<string> = new Set(["call", "pull"]);
 /** A stamp becomes the object's horizon in the end, so one from the future would refuse the calls of others. */
@@ -252,7 +258,7 @@ export class ServerHost implements HostServices {
         // An object that moves waits for its running method, and for that method's commit.
         { url, name: this.server, weight, zone, ttl, idle, handover: methodTimeout + 2 * defaultTimeout },
         {
-          acquired: (name, state) => state === MOVED && this.deploys.placement.onMovedHere(name),
+          acquired: (name, state) => this.#acquire(name, state),
           released: (name, reason) => this.#release(name, reason),
           status: (status) => {
             if (status === "up") void announce();
@@ -279,13 +285,26 @@ export class ServerHost implements HostServices {
     await announce();
   }
 
+  #acquire(name: string, state: unknown): void {
+    const { driver } = this.caller;
+    if (state === MOVED || state === MOVED_FOR_WORK) this.deploys.placement.onMovedHere(name);
+    if (state === MOVED_FOR_WORK || state === DRAINED_WITH_WORK)
+      driver.defer(() =>
+        this.take(name, { kind: "due", slot: null, ...event(uniqueId(driver), this.time()) }),
+      );
+  }
+
   #release(name: string, reason: ReleaseReason): Promise<string | undefined> | string | undefined {
     const isHandover = reason === "moved" || reason === "drained";
     this.deploys.placement.onReleased(name);
     const live = this.#objects.get(name);
+    const work = live?.loaded?.schedule?.work.all.size ?? 0;
+    let state: string | undefined;
+    if (reason === "moved") state = work > (live?.runningWork.length ?? 0) ? MOVED_FOR_WORK : MOVED;
+    else if (reason === "drained" && this.isFinishing && work > 0) state = DRAINED_WITH_WORK;
     const forget = (): string | undefined => {
       if (live !== undefined) this.#drop(live);
-      return reason === "moved" ? MOVED : undefined;
+      return state;
     };
     return live?.stop(isHandover)?.then(forget) ?? forget();
   }
