@@ -125,3 +125,25 @@ test("a receiver that is replaced does not run a message again whose receipt its
     await sleep(5_000);
     expect(await db.audits.get("all").call.read()).toEqual(["1: nothing to 10", "2: none to 20"]);
   }));
+
+test("imported background work has its ending once", () => {
+  class Job extends Audit {
+    begin(): void {
+      servedContext().start("_work");
+    }
+    async *_work(): AsyncGenerator<void> {
+      yield await new Promise<void>((resolve) => setTimeout(resolve, 2_000));
+    }
+    _onEnded(): void {
+      this.record(servedContext().ended!.outcome);
+    }
+  }
+  const jobs = served(Job, { shards: 1, endings: { _work: "_onEnded" } });
+  return simulateTransfers({ ...calm, keyspaces: { jobs } }, async ({ db, sleep, exported, imported }) => {
+    await db.jobs.serve();
+    await db.jobs.get("a").call.begin();
+    expect(await imported((await exported("jobs:a")).replace('"a"', '"b"'))).toMatch(/^ok 1 object/);
+    await sleep(5_000);
+    expect(await db.jobs.get("b").call.read()).toEqual(["returned"]);
+  });
+});

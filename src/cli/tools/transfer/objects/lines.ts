@@ -69,6 +69,7 @@ const timer = z.strictObject({
   id: id.optional(),
   failures: count.default(0),
   refused: count.optional(),
+  ending: z.looseObject({ ended: z.looseObject({ id, method: name, outcome: name }) }).optional(),
 });
 
 const table = z.strictObject({

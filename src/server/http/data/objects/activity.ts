@@ -84,7 +84,8 @@ export async function activityOf(incoming: Incoming, keys: Keys, object: Summary
     }
   }
   return {
-    timers: await storedTimers(keys, object.name),
+    // The endings of background work can be overdue, but are not the user's timers.
+    timers: (await storedTimers(keys, object.name)).filter(({ name }) => !name.startsWith("\0")),
     work,
     running: null,
     waiting: 0,

@@ -35,8 +35,12 @@ const work = z.object({
 const call = z.string().describe('Such as `remind("ada")`, cut if it is long.');
 
 const storedCall = { method: z.string(), args: z.string() };
-/** The timers of refused messages are not the user's. */
-const storedTimer = timer.extend({ ...storedCall, refused: z.never().optional() });
+/** The timers of refused messages and of endings are not the user's. */
+const storedTimer = timer.extend({
+  ...storedCall,
+  refused: z.never().optional(),
+  ending: z.never().optional(),
+});
 const storedMessage = message.extend({ ...storedCall, id: z.int() });
 const storedWork = work.extend(storedCall);
 const storedRefusal = z.object({ message: z.string() });
