@@ -19,6 +19,12 @@ import { type Build, extract, load, LOW_LIMITS } from "./builds.testkit.ts";
 import { anyOperation, mostlyScripts } from "./operations.testkit.ts";
 
 const ENTRIES = extent({ gate: 25, soak: 300 });
+/** Short scripts count towards an entry only with their replies, so it takes a lower limit to fill one. */
+const SMALL_ENTRIES = {
+  ...LOW_LIMITS,
+  "const SHORT_SCRIPT_BYTES =": 16_384,
+  "const MAX_ENTRY_BYTES =": 15_000,
+};
 
 class Replica {
   readonly #build: Build;
@@ -135,7 +141,7 @@ describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))("beside the last rel
     ["its limits", {}, [/nested its calls/, /given up/, /WRONGTYPE/]],
     [
       "low limits",
-      LOW_LIMITS,
+      SMALL_ENTRIES,
       [/more than 400 records/, /The script wrote more/, /answered [\d.]+ MiB already/],
     ],
   ])("a shard under %s has the same replies, events and records", async (name, limits, failures) => {
@@ -160,12 +166,7 @@ describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))("beside the last rel
   });
 
   test("under low limits, upgraded replicas agree whether or not they try short runs", async () => {
-    const limits = {
-      ...LOW_LIMITS,
-      ...ALWAYS_TRIED,
-      "const SHORT_SCRIPT_BYTES =": 16_384,
-      "const MAX_ENTRY_BYTES =": 15_000,
-    };
+    const limits = { ...SMALL_ENTRIES, ...ALWAYS_TRIED };
     const never = await load(ROOT, join(folder, "never short"), { ...limits, "const MAX_SCRIPT_STEPS =": 0 });
     const current = await load(ROOT, join(folder, "often short"), limits);
     const replies = [...seeds(SEEDS)].map((seed) => replay(never, current, seed, true));

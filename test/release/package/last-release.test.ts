@@ -45,6 +45,9 @@ const SPIES = "It intercepts an internal class of the release's sources, which n
 
 /** The tests that fail, by part and title, each with the reason why the release's result was wrong or is not public. */
 const DIFFERENCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  manual: {
+    "through a deploy and a restore, a service that knows the jobs' keys ships each order once": SPIES,
+  },
   objects: {
     "that are lost or unanswered are repeated, later each time": SPIES,
     "a method that a delayed first copy runs again gets unknown for its calls, never a definite error": SPIES,
