@@ -12,7 +12,6 @@
  */
 import type { Caller } from "../calls/caller.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
-import { onceEarlierWritesEnd } from "../calls/earlier-writes.ts";
 import { nameText, optionalNameText } from "../calls/name-text.ts";
 import { BOUNDS, type Bounds } from "../calls/options.ts";
 import { encodeText } from "../schema/codec.ts";
@@ -67,11 +66,7 @@ export class Channel<In, Out = In> {
     checkOptions(options, BOUNDS);
     const { timeout = this.#caller.defaultTimeout, signal } = options;
     const publisher = publisherOf(this.#connection, this.#prefix);
-    const encoded = this.#values.encode(message);
-    // The publisher reports a schema's refusal, which must not count as unhandled until then.
-    if (encoded instanceof Promise) encoded.catch(() => undefined);
-    // Also if the earlier writes fail: few await a message, so a rejection would end the process.
-    return onceEarlierWritesEnd(() => publisher.publish(encodeText(this.name), encoded, timeout, signal));
+    return publisher.publish(encodeText(this.name), this.#values.encode(message), timeout, signal);
   }
 
   /** Subscribes to this channel, or with `pattern` to its matching topics. Starts at once: see `started`. */

@@ -160,7 +160,7 @@ test(
   }),
 );
 
-test.each(["acquire", "release", "publish", "drain"] as const)(
+test.each(["acquire", "release", "drain"] as const)(
   "a later method's %s waits for the earlier writes",
   (kind) =>
     play(async ({ db, call }) => {
@@ -168,7 +168,6 @@ test.each(["acquire", "release", "publish", "drain"] as const)(
       const requests = {
         acquire: () => db.locks.acquire("free"),
         release: () => held.release(),
-        publish: () => db.news.publish("sold"),
         drain: () => codeOf(db.directory("halls").drain("absent")),
       };
       const total = new Promise((resolve) => {
@@ -177,6 +176,15 @@ test.each(["acquire", "release", "publish", "drain"] as const)(
       await Promise.all([call.book("ada"), call.book("bob"), call.request()]);
       expect(await total).toBe(2);
     })(),
+);
+
+test(
+  "methods that await a publish still share commits",
+  play(async ({ db, call, commits }) => {
+    world.request = () => db.news.publish("sold");
+    await Promise.all(Array.from({ length: 20 }, (_, n) => [call.book(`b${n}`), call.request()]).flat());
+    expect(commits.length).toBeLessThan(15);
+  }),
 );
 
 test(
