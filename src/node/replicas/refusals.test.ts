@@ -131,6 +131,24 @@ test("replicas that have refused a write still outvote an older record", () => {
   expect(atEach(story, "exists u:other")).toEqual([0, 0, 0]);
 });
 
+test("preferring a replica that has refused a script keeps the key that the others have created", () => {
+  const story = new Harm();
+  const { names } = story;
+  story.run(...names.map((name) => `rpush u:${name}${" old".repeat(600)}`));
+  for (const name of names) {
+    story.remember();
+    story.run(`rpush u:${name} x y`);
+    story.revert(name, isLeaf);
+  }
+  const add =
+    "eval redis.call('rpush',KEYS[1],1);redis.call('sadd',KEYS[2],1);redis.call('sadd',KEYS[2],2) 2";
+  story.answers(["n2", "n1", "n3"].map((name) => story.ask("n1", `${add} u:${name} u:job-${name}`)));
+  story.pass(500);
+  expect(statesOf(story.verify({ prefer: ["n1"] }))).toMatchObject({ "u:job-n1": "preferred" });
+  expect(atEach(story, "scard u:job-n1")).toEqual([2, 2, 2]);
+  story.expectClean();
+});
+
 test("a repair ends although scripts keep meeting the damage", () => {
   const story = harmed(() => ["n1", "n2"]);
   const asked: Asked[] = [];

@@ -104,12 +104,16 @@ export class Mender {
       const sources = [...differences].map(([path, hashes]) =>
         this.#majority(hashes, isValue(path, hashes) ? refusers : doubted),
       );
-      return yield* this.#settle(
-        differences,
-        sources,
-        this.#tieBreaker([...differences.values()], doubted),
-        mayMix,
-      );
+      const chosen = this.#tieBreaker([...differences.values()], doubted);
+      // The others can have created the key with different versions, by a write that the chosen replica has refused.
+      const hasMissedKey =
+        chosen !== null &&
+        texts[chosen] === null &&
+        2 * headers.length > texts.length &&
+        this.#participants.majority(texts) === null &&
+        refusers.some((each) => each.has(chosen));
+      const source = hasMissedKey ? texts.findIndex((text) => text !== null) : chosen;
+      return yield* this.#settle(differences, sources, source, mayMix);
     }
     return collections[0] === undefined ? null : yield* this.#recount(suspect, collections[0], found);
   }
