@@ -284,7 +284,8 @@ async function runResumably(
     if (restore.isFinishing)
       throw new CliError(
         `the restore is incomplete, or the answer to its last step was lost: ${message}`,
-        `${advice} If its keys are still closed (kvorum doctor), repeat the command. If they are open, make sure of timers and users: ` +
+        `${advice} If its keys are still closed (kvorum doctor), repeat the command, as an administrator of the backup ` +
+          "if it now asks for a login. If they are open, make sure of timers and users: " +
           `repeat it with --merge --at ${timeText(point.time)}, which also brings back keys that were deleted since.` +
           (replaces ? " Leave out --replace: it would delete what was written since." : ""),
         exitCode,
