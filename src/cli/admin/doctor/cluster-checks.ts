@@ -203,7 +203,7 @@ export function* growthProblems({ nodes, shards }: ClusterView): Iterable<Proble
       ({ group }) => String(group),
     ).map((same) => [Number(same[0].group), same]),
   );
-  const joining = shards.filter(({ group, merging, replicas }) =>
+  const joining = shards.filter(({ group, merging, replicas, standby }) =>
     reports
       .get(group)
       ?.some(
@@ -212,7 +212,9 @@ export function* growthProblems({ nodes, shards }: ClusterView): Iterable<Proble
           (group !== SYSTEM_GROUP &&
             replicas.some(
               ({ node, role }) =>
-                ids.has(node) && (role === "unreachable" || (!merging && !voters.includes(ids.get(node)!))),
+                ids.has(node) &&
+                (role === "unreachable" ||
+                  (!merging && !standby?.includes(node) && !voters.includes(ids.get(node)!))),
             )),
       ),
   );

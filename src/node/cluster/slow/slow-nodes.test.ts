@@ -1,6 +1,7 @@
 /** Stories of a node that is slow, but within the limits for disks. */
 import { expect, test } from "vitest";
 import { extent } from "../../../../test/extent.ts";
+import { growthProblems } from "../../../cli/admin/doctor/cluster-checks.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { healthReports } from "../../../sim/oracle/service.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
@@ -120,7 +121,7 @@ test.each([20, 100])(
     story.pass(6000);
     expect(story.pauseWithin(4000)).toBeLessThan(delay);
     const { problems, notes } = diagnose(story.view);
-    expect(problems).toEqual([]);
+    expect([...problems, ...growthProblems(story.view)]).toEqual([]);
     expect(notes.find(({ code }) => code === "node-gives-way")?.text).toMatch(/n1 .* its disk/);
     expect(story.host("n1").node!.gauges()).toMatchObject({ ready: 1, disk_slow: 0, gives_way_for_disk: 1 });
     // As `observeProgress` does, this looks twice, and keeps the first targets.
@@ -179,6 +180,24 @@ test("replicas move while a node gives way", () => {
   story.pass(30_000);
   expect(story.statusOf("n2").nodes.map(({ name }) => name)).toEqual(["n1", "n2", "n3"]);
   expect(story.pauseWithin(2000)).toBeLessThan(40);
+});
+
+test("a keyspace migrates while a node gives way", () => {
+  const story = new Writing();
+  story.host("n3").disk.setDelay(40);
+  story.pass(5000);
+  story.admin("n2", { type: "migration-start", name: "primary", to: { replication: "chain" } });
+  story.pass(8000);
+  expect(story.view.shards.find(({ keyspace }) => keyspace === "primary")?.replication).toBe("chain");
+  expect(story.pauseWithin(2000)).toBeLessThan(40);
+});
+
+test("a node within the limits leaves no shard with a minority of its replicas", () => {
+  const story = new Writing();
+  story.createKeyspace({ name: "pairs", replication: "chain", shards: 3, replicas: 2, minInSync: 1 });
+  story.host("n3").disk.setDelay(40);
+  story.pass(6000);
+  expect([story.verdicts, diagnose(story.view).problems]).toEqual([1, []]);
 });
 
 test.each<[string, (story: Writing) => void]>([

@@ -6,6 +6,7 @@
 import type { FasterNodes } from "../../../api/transport.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { majorityOf } from "../../../core/replication/in-sync.ts";
+import { isUnderWay } from "../../../core/replication/migration.ts";
 import { quorumsOf } from "../../../core/replication/quorum-sets.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { servingHolders } from "../../catalog/quorums.ts";
@@ -47,9 +48,11 @@ export class Withdrawal {
       nodes.filter((each) => faster.includes(each) && isUp(each)).length;
     const hasMajority = (nodes: readonly NodeId[]): boolean => count(nodes) >= majorityOf(nodes.length);
     const group = table().group(id);
+    const keyspace = table().keyspaceOfGroup(id);
     if (group?.view !== undefined) {
-      // A move ends only when all replicas are members.
-      if (keepsUp === true && isMoving(group)) return false;
+      // A move or a migration ends only when all replicas are members.
+      const needsAll = isMoving(group) || isUnderWay(keyspace?.migration);
+      if (keepsUp === true && (needsAll || !hasMajority(group.replicas))) return false;
       const { basis, enough, minimum = 1 } = group.view;
       return count(basis) >= enough && count(group.replicas) >= minimum;
     }
@@ -58,7 +61,6 @@ export class Withdrawal {
       const { voters, outgoing } = ordered.configuration;
       return hasMajority(voters) && (outgoing.length === 0 || hasMajority(outgoing));
     }
-    const keyspace = table().keyspaceOfGroup(id);
     if (group === undefined || keyspace === undefined) return false;
     if (!table().merges(id)) return hasMajority(group.replicas) && hasMajority(group.settled);
     const holders = servingHolders(group);
