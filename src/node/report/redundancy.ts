@@ -64,10 +64,8 @@ export function unexplainedShortages(view: ClusterView): Finding[] {
   if (view.placement === undefined || isSingleNode(view)) return [];
   const advice =
     "Stop no node until it has them. `kvorum status` shows the copying or migration that it waits for.";
-  const withStandby = (name: string): number =>
-    view.shards.filter(({ keyspace, standby }) => keyspace === name && standby !== undefined).length;
   return view.placement.keyspaces
-    .filter(({ keyspace, underReplicated }) => underReplicated > withStandby(keyspace))
+    .filter(({ underReplicated }) => underReplicated > 0)
     .map((progress) => fewerCopies(progress, advice));
 }
 

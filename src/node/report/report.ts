@@ -234,7 +234,7 @@ export class Report {
       ...whole,
       // Computed when it is read: it costs a plan, and probes, `INFO` and the journal ask for a status often.
       get placement() {
-        return progress.of(table.catalog);
+        return progress.of(table.catalog, running.slow.standby);
       },
     };
   }

@@ -46,12 +46,15 @@ export function describePlan(before: Catalog, after: Catalog): Plan {
 export class PlacementReport {
   #last: { readonly catalog: Catalog; readonly targets: Targets; readonly status: PlacementStatus } | null =
     null;
+  #standby = "";
 
-  of(catalog: Catalog): PlacementStatus {
+  /** `standby`: the nodes that views leave out only for being slow. Their replicas count as copies. */
+  of(catalog: Catalog, standby: readonly number[] = []): PlacementStatus {
     const last = this.#last;
-    if (last?.catalog === catalog) return last.status;
+    if (last?.catalog === catalog && this.#standby === standby.join()) return last.status;
+    this.#standby = standby.join();
     const targets = last !== null && isPlacedAlike(last.catalog, catalog) ? last.targets : plan(catalog);
-    this.#last = { catalog, targets, status: describeProgress(catalog, targets) };
+    this.#last = { catalog, targets, status: describeProgress(catalog, targets, standby) };
     return this.#last.status;
   }
 }
@@ -64,7 +67,7 @@ const isPlacedAlike = (a: Catalog, b: Catalog): boolean =>
     (group, at) => group.replicas === b.groups[at]!.replicas && group.readers === b.groups[at]!.readers,
   );
 
-function describeProgress(catalog: Catalog, targets: Targets): PlacementStatus {
+function describeProgress(catalog: Catalog, targets: Targets, standby: readonly number[]): PlacementStatus {
   const hosts = hostsOf(catalog);
   const stuck = stuckGroups(catalog, hosts);
   const groups = new Map(catalog.groups.map((group) => [group.id, group]));
@@ -76,9 +79,11 @@ function describeProgress(catalog: Catalog, targets: Targets): PlacementStatus {
   const unsettled = new Set([...joint, ...[...moving, ...waiting].map(({ group }) => group)]);
   const keyspaces = storedKeyspaces(catalog).map((keyspace): KeyspaceProgress => {
     const { name, replicas: wanted, groups: ids } = keyspace;
-    const copies = ids.map(
-      (id) => hostsAmong(hosts, groups.get(id)?.settled).filter(({ lost }) => !lost).length,
-    );
+    const copies = ids.map((id) => {
+      const { settled = [], view } = groups.get(id) ?? {};
+      const slow = view?.barred?.filter((node) => standby.includes(node) && !settled.includes(node)) ?? [];
+      return hostsAmong(hosts, [...settled, ...slow]).filter(({ lost }) => !lost).length;
+    });
     return {
       keyspace: name,
       wanted,

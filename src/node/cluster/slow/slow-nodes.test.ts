@@ -122,6 +122,7 @@ test.each([20, 100])(
     expect(story.pauseWithin(4000)).toBeLessThan(delay);
     const { problems, notes } = diagnose(story.view);
     expect([...problems, ...growthProblems(story.view)]).toEqual([]);
+    expect(story.statusOf("n2").placement!.keyspaces.filter(({ copies }) => copies < 3)).toEqual([]);
     expect(notes.find(({ code }) => code === "node-gives-way")?.text).toMatch(/n1 .* its disk/);
     expect(story.host("n1").node!.gauges()).toMatchObject({ ready: 1, disk_slow: 0, gives_way_for_disk: 1 });
     // As `observeProgress` does, this looks twice, and keeps the first targets.

@@ -128,6 +128,13 @@ export class SlowNodes {
     return this.#report.faster.length > 0 ? { cause: this.#cause } : null;
   }
 
+  /** The nodes that give way, but still get every write (SN6). */
+  get standby(): readonly NodeId[] {
+    return [this.#node.self, ...this.#heard.keys()].filter(
+      (node) => this.isSlow(node) && this.of(node).keepsUp === true,
+    );
+  }
+
   /** How long this node's log or event loop has just held it up; 0 if neither was late. */
   get delay(): Millis {
     const delay = Math.max(this.#log.latency.current, this.#node.options.loopLag());
