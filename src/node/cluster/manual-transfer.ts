@@ -22,7 +22,8 @@ export function transferAsAsked(
 ): void {
   const { clock } = replica.host;
   const { voters, learners } = replica.configuration;
-  if (replica.host.isSlow(to) && !replica.host.isSlow(replica.host.self)) {
+  const canLead = replica.host.keepsUp(to) && voters.includes(to);
+  if (!canLead && replica.host.isSlow(to) && !replica.host.isSlow(replica.host.self)) {
     done({ ok: false, code: "behind", message: "The other node's disk or process is slow." });
     return;
   }

@@ -47,6 +47,8 @@ export interface ReplicaHost {
   isUp(node: NodeId): boolean;
   reachesAllNodes(): boolean;
   isSlow(node: NodeId): boolean;
+  /** Its disk is within the limits, though it may be slow. */
+  keepsUp(node: NodeId): boolean;
   /** How long a write to this node's log takes if its disk is slow; otherwise 0. */
   slowSyncTime(): Millis;
   /** The node is up, but its replica of the group is muted. */

@@ -173,6 +173,16 @@ test("a restarted node that is busy stays outside the views until it is steady",
   expect(chain().voters).toContain("n3");
 });
 
+test("a transfer to a slow voter succeeds, and that node hands the leadership on", () => {
+  const story = new Writing();
+  story.host("n3").disk.setDelay(40);
+  story.pass(5000);
+  const { group } = story.statusOf("n1").replicas.find(({ keyspace }) => keyspace === "raft")!;
+  expect(story.admin("n1", { type: "transfer-leader", group, to: "n3" })).toMatchObject({ ok: true });
+  story.pass(2000);
+  expect(story.leaderOf("raft:a").name).not.toBe("n3");
+});
+
 test("replicas move while a node gives way", () => {
   const story = new Writing({ nodes: 4 });
   story.host("n1").disk.setDelay(40);

@@ -270,7 +270,7 @@ export class SlowNodes {
   }
 
   #fasterNodes(now: Millis, trouble: Trouble | null): readonly NodeId[] {
-    const { roundTrips } = this.#node;
+    const { roundTrips, options } = this.#node;
     const before = this.#report.faster;
     const faster = [...this.#heard].filter(([node, { at, report }]) => {
       if (before.includes(node))
@@ -279,7 +279,11 @@ export class SlowNodes {
       if (trouble === null || now - at > FRESH_MS) return false;
       if (this.#disk !== null) return isMuchFaster({ ...report, roundTrip: 0 }, trouble);
       return (
-        report.state !== "slow" && isMuchFaster({ ...report, roundTrip: roundTrips.to([node]) }, trouble)
+        report.state !== "slow" &&
+        isMuchFaster(
+          { ...report, roundTrip: Math.max(0, roundTrips.to([node]) - options.loopLag()) },
+          trouble,
+        )
       );
     });
     if (

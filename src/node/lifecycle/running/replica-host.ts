@@ -53,6 +53,7 @@ export interface ReplicaCallbacks
       ReplicaSetHost,
       | "hasRoomFor"
       | "isSlow"
+      | "keepsUp"
       | "isAbsent"
       | "leaseUntil"
       | "readViews"
@@ -126,6 +127,7 @@ export function openReplicas(parts: Parts): ReplicaSet {
       table().catalog.nodes.every(({ id }) => id === identity.node || transport.isUp(id)),
     hasRoomFor: above.hasRoomFor,
     isSlow: above.isSlow,
+    keepsUp: above.keepsUp,
     slowSyncTime: () => (above.isSlow(identity.node) ? storage.log.latency.current : 0),
     isAbsent: above.isAbsent,
     followsCatalog: () => replicas.ordered(SYSTEM_GROUP)?.cutOff === null,

@@ -292,6 +292,7 @@ export class Running {
       hasRoomFor: (group, nodes) => this.copies.hasRoomFor(group, nodes),
       isSlow: (node) => this.slow.isSlow(node),
       givesWay: (node, group) => this.withdrawal.givesWay(node, group),
+      keepsUp: (node) => this.slow.of(node).keepsUp === true,
       isAbsent: (node, group) => this.withdrawal.isAbsent(node, group),
       leaseUntil: (group) => this.#views.leaseUntil(group, this.#host.clusterClock.suspensions.resumedAt()),
       readViews: (done) =>
