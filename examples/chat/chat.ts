@@ -71,7 +71,7 @@ class Channel {
   /** The ending: it runs once, however the work has ended. */
   async _onAnswered(key: string) {
     const message = await this.messages.get(key);
-    if (message !== undefined) message.answer = this.drafts[key] ?? "";
+    if (message !== undefined) message.answer = this.drafts[key] ?? message.answer ?? "";
     delete this.drafts[key];
   }
 }

@@ -198,11 +198,12 @@ test.each([
       }
 
       _onAnswered(): void {
-        const { db, name, send, ended } = servedContext();
+        const { db, name, send, ended, background } = servedContext();
+        this.answering = background.length > 0;
+        if (ended?.outcome === "unknown") return; // older code has finished it, during a rollback
         if (ended?.outcome !== "threw") send(db.accounts, name).charge(this.draft.length);
         this.messages.push(this.draft);
         this.draft = "";
-        this.answering = false;
       }
     }
 

@@ -156,6 +156,38 @@ test("work has the ending that a deploy has added since its start", () =>
     expect(await logAfter(4000)).toBe("a begins, a begins, a writes, a returned");
   }));
 
+test("code without the ending goes on working after a rollback, and leaves the ending to code that has it", () =>
+  play(async ({ call, serve, logAfter, errors }) => {
+    class Earlier {
+      log: string[] = [];
+      add(label: string, duration: number): void {
+        servedContext().start("_work", label, duration);
+      }
+      read(): string {
+        return this.log.join(", ");
+      }
+      async *_work(label: string, _duration: number): AsyncGenerator<void> {
+        yield void this.log.push(label);
+      }
+    }
+    let server = await serve();
+    const deploy = async (jobs = served(Earlier, { shards: 1 }) as never): Promise<void> => {
+      await (await server.ready()).drain({ timeout: 100 });
+      server = await serve({}, jobs);
+      await call.read();
+      await sleep(500);
+    };
+    await call.add("a", 60_000);
+    await sleep(200);
+    for (const label of ["b", "c"]) {
+      await deploy();
+      await call.add(label, 10);
+      expect(await logAfter(200)).toMatch(new RegExp(`, ${label}$`));
+    }
+    await deploy(keyspaces.jobs as never);
+    expect([await call.read(), errors]).toEqual(["a begins, a, b, c, a unknown", []]);
+  }));
+
 test("discarded work has its ending, also at a class that has lost the generator", () =>
   play(async ({ db, call, serve }) => {
     const outcomes: string[] = [];

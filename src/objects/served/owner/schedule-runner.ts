@@ -4,7 +4,6 @@ import type { Progress } from "../../../api/objects/served.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
-import { scheduleMissedEndings } from "../../compat/served/missed-endings.ts";
 import { errorOf, type ErrorRecord, recordOf } from "../../state/errors.ts";
 import { PausedError } from "./paused-error.ts";
 import { ChannelSender, describe, type SendingObject } from "../messaging/channel-sender.ts";
@@ -17,7 +16,7 @@ import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
 import { uniqueId } from "../unique-id.ts";
-import { endWork, startWork } from "../schedule/endings.ts";
+import { endWork, scheduleMissedEndings, startWork } from "../schedule/endings.ts";
 import type { Schedule } from "../schedule/schedule.ts";
 import { WaitingWork, type Why, whyOf } from "./waiting-work.ts";
 
@@ -185,7 +184,7 @@ export class ScheduleRunner implements SendingObject {
     this.#schedule = schedule;
     this.#loadedAt = this.host.time();
     if (schedule === null) return;
-    scheduleMissedEndings(schedule, this.host.time());
+    scheduleMissedEndings(this.host, schedule);
     this.#arm();
     for (const channel of schedule.sent.channels.values()) this.#dispatch(channel);
     this.waiting.prune();

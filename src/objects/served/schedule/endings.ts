@@ -25,6 +25,22 @@ export function endWork(host: Backend, schedule: Schedule, id: string, outcome: 
   setEnding(host, schedule, work, host.time(), outcome);
 }
 
+/** The class runs the generator without any ending, as after a rollback. So it finishes the work in its own way. */
+const lacksEnding = ({ definition }: Backend, generator: string, ending: string): boolean =>
+  definition.isStream(generator) && !definition.endings.has(generator) && !definition.has(ending);
+
+/**
+ * Makes the endings due whose work has ended at a class without them, or at a server up to 1.2.0. The timers keep their
+ * ids, so that their calls are the same at each owner that finds them.
+ */
+export function scheduleMissedEndings(host: Backend, { timers, work }: Schedule): void {
+  for (const timer of timers.endings) {
+    const { id, method } = timer.ending!.ended;
+    if (timer.at === NEVER && !work.all.has(id) && !lacksEnding(host, method, timer.method))
+      timers.set({ ...timer, at: host.time() });
+  }
+}
+
 /** The running class names the method, since a deploy may have added or renamed it. Failing that, the stored one stays. */
 function setEnding(
   host: Backend,
@@ -38,7 +54,7 @@ function setEnding(
   const name = `\0${id}`;
   const stored = timers.get(name);
   const method = definition.endings.get(work.method) ?? stored?.method;
-  if (method === undefined) return;
+  if (method === undefined || lacksEnding(host, work.method, method)) return;
   const signature =
     method === stored?.method ? stored.signature : work.signature && definition.signatures.get(method)?.text;
   const ended = { id, method: work.method, outcome, error: error?.slice(0, MAX_ERROR_LENGTH) };

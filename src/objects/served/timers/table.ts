@@ -17,7 +17,7 @@ export interface EndedWork {
   readonly id: string;
   /** The name of the generator. */
   readonly method: string;
-  /** `timed-out`: by `streamTimeout`. `discarded`: by an operator. `unknown`: at a server of 1.2.0 or earlier. */
+  /** `timed-out`: by `streamTimeout`. `discarded`: by an operator. `unknown`: under code without this ending. */
   readonly outcome: "returned" | "threw" | "cancelled" | "timed-out" | "discarded" | "unknown";
   /** After `threw`: the first 1,000 characters of the error's message. */
   readonly error?: string | undefined;
