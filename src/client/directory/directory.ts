@@ -88,6 +88,7 @@ export class Directory {
     this.#cache = new OwnerCache(this.#remote);
   }
 
+  /** For changes. Reads need not wait, since batched writes cannot change a directory. */
   #ask<R>(call: DirectoryCall<R>): Promise<R> {
     return afterEarlierWrites(() => this.#remote.ask(call));
   }
@@ -113,8 +114,7 @@ export class Directory {
   async lookup(key: string, options?: { readonly fresh?: boolean }): Promise<Owner> {
     checkOptions(options, { fresh: "" } satisfies OptionNames<NonNullable<typeof options>>);
     return (
-      (options?.fresh === true ? undefined : this.cached(key)) ??
-      this.#anyOf(await afterEarlierWrites(() => this.#cache.fetch(key)))
+      (options?.fresh === true ? undefined : this.cached(key)) ?? this.#anyOf(await this.#cache.fetch(key))
     );
   }
 
@@ -127,7 +127,7 @@ export class Directory {
   /** Reads the key's current owners from the directory, without assigning one. */
   async owners(key: string): Promise<readonly Owner[]> {
     checkKey(key);
-    return (await this.#ask(directoryCalls.owners([key]))).keys[0]!.owners;
+    return (await this.#remote.ask(directoryCalls.owners([key]))).keys[0]!.owners;
   }
 
   /** Call after a `not-mine` error: caches the owner that the server named, or else evicts the key. */
@@ -254,7 +254,7 @@ export class Directory {
 
   /** Reads the directory's counts, servers and settings. */
   info(): Promise<DirectoryInfo> {
-    return this.#ask(directoryCalls.info());
+    return this.#remote.ask(directoryCalls.info());
   }
 
   /** Reads the servers, with their status and load. */
@@ -267,7 +267,7 @@ export class Directory {
     const server = of === undefined ? undefined : nameOf(of);
     let after: string | undefined;
     do {
-      const page = await this.#ask(directoryCalls.keys({ server, after }));
+      const page = await this.#remote.ask(directoryCalls.keys({ server, after }));
       yield* page.keys;
       after = page.cursor ?? undefined;
     } while (after !== undefined);
@@ -303,7 +303,7 @@ export class Directory {
     const { driver, key } = this.#remote;
     const waiting = { key, line: uniqueName(), timeout, signal, onlyReads: true };
     const done = await waitFor(driver, waiting, async () =>
-      isDone(await this.#ask(call)) ? { value: true } : { retryAfter: 5 * RETRY_MS },
+      isDone(await this.#remote.ask(call)) ? { value: true } : { retryAfter: 5 * RETRY_MS },
     );
     if (done === undefined)
       throw new KvorumError(

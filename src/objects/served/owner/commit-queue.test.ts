@@ -188,6 +188,16 @@ test(
 );
 
 test(
+  "methods that read a directory still share commits",
+  play(async ({ db, call, commits }) => {
+    world.request = () => db.directory("halls").owners("one");
+    await db.directory("halls").configure({});
+    await Promise.all(Array.from({ length: 20 }, (_, n) => [call.book(`b${n}`), call.request()]).flat());
+    expect(commits.length).toBeLessThan(15);
+  }),
+);
+
+test(
   "a method that reads a row from the cluster does not wait for them",
   play(async ({ call, commits }) => {
     await Promise.all([call.book("ada"), call.book("bob"), call.bookIfNew("cyd")]);
