@@ -249,4 +249,6 @@ export const SINCE = {
   // Release 1.3.
   /** Nodes report the speed of their processes too, and give way below the limits for disks. */
   slowNodes: 12,
+  /** Session tokens derive from the log time instead of the command number. */
+  timedTokens: 12,
 } as const;

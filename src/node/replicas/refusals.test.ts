@@ -3,6 +3,7 @@ import { extent } from "../../../test/extent.ts";
 import type { Replication } from "../../core/replication/replications.ts";
 import { Dice } from "../../data/damage.testkit.ts";
 import type { Asked } from "../../sim/stories.testkit.ts";
+import { commandCall } from "../../sim/workloads/workload.ts";
 import { Harm, header, statesOf } from "../cluster/repair/harm.testkit.ts";
 
 const DAMAGED = /^DAMAGED .* It may have been done/;
@@ -147,6 +148,21 @@ test("preferring a replica that has refused a script keeps the key that the othe
   expect(statesOf(story.verify({ prefer: ["n1"] }))).toMatchObject({ "u:job-n1": "preferred" });
   expect(atEach(story, "scard u:job-n1")).toEqual([2, 2, 2]);
   story.expectClean();
+});
+
+test("all replicas know a session that opens directly after a refused script", () => {
+  const story = harmed(() => ["n1"]);
+  lead(story, "n1");
+  let token = 0;
+  story.ask("n1", SCRIPTED_MOVE);
+  story
+    .host("n1")
+    .node!.executeOn(story.group, commandCall(".session-open"), {}, (reply) => (token = Number(reply)));
+  story.pass(500);
+  const envelope = { kind: "session", token, sequence: 1, acknowledged: 1 } as const;
+  expect(story.do("n1", "set u:other written", { envelope })).toBe("OK");
+  story.pass(500);
+  expect(atEach(story, "get u:other")).toEqual(["written", "written", "written"]);
 });
 
 test("a repair ends although scripts keep meeting the damage", () => {

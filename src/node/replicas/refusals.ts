@@ -61,7 +61,7 @@ export class Refusals {
     this.#unaligned = after;
   }
 
-  /** Raises the command numbers of all replicas to one value, since versions and session tokens derive from them. */
+  /** Raises the command numbers of all replicas to one value, since versions derive from them. */
   #align(reached: number): void {
     const covered = this.#unaligned;
     if (covered === null) return;

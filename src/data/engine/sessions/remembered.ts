@@ -132,7 +132,9 @@ export const rangesOfOpening = (context: ShardContext): readonly RangeRequest[] 
  */
 function newToken(records: RecordWriter, context: ShardContext): number {
   if (context.clusterVersion < SINCE.randomTokens) return context.version;
-  let token = (context.version % 2 ** 21) * 2 ** 31 + Math.floor(context.random() * 2 ** 31) + 1;
+  // Command numbers differ for a moment after one replica has refused a script as damaged.
+  const count = context.clusterVersion < SINCE.timedTokens ? context.version : context.time;
+  let token = (count % 2 ** 21) * 2 ** 31 + Math.floor(context.random() * 2 ** 31) + 1;
   while (StoredSession.read(records, token) !== undefined) token++;
   return token;
 }
