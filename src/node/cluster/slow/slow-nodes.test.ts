@@ -203,6 +203,17 @@ test("a keyspace migrates while a node gives way", () => {
   expect(story.pauseWithin(2000)).toBeLessThan(40);
 });
 
+test("a keyspace splits by itself while a node gives way", () => {
+  const splitting = { ...DEFAULT_PLACEMENT.splitting, interval: 500, maxShardBytes: 2000 };
+  const story = new Writing({ placement: { splitting } });
+  for (let i = 0; i < 100; i++) story.do("n2", `set primary:${i} ${"x".repeat(100)}`);
+  story.host("n3").disk.setDelay(40);
+  story.pass(5000);
+  story.admin("n2", { type: "keyspace-alter", name: "primary", limits: {}, shards: "auto" });
+  story.pass(6000);
+  expect(story.view.shards.filter(({ keyspace }) => keyspace === "primary").length).toBeGreaterThan(1);
+});
+
 test("a node within the limits leaves no shard with a minority of its replicas", () => {
   const story = new Writing();
   story.createKeyspace({ name: "pairs", replication: "chain", shards: 3, replicas: 2, minInSync: 1 });

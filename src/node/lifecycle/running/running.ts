@@ -267,7 +267,7 @@ export class Running {
       isAlive: (id) => this.members?.stateOf(id) === "alive",
       hasRoom: (id) => fits(0, space.spareAt(id)),
     });
-    this.splitter = new Splitter(node, requests.ownKeys);
+    this.splitter = new Splitter(node, requests.ownKeys, this.slow);
     this.#controller = new Controller(node, this.#leaderships, rebalancer, this.splitter, space, founders);
     const { name, addresses, membership } = options;
     this.members = membership.enabled

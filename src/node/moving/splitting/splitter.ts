@@ -9,6 +9,7 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import { canSplit, maySplit, shardsForNodes } from "../../catalog/splitting.ts";
 import { type CatalogKeyspace, DEFAULT_KEYSPACE, sameNodes } from "../../catalog/state.ts";
 import { SATURATED_SHARE } from "../../cluster/loads.ts";
+import type { SlowNodes } from "../../cluster/slow/slow-nodes.ts";
 import { whyChangeDoesNotFit } from "../../cluster/unfit-changes.ts";
 import type { NodeContext } from "../../context.ts";
 import type { MeasuredDisk } from "../../replicas/fit.ts";
@@ -48,12 +49,14 @@ const takesAdvice = (keyspace: CatalogKeyspace): boolean =>
 export class Splitter {
   readonly #node: NodeContext;
   readonly #ownKeys: OwnKeys;
+  readonly #slow: Pick<SlowNodes, "standby">;
   /** By the newest shard of each keyspace that this node judges. */
   #observed = new Map<GroupId, Observation>();
   #checkedAt: Millis = -Infinity;
   #isChecking = false;
 
-  constructor(node: NodeContext, ownKeys: OwnKeys) {
+  constructor(node: NodeContext, ownKeys: OwnKeys, slow: Pick<SlowNodes, "standby">) {
+    this.#slow = slow;
     this.#ownKeys = ownKeys;
     this.#node = node;
     node.inquiries.serve(BUSY_TOPIC, () => node.options.busyShare());
@@ -168,8 +171,9 @@ export class Splitter {
       layout?.resharding === undefined &&
       (table.catalog.restoring ?? []).every(({ keyspace }) => keyspace !== name) &&
       groups.every((group) => {
-        const { replicas, settled } = table.group(group)!;
-        return sameNodes(replicas, settled) && replicas.every(this.#node.isUp);
+        const { replicas, settled, view } = table.group(group)!;
+        const standby = this.#slow.standby.filter((node) => view?.barred?.includes(node));
+        return sameNodes(replicas, [...new Set([...settled, ...standby])]) && replicas.every(this.#node.isUp);
       })
     );
   }
