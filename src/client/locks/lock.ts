@@ -1,4 +1,5 @@
 /** The application's handle to a held lock. */
+import { binaryString } from "../../core/bytes.ts";
 import { abortError, type AbortSignalLike, onAbort, type RealAbortSignal } from "../calls/abort-signal.ts";
 import type { Fence } from "../calls/options.ts";
 import { afterEarlierWrites, onceEarlierWritesEnd } from "../calls/earlier-writes.ts";
@@ -38,9 +39,13 @@ export interface Grant {
   setValue(value: Uint8Array): Promise<void>;
 }
 
+/** The keys whose release waits for batched writes. A later claim must not overtake it. */
+const releasing = new Set<string>();
+
 /** `signal` ends the wait, and nothing afterwards. */
 export function obtain(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSignalLike): Promise<Grant> {
-  return afterEarlierWrites(() => claim(driver, terms, signal));
+  const send = (): Promise<Grant> => claim(driver, terms, signal);
+  return releasing.has(binaryString(terms.key)) ? onceEarlierWritesEnd(send) : send();
 }
 
 function claim(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSignalLike): Promise<Grant> {
@@ -71,7 +76,13 @@ function grantOf(keeper: LeaseKeeper, { key, owner }: LeaseTerms, token: number,
       return isConfirmed;
     }));
   // Also if the earlier writes fail: the object then loses its transient fields, and nobody could release the lock.
-  const release = (): Promise<boolean> => onceEarlierWritesEnd(releaseNow);
+  const release = (): Promise<boolean> => {
+    releasing.add(binaryString(key));
+    return onceEarlierWritesEnd(() => {
+      releasing.delete(binaryString(key));
+      return releaseNow();
+    });
+  };
   // In browsers without the symbol, bundlers that compile `await using` look for this one.
   const dispose: typeof Symbol.asyncDispose = Symbol.asyncDispose ?? Symbol.for("Symbol.asyncDispose");
   const lock: Lock = {

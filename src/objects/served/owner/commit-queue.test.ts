@@ -160,13 +160,17 @@ test(
   }),
 );
 
-test.each(["acquire", "release", "drain"] as const)(
+test.each(["reacquire", "release", "drain"] as const)(
   "a later method's %s waits for the earlier writes",
   (kind) =>
     play(async ({ db, call }) => {
       const held = await db.locks.acquire("held");
       const requests = {
-        acquire: () => db.locks.acquire("free"),
+        reacquire: () =>
+          Promise.all([
+            held.release(),
+            db.locks.tryAcquire("held").then((lock) => expect(lock).not.toBeNull()),
+          ]),
         release: () => held.release(),
         drain: () => codeOf(db.directory("halls").drain("absent")),
       };
@@ -184,6 +188,16 @@ test(
     world.request = () => db.news.publish("sold");
     await Promise.all(Array.from({ length: 20 }, (_, n) => [call.book(`b${n}`), call.request()]).flat());
     expect(commits.length).toBeLessThan(15);
+  }),
+);
+
+test(
+  "methods that acquire a lock still share commits",
+  play(async ({ db, call, commits }) => {
+    let locks = 0;
+    world.request = () => db.locks.acquire(`l${locks++}`);
+    await Promise.all(Array.from({ length: 20 }, (_, n) => [call.book(`b${n}`), call.request()]).flat());
+    expect(commits.length).toBeLessThan(20);
   }),
 );
 
