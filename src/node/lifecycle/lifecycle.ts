@@ -297,6 +297,7 @@ export class Lifecycle {
       ...this.#parts,
       counters: this.#report.counters,
       table: () => this.#state.table,
+      isHealing: () => this.#state.identity.damaged !== undefined,
       onCatalog: (catalog) => this.#onCatalog(catalog),
       storageFailed: (error) => this.#faults.storageFailed(error, instance),
       foundWrong: (problem) => this.#faults.foundWrong(problem),

@@ -183,6 +183,25 @@ test("a transfer to a slow voter succeeds, and that node hands the leadership on
   expect(story.leaderOf("raft:a").name).not.toBe("n3");
 });
 
+test.each(["n1", "n3"])("%s heals while n3 is slow", (name) => {
+  const story = new Writing({ placement: { snapshotRateBytes: 20_000 } });
+  for (let i = 0; i < 150; i++) story.do("n2", `set chain:${i} ${"v".repeat(1000)}`);
+  story.pass(3000);
+  const host = story.host(name);
+  const { id, replicas } = story.statusOf(name);
+  const { group } = replicas.find(({ keyspace }) => keyspace === "chain")!;
+  host.crash("process");
+  host.store.loseRecord(group, 0.5);
+  host.start();
+  story.host("n3").disk.setDelay(40);
+  story.pass(6000);
+  story.admin("n2", { type: "verify", group });
+  story.pass(40_000);
+  expect(story.statusOf(name).id).not.toBe(id);
+  expect(story.statusOf(name).storage.healing).toBeUndefined();
+  expect(story.statusOf("n3").slow).toEqual({ cause: "disk" });
+});
+
 test("replicas move while a node gives way", () => {
   const story = new Writing({ nodes: 4 });
   story.host("n1").disk.setDelay(40);

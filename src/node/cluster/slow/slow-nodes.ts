@@ -66,6 +66,8 @@ interface Gauge {
 }
 
 interface Host {
+  /** Healing ends only when the node is in all its views. */
+  isHealing(): boolean;
   isBackedUp(): boolean;
   /** Called every tick while any node is in doubt, and once afterwards. */
   onTick(): void;
@@ -194,7 +196,7 @@ export class SlowNodes {
     const { options, logger, table } = this.#node;
     const isUnsteady = options.loopLag() >= LATE_MS && this.#isReturning();
     this.#sample(now, isUnsteady);
-    const compares = table().clusterVersion >= SINCE.slowNodes;
+    const compares = table().clusterVersion >= SINCE.slowNodes && !this.#host.isHealing();
     const isLate = compares && isSuspect(this.#samples);
     if (!isLate) this.#quickAt = now;
     const overLimit = this.#judgeDisk(now);

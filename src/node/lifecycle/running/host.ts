@@ -46,6 +46,8 @@ export interface RunningHost extends NodeParts, Findings {
   };
   /** The routing table of the newest locally known catalog. */
   table(): RoutingTable;
+  /** The node is copying its data back after damage. */
+  isHealing(): boolean;
   onCatalog(catalog: Catalog): void;
   /** The data directory has turned out to be an old copy. */
   onRolledBack(): void;

@@ -212,6 +212,7 @@ export class Running {
         onChanges: (group) => watches.onChanges(group),
       }) ?? NO_ENGINE;
     this.slow = new SlowNodes(node, storage, {
+      isHealing: () => host.isHealing(),
       isBackedUp: () => persister.isStalled || state.overloaded,
       onTick: () => loop.turn(() => this.withdrawal.reconcile()),
     });
