@@ -1,6 +1,7 @@
 /** The endings of background work, and drains that let work finish, in virtual time. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { bytesOfText } from "../../../api/objects/messages.ts";
+import { Holdings } from "../../../client/directory/holdings.ts";
 import {
   context,
   type ObjectServer,
@@ -169,6 +170,10 @@ test("code without the ending goes on working after a rollback, and leaves the e
       async *_work(label: string, _duration: number): AsyncGenerator<void> {
         yield void this.log.push(label);
       }
+      /** Not listed under `endings`, like a helper that the generator calls itself. */
+      _onEnded(): void {
+        this.log.push("unlisted");
+      }
     }
     let server = await serve();
     const deploy = async (jobs = served(Earlier, { shards: 1 }) as never): Promise<void> => {
@@ -231,10 +236,14 @@ test("work that moves to a server with its generator begins there before the obj
     const other = await (await serve({}, served(Other, { shards: 1 }) as never)).ready();
     first.kill();
     await until("it is loaded", () => other.objects().length > 0);
+    const add = vi.spyOn(Holdings.prototype, "add");
+    onTestFinished(() => add.mockRestore());
     const able = await (await serve({ idle: 300 })).ready();
     await until("it has left", () => other.objects().length === 0);
     await sleep(200);
     expect(able.objects()).toEqual(["job"]);
+    // With any other state, a server of 1.2.0 would send the object back.
+    expect(new TextDecoder().decode(add.mock.lastCall![1].state!)).toMatch(/moved"?$/);
   }));
 
 test("the next owner runs an ending that a server of 1.2.0 has missed", () =>

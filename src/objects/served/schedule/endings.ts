@@ -26,8 +26,8 @@ export function endWork(host: Backend, schedule: Schedule, id: string, outcome: 
 }
 
 /** The class runs the generator without any ending, as after a rollback. So it finishes the work in its own way. */
-const lacksEnding = ({ definition }: Backend, generator: string, ending: string): boolean =>
-  definition.isStream(generator) && !definition.endings.has(generator) && !definition.has(ending);
+const lacksEnding = ({ definition }: Backend, generator: string): boolean =>
+  definition.isStream(generator) && !definition.endings.has(generator);
 
 /**
  * Makes the endings due whose work has ended at a class without them, or at a server up to 1.2.0. The timers keep their
@@ -36,7 +36,7 @@ const lacksEnding = ({ definition }: Backend, generator: string, ending: string)
 export function scheduleMissedEndings(host: Backend, { timers, work }: Schedule): void {
   for (const timer of timers.endings) {
     const { id, method } = timer.ending!.ended;
-    if (timer.at === NEVER && !work.all.has(id) && !lacksEnding(host, method, timer.method))
+    if (timer.at === NEVER && !work.all.has(id) && !lacksEnding(host, method))
       timers.set({ ...timer, at: host.time() });
   }
 }
@@ -54,7 +54,7 @@ function setEnding(
   const name = `\0${id}`;
   const stored = timers.get(name);
   const method = definition.endings.get(work.method) ?? stored?.method;
-  if (method === undefined || lacksEnding(host, work.method, method)) return;
+  if (method === undefined || lacksEnding(host, work.method)) return;
   const signature =
     method === stored?.method ? stored.signature : work.signature && definition.signatures.get(method)?.text;
   const ended = { id, method: work.method, outcome, error: error?.slice(0, MAX_ERROR_LENGTH) };
