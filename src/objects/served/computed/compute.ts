@@ -1,5 +1,6 @@
 /** Answers a call of a computed method with a kept result, or runs the method and notes what it reads (SPEC.md). */
 import { inSameContext } from "../../../client/process/contexts.ts";
+import { asyncHooks, type AsyncStorage } from "../../../client/process/modules.ts";
 import { andThen, type ComputedCall, type Encoded } from "../../classes/computed.ts";
 import { encodeValue } from "../../classes/encoding.ts";
 import { currentScope, type Scope, withinAsync } from "../../state/calls/scope.ts";
@@ -32,10 +33,28 @@ interface ComputedScope extends Scope {
 export const computedReads = (): TableReads | null =>
   (currentScope() as ComputedScope | undefined)?.rows ?? null;
 
+/** Has the caller's scope, within a computed method that runs in that very scope to see the caller's changes. */
+let borrowedScope: AsyncStorage<Scope> | undefined;
+
+/** Whether the running code belongs to a computed method that sees its caller's changes. */
+export const isComputingInCaller = (): boolean =>
+  borrowedScope !== undefined && borrowedScope.getStore() === currentScope();
+
+/** Null if the method has to run like any other. */
+export function compute(run: CallingRun, call: ComputedCall): Encoded | null {
+  const found = lookUp(run, call);
+  const scope = currentScope()!;
+  if (found !== null || run.tableDraft === null || scope.isReadOnly === true) return found;
+  const { classes } = run.tableDraft.tables.backend.definition;
+  borrowedScope ??= new (asyncHooks()!.AsyncLocalStorage)<Scope>();
+  const returned = borrowedScope.run(scope, () => call.body.apply(call.instance, call.args));
+  return andThen(returned, (value) => encodeValue(value, classes));
+}
+
 const isScalar = (value: unknown): boolean => Object(value) !== value && typeof value !== "symbol";
 
 /** Null if the caller may see anything but a state of calls that have ended, or the arguments make no key. */
-export function compute(run: CallingRun, call: ComputedCall): Encoded | null {
+function lookUp(run: CallingRun, call: ComputedCall): Encoded | null {
   const scope = currentScope()!;
   const graph = scope.state as Graph;
   const draft = run.tableDraft;

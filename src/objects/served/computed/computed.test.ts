@@ -130,6 +130,25 @@ test(
 );
 
 test(
+  "the method gets copies of rows, also in a call that has written and in a generator",
+  play(async ({ call, write }) => {
+    const doubled = idOf(async (org) => {
+      await org.rows.count();
+      return ((await org.rows.get("1"))!.tokens *= 2);
+    });
+    const script: Script = async (org) => {
+      (await org.rows.get("1"))!.tokens++;
+      const result = await org.derive(doubled);
+      (await org.rows.get("1"))!.tokens++;
+      return result;
+    };
+    const results = [await call.derive(doubled), await write(script)];
+    for await (const result of call.work(idOf(script))) results.push(result);
+    expect([results, await call.derive(TOKENS)]).toEqual([[20, 22, 26], 14]);
+  }),
+);
+
+test(
   "a caller may change and store its result, and the method may not write",
   play(async ({ call, write, read }) => {
     const plans = idOf((org) => org.plans);

@@ -19,7 +19,7 @@ import { currentScope, type Report } from "../../state/calls/scope.ts";
 import { recordOf } from "../../state/errors.ts";
 import { WorkDraft } from "../schedule/work-draft.ts";
 import type { Maker } from "../caller/outgoing.ts";
-import { compute, computedReads } from "../computed/compute.ts";
+import { compute, computedReads, isComputingInCaller } from "../computed/compute.ts";
 import type { ServedContext, Writes } from "../context.ts";
 import { MessageDraft, type MessageRefusal } from "../messaging/draft.ts";
 import type { Schedule } from "../schedule/schedule.ts";
@@ -207,7 +207,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   openTable(name: string): Table<unknown> {
-    return new OpenTable(this.tableDraft!, name, computedReads());
+    return new OpenTable(this.tableDraft!, name, computedReads(), isComputingInCaller());
   }
 
   compute(call: ComputedCall): Encoded | null {

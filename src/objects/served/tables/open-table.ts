@@ -77,15 +77,19 @@ export class OpenTable implements Table<unknown> {
   readonly #name: string;
   /** The reads of a computed method whose result may be kept. It gets copies of rows, and none of the run's writes. */
   readonly #computed: TableReads | null;
+  /** For any other computed method. It gets copies too, but of the rows as the run has changed them. */
+  readonly #givesCopies: boolean;
 
-  constructor(draft: TableDraft, name: string, computed: TableReads | null) {
+  constructor(draft: TableDraft, name: string, computed: TableReads | null, givesCopies: boolean) {
+    this.#givesCopies = givesCopies;
     this.#computed = computed;
     this.#draft = draft;
     this.#name = name;
   }
 
   #checkWrite(method: string): void {
-    if (this.#computed !== null) throw badRequest(`A computed method cannot use ${this.#name}.${method}.`);
+    if (this.#computed !== null || this.#givesCopies)
+      throw badRequest(`A computed method cannot use ${this.#name}.${method}.`);
     this.#draft.run.check(`${this.#name}.${method}`);
   }
 
@@ -342,7 +346,9 @@ export class OpenTable implements Table<unknown> {
     return found.map(({ key, value }) => {
       const text = since.rows.has(key) ? since.rows.get(key)! : since.isCleared ? null : value;
       objects.onRead(name, key, text === null && value !== null);
-      return { key, value: text === null ? copy(value) : objects.lend(name, key, text, written) };
+      if (text === null) return { key, value: copy(value) };
+      const row = objects.lend(name, key, text, written);
+      return { key, value: this.#givesCopies ? objects.copy(row) : row };
     });
   }
 

@@ -97,10 +97,10 @@ export class RowObjects {
     const [{ backend }, declaration] = [this.#tables, this.#tables.declared.get(name)!];
     const value = decodeRow(backend, declaration, text);
     const isMigrated = declaration.migrate !== undefined && versionOfRow(text) < backend.definition.version;
-    return isMigrated ? this.#copy(value) : value;
+    return isMigrated ? this.copy(value) : value;
   }
 
-  #copy(value: unknown): unknown {
+  copy(value: unknown): unknown {
     const classes = rowClasses(this.#tables.backend.definition.classes);
     return decodeValue(encodeValue(value, classes), classes);
   }
@@ -134,7 +134,7 @@ export class RowObjects {
     if ((this.#dropped ?? this.#replaced) !== null) this.#forget(contentsOf(value));
     if (this.#tables.declared.get(name)!.copy === true && this.#held.get(name, key)?.value !== value)
       return this.#held.drop(name, key);
-    this.#held.store(name, key, value, text, isAdded ? (object) => this.#copy(object) : undefined);
+    this.#held.store(name, key, value, text, isAdded ? (object) => this.copy(object) : undefined);
   }
 
   #forget(contents: Contents): void {
