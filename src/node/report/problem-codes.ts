@@ -114,7 +114,7 @@ export const PROBLEM_CODES = {
     "recent-writes": "Acknowledged writes that had reached only the lost nodes are gone.",
     "log-tail": "Log entries are kept although it is unknown whether they were committed.",
     "shard-lost": "No copy of a shard is left, so it will be empty.",
-    "shard-outdated": "Only an abandoned or incomplete copy of a shard is left.",
+    "shard-outdated": "Only a slow, abandoned or incomplete copy of a shard is left.",
     "read-replica": "A shard continues from a read replica, which may lack the latest writes.",
     "transaction-torn": "A transaction has committed, but a shard lacks its part.",
     "transaction-in-doubt": "No survivor shows the commit of a transaction, so it will be aborted.",

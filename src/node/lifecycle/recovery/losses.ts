@@ -68,8 +68,8 @@ function* ofShards({ shards: all, catalog }: Findings): Iterable<Problem> {
   ))
     yield critical(
       "shard-outdated",
-      `${which} may lack much: all that is left is a copy that had been dropped, or was not complete yet`,
-      otherwise,
+      `${which} may lack writes: all that is left is a copy that was slow, had been dropped, or was not complete yet`,
+      "Compare its last write with the time of the failure, since a slow node's copy is usually newer than any backup. If it lacks much, add the directory of another replica, or restore a backup afterwards.",
     );
   const fromReaders = shards.filter(({ left, isFromReader }) => left === 0 && isFromReader);
   yield* alike(fromReaders, ({ keyspace }) => keyspace).map(ofReaders);

@@ -58,6 +58,19 @@ describe("a recovered cluster", () => {
     expect(everywhere(story, "r3", "get @:0")).toEqual(all(null));
   });
 
+  it("keeps the copy of a node that gave way, and advises checking it before a restore", async () => {
+    const story = new Disaster({ writesDurably: true });
+    story.create({ name: "chain", replication: "chain", shards: 1 });
+    story.host("n3").disk.setDelay(25);
+    for (const i of numbers(60)) {
+      story.do("n1", `set chain:a ${i}`);
+      story.pass(100);
+    }
+    const { problems } = await story.recover(["n3"]);
+    expect(problems.find(({ code }) => code === "shard-outdated")?.advice).toMatch(/^Compare its last write/);
+    expect(story.do("r1", "get chain:a")).toBe("59");
+  });
+
   it("takes the best of several survivors, in whichever order they are given", async () => {
     const story = withAllProtocols();
     for (const key of ["changed", "deleted"]) everywhere(story, "n1", `set @:${key} old`);
