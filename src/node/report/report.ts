@@ -328,7 +328,7 @@ export class Report {
         clock_skew_seconds: (clock?.skewMilliseconds ?? 0) / 1000,
         log_time_ahead_seconds: (clock?.logAheadMilliseconds ?? 0) / 1000,
         numbers_used_ratio: numbersUsedIn(this.#state.table.catalog).ratio,
-        ...inSyncGauges(this.#state.table.catalog.groups),
+        ...inSyncGauges(this.#state.table.catalog.groups, this.#state.running?.slow.standby),
         ...replicas.gauges,
       },
       requests: requests.meter.totals(),

@@ -81,13 +81,17 @@ const describeInSync = (view: GroupView): InSyncInfo => ({
 });
 
 /** The gauges of shards under views, by this node's catalog: all nodes report the whole cluster. */
-export function inSyncGauges(groups: readonly CatalogGroup[]): Readonly<Record<string, number>> {
+export function inSyncGauges(
+  groups: readonly CatalogGroup[],
+  standby: readonly number[] = [],
+): Readonly<Record<string, number>> {
   const shards = groups.flatMap(({ view }) => (view?.minimum === undefined ? [] : describeInSync(view)));
   const served = shards.filter(({ takesWrites }) => takesWrites);
   return {
     shards_below_min_in_sync: shards.length - served.length,
     shards_below_majority: served.filter(({ replicas, majority }) => replicas.length < majority).length,
-    replicas_left_out: shards.reduce((sum, { barred }) => sum + barred.length, 0),
+    replicas_left_out: shards.flatMap(({ barred }) => barred).filter((node) => !standby.includes(node))
+      .length,
   };
 }
 

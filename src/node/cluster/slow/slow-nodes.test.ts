@@ -125,6 +125,7 @@ test.each([20, 100])(
     expect(story.statusOf("n2").placement!.keyspaces.filter(({ copies }) => copies < 3)).toEqual([]);
     expect(notes.find(({ code }) => code === "node-gives-way")?.text).toMatch(/n1 .* its disk/);
     expect(story.host("n1").node!.gauges()).toMatchObject({ ready: 1, disk_slow: 0, gives_way_for_disk: 1 });
+    expect(story.host("n2").node!.metrics().gauges).toMatchObject({ replicas_left_out: 0 });
     // As `observeProgress` does, this looks twice, and keeps the first targets.
     const first = story.view;
     story.pass(500);
