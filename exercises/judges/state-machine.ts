@@ -9,6 +9,8 @@ import { show, Violation } from "../runner/timeline.ts";
 const LATE_VALUE = 900;
 const MISSED = 100;
 const MAX_REPLAYED = 50;
+const SEQUENCER_HINT =
+  "The sequencer must persist each number before it sends it, and recover its state after a crash.";
 
 interface Execution {
   readonly node: number;
@@ -78,6 +80,8 @@ class Replicas {
   readonly #replicas = new Map<Host, { state: State; readonly executed: Set<number> }>();
   /** The states from which each result came. */
   readonly #results = new Map<unknown, State>();
+  /** The states that the sequencer has reached by executing, also those that a crash has undone. */
+  readonly #ofSequencer: State[] = [];
   /** The longest state that counts. Every other must be a prefix of it. */
   #order: State = [];
 
@@ -100,6 +104,14 @@ class Replicas {
   }
 
   waitUntilEqual(): void {
+    this.#cluster.waitFor(
+      () => {
+        const lacked = this.#order[this.#replicas.get(this.#cluster.hosts[0]!)!.state.length];
+        return lacked && `the sequencer n1 lacks ${lacked.value}, which has already been executed`;
+      },
+      undefined,
+      [SEQUENCER_HINT],
+    );
     this.#cluster.waitFor(
       () => {
         for (const [{ node }, { state }] of this.#replicas) {
@@ -139,6 +151,7 @@ class Replicas {
         const result = hash([state.at(-1)?.result, value]);
         moveTo([...state, { node, value, result }]);
         own.executed.add(value);
+        if (node === 1) this.#ofSequencer.push(own.state);
         this.#results.set(result, own.state);
         return result;
       },
@@ -161,6 +174,13 @@ class Replicas {
     };
   }
 
+  /** Whether the sequencer has executed both values at this index, as it does if a crash makes it forget one. */
+  #isNumberedTwice(at: number, ...executions: Execution[]): boolean {
+    return executions.every(({ value }) =>
+      this.#ofSequencer.some((state) => state.length === at + 1 && state[at]!.value === value),
+    );
+  }
+
   #checkOrder(state: State): void {
     for (const [at, later] of state.entries()) {
       const first = this.#order[at] ?? later;
@@ -168,8 +188,8 @@ class Replicas {
         throw new Violation(
           `the orders differ: at position ${at + 1}, n${first.node} executed ${first.value}, and n${later.node} executed ${later.value}`,
           [
-            later.node === 1 && this.#cluster.hosts[0]!.crashes > 0
-              ? "The sequencer must persist each number before it sends it, and recover its state after a crash."
+            this.#isNumberedTwice(at, first, later)
+              ? SEQUENCER_HINT
               : "A replica may execute a value only after all those to which the sequencer gave lower numbers.",
           ],
         );

@@ -55,7 +55,7 @@ export class Network {
   partition(nodes: readonly number[]): () => void {
     const subject = (): string => `${namesOf(nodes)} ${nodes.length === 1 ? "is" : "are"}`;
     this.#partitions.add(nodes);
-    this.#timeline.say(() => `${subject()} cut off`);
+    this.#timeline.say(() => `${subject()} cut off${nodes.length > 1 ? " from the others" : ""}`);
     return () => {
       if (this.#partitions.delete(nodes)) this.#timeline.say(() => `${subject()} connected again`);
     };

@@ -67,6 +67,14 @@ test.each([
 });
 
 test.each([
+  ["sends before it persists", "The sequencer must persist"],
+  ["forgets its numbers in a crash", "The sequencer must persist"],
+  ["executes past a gap", "A replica may execute a value only after"],
+])("state-machine blames the right node in a solution that %s", async (words, hint) => {
+  expect(await verdictOnMistake("state-machine", words)).toContain(hint);
+});
+
+test.each([
   ["ignores an accepted value", "keeps its own value"],
   ["takes the value of the last promise", "highest ballot"],
   ["accepts below a promise", "below the one that it has promised"],
