@@ -12,6 +12,7 @@ import {
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
 import { ACCESS } from "../../classes/access.ts";
 import { RequestSender } from "../caller/requests.ts";
+import { WaitingList } from "../schedule/waiting-list.ts";
 import { TimerTable } from "../timers/table.ts";
 
 const sleep = (delay: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, delay));
@@ -193,8 +194,39 @@ test("code without the ending goes on working after a rollback, and leaves the e
     expect([await call.read(), errors]).toEqual(["a begins, a, b, c, a unknown", []]);
   }));
 
+/** Only nodes send an operator's requests, so this one takes the place of a call. */
+function discardAll(call: Scene["call"]): Promise<unknown> {
+  const send = Reflect.get(RequestSender.prototype, "send");
+  const spy = vi.spyOn(RequestSender.prototype, "send").mockImplementationOnce(function (
+    this: RequestSender,
+    outgoing,
+    settle,
+  ) {
+    return send.call(
+      this,
+      { ...outgoing, kind: "discard", method: "", args: bytesOfText("null"), signature: undefined },
+      settle,
+    );
+  });
+  return call.stop().finally(() => spy.mockRestore());
+}
+
+test("an ending that waits is listed as one, and outlasts a discard of all waiting work", () =>
+  play(async ({ call, serve, logAfter }) => {
+    const note = vi.spyOn(WaitingList.prototype, "set");
+    onTestFinished(() => note.mockRestore());
+    await serve();
+    await call.setBroken(true);
+    await call.start("a", 10);
+    await sleep(500);
+    await discardAll(call);
+    await call.setBroken(false);
+    expect(await logAfter(5000)).toBe("a begins, a writes, a returned");
+    expect(note.mock.lastCall![0].what).toBe("The ending _onEnded()");
+  }));
+
 test("discarded work has its ending, also at a class that has lost the generator", () =>
-  play(async ({ db, call, serve }) => {
+  play(async ({ call, serve }) => {
     const outcomes: string[] = [];
     class Rest {
       _onEnded(_label: string): void {
@@ -206,21 +238,7 @@ test("discarded work has its ending, also at a class that has lost the generator
     await serve({}, served(Rest, { shards: 1 }) as never);
     first.kill();
     await sleep(4000);
-    // Only nodes send an operator's requests.
-    const send = Reflect.get(RequestSender.prototype, "send");
-    const spy = vi.spyOn(RequestSender.prototype, "send").mockImplementationOnce(function (
-      this: RequestSender,
-      outgoing,
-      settle,
-    ) {
-      return send.call(
-        this,
-        { ...outgoing, kind: "discard", method: "", args: bytesOfText("null"), signature: undefined },
-        settle,
-      );
-    });
-    onTestFinished(() => spy.mockRestore());
-    await db.jobs.get("job").call.stop();
+    await discardAll(call);
     await sleep(500);
     expect(outcomes).toEqual(["discarded"]);
   }));
@@ -243,7 +261,8 @@ test.each([300, 60_000])("work that moves to a server with its generator begins 
     await sleep(idle / 1.5);
     expect(able.objects()).toEqual(["job"]);
     // With any other state, a server of 1.2.0 would send the object back.
-    if (idle > 300) expect(new TextDecoder().decode(add.mock.lastCall![1].state!)).toMatch(/moved"?$/);
+    const state = new TextDecoder().decode(add.mock.lastCall![1].state!);
+    expect(state).toMatch(idle > 300 ? /moved"?$/ : /moved for work/);
   }),
 );
 

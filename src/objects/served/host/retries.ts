@@ -75,7 +75,9 @@ function discard(object: OwnedObject, schedule: Schedule, note: Note, isAll: boo
   if (kind === "trigger") return note.cause === "failing" && object.tables!.triggers.skipFailed(key);
   if (kind === "work") endWork(object.host, schedule, key, { outcome: "discarded" });
   else if (kind === "timer") {
-    const { refused } = timers.get(key)!;
+    const { refused, ending } = timers.get(key)!;
+    // Discarded work is promised its ending, so that is given up only by its id.
+    if (ending !== undefined && isAll) return false;
     if (refused !== undefined) sent.discard(refused);
     timers.remove(key);
   } else if (sent.refused.has(Number(key))) sent.discard(Number(key));

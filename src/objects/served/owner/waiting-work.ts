@@ -37,11 +37,12 @@ export class WaitingWork {
     this.#schedule = loaded.needSchedule();
   }
 
-  /** Also for the timers that begin background work, or run an `onRefused`. */
+  /** Also for the timers that begin background work, or run its ending or an `onRefused`. */
   noteTimer(timer: Timer, why: Why): void {
     const { name, id, method, refused, isWork, at, schedule } = timer;
     const message = refused === undefined ? undefined : this.#schedule.sent.refused.get(refused)?.message;
     if (isWork) this.#note("work", id, { what: `The background work ${method}()`, method }, why);
+    else if (timer.ending) this.#note("timer", name, { what: `The ending ${method}()`, method }, why);
     else if (message !== undefined)
       this.#note(
         "timer",
