@@ -174,6 +174,21 @@ test("a restarted node that is busy stays outside the views until it is steady",
   expect(chain().voters).toContain("n3");
 });
 
+test("a restarted node rejoins the views if all nodes are as busy as it is", () => {
+  const story = new Writing();
+  const host = story.host("n3");
+  const chain = () => story.view.shards.find(({ keyspace }) => keyspace === "chain")!;
+  for (const each of story.cluster.hosts) Object.assign(each, { loopLag: 120, busyShare: 0.9 });
+  host.crash("process");
+  story.pass(3000);
+  Object.assign(host, { laggingShard: chain().group }).start();
+  story.pass(5000);
+  host.laggingShard = null;
+  story.pass(10_000);
+  expect(chain().voters).toContain("n3");
+  expect(story.verdicts).toBe(0);
+});
+
 test("a transfer to a slow voter succeeds, and that node hands the leadership on", () => {
   const story = new Writing();
   story.host("n3").disk.setDelay(40);

@@ -194,7 +194,7 @@ export class SlowNodes {
 
   #judge(now: Millis): void {
     const { options, logger, table } = this.#node;
-    const isUnsteady = options.loopLag() >= LATE_MS && this.#isReturning();
+    const isUnsteady = this.#lagsAlone() && this.#isReturning();
     this.#sample(now, isUnsteady);
     const compares = table().clusterVersion >= SINCE.slowNodes && !this.#host.isHealing();
     const isLate = compares && isSuspect(this.#samples);
@@ -219,6 +219,14 @@ export class SlowNodes {
       isBackedUp: this.#disk !== null && this.#host.isBackedUp(),
       keepsUp: this.#disk === null,
     };
+  }
+
+  #lagsAlone(): boolean {
+    const lag = this.#node.options.loopLag();
+    return (
+      lag >= LATE_MS &&
+      [...this.#heard.values()].every(({ report }) => isStillFaster(report, lag / LAG_LIMIT_MS))
+    );
   }
 
   /** A node that waits to join a view and leads nothing has no work to excuse its lag (SN5). */
