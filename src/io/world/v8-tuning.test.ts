@@ -24,6 +24,7 @@ test("large scripts get V8's own budget for inlining back on Node 20, and a larg
 test("Node 24 optimises earlier, and versions that were not measured keep V8's defaults", () => {
   expect(v8FlagsFor("24.0.0", 4, "commands", [])).toEqual([
     "--invocation-count-for-turbofan=500",
+    "--scavenger-max-new-space-capacity-mb=4",
     "--no-allocation-site-pretenuring",
   ]);
   for (const version of ["22.12.0", "26.0.0"]) expect(v8FlagsFor(version, 2, "commands", [])).toEqual([]);

@@ -27,6 +27,13 @@ const SCRIPTS_ON_24 = [
  */
 const NO_PRETENURING = "--no-allocation-site-pretenuring";
 
+/**
+ * V8 collects the young generation once its array buffers take four times this size, and the whole heap for every 64 MiB
+ * of them. With Node 24's own 32, the full collection comes first, also for buffers that die at once. Set after the
+ * start, the flag does not shrink the young generation itself.
+ */
+const COLLECT_YOUNG_BUFFERS = "--scavenger-max-new-space-capacity-mb=4";
+
 /** With so few cores, helper threads cost CPU and do not shorten a collection of the young generation. */
 const FEW_CORES = 2;
 
@@ -36,6 +43,7 @@ function tunedFlags(version: string, cores: number, workload: Workload): readonl
   if (version.startsWith("24."))
     return [
       "--invocation-count-for-turbofan=500",
+      COLLECT_YOUNG_BUFFERS,
       ...collecting,
       ...(workload === "scripts" ? SCRIPTS_ON_24 : []),
     ];
