@@ -101,6 +101,30 @@ test("look-ups after a restart fill the index page by page, until the store is n
   expect(lookUps(node, overwrite)).toBe(0);
 });
 
+test("a full index finds every record, and few new ones need a look-up, also after a restart", () => {
+  // Room for 12,288 entries, and 32 KiB for the filter.
+  const node = new TestNode(1, { ...NO_CACHE, indexBytes: 224 * 1024 });
+  const ids = Array.from({ length: 20_000 }, (_, i) => `${i}`);
+  apply(node.state.openGroup(G1), ...ids.map((id) => ["a", id, "old"] as const));
+  node.flush();
+  const check = (): void => {
+    const records = node.state.openGroup(G1);
+    const askForNew = (): void => {
+      for (let i = 0; i < 1000; i++) expect(records.firstByte("a", `new ${i}`)).toBe(NOTHING);
+    };
+    expect(lookUps(node, askForNew)).toBeLessThan(20);
+    expect(ids.filter((id) => records.get("a", id) === undefined)).toEqual([]);
+    expect(ids.filter((id) => records.firstByte("a", id) !== byte("o"))).toEqual([]);
+  };
+  check();
+  node.restart();
+  for (let page = 0; page <= ids.length / PAGE_RECORDS; page++) {
+    for (let i = 0; i < LOOK_UPS_FOR_A_PAGE; i++) node.state.openGroup(G1).firstByte("a", "absent");
+    node.clock.run(100);
+  }
+  check();
+});
+
 test("an index page overtaken by a flush restores no deleted or changed record", () => {
   const { node, records, askForAPage } = restarted(3);
   const range = node.store.range.bind(node.store);

@@ -83,7 +83,7 @@ export class IndexedSpace {
 
   /** Called for a store look-up that a complete index would have avoided. */
   onLookUp(host: ScanHost): void {
-    if (!host.index.lossless) return;
+    if (host.index.isOverfull) return;
     const { durableIndex } = this.#state;
     this.#scan?.onLookUp(host, (entries) => {
       // What a flush has told the index meanwhile may be newer than this page.

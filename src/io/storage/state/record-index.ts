@@ -8,8 +8,10 @@
  * collisions cannot be crafted because the hash key is secret.
  *
  * There are 256 tables with linear probing (Knuth, TAOCP 3, 6.4), which grow one at a time to avoid pauses.
- * Once the memory limit is reached, new entries evict old ones.
+ * Once the memory limit is reached, new entries evict old ones. A Bloom filter of those, in the memory that the tables
+ * leave, still tells most new keys from stored ones.
  */
+import { BloomFilter } from "./bloom-filter.ts";
 import { KeyedHash } from "./keyed-hash.ts";
 
 /** Results of `find` and `firstByte` other than a byte. */
@@ -65,8 +67,9 @@ export class RecordIndex {
   readonly #maxSlots: number;
   readonly #covers: (space: string) => boolean;
   #spaces = 0;
-  /** No entry was ever evicted, so a missing entry was never added or has been removed. */
-  #lossless = true;
+  readonly #filterBytes: number;
+  /** Null until an entry is evicted. */
+  #evicted: BloomFilter | null = null;
 
   /**
    * `key`: 16 secret bytes. `covers`: of these spaces, the records are indexed. The memory is `limitBytes` at
@@ -78,14 +81,26 @@ export class RecordIndex {
     let slots = FIRST_SLOTS;
     while (slots * 2 * ENTRY_BYTES * TABLES <= limitBytes) slots *= 2;
     this.#maxSlots = slots;
+    this.#filterBytes = limitBytes - slots * ENTRY_BYTES * TABLES;
   }
 
   get entries(): number {
     return this.#tables.reduce((sum, table) => sum + (table?.entries ?? 0), 0);
   }
 
+  /** No entry was ever evicted. */
   get lossless(): boolean {
-    return this.#lossless;
+    return this.#evicted === null;
+  }
+
+  /** So many entries were evicted that `mayHaveEvicted` holds for many other records. */
+  get isOverfull(): boolean {
+    return this.#evicted?.isFull === true;
+  }
+
+  /** If not, a record that is UNKNOWN was never added, or has been removed. */
+  mayHaveEvicted(space: number, id: string): boolean {
+    return this.#evicted?.mayHave(this.#hashed(space, id).second) === true;
   }
 
   /** Are the records of this space indexed? */
@@ -158,9 +173,9 @@ export class RecordIndex {
       grow(table);
       this.#set(first, second, third, summary);
     } else {
-      this.#lossless = false;
       let victim = first & (table.slots - 1);
       while (words[victim * WORDS] === 0) victim = (victim + 1) & (table.slots - 1);
+      (this.#evicted ??= new BloomFilter(this.#filterBytes)).add(words[victim * WORDS + 1]!);
       remove(table, victim);
       this.#set(first, second, third, summary);
     }

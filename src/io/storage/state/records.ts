@@ -132,11 +132,12 @@ export class ShardRecords implements RecordWriter {
     if (!index.covers(space)) return this.#getUnindexed(space, id);
     const indexed = state.indexed(space, index);
     const expected = index.summary(indexed.number, id);
-    if (expected === UNKNOWN && indexed.isComplete && index.lossless) return undefined;
+    if (expected === UNKNOWN && indexed.isComplete && !index.mayHaveEvicted(indexed.number, id))
+      return undefined;
     const stored = this.#read(this.#key.make(state.prefix, space, id));
     if (expected !== UNKNOWN && expected !== summaryOf(stored) && !state.destroyed) throw this.#lost();
     if (stored !== undefined) state.cache.add(space, id, stored);
-    else if (index.lossless) indexed.onLookUp(this.#host);
+    else indexed.onLookUp(this.#host);
     return stored;
   }
 
@@ -184,12 +185,12 @@ export class ShardRecords implements RecordWriter {
     const indexed = state.indexed(space, index);
     const found = index.find(indexed.number, id);
     if (found !== UNKNOWN) return found;
-    if (indexed.isComplete && index.lossless) return ABSENT;
+    if (indexed.isComplete && !index.mayHaveEvicted(indexed.number, id)) return ABSENT;
     const cached = state.cache.get(space, id);
     if (cached !== undefined) return firstByteOf(cached);
     const stored = this.#read(this.#key.make(state.prefix, space, id));
     if (stored !== undefined) index.note(indexed.number, id, stored);
-    indexed.onLookUp(this.#host);
+    if (stored === undefined || index.lossless) indexed.onLookUp(this.#host);
     return firstByteOf(stored);
   }
 

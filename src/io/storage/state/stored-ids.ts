@@ -6,7 +6,7 @@
  * `indexed-space.ts`. Ids cannot be taken out, so a filter that has become full is replaced.
  */
 import { fnv1a } from "../../../core/encoding/fnv.ts";
-import { avalanche } from "../../../core/encoding/hash64.ts";
+import { BloomFilter } from "./bloom-filter.ts";
 import { PacedScan, type ScanHost } from "./indexed-space.ts";
 import { idOf, type KeyRange } from "./keys.ts";
 
@@ -18,51 +18,36 @@ export const FIRST_FILTER_BYTES = 8 * 1024;
 /** The next filter has room for this many times the ids that are left. */
 const GROWTH = 8;
 
-/** An id sets up to four bits of one word, so that a test misses the processor's cache only once. */
-function bitsOf(hash: number): number {
-  const places = avalanche(hash);
-  return (1 << places) | (1 << (places >>> 5)) | (1 << (places >>> 10)) | (1 << (places >>> 15));
-}
-
 export class StoredIds {
-  /** With an id for each byte, it lets about one in twenty absent ids pass. */
   readonly bytes: number;
-  readonly #words: Int32Array;
+  readonly #filter: BloomFilter;
   readonly #scan: PacedScan;
-  #added = 0;
   #deleted = 0;
 
   /** No flush of the space may be under way: the scan could miss its records, and `note` too. */
   constructor(space: KeyRange, bytes: number) {
     this.bytes = bytes;
-    this.#words = new Int32Array(bytes >>> 2);
+    this.#filter = new BloomFilter(bytes);
     this.#scan = new PacedScan({ ...space, valueless: true }, MISSES_FOR_A_PAGE);
   }
 
   get isFull(): boolean {
-    return this.#added > this.bytes;
+    return this.#filter.isFull;
   }
 
   get nextBytes(): number {
-    const left = this.#scan.isComplete ? this.#added - this.#deleted : this.#added;
+    const left = this.#filter.added - (this.#scan.isComplete ? this.#deleted : 0);
     return Math.max(FIRST_FILTER_BYTES, GROWTH * left);
   }
 
   lacks(id: string): boolean {
-    if (!this.#scan.isComplete) return false;
-    const hash = fnv1a(id);
-    return (bitsOf(hash) & ~this.#words[this.#placeOf(hash)]!) !== 0;
+    return this.#scan.isComplete && !this.#filter.mayHave(fnv1a(id));
   }
 
   /** Call before the record is written to the store, or deleted there. */
   note(id: string, isDeleted: boolean): void {
-    const hash = fnv1a(id);
-    const at = this.#placeOf(hash);
-    const unset = bitsOf(hash) & ~this.#words[at]!;
-    if (isDeleted && unset === 0) this.#deleted++;
-    if (isDeleted || unset === 0) return;
-    this.#words[at]! |= unset;
-    this.#added++;
+    if (!isDeleted) this.#filter.add(fnv1a(id));
+    else if (this.#filter.mayHave(fnv1a(id))) this.#deleted++;
   }
 
   onMiss(host: ScanHost): void {
@@ -71,9 +56,5 @@ export class StoredIds {
       for (const { key } of entries) this.note(idOf(key), false);
       return true;
     });
-  }
-
-  #placeOf(hash: number): number {
-    return (hash >>> 1) % this.#words.length;
   }
 }
