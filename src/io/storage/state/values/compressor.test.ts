@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { binaryString } from "../../../../core/bytes.ts";
 import type { StorePage } from "../../../../core/world.ts";
 import { SYMBOL_TABLES_RANGE } from "../keys.ts";
+import { readChunk } from "../snapshot-chunk.ts";
 import type { ExportedChunk, SnapshotHandle } from "../snapshot-export.ts";
 import { STATE_LIMITS } from "../state-store.ts";
 import { everything, G1 } from "../state.testkit.ts";
@@ -159,4 +160,34 @@ test.each([1, 3])("no table keeps what only %i keys say, however often they are 
   for (let i = 0; i < KEYS; i++) write(story, upTo(keys));
   const tables = tablesOf(story).map((key) => binaryString(story.node.store.get(key)!));
   expect(tables.join()).not.toContain("secret");
+});
+
+test("a snapshot's pages end at their limit, also where values become smaller, and few records are read twice", () => {
+  const story = sampled();
+  write(story);
+  write(story, upTo(KEYS).slice(KEYS / 2), 600);
+  const { node } = story;
+  const handle = node.wait<SnapshotHandle>((done) => node.state.exportSnapshot(G1, done));
+  const range = node.store.range.bind(node.store);
+  let read = 0;
+  node.store.range = (wanted, done) =>
+    range(wanted, (error, page) => {
+      read += page!.entries.length;
+      done(error, page);
+    });
+  const pageAt = (cursor: Uint8Array): ExportedChunk =>
+    node.wait<ExportedChunk>((done) => handle.read(cursor, 40 * BYTES, done));
+  const cursors = [];
+  const counts = [];
+  for (let cursor = pageAt(new Uint8Array(0)).next; cursor !== null;) {
+    if (cursors.push(cursor) === 1) read = 0;
+    const { data, next } = pageAt(cursor);
+    counts.push(readChunk(data)!.entries.length);
+    cursor = next;
+  }
+  expect(read).toBeLessThan(1.1 * counts.reduce((sum, count) => sum + count));
+  expect(Math.max(...counts)).toBeGreaterThan(60);
+  // In this order, each guess from the page before is wrong in the other way.
+  const again = cursors.toReversed().map((cursor) => readChunk(pageAt(cursor).data)!.entries.length);
+  expect(again.toReversed()).toEqual(counts);
 });

@@ -2,15 +2,13 @@
 import type { Millis } from "../../../../core/replication/machine.ts";
 import { DiskError } from "../../../../core/world.ts";
 import type { Clock, Done, Store, StoreEntry, StorePage, StoreRange } from "../../../../core/world.ts";
+import { successor } from "../keys.ts";
 import type { Compressor } from "./compressor.ts";
 import { type Compressed, isWhole, type Reference, type References } from "./reference.ts";
 import type { ValueFolder } from "./value-folder.ts";
 
 /** Decompressing and reading parts of files take so long in a turn. The thread pool costs more than such a read. */
 const TURN_MS: Millis = 2;
-
-/** So many times the records that are expected to fit are asked for. */
-const SURPLUS = 1.2;
 
 interface Source {
   readonly store: Store;
@@ -52,7 +50,7 @@ function intoReads(wanted: Wanted[]): Wanted[][] {
 
 export class PageReader {
   readonly #source: Source;
-  /** In the last page that its values cut short. The store sees fewer bytes, and would return far too many. */
+  /** In the last page that its values filled. The store sees fewer bytes, and would return far too many. */
   #recordsPerByte: number | null = null;
 
   constructor(source: Source) {
@@ -62,10 +60,10 @@ export class PageReader {
   read(range: StoreRange, done: Done<StorePage>): void {
     const { store, references } = this.#source;
     if (range.valueless === true) return store.range(range, done);
-    // A page that turns out too short is read again, which shows the same state only in a snapshot.
-    const perByte = range.snapshot === undefined ? null : this.#recordsPerByte;
+    // A page that turns out too short is continued, which shows the same state only in a snapshot.
+    const perByte = range.snapshot === undefined || range.reverse === true ? null : this.#recordsPerByte;
     const expected = perByte === null ? Infinity : perByte * range.limitBytes;
-    const limit = Math.min(range.limit, Math.ceil(SURPLUS * expected) + 1);
+    const limit = Math.min(range.limit, Math.ceil(expected) + 1);
     store.range(limit < range.limit ? { ...range, limit } : range, (error, page) => {
       if (error !== null) return done(error);
       const { entries, more } = page!;
@@ -81,19 +79,29 @@ export class PageReader {
         if (compressed !== null) toDecompress.push({ at, compressed });
         bytes += key.length + (reference ?? compressed ?? value).length;
       }
-      if (more && limit < range.limit && bytes <= range.limitBytes) {
-        this.#recordsPerByte = null;
-        return this.read(range, done);
-      }
-      if (wanted.length === 0 && toDecompress.length === 0) return done(null, page!);
+      const isShort = more && limit < range.limit && bytes <= range.limitBytes;
+      const isPlain = wanted.length === 0 && toDecompress.length === 0;
+      if (isPlain && !isShort) return done(null, page!);
       const isCut = at < entries.length;
-      if (isCut) this.#recordsPerByte = at / bytes;
+      if (isCut || isShort) this.#recordsPerByte = isPlain ? null : at / bytes;
       const filled = entries.slice(0, at);
       readValues(this.#source, wanted, toDecompress, filled, (failure) => {
-        if (failure === null) return done(null, { entries: filled, more: more || isCut });
-        done(failure);
-        if (failure.kind === "corrupt") this.#source.fail(failure);
+        if (failure !== null) {
+          done(failure);
+          if (failure.kind === "corrupt") this.#source.fail(failure);
+        } else if (isShort) this.#continue(range, filled, bytes, done);
+        else done(null, { entries: filled, more: more || isCut });
       });
+    });
+  }
+
+  /** Adds the rest of a page to its `first` entries, which have so many `bytes`. */
+  #continue(range: StoreRange, first: readonly StoreEntry[], bytes: number, done: Done<StorePage>): void {
+    const from = successor(first.at(-1)!.key);
+    const rest = { ...range, from, limit: range.limit - first.length, limitBytes: range.limitBytes - bytes };
+    this.read(rest, (error, page) => {
+      if (error !== null) done(error);
+      else done(null, { entries: first.concat(page!.entries), more: page!.more });
     });
   }
 }
