@@ -3,7 +3,7 @@
  *
  *     first piece --> new generation, progress noted --> ... --> last piece --> new generation is current
  *
- * Each arrow is one atomic write, so a crash anywhere leaves either the old state with the progress made, or
+ * Each arrow is one atomic write, so a crash anywhere leaves either the old state with most of the progress made, or
  * the new one. Emptying a group is the same with a generation that has nothing in it.
  */
 import { CodecError, sameBytes } from "../../../core/bytes.ts";
@@ -20,6 +20,12 @@ import { readChunk } from "./snapshot-chunk.ts";
 import type { SnapshotEntry, SnapshotHeader } from "./snapshot-chunk.ts";
 
 const keys = new RecordKeys();
+
+/**
+ * Progress is noted once this share of the bytes so far, or so many, would otherwise come again after a restart. The
+ * note's key sorts before all records. With one in each of its tables, LevelDB would have to merge them all.
+ */
+const UNNOTED = { share: 1 / 4, maxBytes: 1024 * 1024 * 1024 } as const;
 
 /** The result of importing a chunk. */
 export interface ImportResult {
@@ -63,6 +69,8 @@ export class SnapshotImport {
   #resets = 0;
   /** The numbers that the staged spaces have in the index of records. */
   #indexed: { readonly generation: number; readonly spaces: Map<string, number> } | null = null;
+  /** The bytes of the pieces that this process has stored, in all and when it last noted its progress. */
+  #bytes = { stored: 0, noted: 0 };
 
   constructor(state: GroupState, host: ImportHost) {
     this.#state = state;
@@ -179,8 +187,12 @@ export class SnapshotImport {
     this.#index(progress, content.entries);
     if (chunk.next !== null) {
       const advanced: ImportProgress = { ...progress, cursor: chunk.next };
-      operations.push({ type: "put", key: importKey(state.group), value: encodeImport(advanced) });
+      const { stored: earlier, noted } = progress === before ? this.#bytes : { stored: 0, noted: 0 };
+      const stored = earlier + chunk.data.length;
+      const notes = stored - noted >= Math.min(UNNOTED.share * stored, UNNOTED.maxBytes);
+      if (notes) operations.push({ type: "put", key: importKey(state.group), value: encodeImport(advanced) });
       this.#write(operations, done, () => {
+        this.#bytes = { stored, noted: notes ? stored : noted };
         state.import = advanced;
         if (replaced !== null) this.#host.abandoned(state, replaced);
         done(null, { next: chunk.next, installed: false, refused: null });

@@ -467,6 +467,24 @@ test("crashes at every step of a transfer: it goes on where it was, and the stat
   expect(outcomes).toContain("oldnew");
 });
 
+test("a long transfer seldom notes its progress, and a restart repeats at most a quarter of it", () => {
+  const node = new TestNode(1);
+  const ids = Array.from({ length: 200 }, (_, i) => String(1000 + i));
+  apply(node.state.openGroup(G1), ...ids.map((id) => ["a", id, "x".repeat(40)] as const));
+  const handle = exported(node);
+  const pieces = readAll(node, handle, 1);
+  const receiver = new TestNode(2);
+  receive(receiver, handle, pieces[0]!);
+  const { puts } = receiver.disk.counts;
+  for (const piece of pieces.slice(1, 181)) receive(receiver, handle, piece);
+  expect(receiver.disk.counts.puts - puts - 180).toBeLessThan(20);
+  receiver.restart();
+  const cursor = text(receiver.state.expectedCursor(G1, handle));
+  expect(pieces.findIndex((piece) => text(piece.cursor) === cursor)).toBeGreaterThanOrEqual(135);
+  transfer(receiver, handle, pieces);
+  expect(contents(receiver)).toEqual(contents(node));
+});
+
 test("pages of several snapshots are read one at a time, with time in between for everything else", () => {
   const node = sender();
   node.flush();
