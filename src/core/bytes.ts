@@ -68,31 +68,31 @@ export class ByteWriter {
   }
 
   u8(value: number): void {
-    this.#reserve(1);
+    this.reserve(1);
     this.#bytes[this.#end++] = value;
   }
 
   u32(value: number): void {
-    this.#reserve(4);
+    this.reserve(4);
     writeU32(this.#bytes, this.#end, value);
     this.#end += 4;
   }
 
   f64(value: number): void {
-    this.#reserve(8);
+    this.reserve(8);
     F64_VIEW.setFloat64(0, value);
     for (let i = 0; i < 8; i++) this.#bytes[this.#end++] = F64[i]!;
   }
 
   varint(value: number): void {
-    this.#reserve(8);
+    this.reserve(8);
     this.#end = putVarint(this.#bytes, this.#end, value);
   }
 
   /** Raw bytes, without a length. */
   raw(bytes: Uint8Array): void {
     const { length } = bytes;
-    this.#reserve(length);
+    this.reserve(length);
     const target = this.#bytes;
     let at = this.#end;
     this.#end += length;
@@ -122,7 +122,7 @@ export class ByteWriter {
   /** Like `bytes`, also for a binary string. */
   binary(text: Binary): void {
     this.varint(text.length);
-    this.#reserve(text.length);
+    this.reserve(text.length);
     putBinary(this.#bytes, text, this.#end);
     this.#end += text.length;
   }
@@ -161,7 +161,8 @@ export class ByteWriter {
     return out;
   }
 
-  #reserve(more: number): void {
+  /** Makes room for so many more bytes. */
+  reserve(more: number): void {
     if (this.#end + more > this.#bytes.length) this.#grow(more);
   }
 

@@ -12,7 +12,7 @@
  */
 import { decodeEnvelope } from "../../api/envelope.ts";
 import { OPERATION_TAG, writeCall, writeEnvelope, writeTransaction } from "../../api/operation.ts";
-import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
+import { ByteReader, ByteWriter, CodecError, LARGE_PAYLOAD_BYTES } from "../../core/bytes.ts";
 import { readList } from "../../core/encoding/fields.ts";
 import { admitsArguments } from "../engine/arguments/arguments.ts";
 import type { Args, CommandCall, CommandSpec } from "../engine/contract.ts";
@@ -40,6 +40,11 @@ const COUNT_OFFSET = 21;
 const HEADER_BYTES = 25;
 const HEADER = new Uint8Array(HEADER_BYTES);
 
+/** A buffer that doubled until it held so many arguments would keep up to twice their size in the log. */
+const MANY_ARGUMENTS = 64;
+const ENVELOPE_BYTES = 128;
+const copiedBytesOf = ({ length }: Uint8Array): number => 4 + (length < LARGE_PAYLOAD_BYTES ? length : 0);
+
 /**
  * Encodes operations as they are added. Large arguments are copied only by `finish`, which also resets the
  * builder.
@@ -64,6 +69,8 @@ export class BatchBuilder {
   }
 
   add(operation: Operation): void {
+    if (operation.kind === "command" && operation.args.length >= MANY_ARGUMENTS)
+      this.#writer.reserve(operation.args.reduce((sum, arg) => sum + copiedBytesOf(arg), ENVELOPE_BYTES));
     encodeOperation(this.#writer, operation);
     this.#count++;
   }

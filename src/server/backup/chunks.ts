@@ -2,10 +2,16 @@
  * Content-defined chunking of backups. A chunk is a run of keys, each followed by a piece. Boundaries depend
  * on the keys and elements, not on their offsets, so a change alters only the chunks around it.
  */
-import { ByteReader, ByteWriter } from "../../core/bytes.ts";
+import { binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { LoadedRecord } from "../../core/records.ts";
 import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
-import { linkTo, type Piece, readPiece, writePiece } from "../../data/engine/keys/backup-pieces.ts";
+import {
+  linkTo,
+  type Piece,
+  readPiece,
+  sizeOfPiece,
+  writePiece,
+} from "../../data/engine/keys/backup-pieces.ts";
 
 const MIN_BYTES = 32 * 1024;
 /** The average number of bytes by which a chunk exceeds the minimum size. */
@@ -17,7 +23,7 @@ const BYTES_PER_RECORD = 16;
 export const MAX_CHUNK_BYTES = MAX_OPERATION_BYTES + 2 * ENOUGH_BYTES;
 
 export function encodeChunk(pieces: readonly Piece[]): Uint8Array {
-  const writer = new ByteWriter(MIN_BYTES + FURTHER_BYTES);
+  const writer = new ByteWriter(pieces.reduce((sum, piece) => sum + sizeOfPiece(piece), 0));
   for (const piece of pieces) {
     writer.binary(piece.key);
     writePiece(writer, piece);
@@ -30,6 +36,51 @@ export function decodeChunk(chunk: Uint8Array): Piece[] {
   const reader = new ByteReader(chunk);
   const pieces: Piece[] = [];
   while (reader.remaining > 0) pieces.push(readPiece(reader, reader.binary()));
+  return pieces;
+}
+
+/**
+ * Decodes chunks, and joins as many as one chunk could hold, since a request costs as much as a hundred keys. Two pieces
+ * of one key stay apart.
+ */
+export async function* joinChunks(
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<{ readonly pieces: readonly Piece[]; readonly count: number }> {
+  let joined = { pieces: [] as Piece[], count: 0, bytes: 0 };
+  for await (const chunk of chunks) {
+    const pieces = decodeChunk(chunk);
+    const records = pieces.reduce((sum, { elements }) => sum + 1 + elements.length, 0);
+    const bytes = chunk.length + records * BYTES_PER_RECORD;
+    if (joined.count > 0 && (joined.bytes + bytes > ENOUGH_BYTES || joined.pieces.at(-1)?.header === null)) {
+      yield joined;
+      joined = { pieces: [], count: 0, bytes: 0 };
+    }
+    joined = { pieces: joined.pieces.concat(pieces), count: joined.count + 1, bytes: joined.bytes + bytes };
+  }
+  if (joined.count > 0) yield joined;
+}
+
+/** A piece with the two arguments that `.restore` takes for it. */
+export interface EncodedPiece {
+  readonly piece: Piece;
+  readonly key: Uint8Array;
+  readonly bytes: Uint8Array;
+}
+
+/** Like `decodeChunk`. The arguments are views of the chunk. */
+export function splitChunk(chunk: Uint8Array): EncodedPiece[] {
+  const reader = new ByteReader(chunk);
+  const pieces: EncodedPiece[] = [];
+  while (reader.remaining > 0) {
+    const key = reader.bytes();
+    const from = reader.offset;
+    const piece = readPiece(reader, binaryString(key));
+    pieces.push({
+      piece,
+      key,
+      bytes: new Uint8Array(chunk.buffer, chunk.byteOffset + from, reader.offset - from),
+    });
+  }
   return pieces;
 }
 

@@ -62,6 +62,17 @@ const shapeOf = (keyspaces: readonly KeyspaceInfo[]): string =>
     .flatMap(({ replication, shardList }) => [replication, ...shardList.map(({ group }) => group)])
     .join();
 
+/** Reads the next chunk while the command stores the last. */
+async function* oneAhead(chunks: Chunks): Chunks {
+  let next = chunks.next();
+  for (let read = await next; read.done !== true; read = await next) {
+    next = chunks.next();
+    // A failure is thrown when its turn comes.
+    next.catch(() => undefined);
+    yield read.value;
+  }
+}
+
 export class Backups implements BackupEndpoint, ReportEndpoint {
   readonly #holder: Holder;
   readonly #cuts = new Map<string, OpenCut>();
@@ -74,12 +85,11 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
   async cut(request: CutRequest): Promise<Cut> {
     const name = randomUUID().slice(0, 8);
     const parts: Reader[] = [];
-    const { cut, feed } = await this.#take(name, request, (chunks) => parts.push(readerOf(chunks)) - 1).catch(
-      (error: unknown) => {
-        for (const each of [name, feedOf(name)]) this.#holder.tellAll({ type: "release", cut: each });
-        throw error;
-      },
-    );
+    const partOf = (chunks: Chunks): number => parts.push(readerOf(oneAhead(chunks))) - 1;
+    const { cut, feed } = await this.#take(name, request, partOf).catch((error: unknown) => {
+      for (const each of [name, feedOf(name)]) this.#holder.tellAll({ type: "release", cut: each });
+      throw error;
+    });
     await this.#open(cut.id, { name, parts, feed: null });
     if (request.follow !== true) return cut;
     await this.#open(feedOf(cut.id), { name: feedOf(name), parts: [], feed });

@@ -13,7 +13,7 @@ import { promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { callIn } from "../../../data/engine/database-call.ts";
-import { FATE, type Piece, writePiece } from "../../../data/engine/keys/backup-pieces.ts";
+import { FATE, writePiece } from "../../../data/engine/keys/backup-pieces.ts";
 import { newHeader, STRING } from "../../../data/engine/keys/header.ts";
 import { SPACE as LIBRARIES } from "../../../data/scripts/libraries.ts";
 import { sha1 } from "../../../data/scripts/sha1.ts";
@@ -35,7 +35,7 @@ import {
 import { isAdministrator } from "../../../node/catalog/users.ts";
 import { type MeasuredDisk, shareOf } from "../../../node/replicas/fit.ts";
 import { inParallel } from "../attempts.ts";
-import { decodeChunk } from "../chunks.ts";
+import { decodeChunk, type EncodedPiece, splitChunk } from "../chunks.ts";
 import {
   type Alarms,
   type Cleared,
@@ -334,23 +334,17 @@ export class Restores implements RestoreEndpoint {
     );
     if (noRoom !== null) throw new Interruption(noRoom);
     const tally = emptyTally();
-    const writer = new ByteWriter(1024, { slabs: true });
     const deadline = performance.now() + MOVE_TIMEOUT_MS;
     /** Returns the pieces that have to wait for a move. */
-    const send = async ([shard, pieces]: readonly [ShardInfo, readonly Piece[]]): Promise<
-      readonly Piece[]
+    const send = async ([shard, pieces]: readonly [ShardInfo, readonly EncodedPiece[]]): Promise<
+      readonly EncodedPiece[]
     > => {
       const args = [binaryBytes(String(destination.floor)), binaryBytes(destination.token)];
       let hidden = 0;
-      for (const piece of pieces) {
-        const key = binaryBytes(piece.key);
-        if (
-          piece.header !== null &&
-          this.#node.keyspaceOfKey(key, databaseOfKeyspace(shard.keyspace)) !== shard.keyspace
-        )
-          hidden++;
-        writePiece(writer, piece);
-        args.push(key, writer.finish());
+      const database = databaseOfKeyspace(shard.keyspace);
+      for (const { piece, key, bytes } of pieces) {
+        if (piece.header !== null && this.#node.keyspaceOfKey(key, database) !== shard.keyspace) hidden++;
+        args.push(key, bytes);
       }
       const isHidden = this.#isHidden(shard.keyspace, pieces[0]!);
       const refusal = isHidden ? null : await this.#vacate(shard, pieces, tally);
@@ -365,7 +359,7 @@ export class Restores implements RestoreEndpoint {
       tally.hidden += hidden;
       return [];
     };
-    for (let left = decodeChunk(chunk); left.length > 0;) {
+    for (let left = splitChunk(chunk); left.length > 0;) {
       const keyspace = this.#keyspace(destination.keyspace);
       const batches = [false, true].flatMap((isHidden) =>
         batchesOf(
@@ -379,8 +373,8 @@ export class Restores implements RestoreEndpoint {
   }
 
   /** Removes the hashes of deleted objects that exist in the backup, and notes in `tally` those that have to stay. */
-  async #vacate(shard: ShardInfo, pieces: readonly Piece[], tally: Tally): Promise<Failure | null> {
-    const keys = [...new Set(pieces.filter(beginsObject).map(({ key }) => key))];
+  async #vacate(shard: ShardInfo, pieces: readonly EncodedPiece[], tally: Tally): Promise<Failure | null> {
+    const keys = [...new Set(pieces.filter(beginsObject).map(({ piece }) => piece.key))];
     if (
       keys.length === 0 ||
       !this.#matches ||
@@ -404,10 +398,10 @@ export class Restores implements RestoreEndpoint {
    * Whether the key's prefix belongs to another keyspace here, so that `default` would reject it. Such keys
    * are kept for a take-over.
    */
-  #isHidden(keyspace: string, { key }: Piece): boolean {
+  #isHidden(keyspace: string, { key }: EncodedPiece): boolean {
     return (
       keyspace === DEFAULT_KEYSPACE &&
-      this.#node.keyspaceOfKey(binaryBytes(key), 0) !== DEFAULT_KEYSPACE &&
+      this.#node.keyspaceOfKey(key, 0) !== DEFAULT_KEYSPACE &&
       ordersHandovers(accessOf(this.#node).catalog)
     );
   }
@@ -476,7 +470,7 @@ function checkKnown(lagging: readonly string[]): void {
   if (lagging.length > 0) throw new Interruption(`the catalog of ${lagging.join(", ")} is behind`);
 }
 
-const beginsObject = (piece: Piece): boolean =>
+const beginsObject = ({ piece }: EncodedPiece): boolean =>
   piece.follows === "" && servedObjectOf(piece.key) !== null && !isOfDeletedObject(piece);
 
 /**
@@ -491,17 +485,18 @@ function expiredKey(): [key: string, piece: Uint8Array] {
 }
 
 /** Splits pieces into batches of one command each. */
-function batchesOf(keyspace: KeyspaceInfo, pieces: readonly Piece[]): [ShardInfo, Piece[]][] {
+function batchesOf(keyspace: KeyspaceInfo, pieces: readonly EncodedPiece[]): [ShardInfo, EncodedPiece[]][] {
   const { name, replication, shardList } = keyspace;
   const { perKey = false } = promisesOf(replication);
-  const batches = new Map<number, [ShardInfo, Piece[]]>();
-  for (const [at, piece] of pieces.entries()) {
+  const batches = new Map<number, [ShardInfo, EncodedPiece[]]>();
+  for (const [at, each] of pieces.entries()) {
+    const { piece, key } = each;
     checkKeyLength(keyspace, piece.key.length);
     if (perKey && (piece.header === null || piece.elements.length > 0))
       throw new BackupError(`${name} cannot hold collections`, "Restore under another name with --as.");
-    const shard = shardList.length === 1 ? 0 : shardOfKey(keyspace, binaryBytes(piece.key));
+    const shard = shardList.length === 1 ? 0 : shardOfKey(keyspace, key);
     const batch = perKey ? at : shard;
-    if (batches.get(batch)?.[1].push(piece) === undefined) batches.set(batch, [shardList[shard]!, [piece]]);
+    if (batches.get(batch)?.[1].push(each) === undefined) batches.set(batch, [shardList[shard]!, [each]]);
   }
   return [...batches.values()];
 }
