@@ -4,6 +4,8 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { expect, onTestFinished, test, vi } from "vitest";
+import type { StorePage } from "../../../core/world.ts";
+import { call } from "../state/world.testkit.ts";
 import { keyOf, TestStore, valueOf } from "./level.testkit.ts";
 
 const require = createRequire(import.meta.url);
@@ -75,6 +77,23 @@ test("a pinned view serves many reads at once, and its tables go when it ends", 
   snapshot.release();
   expect((await Promise.all(reads)).map(({ found }) => found)).toEqual(reads.map((_, i) => [[i, 1]]));
   await expect.poll(() => readdirSync(level.folder)).not.toContain(table);
+});
+
+test.each([
+  ["UTF-8", "c3a4 f09f9880 efbbbf 00"],
+  ["the replacement character", "61 efbfbd 62"],
+  ["other bytes", "61 80 c3 c0af eda080 ff"],
+])("a pinned view returns keys as they are: %s", async (_, suffixes) => {
+  const level = new TestStore();
+  await level.open();
+  const keys = suffixes.split(" ").map((hex, i) => Buffer.concat([keyOf(i), Buffer.from(hex, "hex")]));
+  await level.write(keys.map((key) => ({ type: "put", key, value: valueOf(1, 4) })));
+  const snapshot = level.store.snapshot();
+  for (const key of keys) await level.write([{ type: "delete", key }]);
+  const range = { from: keyOf(0), to: keyOf(9), limit: 1000, limitBytes: 1e6, snapshot };
+  const page = await call<StorePage>((done) => level.store.range(range, done));
+  snapshot.release();
+  expect(page.entries.map(({ key }) => key)).toEqual(keys);
 });
 
 test("every kind of page fails if it has skipped a table", async () => {

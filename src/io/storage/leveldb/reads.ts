@@ -11,6 +11,7 @@
  * Both need classic-level's `_nextv`: the public `nextv` refuses once the snapshot is closed, and stops short of the
  * end that `limit` sets. `reads.test.ts` checks these assumptions, and both packages have exact versions.
  */
+import { isUtf8 } from "node:buffer";
 import type { ClassicLevel, IteratorOptions, Snapshot } from "classic-level";
 import { invariant } from "../../../core/assert.ts";
 import type { StoreEntry, StorePage, StoreRange } from "../../../core/world.ts";
@@ -33,7 +34,10 @@ const MAX_STEP_RECORDS = 16_384;
 const LOOK_AHEAD_BYTES = 4096;
 const PINNED_STEP_BYTES = 1024 * 1024 + LOOK_AHEAD_BYTES;
 /** So many reads of a pinned view run at once. A backup reads many small collections side by side. */
-const PINNED_ITERATORS = { forward: 32, reverse: 2 };
+const PINNED_ITERATORS = { forward: 32, reverse: 2, text: 2 };
+type Kind = keyof typeof PINNED_ITERATORS;
+/** A page of this size is worth the risk of being read twice, if its keys turn out to be no text. */
+const MIN_TEXT_RECORDS = 128;
 
 interface RawIterator {
   seek(key: Uint8Array): void;
@@ -46,6 +50,32 @@ const iteratorOf = (
   level: Level,
   options: IteratorOptions<Uint8Array, Uint8Array> & { snapshot: Snapshot },
 ): RawIterator => (level as Engine).iterator(options) as unknown as RawIterator;
+
+/** The binding makes a string in a tenth of the time of a buffer. Bounds and targets of seeks stay bytes. */
+const KEYS_AS_TEXT = {
+  name: "keys as text",
+  format: "utf8",
+  encode: (key: Uint8Array) => key as unknown as string,
+  decode: (key: string) => Buffer.from(key),
+} as const;
+
+/** The binding has replaced bytes of a key that are no UTF-8, or the key has that character itself. */
+class NoText extends Error {}
+
+/** For an iterator with `KEYS_AS_TEXT`. Its steps may fail with `NoText`. */
+const fromText = (iterator: RawIterator): RawIterator => ({
+  seek: (key) => iterator.seek(key),
+  close: () => iterator.close(),
+  async _nextv(size) {
+    const step = await iterator["_nextv"](size);
+    for (const record of step) {
+      const key = record[0] as unknown as string;
+      if (key.includes("\ufffd")) throw new NoText();
+      record[0] = KEYS_AS_TEXT.decode(key);
+    }
+    return step;
+  },
+});
 
 /** Reads a page of the present state. */
 export async function readPage(level: Level, range: StoreRange): Promise<StorePage> {
@@ -119,10 +149,14 @@ class PinnedIterators {
   /** These iterators do not stop where a page does, so the last page is taken as a guess for one like it. */
   #last = { limit: 0, found: 0 };
 
-  constructor(level: Level, snapshot: Snapshot, direction: keyof typeof PINNED_ITERATORS) {
-    const reverse = direction === "reverse";
+  constructor(level: Level, snapshot: Snapshot, kind: Kind) {
+    const reverse = kind === "reverse";
     const options = { lte: ALL_KEYS.to, reverse, highWaterMarkBytes: PINNED_STEP_BYTES, snapshot };
-    this.#idle = Array.from({ length: PINNED_ITERATORS[direction] }, () => iteratorOf(level, options));
+    this.#idle = Array.from({ length: PINNED_ITERATORS[kind] }, () =>
+      kind === "text"
+        ? fromText(iteratorOf(level, { ...options, keyEncoding: KEYS_AS_TEXT }))
+        : iteratorOf(level, options),
+    );
   }
 
   async read(range: StoreRange): Promise<StorePage> {
@@ -152,7 +186,7 @@ export class LevelView {
   readonly level: Level;
   readonly #snapshot: Snapshot;
   readonly #onClosed: (pinnedMs: number) => void;
-  #pinned: { forward: PinnedIterators; reverse: PinnedIterators; since: number } | null = null;
+  #pinned: (Record<Kind, PinnedIterators> & { since: number }) | null = null;
   #users = 0;
 
   constructor(level: Level, onClosed: (pinnedMs: number) => void) {
@@ -170,7 +204,8 @@ export class LevelView {
   async release(): Promise<void> {
     if (--this.#users > 0) return;
     const pinned = this.#pinned;
-    const closed = Promise.all([this.#snapshot.close(), pinned?.forward.close(), pinned?.reverse.close()]);
+    const iterators = [pinned?.forward, pinned?.reverse, pinned?.text];
+    const closed = Promise.all([this.#snapshot.close(), ...iterators.map((each) => each?.close())]);
     this.#onClosed(pinned === null ? 0 : performance.now() - pinned.since);
     await closed;
   }
@@ -178,7 +213,14 @@ export class LevelView {
   read(range: StoreRange): Promise<StorePage> {
     invariant(this.#users > 0, "a released view is not read");
     if (this.#pinned === null) return readSnapshot(this.level, this.#snapshot, range);
-    return (range.reverse === true ? this.#pinned.reverse : this.#pinned.forward).read(range);
+    const { forward, reverse, text } = this.#pinned;
+    if (range.reverse === true) return reverse.read(range);
+    // Keys mostly look like the one before them.
+    if (range.limit < MIN_TEXT_RECORDS || !isUtf8(range.from)) return forward.read(range);
+    return text.read(range).catch((error: unknown) => {
+      if (error instanceof NoText) return forward.read(range);
+      throw error;
+    });
   }
 
   /** Exchanges the snapshot for iterators. */
@@ -186,6 +228,7 @@ export class LevelView {
     this.#pinned = {
       forward: new PinnedIterators(this.level, this.#snapshot, "forward"),
       reverse: new PinnedIterators(this.level, this.#snapshot, "reverse"),
+      text: new PinnedIterators(this.level, this.#snapshot, "text"),
       since: performance.now(),
     };
     return this.#snapshot.close();
