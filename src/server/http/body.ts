@@ -84,7 +84,7 @@ export function readBody(
     }
     unpack?.once("error", () => refuse(problem("bad-request", `The body is not valid ${encoding}.`)));
     source.on("data", onData);
-    source.once("end", () => resolve(Buffer.concat(chunks, length)));
+    source.once("end", () => resolve(Buffer.concat(chunks.splice(0), length)));
     if (unpack !== null) payload.pipe(unpack);
   });
 }

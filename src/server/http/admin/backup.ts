@@ -300,6 +300,8 @@ export function serveBackups(app: FastifyInstance, holder: Holder, authenticatio
         const audit = (change: object): void => authentication.auditChange(request, { change });
         const letFinish = (): void => authentication.letFinish(request);
         const answer = await route.handle({ ...parts, audit, letFinish }, request).catch(throwProblem);
+        // The request lasts until a full collection, and chunks that lasted too would cause many more of those.
+        request.body = undefined;
         return reply.code(answer === undefined ? 204 : 200).send(answer);
       });
   });
