@@ -1,85 +1,107 @@
 /**
- * How long backup and restore take, what a second backup stores, and how long a writer waits meanwhile.
+ * The work over all keys of a store of JSON documents: backups, copies to new nodes, a comparison and a restore. A client
+ * writes meanwhile.
  *
- *   node bench/backup.mjs [--keys 100000] [--nodes 3] [--rounds 3] [--port 23710]
+ *   node bench/bulk.mjs [--keys 1000000] [--bytes 1000] [--port 23710]
  *
- * A round that does not count warms the nodes. `--smoke` only shows that the program works: see lib/smoke.mjs.
+ * `--smoke` only shows that the program works: see lib/smoke.mjs.
  */
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { Redis } from "ioredis";
-import { atExit } from "./lib/cleanup.mjs";
+import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster, MAIN, sleep } from "./lib/cluster.mjs";
 import { readFlags } from "./lib/flags.mjs";
 import { generate } from "./lib/generator.mjs";
 import { untilQuiet } from "./lib/machine.mjs";
-import { IS_SMOKE } from "./lib/smoke.mjs";
-import { figure, markdown, spreadOf, whole } from "./lib/table.mjs";
+import { figure, markdown, whole } from "./lib/table.mjs";
 
-/** @import { Rounds } from "./lib/table.mjs" */
-
-const flags = readFlags({ keys: 100_000, nodes: 3, rounds: 3, port: 23710 });
-const WRITE_PAUSE_MS = 20;
+const flags = readFlags({ keys: 1_000_000, bytes: 1000, port: 23710 });
+const WRITE_PAUSE_MS = 50;
+const backups = temporaryFolder("kvorum-backups-");
+/** @type {string[][]} */
+const rows = [];
 
 /** @type {(keys: number) => Promise<unknown>} */
 const write = (keys) =>
   generate({
-    ports: cluster.ports,
+    ports: [flags.port],
     kind: "fill",
     clients: 8,
-    pipeline: 100,
-    valueBytes: 100,
+    pipeline: 32,
+    valueBytes: flags.bytes,
+    json: true,
     keys,
     seconds: Infinity,
   });
 
-/** @param {string[]} args */
-async function measure(...args) {
-  await untilQuiet();
-  const start = performance.now();
-  const run = promisify(execFile)(process.execPath, [
-    MAIN,
-    ...args,
-    "--json",
-    "--url",
-    `127.0.0.1:${flags.port}`,
-  ]);
+/** @type {(...args: string[]) => Promise<string>} */
+async function kvorum(...args) {
+  const run = promisify(execFile)(process.execPath, [MAIN, ...args, "--url", `127.0.0.1:${flags.port}`]);
   atExit(() => run.child.kill("SIGKILL"));
-  let longest = 0;
-  while ((await Promise.race([run, sleep(WRITE_PAUSE_MS)])) === undefined) {
+  return (await run).stdout;
+}
+
+/**
+ * Adds a row. `work` may answer with the bytes that it has stored.
+ * @type {(title: string, cluster: Cluster, work: () => Promise<unknown>) => Promise<void>}
+ */
+async function measure(title, cluster, work) {
+  const redis = new Redis(flags.port, "127.0.0.1");
+  await untilQuiet();
+  const [start, cpu] = [performance.now(), cluster.cpuOfAll().all];
+  const ended = work().then((stored) => ({ stored, seconds: (performance.now() - start) / 1000 }));
+  const waits = [];
+  do {
     const sent = performance.now();
-    await redis.incr("writer");
-    longest = Math.max(longest, performance.now() - sent);
-  }
-  const { addedBytes = 0 } = JSON.parse((await run).stdout);
-  return { seconds: (performance.now() - start) / 1000, longest, stored: addedBytes / 2 ** 20 };
+    await redis.incr("writer:count");
+    waits.push(performance.now() - sent);
+  } while ((await Promise.race([ended, sleep(WRITE_PAUSE_MS)])) === undefined);
+  redis.disconnect();
+  const { stored, seconds } = await ended;
+  rows.push([
+    title,
+    figure(seconds),
+    figure((flags.keys * flags.bytes) / 2 ** 20 / seconds),
+    figure((cluster.cpuOfAll().all - cpu) / flags.keys),
+    figure(waits.sort((a, b) => a - b)[Math.floor(0.99 * waits.length)]),
+    typeof stored === "number" ? figure(stored / 2 ** 20) : "",
+  ]);
 }
 
-/** @param {string} name */
-async function round(name) {
-  const directory = join(cluster.directory, name);
-  const first = await measure("backup", directory);
-  await write(Math.ceil(flags.keys / 100));
-  const second = await measure("backup", directory);
-  const restore = await measure("restore", directory, "--as", name);
-  await cluster.admin({ type: "keyspace-drop", name });
-  return [first, second, restore];
+/**
+ * Starts only the first node. The writer has a keyspace of its own, since a restore closes the others.
+ * @type {(nodes: number) => Promise<Cluster>}
+ */
+async function found(nodes) {
+  const cluster = new Cluster({ nodes, port: flags.port });
+  cluster.startNode(cluster.nodes[0], null);
+  await cluster.untilReady(cluster.nodes[0]);
+  await cluster.createKeyspace({ name: "writer", shards: 1 });
+  return cluster;
 }
 
-const cluster = new Cluster({ nodes: flags.nodes, port: flags.port });
-await cluster.start();
-const redis = new Redis(flags.port, "127.0.0.1");
+const backUp = async () =>
+  JSON.parse(await kvorum("backup", join(backups, "all"), "--keyspace", "default", "--json")).addedBytes;
+
+const source = await found(3);
+const [founder, ...joiners] = source.nodes;
 await write(flags.keys);
-if (!IS_SMOKE) await round("warm-up");
-/** @type {Rounds[]} */
-const results = [];
-while (results.length < flags.rounds) results.push(await round(`copy-${results.length}`));
-const rows = ["first backup", "next backup", "restore"].map((step, i) => {
-  const rounds = results.map((steps) => steps[i]);
-  const stored = step === "restore" ? "" : spreadOf(rounds, "stored", figure);
-  return [step, spreadOf(rounds, "seconds", figure), spreadOf(rounds, "longest"), stored];
+await measure("first backup", source, backUp);
+await write(Math.ceil(flags.keys / 100));
+await measure("next backup", source, backUp);
+await measure("two nodes join", source, async () => {
+  for (const node of joiners) source.startNode(node, { join: [founder] });
+  await source.untilAllReady();
+  await kvorum("status", "--wait");
 });
-console.log(markdown([`${whole(flags.keys)} keys`, "seconds", "slowest write, ms", "MiB stored"], rows));
-redis.disconnect();
-await cluster.stop();
+await measure("`verify` of three replicas", source, () => kvorum("verify"));
+await source.stop();
+
+const target = await found(1);
+await measure("restore into one node", target, () => kvorum("restore", join(backups, "all")));
+await target.stop();
+
+const header = ["seconds", "MiB of values/s", "CPU µs/key", "p99 of writes, ms", "MiB stored"];
+console.log(markdown([`${whole(flags.keys)} keys`, ...header], rows));

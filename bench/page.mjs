@@ -34,7 +34,7 @@ const SECTIONS = {
   owners: { command: "objects.mjs --only failover --objects 1000 --rounds 5", minutes: 1, smoke: SHORT },
   protocols: { command: "protocols.mjs", minutes: 7, smoke: SHORT },
   regions: { command: "wide-area.mjs", minutes: 2, smoke: "--rounds 1 --seconds 1 --delay 15" },
-  backups: { command: "backup.mjs", minutes: 2, smoke: "--rounds 1 --keys 1000" },
+  bulk: { command: "bulk.mjs", minutes: 6, smoke: "--keys 1000" },
   size: { command: "scale.mjs", minutes: 7, smoke: `${SHORT} --keys 2000` },
 };
 const [PAGE, CHART, README] = [

@@ -30,12 +30,12 @@ export const RUNS = {
   ],
   features: [
     {
-      command: "backup.mjs --smoke --keys 1000 --nodes 1 --rounds 1 --port PORT",
-      prints: /restore \| \d/,
+      command: "bulk.mjs --smoke --keys 1000 --port PORT",
+      prints: /restore into one node \| \d/,
     },
     {
-      command: "page.mjs backups --smoke --out FOLDER --port PORT",
-      prints: /restore \| \d[^]*backups: written/,
+      command: "page.mjs bulk --smoke --out FOLDER --port PORT",
+      prints: /restore into one node \| \d[^]*bulk: written/,
       needs: ["node24"],
     },
     {
