@@ -9,7 +9,6 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import { canSplit, maySplit, shardsForNodes } from "../../catalog/splitting.ts";
 import { type CatalogKeyspace, DEFAULT_KEYSPACE, sameNodes } from "../../catalog/state.ts";
 import { SATURATED_SHARE } from "../../cluster/loads.ts";
-import type { SlowNodes } from "../../cluster/slow/slow-nodes.ts";
 import { whyChangeDoesNotFit } from "../../cluster/unfit-changes.ts";
 import type { NodeContext } from "../../context.ts";
 import type { MeasuredDisk } from "../../replicas/fit.ts";
@@ -49,13 +48,14 @@ const takesAdvice = (keyspace: CatalogKeyspace): boolean =>
 export class Splitter {
   readonly #node: NodeContext;
   readonly #ownKeys: OwnKeys;
-  readonly #slow: Pick<SlowNodes, "standby">;
+  /** `standby`: the nodes that give way, but still get every write. */
+  readonly #slow: { readonly standby: readonly NodeId[] };
   /** By the newest shard of each keyspace that this node judges. */
   #observed = new Map<GroupId, Observation>();
   #checkedAt: Millis = -Infinity;
   #isChecking = false;
 
-  constructor(node: NodeContext, ownKeys: OwnKeys, slow: Pick<SlowNodes, "standby">) {
+  constructor(node: NodeContext, ownKeys: OwnKeys, slow: { readonly standby: readonly NodeId[] }) {
     this.#slow = slow;
     this.#ownKeys = ownKeys;
     this.#node = node;
