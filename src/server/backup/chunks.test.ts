@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { binaryString } from "../../core/bytes.ts";
 import { bytesOfPiece, type Piece } from "../../data/engine/keys/backup-pieces.ts";
+import { DEFAULT_HISTORY_LIMITS } from "../../data/engine/state/history.ts";
 import { encodeChunk, joinChunks, splitChunk } from "./chunks.ts";
 
 const string = (key: string, kib: number): Piece => ({
@@ -33,4 +34,15 @@ test("chunks are joined up to the size of a full one, but never within a key", a
   for await (const { pieces, count } of joinChunks(chunks()))
     joined.push(`${count}: ${pieces.map(({ key }) => key).join()}`);
   expect(joined).toEqual(["3: a,b,c", "1: large", "2: d,list", "1: list,e"]);
+});
+
+test("joined chunks of small keys stay far below what a shard remembers for its watchers", async () => {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for (let chunk = 0; chunk < 12; chunk++)
+      yield encodeChunk(Array.from({ length: 1000 }, (_, at) => string(`${chunk}:${at}`, 0)));
+  }
+  const counts = [];
+  for await (const { pieces } of joinChunks(chunks())) counts.push(pieces.length);
+  expect(counts.reduce((sum, count) => sum + count)).toBe(12_000);
+  expect(Math.max(...counts)).toBeLessThan(DEFAULT_HISTORY_LIMITS.changes / 4);
 });

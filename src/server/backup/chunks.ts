@@ -19,6 +19,8 @@ const FURTHER_BYTES = 96 * 1024;
 const ENOUGH_BYTES = 512 * 1024;
 /** Also bounds the records in a chunk, and with them the work of one command. */
 const BYTES_PER_RECORD = 16;
+/** A command that changes more keys than a shard's history holds ends its watches, and is not notified. */
+const MAX_JOINED_KEYS = 2000;
 
 export const MAX_CHUNK_BYTES = MAX_OPERATION_BYTES + 2 * ENOUGH_BYTES;
 
@@ -51,7 +53,9 @@ export async function* joinChunks(
     const pieces = decodeChunk(chunk);
     const records = pieces.reduce((sum, { elements }) => sum + 1 + elements.length, 0);
     const bytes = chunk.length + records * BYTES_PER_RECORD;
-    if (joined.count > 0 && (joined.bytes + bytes > ENOUGH_BYTES || joined.pieces.at(-1)?.header === null)) {
+    const isFull =
+      joined.bytes + bytes > ENOUGH_BYTES || joined.pieces.length + pieces.length > MAX_JOINED_KEYS;
+    if (joined.count > 0 && (isFull || joined.pieces.at(-1)?.header === null)) {
       yield joined;
       joined = { pieces: [], count: 0, bytes: 0 };
     }
