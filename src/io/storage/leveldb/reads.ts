@@ -159,6 +159,10 @@ class PinnedIterators {
     );
   }
 
+  get isBusy(): boolean {
+    return this.#idle.length === 0;
+  }
+
   async read(range: StoreRange): Promise<StorePage> {
     const { from, to, limit, reverse } = range;
     const iterator = this.#idle.pop() ?? (await new Promise<RawIterator>((take) => this.#waiting.push(take)));
@@ -216,7 +220,7 @@ export class LevelView {
     const { forward, reverse, text } = this.#pinned;
     if (range.reverse === true) return reverse.read(range);
     // Keys mostly look like the one before them.
-    if (range.limit < MIN_TEXT_RECORDS || !isUtf8(range.from)) return forward.read(range);
+    if (range.limit < MIN_TEXT_RECORDS || text.isBusy || !isUtf8(range.from)) return forward.read(range);
     return text.read(range).catch((error: unknown) => {
       if (error instanceof NoText) return forward.read(range);
       throw error;
