@@ -107,10 +107,7 @@ export class BackgroundRunner {
     entry.tries = now - entry.triedAt > 2 * PAUSES.cap ? 1 : entry.tries + 1;
     entry.triedAt = now;
     entry.timer?.cancel();
-    if (this.#failed.delete(causeOf(stored))) {
-      this.#remove(stored, loaded, { outcome: "threw", error: "A trigger has failed on its changes." });
-      return this.#onEnded(task, stored, loaded, { kind: "returned" });
-    }
+    if (this.#failed.delete(causeOf(stored))) return this.#onEnded(task, stored, loaded, { kind: "trigger" });
     if (task.verdict !== null || !host.definition.isStream(stored.method)) {
       this.#report(stored, `waits for a server that can run it. ${task.verdict?.message ?? ""}`);
       const reason = task.verdict?.message ?? `The running class has no generator ${stored.method}().`;
@@ -196,7 +193,8 @@ export class BackgroundRunner {
       }
   }
 
-  #onEnded(task: TimerTask, work: Work, loaded: LoadedState, end: AttemptEnd): void {
+  /** `trigger`: one has failed on the changes of an earlier attempt, and that was reported. */
+  #onEnded(task: TimerTask, work: Work, loaded: LoadedState, end: AttemptEnd | { kind: "trigger" }): void {
     const object = this.#object;
     const entry = this.#entries.get(work.id)!;
     entry.attempt = entry.timer = null;
@@ -205,6 +203,8 @@ export class BackgroundRunner {
       if (task.measurement !== undefined) task.measurement.error = recordOf(end.error);
       this.#remove(work, loaded, { outcome: "threw", error: recordOf(end.error).message });
     } else if (end.kind === "returned") this.#remove(work, loaded, { outcome: "returned" });
+    else if (end.kind === "trigger")
+      this.#remove(work, loaded, { outcome: "threw", error: "A trigger has failed on its changes." });
     else if (entry.tries > 1 && loaded.schedule!.work.all.has(work.id))
       this.#report(work, `begins again, because ${end.why}.`);
     // Settled before a failed commit has the object loaded again, whose next try has the same id.
