@@ -46,3 +46,13 @@ test("joined chunks of small keys stay far below what a shard remembers for its 
   expect(counts.reduce((sum, count) => sum + count)).toBe(12_000);
   expect(Math.max(...counts)).toBeLessThan(DEFAULT_HISTORY_LIMITS.changes / 4);
 });
+
+test("joined chunks of long keys fit what one of many shards remembers on a small node", async () => {
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for (let chunk = 0; chunk < 12; chunk++)
+      yield encodeChunk(Array.from({ length: 200 }, (_, at) => string(`${chunk}:${at}`.padEnd(100), 0)));
+  }
+  const keyBytes = [];
+  for await (const { pieces } of joinChunks(chunks())) keyBytes.push(100 * pieces.length);
+  expect(Math.max(...keyBytes)).toBeLessThan(64 * 1024);
+});
