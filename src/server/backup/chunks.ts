@@ -19,11 +19,6 @@ const FURTHER_BYTES = 96 * 1024;
 const ENOUGH_BYTES = 512 * 1024;
 /** Also bounds the records in a chunk, and with them the work of one command. */
 const BYTES_PER_RECORD = 16;
-/**
- * A command whose keys exceed a shard's history ends its watches, and is not notified. One of many shards on a small
- * node remembers little.
- */
-const JOINED_KEYS = { maxBytes: 64 * 1024, overheadBytes: 32 } as const;
 
 export const MAX_CHUNK_BYTES = MAX_OPERATION_BYTES + 2 * ENOUGH_BYTES;
 
@@ -42,34 +37,6 @@ export function decodeChunk(chunk: Uint8Array): Piece[] {
   const pieces: Piece[] = [];
   while (reader.remaining > 0) pieces.push(readPiece(reader, reader.binary()));
   return pieces;
-}
-
-/**
- * Decodes chunks, and joins as many as one chunk could hold, since a request costs as much as a hundred keys. Two pieces
- * of one key stay apart.
- */
-export async function* joinChunks(
-  chunks: AsyncIterable<Uint8Array>,
-): AsyncGenerator<{ readonly pieces: readonly Piece[]; readonly count: number }> {
-  let joined = { pieces: [] as Piece[], count: 0, bytes: 0, keyBytes: 0 };
-  for await (const chunk of chunks) {
-    const pieces = decodeChunk(chunk);
-    const records = pieces.reduce((sum, { elements }) => sum + 1 + elements.length, 0);
-    const bytes = chunk.length + records * BYTES_PER_RECORD;
-    const keyBytes = pieces.reduce((sum, { key }) => sum + key.length + JOINED_KEYS.overheadBytes, 0);
-    const isFull = joined.bytes + bytes > ENOUGH_BYTES || joined.keyBytes + keyBytes > JOINED_KEYS.maxBytes;
-    if (joined.count > 0 && (isFull || joined.pieces.at(-1)?.header === null)) {
-      yield joined;
-      joined = { pieces: [], count: 0, bytes: 0, keyBytes: 0 };
-    }
-    joined = {
-      pieces: joined.pieces.concat(pieces),
-      count: joined.count + 1,
-      bytes: joined.bytes + bytes,
-      keyBytes: joined.keyBytes + keyBytes,
-    };
-  }
-  if (joined.count > 0) yield joined;
 }
 
 /** A piece with the two arguments that `.restore` takes for it. */

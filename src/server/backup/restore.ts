@@ -18,7 +18,7 @@ import { localityOf } from "../../node/catalog/locality.ts";
 import { covers, isIncomplete, overlaps, ownersOf, RUN_TOKEN } from "../../node/catalog/restoring.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE, type RestoreRun } from "../../node/catalog/state.ts";
 import { inParallel, withRetries, type Supervision } from "./attempts.ts";
-import { decodeChunk, encodeChunk, joinChunks } from "./chunks.ts";
+import { decodeChunk, encodeChunk } from "./chunks.ts";
 import { damageFinder, noteOnDamaged } from "./damaged-keys.ts";
 import {
   type Alarms,
@@ -689,9 +689,11 @@ export class Restore {
     hashes: readonly string[],
     total: Tally,
   ): Promise<void> {
-    const send = async (stored: readonly Piece[], isWanted: (key: string) => boolean) => {
+    const send = async (stored: Uint8Array, isWanted: (key: string) => boolean) => {
       this.#supervision.signal.throwIfAborted();
-      const wanted = stored.filter((piece) => isWanted(piece.key) && !(this.#replaces && isLock(piece)));
+      const wanted = decodeChunk(stored).filter(
+        (piece) => isWanted(piece.key) && !(this.#replaces && isLock(piece)),
+      );
       for (const { key } of wanted.filter(isEmptyCollection)) this.emptyCollections.add(key);
       const pieces = wanted.filter((piece) => !isEmptyCollection(piece));
       if (pieces.length === 0) return { pieces, isBroken: false };
@@ -710,26 +712,26 @@ export class Restore {
     const isOwn = (key: string): boolean =>
       selects(key) && !diverted.some(({ prefix }) => key.startsWith(prefix));
     const findDamage = damageFinder(this.damagedKeys);
-    /** The latest key began in this chunk, or in one that was sent with it. */
+    /** The chunk in which the latest key began. */
     let start = 0;
-    let end = 0;
-    for await (const { pieces: stored, count } of joinChunks(this.#repository.getAll(hashes))) {
-      end += count;
+    let at = -1;
+    for await (const stored of this.#repository.getAll(hashes)) {
+      at++;
       const { pieces, isBroken } = await send(stored, isOwn);
       for (const piece of pieces) findDamage(piece);
       // The earlier pieces were left behind, for example because the key's range has moved.
       if (isBroken) {
-        const earlier = hashes.slice(start, end);
+        const earlier = hashes.slice(start, at + 1);
         await this.#withRetries(async () => {
           for await (const again of this.#repository.getAll(earlier))
-            if ((await send(decodeChunk(again), (key) => key === pieces[0]!.key)).isBroken)
+            if ((await send(again, (key) => key === pieces[0]!.key)).isBroken)
               throw new Interruption(
                 `a collection of ${destination.keyspace} keeps moving, or another restore is writing it`,
               );
         });
       }
-      if (pieces.at(-1)?.follows === "") start = end - count;
-      this.#advance(`restoring ${destination.keyspace}`, transfer, count);
+      if (pieces.at(-1)?.follows === "") start = at;
+      this.#advance(`restoring ${destination.keyspace}`, transfer);
     }
   }
 
@@ -741,11 +743,11 @@ export class Restore {
       if (this.#hints.get(name)?.push(hint) === undefined) this.#hints.set(name, [hint]);
   }
 
-  /** Reports chunks as done. Each that the transfer needs counts as an equal share of its keyspace's size. */
-  #advance(task: string, transfer: Transfer, chunks: number): void {
+  /** Reports one chunk as done. Each that the transfer needs counts as an equal share of its keyspace's size. */
+  #advance(task: string, transfer: Transfer): void {
     const { bytes, shards } = transfer.saved;
     this.#bytesDone +=
-      (chunks * bytes) /
+      bytes /
       (this.#surveys.get(transfer)?.chunks.size ?? shards.reduce((sum, { length }) => sum + length, 0));
     this.#supervision.onProgress(task, {
       done: Math.floor(this.#bytesDone),
