@@ -51,7 +51,7 @@ const iteratorOf = (
   options: IteratorOptions<Uint8Array, Uint8Array> & { snapshot: Snapshot },
 ): RawIterator => (level as Engine).iterator(options) as unknown as RawIterator;
 
-/** The binding makes a string in a tenth of the time of a buffer. Bounds and targets of seeks stay bytes. */
+/** The binding makes a string much faster than a buffer. Bounds and targets of seeks stay bytes. */
 const KEYS_AS_TEXT = {
   name: "keys as text",
   format: "utf8",
