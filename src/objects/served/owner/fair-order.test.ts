@@ -10,7 +10,7 @@ const callOf = (id: string, receivedAt = 0): CallTask =>
     origin: id,
     round: 0,
     receivedAt,
-    deadline: { b: 1000, m: 200 }[id] ?? 100,
+    deadline: { b: 600_000, m: 60_000 }[id] ?? 100,
     request: { caller: id < "a" ? id : undefined },
   }) as CallTask;
 const other = (): Task => ({ kind: "timer", id: "." }) as Task;
@@ -41,7 +41,7 @@ test.each([
   ["the program's calls pass a flooding page", "AAAAAw", "AAwAAA"],
   ["pages wait for two calls of a flood each", "wwwwwwwABC", "wwAwwBwwCw"],
   ["pages wait for one call that has far more time than they", "bbbbbbABC", "bbAbBbCbb"],
-  ["a somewhat longer timeout costs the program no turn", "mmmmmmmABC", "mmAmmBmmCm"],
+  ["an ordinary timeout costs the program no turn", "mmmmmmmABC", "mmAmmBmmCm"],
   ["a call that expires uses no turn", "wwwwwwABCDE--!!!", "wwDwwEww"],
   ["a flooding client delays itself", "wwwwwx", "wwxwww"],
   ["a flooding page delays itself", "AAAAAB", "AABAAA"],
@@ -56,12 +56,15 @@ test("few calls pass pages that have waited for a third of their timeout", () =>
   expect(play("bbbbbbABCDEF" + "-".repeat(12), 60).started).toContain("ABCD");
 });
 
-test("no call passes a page that is short of time, even after a call of the program has expired", () => {
+test.each([
+  ["no call passes a page that is short of time, after one with far less time has expired", 10, "ABw"],
+  ["the program's calls pass such a page once their like expire", 50, "wAB"],
+])("%s", (_, deadline, expected) => {
   const order = new FairOrder();
-  order.giveTurn([{ ...callOf("x"), deadline: 50 }], 85);
+  order.giveTurn([{ ...callOf("x"), deadline }], 85);
   const queue: Task[] = [callOf("A", 1), callOf("B", 80), callOf("w")];
   order.giveTurn(queue, 85);
-  expect(textOf(queue)).toBe("ABw");
+  expect(textOf(queue)).toBe(expected);
 });
 
 test.each([

@@ -5,14 +5,14 @@
  */
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { MAX_QUEUED_CALLS } from "../options.ts";
+import { DEFAULT_CALL_TIMEOUT_MS, MAX_QUEUED_CALLS } from "../options.ts";
 import type { CallTask, Task } from "./tasks.ts";
 
 /** A shorter queue keeps the calls' order of arrival. */
 export const LONG_QUEUE = 16;
 /** A page's call often causes further work, such as a job's result and a webhook. So much may go before each page. */
 const WORK_PER_PAGE = 2;
-/** Work whose timeout is over so many times a page's is bulk work, of which only one call goes before each page. */
+/** Work with over so many times a page's timeout, and the default one, is bulk work: one call goes before each page. */
 const BULK_FACTOR = 4;
 /** Once a page's call has waited for this share of its timeout, far less work passes it: the page may give up sooner. */
 const YIELDING_SHARE = 1 / 3;
@@ -47,9 +47,11 @@ export class FairOrder {
   /** How many of the program's calls may go before a page's, and how many have gone that pages have not made up for. */
   #share = WORK_PER_PAGE;
   #ahead = 0;
-  /** Whether a page's call has expired. Holding the program back would then starve it, and not save the pages. */
-  #isOverloaded = false;
-  #hasExpired = false;
+  /**
+   * The longest timeout of a call that has expired; infinite for a page's. Work that does not have far more time is no
+   * longer held back, since it would starve.
+   */
+  #expiredTimeout: Millis = 0;
   /** When the latest task started, if it is a page's call, and how long the previous such call took. */
   #pageSince: Millis | null = null;
   #pageMs = 0;
@@ -74,9 +76,12 @@ export class FairOrder {
     const first = this.#workBefore(head, queue, now) ?? head;
     const isInTime = (task: Task): task is CallTask =>
       isOf(groupOf(first))(task) && task.deadline - now > SPARE_SHARE * timeoutOf(task);
-    if (first.deadline <= now) this.#hasExpired = true;
-    if (first.deadline <= now && groupOf(first) === "pages") this.#isOverloaded = true;
-    const next = (this.#hasExpired && first.deadline > now ? queue.find(isInTime) : undefined) ?? first;
+    if (first.deadline <= now) {
+      const timeout = groupOf(first) === "pages" ? Infinity : Math.max(1, timeoutOf(first));
+      this.#expiredTimeout = Math.max(this.#expiredTimeout, timeout);
+    }
+    const next =
+      (this.#expiredTimeout > 0 && first.deadline > now ? queue.find(isInTime) : undefined) ?? first;
     const at = queue.findIndex((other) => other.kind === "call" && other.origin === next.origin);
     const [moved] = queue.splice(at, 1) as [CallTask];
     moved.round = head.round;
@@ -94,14 +99,15 @@ export class FairOrder {
   /** The program's call that passes this one, if any. */
   #workBefore(call: CallTask, queue: readonly Task[], now: Millis): CallTask | undefined {
     if (groupOf(call) === "program") return undefined;
-    this.#share =
-      this.#isOverloaded || !hasWaited(YIELDING_SHARE, call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
-    if (this.#ahead >= this.#share) return undefined;
     const work = queue.find(
       (task): task is CallTask => isOf("program")(task) && task.receivedAt < call.receivedAt,
     );
-    if (work === undefined || this.#isOverloaded) return work;
-    if (this.#ahead > 0 && timeoutOf(work) > BULK_FACTOR * timeoutOf(call)) return undefined;
+    const wouldStarve = timeoutOf(work ?? call) <= BULK_FACTOR * this.#expiredTimeout;
+    this.#share = wouldStarve || !hasWaited(YIELDING_SHARE, call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
+    if (this.#ahead >= this.#share) return undefined;
+    if (work === undefined || wouldStarve) return work;
+    const isBulk = timeoutOf(work) > BULK_FACTOR * Math.max(timeoutOf(call), DEFAULT_CALL_TIMEOUT_MS);
+    if (isBulk && this.#ahead > 0) return undefined;
     const isLate = (page: CallTask, at: number): boolean =>
       hasWaited(STOPPING_SHARE, page, now + (at + 1) * this.#pageMs);
     return queue.filter(isOf("pages")).some(isLate) ? undefined : work;
