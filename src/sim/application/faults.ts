@@ -164,7 +164,8 @@ export class ApplicationFaults {
   skip(duration: Millis): void {
     this.#application.cluster.scheduler.skip(duration);
     if (!this.#kinds.includes("process-crashes") || this.#isHealed) return;
-    for (const process of this.#processes) process.restartsUntil = this.#application.elapsed + RECOVERY_MS;
+    for (const process of this.#processes)
+      if (!process.hasReturned) process.restartsUntil = this.#application.elapsed + RECOVERY_MS;
   }
 
   #arm(): void {

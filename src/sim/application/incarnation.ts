@@ -38,6 +38,8 @@ export class Incarnation implements Runtime {
   readonly transport: SimulatedClientTransport;
   /** What the operating system does for a dead process, such as closing its sockets. */
   readonly onKill = new Set<() => void>();
+  /** Whether an uncaught error has restarted the process instead of failing the test. */
+  restartsOnError = (): boolean => false;
   readonly #application: Application;
   readonly #subject: string;
   #client: Pick<Database<Record<never, never>>, "status"> | null = null;
@@ -91,6 +93,7 @@ export class Incarnation implements Runtime {
   }
 
   onUncaught(error: unknown): void {
-    if (!this.clock.killed) this.#application.fail(`${this.#subject} threw`, error);
+    if (!this.clock.killed && !this.restartsOnError())
+      this.#application.fail(`${this.#subject} threw`, error);
   }
 }

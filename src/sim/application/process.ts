@@ -1,6 +1,5 @@
 /** A process of an application, which runs its function anew after each crash. */
 import type { ClientOptions, Database, Keyspaces } from "../../client/connect.ts";
-import { KvorumError } from "../../core/errors.ts";
 import type { Application } from "./application.ts";
 import { Incarnation } from "./incarnation.ts";
 
@@ -22,7 +21,7 @@ export interface Faultable {
   readonly isHealthy: boolean;
   /** Whether its function has returned since the last start. */
   readonly hasReturned: boolean;
-  /** Until this elapsed time, a `KvorumError` from the present run of its function restarts it, and fails no test. */
+  /** Until this elapsed time, an uncaught error restarts it once, and fails no test. */
   restartsUntil: number;
   kill(): void;
   pause(): void;
@@ -33,9 +32,6 @@ export interface Faultable {
 /** The time that a closed client takes to release its leases. */
 const EXIT_GRACE_MS = 1_000;
 const RESTART_MS = 300;
-
-const stemsFromKvorum = (error: unknown): boolean =>
-  error instanceof KvorumError || (error instanceof Error && stemsFromKvorum(error.cause));
 
 export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
   readonly name: string;
@@ -113,7 +109,12 @@ export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
       incarnation.kill();
       if (!this.#isFaulty) this.restore();
     };
-    const run = async (): Promise<void> => {
+    incarnation.restartsOnError = () => {
+      const restarts = this.#application.elapsed < this.restartsUntil;
+      if (restarts) restart();
+      return restarts;
+    };
+    incarnation.start(async () => {
       const db = await open(() => incarnation.connect(client));
       if (db === null) return incarnation.sleep(RESTART_MS).then(restart);
       const value = await main(db, number);
@@ -125,13 +126,7 @@ export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
       this.#hasExited = true;
       db.close();
       incarnation.clock.setTimer(EXIT_GRACE_MS, () => incarnation.kill());
-    };
-    incarnation.start(() =>
-      run().catch((error: unknown) => {
-        if (!stemsFromKvorum(error) || this.#application.elapsed >= this.restartsUntil) throw error;
-        restart();
-      }),
-    );
+    });
     return incarnation;
   }
 }

@@ -322,16 +322,16 @@ test("fastForward wakes a process whose function only waits", () =>
     expect(wakes).toBe(1);
   }));
 
-test("fastForward restarts a process that wraps the error of an interrupted request", () =>
+test("fastForward restarts a process that throws its own error for an interrupted request", () =>
   simulate({ ...CALM, faults: ["process-crashes"] }, async ({ fastForward, spawn }) => {
     let hasFailed = false;
     const importer = spawn("importer", async ({ hits }) => {
       if (hasFailed) return;
       try {
         for (;;) await hits.increment("rows");
-      } catch (cause) {
+      } catch {
         hasFailed = true;
-        throw new Error("cannot import", { cause });
+        throw new Error("cannot import");
       }
     });
     await fastForward(600_000);
