@@ -2,7 +2,7 @@
 import { binaryString } from "../../core/bytes.ts";
 import { abortError, type AbortSignalLike, onAbort, type RealAbortSignal } from "../calls/abort-signal.ts";
 import type { Fence } from "../calls/options.ts";
-import { afterEarlierWrites, onceEarlierWritesEnd } from "../calls/earlier-writes.ts";
+import { onceEarlierWritesEnd } from "../calls/earlier-writes.ts";
 import type { ClientDriver } from "../driver.ts";
 import { LeaseKeeper, type LeaseTerms } from "./lease-keeper.ts";
 import { readable } from "./locked-error.ts";
@@ -39,13 +39,13 @@ export interface Grant {
   setValue(value: Uint8Array): Promise<void>;
 }
 
-/** The keys whose release waits for batched writes. A later claim must not overtake it. */
-const releasing = new Set<string>();
+/** Each client's keys whose release waits for batched writes. A later claim must not overtake it. */
+const releasingOf = /* @__PURE__ */ new WeakMap<ClientDriver, Set<string>>();
 
 /** `signal` ends the wait, and nothing afterwards. */
 export function obtain(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSignalLike): Promise<Grant> {
   const send = (): Promise<Grant> => claim(driver, terms, signal);
-  return releasing.has(binaryString(terms.key)) ? onceEarlierWritesEnd(send) : send();
+  return releasingOf.get(driver)?.has(binaryString(terms.key)) === true ? onceEarlierWritesEnd(send) : send();
 }
 
 function claim(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSignalLike): Promise<Grant> {
@@ -56,7 +56,7 @@ function claim(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSignalLike
     const keeper = new LeaseKeeper(driver, terms, {
       onGranted(token) {
         unlisten();
-        resolve(grantOf(keeper, terms, token, over.signal));
+        resolve(grantOf(driver, keeper, terms, token, over.signal));
       },
       onOver(reason) {
         unlisten();
@@ -68,7 +68,13 @@ function claim(driver: ClientDriver, terms: LeaseTerms, signal?: AbortSignalLike
   });
 }
 
-function grantOf(keeper: LeaseKeeper, { key, owner }: LeaseTerms, token: number, signal: AbortSignal): Grant {
+function grantOf(
+  driver: ClientDriver,
+  keeper: LeaseKeeper,
+  { key, owner }: LeaseTerms,
+  token: number,
+  signal: AbortSignal,
+): Grant {
   let released: Promise<boolean> | undefined;
   const releaseNow = (): Promise<boolean> =>
     (released ??= new Promise<boolean>((resolve) => keeper.release(resolve)).then((isConfirmed) => {
@@ -77,7 +83,8 @@ function grantOf(keeper: LeaseKeeper, { key, owner }: LeaseTerms, token: number,
     }));
   // Also if the earlier writes fail: the object then loses its transient fields, and nobody could release the lock.
   const release = (): Promise<boolean> => {
-    releasing.add(binaryString(key));
+    const releasing = releasingOf.get(driver) ?? new Set<string>();
+    releasingOf.set(driver, releasing.add(binaryString(key)));
     return onceEarlierWritesEnd(() => {
       releasing.delete(binaryString(key));
       return releaseNow();
@@ -99,11 +106,8 @@ function grantOf(keeper: LeaseKeeper, { key, owner }: LeaseTerms, token: number,
   return {
     lock,
     setValue: (value) =>
-      afterEarlierWrites(
-        () =>
-          new Promise<void>((resolve, reject) =>
-            keeper.setValue(value, (outcome) => (outcome.ok ? resolve() : reject(outcome.error))),
-          ),
+      new Promise<void>((resolve, reject) =>
+        keeper.setValue(value, (outcome) => (outcome.ok ? resolve() : reject(outcome.error))),
       ),
   };
 }
