@@ -107,15 +107,15 @@ export interface ClassOptions<T> {
 /** Any fields, but no promise, since a step cannot await. */
 type StepResult = object & { readonly [Symbol.toStringTag]?: never };
 
-/** For `checkDeclared`. */
+/** For `checkDeclared`. A new option gets no other names: programs that pass one of those were only warned so far. */
 export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   methods: "callable expose actions",
   readOnly: "reads queries",
   batchWrites: "batch groupCommit shareCommits",
-  endings: "ending onEnd onEnded finally",
+  endings: "",
   classes: "types",
   getters: "",
-  computed: "cached memoized derived",
+  computed: "",
   transient: "ephemeral volatile",
   version: "",
   release: "build commit deployment",

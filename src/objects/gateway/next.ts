@@ -12,7 +12,7 @@ type AnyGateway = Pick<Gateway, "fetch" | "drain">;
 interface Started<App> {
   readonly app: App;
   /** What `serve()` has returned. They hand their objects over after an edit, and when the process ends. */
-  readonly servers?: readonly { drain(options?: { readonly timeout?: number }): Promise<void> }[];
+  readonly servers?: readonly { drain(): Promise<void> }[];
 }
 
 export interface NextOptions<Db, App> {
@@ -137,7 +137,7 @@ async function run<Db extends { close(): unknown }, App extends AnyGateway>({
       const drained = app.drain(timeout === undefined ? {} : { timeout });
       // Edited code takes over without waiting for background work.
       const waits = timeout === undefined && drainTimeout !== undefined;
-      const handovers = servers.map((server) =>
+      const handovers = servers.map((server: { drain(options?: { timeout: number }): Promise<void> }) =>
         waits ? server.drain({ timeout: drainTimeout }) : server.drain(),
       );
       for (const result of await Promise.allSettled([drained, ...handovers]))

@@ -132,6 +132,9 @@ export class ObjectServer {
    * With `timeout`, running background work and streams get that many milliseconds to end, up to five minutes. Their
    * objects take calls meanwhile, and the others move at once. Without it, background work begins again elsewhere.
    */
+  drain(options: { readonly timeout?: Millis | undefined } | undefined): Promise<void>;
+  /** Drains without a timeout. In this form, the method also fits where a listener is expected. */
+  drain(): Promise<void>;
   async drain(options?: { readonly timeout?: Millis | undefined }): Promise<void> {
     const timeout = options?.timeout;
     if (timeout !== undefined && !(typeof timeout === "number" && timeout >= 0))
