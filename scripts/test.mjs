@@ -53,8 +53,8 @@ const V8_FLAGS = ["--max-semi-space-size=64"];
 const RESULTS = join(ROOT, "test-results");
 const CI_SECONDS = "test/runner/ci-seconds.json";
 const SOAK_SECONDS = "test/runner/soak-seconds.json";
-/** An edit of these leaves the results in a journal valid. test/runner/journal.ts repeats the changelog's readers. */
-const OUTSIDE_JOURNAL = [CI_SECONDS, SOAK_SECONDS, "CHANGELOG.md"];
+/** A journal outlasts an edit of these. test/runner/journal.ts repeats edited tests and the changelog's readers. */
+const OUTSIDE_JOURNAL = /^test\/runner\/\w+-seconds\.json$|^CHANGELOG\.md$|\.test\.ts$/;
 const SHARES = 48;
 const MIN_SOAK_SECONDS = 6;
 /** Where install-runtimes.sh puts the version that the manual recommends. */
@@ -159,7 +159,7 @@ function journalPath(runName) {
   const hash = createHash("sha256").update(spawnSync(SOAK_NODE, ["--version"]).stdout);
   for (const name of stdout.split("\0").sort()) {
     const path = join(ROOT, name);
-    if (!OUTSIDE_JOURNAL.includes(name) && statSync(path, { throwIfNoEntry: false })?.isFile())
+    if (!OUTSIDE_JOURNAL.test(name) && statSync(path, { throwIfNoEntry: false })?.isFile())
       hash.update(`\0${name}\0`).update(readFileSync(path));
   }
   return join(RESULTS, `${runName}-${hash.digest("hex").slice(0, 12)}.tsv`);
@@ -265,7 +265,8 @@ async function ci() {
 
 async function releaseCheck() {
   const env = { TEST_RELEASE: "1", ...journalEnv("release") };
-  await tests("the gate", { ...env, TEST_FILES: "gate" });
+  // The gate is never resumed, since some of its tests read the other test files.
+  await tests("the gate", { TEST_RELEASE: "1", TEST_FILES: "gate" });
   await step("the site", async () => {
     const child = spawn(process.execPath, [join(ROOT, "scripts/site.mjs"), "--build"], { stdio: "inherit" });
     const [code] = await once(child, "close");

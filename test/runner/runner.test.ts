@@ -1,4 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -108,18 +108,22 @@ describe("the soak", () => {
     expect(["1/3", "2/3", "3/3"].flatMap((part) => partOf(FILES, part)).sort()).toEqual(FILES);
   });
 
-  test("resumes with the files whose latest run has not passed, and those that read the changelog", () => {
+  test("resumes with the files that have not passed as they are now, and those that read the changelog", () => {
     const folder = mkdtempSync(join(tmpdir(), "kvorum-journal-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
     const journal = join(folder, "soak.tsv");
     const [mended, reader] = ["test/cluster/upgrade.test.ts", "test/cluster/released.test.ts"];
-    const files = [mended, "broken", "new", reader];
+    const [broken, added] = ["src/core/errors.test.ts", "src/core/bytes.test.ts"];
+    const files = [mended, broken, added, reader];
     expect(unfinished(journal, files)).toEqual(files);
     for (const isLater of [false, true]) {
       noteOutcome(journal, mended, isLater);
       noteOutcome(journal, reader, true);
-      noteOutcome(journal, "broken", !isLater);
+      noteOutcome(journal, broken, !isLater);
     }
-    expect(unfinished(journal, files)).toEqual(["broken", "new", reader]);
+    expect(unfinished(journal, files)).toEqual([broken, added, reader]);
+    // As if `mended` had passed with the content of another file.
+    writeFileSync(journal, readFileSync(journal, "utf8").replaceAll(reader, mended));
+    expect(unfinished(journal, [mended])).toEqual([mended]);
   });
 });
