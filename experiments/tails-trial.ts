@@ -6,6 +6,7 @@ import type { KeyspaceDeclaration } from "../src/api/keyspaces.ts";
 import { invariant } from "../src/core/assert.ts";
 import type { Millis } from "../src/core/replication/machine.ts";
 import { Failure } from "../src/core/reply.ts";
+import { SINCE } from "../src/core/versions.ts";
 import { DEFAULT_NODE_LIMITS } from "../src/node/options.ts";
 import type { SimulatedCluster } from "../src/sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../src/sim/simulated-host.ts";
@@ -39,6 +40,8 @@ const { compactAtBytes, compactForcedAtBytes } = DEFAULT_NODE_LIMITS;
 const CLUSTER = {
   seed: 1,
   nodes: 3,
+  // From this version on, the slow node would give way during the trial.
+  peerVersion: SINCE.slowNodes - 1,
   defaultShards: 1,
   network: SETTINGS.oneWay,
   disk: { syncLatency: SETTINGS.sync },
