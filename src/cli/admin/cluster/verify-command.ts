@@ -65,7 +65,9 @@ export function defineVerify(verify: Command, context: CliContext): void {
       const keyspaces = status.keyspaces.filter(({ name }) => keyspace === undefined || name === keyspace);
       if (keyspaces.length === 0) {
         throw usage(
-          `there is no keyspace "${keyspace}"`,
+          keyspace === undefined
+            ? `${status.name} knows no keyspace yet`
+            : `there is no keyspace "${keyspace}"`,
           "`kvorum keyspace list` shows those that there are.",
         );
       }
