@@ -74,7 +74,8 @@ async function measure(name) {
 /** @type {(name: string, table: string) => void} */
 function publish(name, table) {
   let page = readFileSync(join(out, PAGE), "utf8");
-  const isOtherSetup = !page.includes(setup);
+  // A table with its own setup may name this one too, so only the page's counts.
+  const isOtherSetup = !page.includes(`<!-- bench: machine -->\n\n${setup}`);
   if (isOtherSetup && !flags.keep) {
     // Figures of different machines or versions must not stand side by side.
     for (const other of Object.keys(SECTIONS)) page = withBlock(page, other, "");

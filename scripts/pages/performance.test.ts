@@ -24,6 +24,7 @@ test.each([
   ["392 (298–931)", "0.4"],
   ["392 (385–401)", "0.39"],
   ["1,234", "1.2"],
+  ["1,500 (1,370–1,760)", "1.5"],
 ])("the README gives a pause of %s ms only the digits that its range supports", (cell, seconds) => {
   const page = withBlock(read("performance.md"), "failover", `| \`raft\` | ${cell} | 1 |\n`);
   expect(readmeWithFigures(page, read("../../README.md"))).toContain(`in about ${seconds} s`);

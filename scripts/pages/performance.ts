@@ -40,14 +40,15 @@ const mediansOf = (page: string, table: string, row: string): readonly string[] 
 
 /**
  * The median of a cell such as "392 (298–931)", in multiples of `unit`. It keeps a second digit only if the results
- * differ by no more than about three in that digit.
+ * differ by no more than about three in that digit, or if dropping it would change the figure by over a quarter.
  */
 function rounded(cell: string | undefined, unit = 1): string | undefined {
   if (!cell) return undefined;
   const figures = cell.match(/\d[\d,.]*/g)!.map((figure) => rateOf(figure) / unit);
   const [median, range] = [figures[0]!, Math.max(...figures) - Math.min(...figures)];
-  const digits = Math.round(Math.log10(range)) < Math.floor(Math.log10(median)) ? 2 : 1;
-  return String(Number(median.toPrecision(digits)));
+  const isSteady = Math.round(Math.log10(range)) < Math.floor(Math.log10(median));
+  const rough = Number(median.toPrecision(1));
+  return String(isSteady || Math.abs(rough - median) > median / 4 ? Number(median.toPrecision(2)) : rough);
 }
 
 export function readmeWithFigures(
