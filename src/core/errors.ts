@@ -223,7 +223,7 @@ export const ERRORS = {
     hint: "Read the key through another node. Replace the disk and restart the failed node.",
   },
   damaged: {
-    definite: false,
+    definite: true,
     status: 500,
     sentence: "The stored records of a collection contradict each other.",
     hint: "Run `kvorum verify --repair` to find and repair such keys.",
@@ -469,9 +469,17 @@ const MAY_PASS: ReadonlySet<ErrorCode> = new Set([
 /** Whether the error is definite and transient: a retry, later or on another node, may succeed. */
 export const mayPass = (code: ErrorCode): boolean => MAY_PASS.has(code);
 
-/** Whether another attempt may end differently. Damage stays until it is repaired, although its error is indefinite. */
-export const isWorthRetrying = (code: ErrorCode): boolean =>
-  mayPass(code) || (!ERRORS[code].definite && code !== "damaged");
+/** Whether another attempt may end differently. */
+export const isWorthRetrying = (code: ErrorCode): boolean => mayPass(code) || !ERRORS[code].definite;
+
+/**
+ * Whether an error had no effect. The table decides, except for a write that one replica has refused as `damaged`:
+ * an intact replica may have done it, and the message says so. A command's own refusal has no code.
+ */
+export function isDefinite({ code, message }: { code: ErrorCode | null; message: string }): boolean {
+  if (code === "damaged") return splitHint(message).text.endsWith(NOT_DONE);
+  return code === null || ERRORS[code].definite;
+}
 
 /** The row's hint that applies to an error with this message; empty if there is none. */
 export function hintFor(
@@ -518,7 +526,7 @@ export class KvorumError extends Error {
 
   /** True: it did not happen and never will. */
   get definite(): boolean {
-    return ERRORS[this.code].definite;
+    return isDefinite(this);
   }
 
   /** What to do about it; empty where the message says all there is to say. */

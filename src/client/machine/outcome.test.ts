@@ -72,10 +72,18 @@ describe("the outcome table", () => {
     expect(word(judge("exactly-once", new Failure("", "reply-forgotten"), true))).toBe("unknown");
   });
 
-  test.each(["read", "exactly-once"] as const)(
-    "a call that meets damage is not sent again (%s)",
-    (repetition) => {
-      expect(word(judge(repetition, new Failure("", "damaged"), false))).toBe("unknown");
+  test.each([
+    ["read", "It was not done.", true],
+    ["exactly-once", "It may have been done.", false],
+    ["exactly-once", "The script's earlier writes remain.", false],
+  ] as const)(
+    "damage ends a call (%s), and is as definite as its reply: %s",
+    (repetition, ending, definite) => {
+      const reply = new Failure(`DAMAGED The collection "l" is damaged. ${ending} Repair it.`, "damaged");
+      expect(judge(repetition, reply, false)).toMatchObject({
+        type: "settle",
+        outcome: { error: { code: "damaged", definite } },
+      });
     },
   );
 

@@ -32,7 +32,7 @@
  * contended. A read changes nothing, so its failure is definite whatever became of its attempts.
  */
 import { reasonOfRefusal } from "../../core/compat/reasons.ts";
-import { type ErrorCode, ERRORS, isWorthRetrying, KvorumError, mayPass } from "../../core/errors.ts";
+import { type ErrorCode, ERRORS, KvorumError, mayPass } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 
 export type Delivery = "at-most-once" | "at-least-once" | "exactly-once";
@@ -77,8 +77,7 @@ export function judge(repetition: Repetition, reply: Reply, othersUnresolved: bo
       : settle({ ok: false, error });
   }
   // Another attempt would hear the same.
-  if (!isWorthRetrying(code) || (code === "reply-forgotten" && repetition !== "read"))
-    return settle({ ok: false, error });
+  if (code === "reply-forgotten" && repetition !== "read") return settle({ ok: false, error });
   if (repetition === "at-most-once") return settle({ ok: false, error });
   return { type: "again", error, renew: "nothing" };
 }

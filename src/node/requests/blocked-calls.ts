@@ -12,7 +12,7 @@
  */
 import { waiterNames } from "../../api/types/list/turns.ts";
 import { binaryString } from "../../core/bytes.ts";
-import { isWorthRetrying } from "../../core/errors.ts";
+import { isDefinite, isWorthRetrying } from "../../core/errors.ts";
 import { KeyWaits, SOON, type WaitEnd } from "../../core/keys/key-waits.ts";
 import { following, rangedKeyspace, rangedShards } from "../../core/placement/layout.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -26,7 +26,7 @@ import { failureReply } from "../../data/engine/failures.ts";
 import { refuseMalformed } from "../../data/engine/malformed.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import type { BlockOptions, CallOptions, KvorumNode } from "../api.ts";
-import { isDefinite, OwnSessions, type SessionHost } from "./own-sessions.ts";
+import { OwnSessions, type SessionHost } from "./own-sessions.ts";
 import { keysOf } from "./transactions/rounds.ts";
 
 type Host = SessionHost & Pick<KvorumNode, "watch" | "keyspaces" | "clusterVersion">;

@@ -3,7 +3,7 @@
  * outcome.
  */
 import { SESSION_WINDOW } from "../../api/envelope.ts";
-import { ERRORS, isWorthRetrying } from "../../core/errors.ts";
+import { isDefinite, isWorthRetrying } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { SOON } from "../../core/keys/key-waits.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
@@ -30,8 +30,6 @@ interface Write {
   /** Whether it is sent again after a failure that may pass. `inDoubt`: it may have been done. */
   persists(inDoubt: boolean): boolean;
 }
-
-export const isDefinite = ({ code }: Failure): boolean => code === null || ERRORS[code].definite;
 
 /** Whether the failure is unrelated to the command: the shard was unreachable, overloaded, or silent. */
 const isPassing = (reply: Reply): boolean =>

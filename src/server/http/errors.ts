@@ -6,6 +6,7 @@ import {
   type HttpErrorCode,
   hintFor,
   hintOf,
+  isDefinite,
   splitHint,
 } from "../../core/errors.ts";
 
@@ -36,7 +37,8 @@ const withoutEnding = (message: string): string =>
 /** A code outside the table is a defect of whoever sent it, and says nothing about the outcome. */
 export function errorAnswer(code: string, message: string, ownHint?: string): ErrorAnswer {
   const known = isErrorCode(code) ? code : "internal";
-  const { definite, status } = ERRORS[known];
+  const { status } = ERRORS[known];
+  const definite = isDefinite({ code: known, message });
   const hint = ownHint ?? hintOf(known, message);
   return { status, body: { error: { code, message: withoutEnding(message), hint, definite } } };
 }

@@ -1,14 +1,13 @@
 /** A command that may wait. Nothing passes it, so a pop takes the pops and pushes behind it along to its shard. */
 import { performance } from "node:perf_hooks";
 import { sameBytes } from "../../core/bytes.ts";
-import { mayPass } from "../../core/errors.ts";
+import { isDefinite, mayPass } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { inPipeline, MAX_PIPELINE_ARGUMENTS, MAX_PIPELINE_BYTES } from "../../data/commands/pops/pipeline.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import type { CallOptions } from "../../node/api.ts";
-import { isDefinite } from "../../node/requests/own-sessions.ts";
 import type { DataCommand } from "./command-facts.ts";
 import { DataOperation, type OperationClient, RunningCommand } from "./operations.ts";
 import { dataCall } from "./session.ts";

@@ -1,9 +1,9 @@
 /** Executes a workload's planned operation as calls on a node. */
+import { isDefinite } from "../../core/errors.ts";
 import type { Ack } from "../../core/replication/machine.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { DatabaseCall, DatabaseWatch } from "../../data/engine/database-call.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
-import { isDefinite } from "../../node/requests/own-sessions.ts";
 import {
   textOf,
   type PlannedOperation,

@@ -3,10 +3,10 @@
  * request and the reply. An indefinite outcome is recorded as `info`, and the client continues as a new
  * process, as after a crash.
  */
+import { isDefinite } from "../../core/errors.ts";
 import type { Ack } from "../../core/replication/machine.ts";
 import { Failure } from "../../core/reply.ts";
 import type { CallOptions } from "../../node/api.ts";
-import { isDefinite } from "../../node/requests/own-sessions.ts";
 import type { HistoryEvent, HistoryValue } from "../history/event.ts";
 import type { ScheduledEvent } from "../scheduler.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";

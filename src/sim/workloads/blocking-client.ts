@@ -1,8 +1,8 @@
 /** A Redis client that blocks, at any node. If its node dies, it never learns the outcome. */
+import { isDefinite } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Actor, ActorContext } from "../actors/actor.ts";
 import type { HistoryValue } from "../history/event.ts";
-import { isDefinite } from "../../node/requests/own-sessions.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
 
 export interface BlockingStep {

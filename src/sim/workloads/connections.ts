@@ -2,11 +2,11 @@
  * Redis connections that stay with their node while it runs. They pipeline increments, use transactions and
  * scripts, and read with `READONLY`. Counters are their own versions.
  */
+import { isDefinite } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Clock } from "../../core/world.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
-import { isDefinite } from "../../node/requests/own-sessions.ts";
 import { SeenPositions } from "../../node/requests/seen-positions.ts";
 import type { Actor, ActorContext } from "../actors/actor.ts";
 import { checkLinearizability } from "../checkers/consistency/linearizability.ts";

@@ -1,6 +1,6 @@
 /** Classifies an error reply, of which only the text is known, as a definite or indefinite failure. */
 import { groupBy } from "../../../core/algorithms/maps.ts";
-import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
+import { ERRORS, type ErrorCode, isDefinite } from "../../../core/errors.ts";
 import type { Failure } from "../../../core/reply.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 
@@ -22,7 +22,7 @@ export function meaningOf(failure: Failure): FailureMeaning {
   const codes = CODES.get(prefix) ?? [];
   const isKnown = codes.length > 0 || REDIS_PREFIXES.includes(prefix);
   return {
-    definite: isKnown && codes.every((code) => ERRORS[code].definite),
+    definite: isKnown && codes.every((code) => isDefinite({ code, message: failure.message })),
     error: codes.length === 1 ? codes[0]! : prefix.toLowerCase(),
   };
 }

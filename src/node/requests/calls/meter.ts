@@ -8,7 +8,7 @@
  *   that are summed over time and nodes, and are accurate to 4.5%. Above 512 reads or writes a second, a node
  *   times only a weighted sample, so read p99.9 in steps of 10 seconds or more.
  */
-import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
+import { type ErrorCode, isDefinite } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Failure } from "../../../core/reply.ts";
 import type { Clock } from "../../../core/world.ts";
@@ -121,10 +121,11 @@ export class RequestMeter {
     return (access === "read" ? this.#reads : this.#writes).start(done);
   }
 
-  failed({ code }: Failure): void {
+  failed(failure: Failure): void {
+    const { code } = failure;
     // The request follows a key that has moved: no caller sees this.
     if (code === "wrong-shard") return;
-    const kind = code === null ? "invalid" : ERRORS[code].definite ? "refused" : "unknown";
+    const kind = code === null ? "invalid" : isDefinite(failure) ? "refused" : "unknown";
     this.#errors[kind]++;
     this.#byCode.set(code, (this.#byCode.get(code) ?? 0) + 1);
   }

@@ -10,7 +10,7 @@
 import type { WatchedKey } from "../../../api/operation.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { reasonOfReply } from "../../../core/compat/reasons.ts";
-import { ERRORS } from "../../../core/errors.ts";
+import { isDefinite } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Ack, Millis } from "../../../core/replication/machine.ts";
 import type { Seen } from "../../../core/replication/seen.ts";
@@ -92,8 +92,6 @@ interface Part {
   readonly later: { readonly reads: string[]; readonly writes: string[] };
   bytes: number;
 }
-
-const isDefinite = ({ code }: Failure): boolean => code === null || ERRORS[code].definite;
 
 const mayHoldKeys = (answer: Verdict | Failure): boolean =>
   answer instanceof Failure ? !isDefinite(answer) : answer[0] === VERDICT.done;

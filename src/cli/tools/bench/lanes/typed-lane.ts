@@ -1,5 +1,5 @@
 /** The typed client, as an application uses it: one for many callers. */
-import { ERRORS, KvorumError } from "../../../../core/errors.ts";
+import { KvorumError } from "../../../../core/errors.ts";
 import type { Replication } from "../../../../core/replication/replications.ts";
 import { type Codec, connect, counter, register, set, text } from "../../../../entries/client.ts";
 import { formatAddress } from "../../../../server/options/notation.ts";
@@ -99,5 +99,5 @@ async function settle(
 function failureOf(error: unknown): OperationFailure {
   const detail = messageOf(error);
   if (!(error instanceof KvorumError)) return { code: "internal", definite: false, detail };
-  return { code: error.code, definite: ERRORS[error.code].definite, detail };
+  return { code: error.code, definite: error.definite, detail };
 }
