@@ -30,8 +30,8 @@ export const DAMAGE_BUGS: readonly PlantedBug[] = [
     name: "digest-skips-a-space",
     breaks: "What replicas compare leaves out the members of sets and the fields of hashes.",
     file: "record-digest.ts",
-    find: `this.#writer.binary(space);`,
-    replace: `if (space.startsWith("e")) return;\n    this.#writer.binary(space);`,
+    find: `const needed = LENGTHS_BYTES + space.length + id.length + value.length;`,
+    replace: `if (space.startsWith("e")) return;\n    const needed = LENGTHS_BYTES + space.length + id.length + value.length;`,
     scenarios: ["story: lost-member"],
   },
 ];
