@@ -11,6 +11,7 @@
  * The shard starts a lease at an unknown time between the request and the reply. The client therefore counts
  * it from the sending, minus a margin for clock drift (docs/guides/locks.md, "Clocks").
  */
+import type { ClientTransport } from "../../api/transport.ts";
 import type { WriteName } from "../../api/command-ids.ts";
 import type { Call } from "../../api/types/call.ts";
 import * as lockCalls from "../../api/types/lock/calls.ts";
@@ -56,6 +57,11 @@ const REQUEST_TIMEOUT_MS = 5_000;
 /** A request that begins shortly before the deadline still gets the time to name the holder. */
 const MIN_REQUEST_MS = 1_000;
 
+const KEEPERS = /* @__PURE__ */ new WeakMap<ClientTransport, Set<LeaseKeeper>>();
+
+/** Whether the transport's client holds or awaits a lock, a leadership or an ephemeral key. For the simulator. */
+export const hasClaims = (transport: ClientTransport): boolean => (KEEPERS.get(transport)?.size ?? 0) > 0;
+
 export class LeaseKeeper {
   readonly #driver: ClientDriver;
   readonly #terms: LeaseTerms;
@@ -87,10 +93,16 @@ export class LeaseKeeper {
     const driver = this.#driver;
     const { key, owner, timeout } = this.#terms;
     const deadline = driver.clock.now() + timeout;
-    this.#forgetClient = driver.onClose(() => {
+    const unlisten = driver.onClose(() => {
       this.#end(closedError());
       driver.sendRelease({ name: ".lock-leave", args: [key, owner] });
     });
+    const keepers = KEEPERS.get(driver.transport) ?? new Set();
+    KEEPERS.set(driver.transport, keepers.add(this));
+    this.#forgetClient = () => {
+      unlisten();
+      keepers.delete(this);
+    };
     this.#stopWaiting = waitsOf(driver).wait({
       keys: [key],
       line: "claim",

@@ -160,12 +160,21 @@ export class ApplicationFaults {
     this.#suspendedUntil = Math.max(this.#suspendedUntil, this.#application.elapsed + duration + RECOVERY_MS);
   }
 
-  /** Lets the clocks jump. That fails the requests of a starting process, so where any may crash, it may start anew. */
+  /**
+   * Lets the clocks jump. That ends the requests and leases of a starting process, so where any may crash, it starts anew.
+   * One that only waits goes on, unless it throws soon afterwards.
+   */
   skip(duration: Millis): void {
+    const mayCrash = this.#kinds.includes("process-crashes") && !this.#isHealed;
+    const starting = mayCrash ? this.#processes.filter(({ hasReturned }) => !hasReturned) : [];
+    // The test's own faults stay as they are.
+    const busy = starting.filter(
+      (process) => !process.incarnation.isIdle && (process.isHealthy || this.#ends.has(process)),
+    );
+    for (const process of busy) process.kill();
     this.#application.cluster.scheduler.skip(duration);
-    if (!this.#kinds.includes("process-crashes") || this.#isHealed) return;
-    for (const process of this.#processes)
-      if (!process.hasReturned) process.restartsUntil = this.#application.elapsed + RECOVERY_MS;
+    for (const process of starting) process.restartsUntil = this.#application.elapsed + RECOVERY_MS;
+    for (const process of busy) this.#restore(process);
   }
 
   #arm(): void {

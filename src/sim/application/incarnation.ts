@@ -1,6 +1,7 @@
 /** One incarnation of an application's process: its clock, its randomness and its client. */
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../../client/connect.ts";
 import { directories } from "../../client/directory/directory.ts";
+import { hasClaims } from "../../client/locks/lease-keeper.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { ClockOptions } from "../simulated-clock.ts";
 import { CLOCK_DRIFT } from "../simulated-host.ts";
@@ -64,6 +65,11 @@ export class Incarnation implements Runtime {
   /** The number of its client's calls that have no outcome yet. */
   get openCalls(): number {
     return this.#client?.status().calls ?? 0;
+  }
+
+  /** Whether it is connected, with neither a call nor a claim that a jump of the clocks would end. */
+  get isIdle(): boolean {
+    return this.#client !== null && this.openCalls === 0 && !hasClaims(this.transport);
   }
 
   /** Begins `main` as an event of its own. */

@@ -21,6 +21,7 @@ export interface Faultable {
   readonly isHealthy: boolean;
   /** Whether its function has returned since the last start. */
   readonly hasReturned: boolean;
+  readonly incarnation: Pick<Incarnation, "isIdle">;
   /** Until this elapsed time, an uncaught error restarts it once, and fails no test. */
   restartsUntil: number;
   kill(): void;

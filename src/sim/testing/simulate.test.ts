@@ -322,19 +322,28 @@ test("fastForward wakes a process whose function only waits", () =>
     expect(wakes).toBe(1);
   }));
 
-test("fastForward restarts a process that throws its own error for an interrupted request", () =>
-  simulate({ ...CALM, faults: ["process-crashes"] }, async ({ fastForward, spawn }) => {
+test("fastForward restarts a waiting process that throws after the jump", () =>
+  simulate({ ...CALM, faults: ["process-crashes"], seeds: 1 }, async ({ fastForward, spawn }) => {
     let hasFailed = false;
-    const importer = spawn("importer", async ({ hits }) => {
+    const importer = spawn("importer", async () => {
       if (hasFailed) return;
-      try {
-        for (;;) await hits.increment("rows");
-      } catch {
-        hasFailed = true;
-        throw new Error("cannot import");
-      }
+      await new Promise((resolve) => setTimeout(resolve, 500_000));
+      hasFailed = true;
+      throw new Error("the start took too long");
     });
     await fastForward(600_000);
     await importer.ready();
     expect(hasFailed).toBe(true);
   }));
+
+test("fastForward restarts a process that holds a lock, so that it takes the lock again", () =>
+  simulate(
+    { ...CALM, keyspaces: { locks: lock() }, faults: ["process-crashes"], seeds: 1 },
+    async ({ db, fastForward, heal, sleep, spawn }) => {
+      spawn("leader", ({ locks }) => locks.acquire("cron").then(() => new Promise(() => undefined)));
+      await fastForward(600_000);
+      await heal();
+      await sleep(15_000);
+      expect(await db.locks.tryAcquire("cron")).toBeNull();
+    },
+  ));
