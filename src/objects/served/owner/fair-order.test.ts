@@ -108,3 +108,17 @@ test.each([
 ])("ahead of '%s', timers that begin at %i follow each other until %i", (tasks, now, end) => {
   expect(endOfTimers(queueAfter(tasks), now)).toBe(end);
 });
+
+test.each([
+  [1000, "Bbb"],
+  [150_000, "bBb"],
+])("when a page's call takes %i ms, bulk work keeps its second turn only if it needs it", (ms, expected) => {
+  const order = new FairOrder();
+  order.onStart(callOf("A"), 0);
+  order.onStart(callOf("b"), ms);
+  const page = { ...callOf("B", ms), deadline: ms + 200_000 };
+  const bulk = { ...callOf("b", ms - 1), deadline: ms + 900_000 };
+  const queue: Task[] = [page, bulk, { ...bulk }, { ...bulk }];
+  order.giveTurn(queue, ms);
+  expect(textOf(queue).slice(0, 3)).toBe(expected);
+});

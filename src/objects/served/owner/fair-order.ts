@@ -107,10 +107,15 @@ export class FairOrder {
     if (this.#ahead >= this.#share) return undefined;
     if (work === undefined || wouldStarve) return work;
     const isBulk = timeoutOf(work) > BULK_FACTOR * Math.max(timeoutOf(call), DEFAULT_CALL_TIMEOUT_MS);
-    if (isBulk && this.#ahead > 0) return undefined;
+    if (isBulk && this.#ahead > 0 && this.#canAlternate(work, queue, now)) return undefined;
     const isLate = (page: CallTask, at: number): boolean =>
       hasWaited(STOPPING_SHARE, page, now + (at + 1) * this.#pageMs);
     return queue.filter(isOf("pages")).some(isLate) ? undefined : work;
+  }
+
+  /** Whether the program's calls would all start in time if a page's call followed each. */
+  #canAlternate(work: CallTask, queue: readonly Task[], now: Millis): boolean {
+    return !hasWaited(STOPPING_SHARE, work, now + 2 * queue.filter(isOf("program")).length * this.#pageMs);
   }
 
   #roundOf(queue: readonly Task[], task: CallTask): number {
