@@ -107,11 +107,14 @@ describe.skipIf(lacks("redis-server")).each([1, 3])("databases of %i shards", (d
     await run("RPUSH l zero; SELECT 2; RPUSH l two; SWAPDB 1 2");
     expect(await popped).toEqual(["l", "two"]);
     await waiter.close();
+    // SWAPDB answers before all shards have applied it. These reads wait for them, so that it cannot invalidate
+    // the cache of a later test.
+    expect(await run("SELECT 1; DBSIZE; SELECT 2; DBSIZE")).toEqual(["+OK", 0, "+OK", 0]);
   });
 
   test("what is read in a new database stays cached", async () => {
     const cache = await connect();
-    await cache.pipeline(...commandsOf("HELLO 3; CLIENT TRACKING ON; SELECT 9; SET a 1"));
+    await cache.pipeline(...commandsOf("HELLO 3; CLIENT TRACKING ON; SELECT 10; SET a 1"));
     expect([await cache.call("GET", "a"), await cache.call("PING")]).toEqual(["1", "+PONG"]);
     await cache.close();
   });
