@@ -57,14 +57,20 @@ test("few calls pass pages that have waited for a third of their timeout", () =>
 });
 
 test.each([
-  ["no call passes a page that is short of time, after one with far less time has expired", 10, "ABw"],
-  ["the program's calls pass such a page once their like expire", 50, "wAB"],
-])("%s", (_, deadline, expected) => {
+  ["bulk work waits for pages that are short of time, also after a call has expired", "b", "ABb"],
+  ["other work passes them once a call has expired", "m", "mAB"],
+])("%s", (_, work, expected) => {
   const order = new FairOrder();
-  order.giveTurn([{ ...callOf("x"), deadline }], 85);
-  const queue: Task[] = [callOf("A", 1), callOf("B", 80), callOf("w")];
+  order.giveTurn([{ ...callOf("x"), deadline: 10 }], 85);
+  const queue: Task[] = [callOf("A", 1), callOf("B", 2), callOf(work)];
   order.giveTurn(queue, 85);
   expect(textOf(queue)).toBe(expected);
+});
+
+test("one late page does not hold back the program's calls", () => {
+  const queue: Task[] = [callOf("A", 1), callOf("B", 80), callOf("w")];
+  new FairOrder().giveTurn(queue, 85);
+  expect(textOf(queue)).toBe("wAB");
 });
 
 test.each([
@@ -110,15 +116,20 @@ test.each([
 });
 
 test.each([
-  [1000, "Bbb"],
-  [150_000, "bBb"],
-])("when a page's call takes %i ms, bulk work keeps its second turn only if it needs it", (ms, expected) => {
-  const order = new FairOrder();
-  order.onStart(callOf("A"), 0);
-  order.onStart(callOf("b"), ms);
-  const page = { ...callOf("B", ms), deadline: ms + 200_000 };
-  const bulk = { ...callOf("b", ms - 1), deadline: ms + 900_000 };
-  const queue: Task[] = [page, bulk, { ...bulk }, { ...bulk }];
-  order.giveTurn(queue, ms);
-  expect(textOf(queue).slice(0, 3)).toBe(expected);
-});
+  [1000, 1000, "Bbb"],
+  [150_000, 1000, "bBb"],
+  [1000, 150_000, "bBb"],
+])(
+  "with calls of %i ms from pages and %i ms of its own, bulk work keeps its second turn only if it needs it",
+  (pageMs, workMs, expected) => {
+    const [order, now] = [new FairOrder(), pageMs + workMs];
+    order.onStart(callOf("b"), 0);
+    order.onStart(callOf("A"), workMs);
+    order.onStart(callOf("b"), now);
+    const page = { ...callOf("B", now), deadline: now + 200_000 };
+    const bulk = { ...callOf("b", now - 1), deadline: now + 900_000 };
+    const queue: Task[] = [page, ...Array.from({ length: 5 }, () => ({ ...bulk }))];
+    order.giveTurn(queue, now);
+    expect(textOf(queue).slice(0, 3)).toBe(expected);
+  },
+);

@@ -12,12 +12,12 @@ import type { CallTask, Task } from "./tasks.ts";
 export const LONG_QUEUE = 16;
 /** A page's call often causes further work, such as a job's result and a webhook. So much may go before each page. */
 const WORK_PER_PAGE = 2;
-/** Work with over so many times a page's timeout, and the default one, is bulk work: one call goes before each page. */
+/** Work with over so many times a page's timeout, and the default one, is bulk work. */
 const BULK_FACTOR = 4;
-/** Once a page's call has waited for this share of its timeout, far less work passes it: the page may give up sooner. */
+/** Once a page's call has waited for this share of its timeout, far less work passes it, or it might expire. */
 const YIELDING_SHARE = 1 / 3;
 const WORK_PER_LATE_PAGE = 1 / 4;
-/** No work passes if the pages alone will make one of them wait for this share of its timeout. */
+/** No work passes if the pages alone will make the last of them wait for this share of its timeout. */
 const STOPPING_SHARE = 0.8;
 
 /** Where calls expire anyway, one with less than this share of its timeout left would be answered too late. */
@@ -47,14 +47,11 @@ export class FairOrder {
   /** How many of the program's calls may go before a page's, and how many have gone that pages have not made up for. */
   #share = WORK_PER_PAGE;
   #ahead = 0;
-  /**
-   * The longest timeout of a call that has expired; infinite for a page's. Work that does not have far more time is no
-   * longer held back, since it would starve.
-   */
-  #expiredTimeout: Millis = 0;
-  /** When the latest task started, if it is a page's call, and how long the previous such call took. */
-  #pageSince: Millis | null = null;
-  #pageMs = 0;
+  #hasExpired = false;
+  /** The group of the latest task, if it is a call, when it started, and how long each group's previous call took. */
+  #running: Group | null = null;
+  #since: Millis = 0;
+  readonly #pace: Record<Group, Millis> = { pages: 0, program: 0 };
 
   /** Whether the call would pass another one. */
   passes(queue: readonly Task[], task: CallTask): boolean {
@@ -76,12 +73,8 @@ export class FairOrder {
     const first = this.#workBefore(head, queue, now) ?? head;
     const isInTime = (task: Task): task is CallTask =>
       isOf(groupOf(first))(task) && task.deadline - now > SPARE_SHARE * timeoutOf(task);
-    if (first.deadline <= now) {
-      const timeout = groupOf(first) === "pages" ? Infinity : Math.max(1, timeoutOf(first));
-      this.#expiredTimeout = Math.max(this.#expiredTimeout, timeout);
-    }
-    const next =
-      (this.#expiredTimeout > 0 && first.deadline > now ? queue.find(isInTime) : undefined) ?? first;
+    if (first.deadline <= now) this.#hasExpired = true;
+    const next = (this.#hasExpired && first.deadline > now ? queue.find(isInTime) : undefined) ?? first;
     const at = queue.findIndex((other) => other.kind === "call" && other.origin === next.origin);
     const [moved] = queue.splice(at, 1) as [CallTask];
     moved.round = head.round;
@@ -89,10 +82,11 @@ export class FairOrder {
   }
 
   onStart(task: Task, now: Millis): void {
-    if (this.#pageSince !== null) this.#pageMs = now - this.#pageSince;
-    this.#pageSince = isOf("pages")(task) ? now : null;
-    if (task.kind !== "call") return;
-    const ahead = this.#ahead + (groupOf(task) === "pages" ? -this.#share : 1);
+    if (this.#running !== null) this.#pace[this.#running] = now - this.#since;
+    this.#running = task.kind === "call" ? groupOf(task) : null;
+    this.#since = now;
+    if (this.#running === null) return;
+    const ahead = this.#ahead + (this.#running === "pages" ? -this.#share : 1);
     this.#ahead = Math.max(0, Math.min(WORK_PER_PAGE, ahead));
   }
 
@@ -102,20 +96,20 @@ export class FairOrder {
     const work = queue.find(
       (task): task is CallTask => isOf("program")(task) && task.receivedAt < call.receivedAt,
     );
-    const wouldStarve = timeoutOf(work ?? call) <= BULK_FACTOR * this.#expiredTimeout;
+    const canWait = work !== undefined && this.#canWait(work, call, queue, now);
+    const wouldStarve = this.#hasExpired && !canWait;
     this.#share = wouldStarve || !hasWaited(YIELDING_SHARE, call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
-    if (this.#ahead >= this.#share) return undefined;
+    if (this.#ahead >= this.#share || (canWait && this.#ahead > 0)) return undefined;
     if (work === undefined || wouldStarve) return work;
-    const isBulk = timeoutOf(work) > BULK_FACTOR * Math.max(timeoutOf(call), DEFAULT_CALL_TIMEOUT_MS);
-    if (isBulk && this.#ahead > 0 && this.#canAlternate(work, queue, now)) return undefined;
-    const isLate = (page: CallTask, at: number): boolean =>
-      hasWaited(STOPPING_SHARE, page, now + (at + 1) * this.#pageMs);
-    return queue.filter(isOf("pages")).some(isLate) ? undefined : work;
+    const pages = queue.filter(isOf("pages"));
+    return hasWaited(STOPPING_SHARE, pages.at(-1)!, now + pages.length * this.#pace.pages) ? undefined : work;
   }
 
-  /** Whether the program's calls would all start in time if a page's call followed each. */
-  #canAlternate(work: CallTask, queue: readonly Task[], now: Millis): boolean {
-    return !hasWaited(STOPPING_SHARE, work, now + 2 * queue.filter(isOf("program")).length * this.#pageMs);
+  /** Whether this is bulk work that stays in time even if a page's call follows each of the program's. */
+  #canWait(work: CallTask, page: CallTask, queue: readonly Task[], now: Millis): boolean {
+    if (timeoutOf(work) <= BULK_FACTOR * Math.max(timeoutOf(page), DEFAULT_CALL_TIMEOUT_MS)) return false;
+    const needed = queue.filter(isOf("program")).length * (this.#pace.program + this.#pace.pages);
+    return !hasWaited(STOPPING_SHARE, work, now + needed);
   }
 
   #roundOf(queue: readonly Task[], task: CallTask): number {
