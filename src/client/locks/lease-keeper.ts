@@ -11,7 +11,6 @@
  * The shard starts a lease at an unknown time between the request and the reply. The client therefore counts
  * it from the sending, minus a margin for clock drift (docs/guides/locks.md, "Clocks").
  */
-import type { ClientTransport } from "../../api/transport.ts";
 import type { WriteName } from "../../api/command-ids.ts";
 import type { Call } from "../../api/types/call.ts";
 import * as lockCalls from "../../api/types/lock/calls.ts";
@@ -23,6 +22,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import type { ClientDriver, OutcomeListener } from "../driver.ts";
 import { closedError } from "../errors.ts";
+import { heldLeases } from "../held-leases.ts";
 import { plainCall } from "../machine/call.ts";
 import type { Repetition } from "../machine/outcome.ts";
 import { isTransient, waitsOf } from "../watch/waiting.ts";
@@ -56,11 +56,6 @@ export interface LeaseListener {
 const REQUEST_TIMEOUT_MS = 5_000;
 /** A request that begins shortly before the deadline still gets the time to name the holder. */
 const MIN_REQUEST_MS = 1_000;
-
-const KEEPERS = /* @__PURE__ */ new WeakMap<ClientTransport, Set<LeaseKeeper>>();
-
-/** Whether the transport's client holds or awaits a lock, a leadership or an ephemeral key. For the simulator. */
-export const hasClaims = (transport: ClientTransport): boolean => (KEEPERS.get(transport)?.size ?? 0) > 0;
 
 export class LeaseKeeper {
   readonly #driver: ClientDriver;
@@ -97,11 +92,10 @@ export class LeaseKeeper {
       this.#end(closedError());
       driver.sendRelease({ name: ".lock-leave", args: [key, owner] });
     });
-    const keepers = KEEPERS.get(driver.transport) ?? new Set();
-    KEEPERS.set(driver.transport, keepers.add(this));
+    const held = heldLeases(driver.transport).add(this);
     this.#forgetClient = () => {
       unlisten();
-      keepers.delete(this);
+      held.delete(this);
     };
     this.#stopWaiting = waitsOf(driver).wait({
       keys: [key],

@@ -10,6 +10,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
 import { Batcher } from "../calls/batcher.ts";
 import type { ClientRuntime } from "../driver.ts";
+import { heldLeases } from "../held-leases.ts";
 import type { RemoteQueue } from "./remote.ts";
 
 /** Renewals within one lease: two may fail. */
@@ -27,6 +28,7 @@ export class JobLeases {
   readonly #duration: Millis;
   readonly #renewals: Batcher<string, boolean>;
   readonly #ends = new Map<Leased, Millis>();
+  readonly #held: Set<object>;
   #timer: TimerHandle | null = null;
   /** Why the last renewal got no reply. Reported with the leases that expire as a result. */
   #trouble = "";
@@ -34,6 +36,7 @@ export class JobLeases {
   constructor(remote: RemoteQueue, duration: Millis) {
     this.#clock = remote.caller.driver.realClock;
     this.#duration = duration;
+    this.#held = heldLeases(remote.caller.driver.transport);
     this.#renewals = new Batcher(remote.caller.driver, MAX_JOBS_PER_COMMAND, (receipts) =>
       remote.write(queueCalls.renew(duration, receipts), { delivery: "at-least-once" }),
     );
@@ -46,6 +49,7 @@ export class JobLeases {
 
   keep(leased: Leased, askedAt: Millis): void {
     this.#ends.set(leased, askedAt + this.#duration);
+    this.#held.add(this);
     this.#timer ??= this.#clock.setTimer(this.#duration / RENEWALS, () => this.#tick());
   }
 
@@ -60,10 +64,12 @@ export class JobLeases {
 
   drop(leased: Leased): void {
     this.#ends.delete(leased);
+    if (this.#ends.size === 0) this.#held.delete(this);
   }
 
   close(): void {
     this.#timer?.cancel();
+    this.#held.delete(this);
   }
 
   #tick(): void {

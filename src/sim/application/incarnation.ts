@@ -1,7 +1,7 @@
 /** One incarnation of an application's process: its clock, its randomness and its client. */
 import { type ClientOptions, type Database, type Keyspaces, openClient } from "../../client/connect.ts";
 import { directories } from "../../client/directory/directory.ts";
-import { hasClaims } from "../../client/locks/lease-keeper.ts";
+import { heldLeases } from "../../client/held-leases.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { ClockOptions } from "../simulated-clock.ts";
 import { CLOCK_DRIFT } from "../simulated-host.ts";
@@ -67,9 +67,9 @@ export class Incarnation implements Runtime {
     return this.#client?.status().calls ?? 0;
   }
 
-  /** Whether it is connected, with neither a call nor a claim that a jump of the clocks would end. */
+  /** Whether it is connected, with neither a call nor a lease that a jump of the clocks would end. */
   get isIdle(): boolean {
-    return this.#client !== null && this.openCalls === 0 && !hasClaims(this.transport);
+    return this.#client !== null && this.openCalls === 0 && heldLeases(this.transport).size === 0;
   }
 
   /** Begins `main` as an event of its own. */

@@ -347,3 +347,20 @@ test("fastForward restarts a process that holds a lock, so that it takes the loc
       expect(await db.locks.tryAcquire("cron")).toBeNull();
     },
   ));
+
+test("fastForward restarts a worker that holds a job, instead of letting its acknowledgement fail", () =>
+  simulate(
+    { ...CALM, keyspaces: { jobs: queue<string>() }, faults: ["process-crashes"], seeds: 1 },
+    async ({ db, fastForward, heal, spawn }) => {
+      const { id } = await db.jobs.enqueue("mail");
+      spawn("worker", async ({ jobs }) => {
+        for await (const job of jobs.consume({ onError: () => undefined })) {
+          for (let step = 0; step < 3; step++) await delay(10_000);
+          await job.ack();
+        }
+      });
+      await fastForward(600_000);
+      await heal();
+      await expect(db.jobs.result(id, { timeout: 100_000 })).resolves.toBeUndefined();
+    },
+  ));
