@@ -24,6 +24,7 @@ import {
   type Alarms,
   type Destination,
   emptyTally,
+  type Finish,
   MAX_ALARMS,
   type RestoreEndpoint,
   type Selection,
@@ -594,13 +595,17 @@ export class Restore {
     const finish = {
       users: users ? manifest.users : [],
       keys: this.#closes ? this.#ownKeys() : [],
-      alarms: alarms.splice(0, LAST_BATCHES),
+      alarms,
       recalls: below > 0 ? [...this.#settled].map((keyspace) => ({ keyspace, below })) : [],
     };
     this.#isFinishing = true;
-    const added = await this.#withRetries(() => this.#endpoint.finish(finish));
+    const send = (request: Finish): Promise<string[]> =>
+      this.#withRetries(() => this.#endpoint.finish(request));
+    if (alarms.length <= LAST_BATCHES) return send(finish);
+    // The users still come last, since the first one can lock this restore out.
+    await send({ ...finish, users: [], alarms: [] });
     for (const each of alarms) await this.#withRetries(() => this.#endpoint.alarms(each));
-    return added;
+    return send({ ...finish, keys: [], alarms: [], recalls: [] });
   }
 
   async run(): Promise<Restored> {

@@ -137,6 +137,29 @@ test.each(IS_THOROUGH ? KINDS : KINDS.slice(0, 2))("restore %s", { timeout: 120_
   }
 });
 
+test("a merge with more alarms than its last request holds is not locked out by its users", async () => {
+  const [count, folder] = [25_001, join(root, "many")];
+  const source = await start();
+  await source.cli("keyspace create p --shards 1");
+  // Tabs, since `send` splits at spaces.
+  const fill =
+    "for\tat=ARGV[1],math.min(ARGV[1]+999,ARGV[2])do\tredis.call('hset','p:served/{'..at..'}','m',ARGV[3])end";
+  for (let first = 1; first <= count; first += 1000)
+    await source.send(`eval ${fill} 1 p:k ${first} ${count} ${PROGRESS}`);
+  await source.cli("user add root --admin");
+  await source.cli(`backup ${folder}`, true);
+  await source.close();
+  const { send, cli, close } = await start();
+  try {
+    await cli("keyspace create p --shards 1");
+    await send("zadd p:alarms 1 a2:other/bob");
+    await cli(`restore ${folder} --merge --close`);
+    expect(await send("zcard p:alarms", true)).toBe(ENTRIES.length * count + 1);
+  } finally {
+    await close();
+  }
+});
+
 test.each(["users", "open"] as const)(
   "a node that fails at the step %s keeps the keys closed",
   async (step) => {
