@@ -1,20 +1,11 @@
 /** Caches and indexes must not keep alive the large arguments that their ids and values were cut from. */
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
+import { liveBytes } from "../../../../test/memory.ts";
 import type { RangeRequest } from "../../../core/records.ts";
 import { apply, everything, G1, TestNode } from "./state.testkit.ts";
 
 const ARGUMENT_BYTES = 500_000;
 const SPACES = 20;
-
-function usedBytes(): number {
-  setFlagsFromString("--expose-gc");
-  // The second collection waits until the buffers of the first are freed.
-  runInNewContext("gc(); gc()");
-  const { heapUsed, external } = process.memoryUsage();
-  return heapUsed + external;
-}
 
 test.each<[string, Partial<RangeRequest> | null, boolean, number?]>([
   ["the cache and the index of records", null, true],
@@ -55,10 +46,10 @@ test.each<[string, Partial<RangeRequest> | null, boolean, number?]>([
   };
   use("first");
   node.flush();
-  const before = usedBytes();
+  const before = liveBytes();
   for (let i = 0; i < SPACES; i++) use(`s${i}`);
   node.flush();
-  expect(usedBytes() - before).toBeLessThan((SPACES * ARGUMENT_BYTES) / 2);
+  expect(liveBytes() - before).toBeLessThan((SPACES * ARGUMENT_BYTES) / 2);
   // Keeps the node alive until here.
   expect(node.failure).toBeNull();
 });
