@@ -67,6 +67,17 @@ test.each([
   expect(textOf(queue)).toBe(expected);
 });
 
+test.each([
+  ["b", "Abb"],
+  ["m", "bAm"],
+])("bulk work gives up its second turn only if no ordinary call waits behind it: %s", (last, expected) => {
+  const order = new FairOrder();
+  order.onStart(callOf("b"), 0);
+  const queue: Task[] = [callOf("A", 2), callOf("b"), { ...callOf(last, 1), origin: "b" }];
+  order.giveTurn(queue, 3);
+  expect(textOf(queue)).toBe(expected);
+});
+
 test("one late page does not hold back the program's calls", () => {
   const queue: Task[] = [callOf("A", 1), callOf("B", 80), callOf("w")];
   new FairOrder().giveTurn(queue, 85);

@@ -96,7 +96,7 @@ export class FairOrder {
     const work = queue.find(
       (task): task is CallTask => isOf("program")(task) && task.receivedAt < call.receivedAt,
     );
-    const canWait = work !== undefined && this.#canWait(work, call, queue, now);
+    const canWait = work !== undefined && this.#canWait(call, queue, now);
     const wouldStarve = this.#hasExpired && !canWait;
     this.#share = wouldStarve || !hasWaited(YIELDING_SHARE, call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
     if (this.#ahead >= this.#share || (canWait && this.#ahead > 0)) return undefined;
@@ -105,11 +105,12 @@ export class FairOrder {
     return hasWaited(STOPPING_SHARE, pages.at(-1)!, now + pages.length * this.#pace.pages) ? undefined : work;
   }
 
-  /** Whether this is bulk work that stays in time even if a page's call follows each of the program's. */
-  #canWait(work: CallTask, page: CallTask, queue: readonly Task[], now: Millis): boolean {
-    if (timeoutOf(work) <= BULK_FACTOR * Math.max(timeoutOf(page), DEFAULT_CALL_TIMEOUT_MS)) return false;
-    const needed = queue.filter(isOf("program")).length * (this.#pace.program + this.#pace.pages);
-    return !hasWaited(STOPPING_SHARE, work, now + needed);
+  /** Whether all the program's calls are bulk work that stays in time even if a page's call follows each. */
+  #canWait(page: CallTask, queue: readonly Task[], now: Millis): boolean {
+    const calls = queue.filter(isOf("program"));
+    const ordinary = BULK_FACTOR * Math.max(timeoutOf(page), DEFAULT_CALL_TIMEOUT_MS);
+    const end = now + calls.length * (this.#pace.program + this.#pace.pages);
+    return calls.every((call) => timeoutOf(call) > ordinary && !hasWaited(STOPPING_SHARE, call, end));
   }
 
   #roundOf(queue: readonly Task[], task: CallTask): number {
