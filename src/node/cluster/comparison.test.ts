@@ -114,6 +114,24 @@ test.each(["raft", "primary", "chain", "active"] as const)(
   },
 );
 
+test.each(["raft", "primary", "chain", "active"] as const)(
+  "%s: a shard is equal while one of its replicas moves",
+  (replication) => {
+    const story = filled(replication, 3, {
+      peerVersion: PEER_VERSION,
+      placement: { snapshotRateBytes: 20_000 },
+    });
+    for (let i = 0; i < 400; i++, story.pass(20)) story.do("n1", `set users:${i} ${"v".repeat(1000)}`);
+    story.cluster.addHost("n4").start();
+    story.ready();
+    expect(story.admin("n1", { type: "node-remove", node: "n3" })).toMatchObject({ ok: true });
+    const wanted = (): readonly number[] => story.statusOf("n1").keyspaces.at(-1)!.shardList[0]!.replicas;
+    story.until("the move to begin", () => wanted().includes(4));
+    story.pass(1000);
+    expect(states(verify(story))).toEqual({ n1: "equal", n2: "equal", n3: "equal" });
+  },
+);
+
 test("a node that stops to heal answers the comparisons that it has under way", () => {
   const story = filled("gossip");
   loseRecord(story, story.host("n2"));

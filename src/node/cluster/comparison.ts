@@ -263,7 +263,9 @@ export class Comparisons {
   ): void {
     const { group } = replica;
     const members = replica.configuration.voters;
-    const voters = replica.hasViews && examination !== null ? this.#neededOf(replica) : members;
+    // A view that leaves nobody out is compared as it is: the destination of a move is not yet a replica.
+    const isPartial = members.length < (this.#node.table().group(group)?.view?.replicas ?? 0);
+    const voters = isPartial && examination !== null ? this.#neededOf(replica) : members;
     const share = "share" in purpose ? purpose.share : 1;
     if (replica.isLeader && !replica.isReady && attempt < MAX_ATTEMPTS) {
       // It has only just been elected.
