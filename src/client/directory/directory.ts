@@ -17,6 +17,7 @@ import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { afterEarlierWrites } from "../calls/earlier-writes.ts";
 import { nameText } from "../calls/name-text.ts";
 import { type Bounds, BOUNDS } from "../calls/options.ts";
+import { heldLeases } from "../held-leases.ts";
 import { isTransient, waitFor } from "../watch/waiting.ts";
 import { OwnerCache } from "./cache.ts";
 import { isUnreachable, NotMineError } from "./errors.ts";
@@ -102,9 +103,12 @@ export class Directory {
     handlers: ServeHandlers<State> = {},
   ): Promise<Serving> {
     checkOptions(options, SERVE_OPTIONS);
-    return afterEarlierWrites(() =>
+    const serving = await afterEarlierWrites(() =>
       Serving.start(this.#remote, { zone: this.#zone ?? "", ...options }, handlers),
     );
+    const held = heldLeases(this.#remote.driver.transport).add(serving);
+    void serving.over.then(() => held.delete(serving));
+    return serving;
   }
 
   /**

@@ -125,6 +125,11 @@ export class Serving {
     return this.#member.status;
   }
 
+  /** Resolves once it has left the directory. @internal */
+  get over(): Promise<unknown> {
+    return this.#over.promise;
+  }
+
   /** The keys that it serves now. */
   keys(): string[] {
     return Array.from(this.#member.holdings.staying.values(), ({ key }) => key).filter((key) =>

@@ -364,3 +364,28 @@ test("fastForward restarts a worker that holds a job, instead of letting its ack
       await expect(db.jobs.result(id, { timeout: 100_000 })).resolves.toBeUndefined();
     },
   ));
+
+test.each([
+  ["restarts a process that serves a directory", false, 2],
+  ["leaves a process alone that has left its directory", true, 1],
+])("fastForward %s", (_, leaves, expected) =>
+  simulate(
+    { ...CALM, faults: ["process-crashes"], seeds: 1 },
+    async ({ fastForward, heal, sleep, spawn }) => {
+      let [starts, isServing] = [0, false];
+      spawn("rooms", async (db) => {
+        starts++;
+        const server = await db.directory("rooms").serve({ url: "http://rooms" });
+        if (leaves) await server.close();
+        isServing = true;
+        await new Promise(() => undefined);
+      });
+      while (!isServing) await sleep(1);
+      starts = 1;
+      await fastForward(600_000);
+      await heal();
+      await sleep(1000);
+      expect(starts).toBe(expected);
+    },
+  ),
+);
