@@ -243,7 +243,7 @@ test("discarded work has its ending, also at a class that has lost the generator
     expect(outcomes).toEqual(["discarded"]);
   }));
 
-test.each([300, 60_000])("work that moves to a server with its generator begins there: idle %i", (idle) =>
+test("work that moves to a server with its generator begins there", () =>
   play(async ({ call, serve, until }) => {
     class Other {
       log: string[] = [];
@@ -251,20 +251,19 @@ test.each([300, 60_000])("work that moves to a server with its generator begins 
     const first = await serve();
     await call.start("a", 60_000);
     await sleep(20_000);
-    const other = await (await serve({ idle }, served(Other, { shards: 1 }) as never)).ready();
+    const other = await (await serve({}, served(Other, { shards: 1 }) as never)).ready();
     first.kill();
     await until("it is loaded", () => other.objects().length > 0);
     const add = vi.spyOn(Holdings.prototype, "add");
     onTestFinished(() => add.mockRestore());
-    const able = await (await serve({ idle })).ready();
+    const able = await (await serve()).ready();
     await until("it has left", () => other.objects().length === 0);
-    await sleep(idle / 1.5);
+    await sleep(40_000);
     expect(able.objects()).toEqual(["job"]);
     // With any other state, a server of 1.2.0 would send the object back.
     const state = new TextDecoder().decode(add.mock.lastCall![1].state!);
-    expect(state).toMatch(idle > 300 ? /moved"?$/ : /moved for work/);
-  }),
-);
+    expect(state).toMatch(/moved"?$/);
+  }));
 
 test("the next owner runs an ending that a server of 1.2.0 has missed", () =>
   play(async ({ call, serve, logAfter }) => {

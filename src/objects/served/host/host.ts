@@ -40,7 +40,6 @@ import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
 import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
-import { MAX_WAKE_MS } from "../schedule/schedule.ts";
 import { ALARM } from "../timers/table.ts";
 import { DEFAULT_LIMITS, LIMITS, type Limits } from "../capacity/limits.ts";
 import { ServerScheduler } from "../capacity/scheduler.ts";
@@ -69,11 +68,7 @@ const COMPACT_AFTER_MS = 1_000;
 
 /** A state that the directory hands over: it tells the next owner that it was chosen on purpose. */
 const MOVED = "moved";
-/**
- * These have the next owner load the object at once, since its background work waits for that owner. By its wake, the
- * object may have become idle, and would go back to the server that could not run the work.
- */
-const MOVED_FOR_WORK = "moved for work";
+/** This one has the next owner load the object at once, since its background work waits for that owner. */
 const DRAINED_WITH_WORK = "drained with work";
 
 const PERMITTED_KINDS: ReadonlySet<string> = new Set(["call", "pull"]);
@@ -288,8 +283,8 @@ export class ServerHost implements HostServices {
 
   #acquire(name: string, state: unknown): void {
     const { driver } = this.caller;
-    if (state === MOVED || state === MOVED_FOR_WORK) this.deploys.placement.onMovedHere(name);
-    if (state === MOVED_FOR_WORK || state === DRAINED_WITH_WORK)
+    if (state === MOVED) this.deploys.placement.onMovedHere(name);
+    if (state === DRAINED_WITH_WORK)
       driver.defer(() =>
         this.take(name, { kind: "due", slot: null, ...event(uniqueId(driver), this.time()) }),
       );
@@ -301,9 +296,8 @@ export class ServerHost implements HostServices {
     const live = this.#objects.get(name);
     const work = live?.loaded?.schedule?.work.all.size ?? 0;
     let state: string | undefined;
-    // A server up to 1.2.0 sends an object back unless it gets MOVED, so the other state is only for a short `idle`.
-    const mayMissWake = work > (live?.runningWork.length ?? 0) && this.#terms.idle < MAX_WAKE_MS;
-    if (reason === "moved") state = mayMissWake ? MOVED_FOR_WORK : MOVED;
+    // A server up to 1.2.0 sends a moved object back unless it gets this very state.
+    if (reason === "moved") state = MOVED;
     else if (reason === "drained" && this.isFinishing && work > 0) state = DRAINED_WITH_WORK;
     const forget = (): string | undefined => {
       if (live !== undefined) this.#drop(live);

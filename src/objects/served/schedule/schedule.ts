@@ -14,7 +14,7 @@ import { hasRecords, Records, recordsIn } from "../base/records.ts";
 
 /** How soon another server takes up the messages and the work of an owner that died. Grows with their age. */
 const MIN_WAKE_MS = 1500;
-export const MAX_WAKE_MS = 30_000;
+const MAX_WAKE_MS = 30_000;
 /** A time stays only if its owner died in the run, and the caller never repeated the call. */
 const MAX_TIMES = 16;
 
