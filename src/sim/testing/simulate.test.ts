@@ -372,20 +372,20 @@ test.each([
   simulate(
     { ...CALM, faults: ["process-crashes"], seeds: 1 },
     async ({ fastForward, heal, sleep, spawn }) => {
-      let [starts, isServing] = [0, false];
+      const seen = { starts: 0, isServing: false };
       spawn("rooms", async (db) => {
-        starts++;
+        seen.starts++;
         const server = await db.directory("rooms").serve({ url: "http://rooms" });
         if (leaves) await server.close();
-        isServing = true;
+        seen.isServing = true;
         await new Promise(() => undefined);
       });
-      while (!isServing) await sleep(1);
-      starts = 1;
+      while (!seen.isServing) await sleep(1);
+      seen.starts = 1;
       await fastForward(600_000);
       await heal();
       await sleep(1000);
-      expect(starts).toBe(expected);
+      expect(seen.starts).toBe(expected);
     },
   ),
 );
