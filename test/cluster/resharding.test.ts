@@ -50,6 +50,8 @@ test("a cluster-aware client and a watch over HTTP follow default into three sha
   const keys = Array.from({ length: 30 }, (_, i) => `key${i}`);
   const incrementAll = (): Promise<number[]> => Promise.all(keys.map((key) => redis.incr(key)));
   const { body } = await fetch(`${http}/v1/keyspaces/default/watch`);
+  // Piped at once, since fetch cancels an untouched body when its response is garbage-collected.
+  const events = body!.pipeThrough(new TextDecoderStream());
   await incrementAll();
   await alter("default", 3);
   await incrementAll();
@@ -64,8 +66,7 @@ test("a cluster-aware client and a watch over HTTP follow default into three sha
   expect([await plain.dbsize(), (await plain.keys("*")).sort()]).toEqual([30, keys.toSorted()]);
 
   let text = "";
-  for await (const chunk of body!.pipeThrough(new TextDecoderStream()))
-    if ((text += chunk).match(/"value":"3"/g)?.length === keys.length) break;
+  for await (const chunk of events) if ((text += chunk).match(/"value":"3"/g)?.length === keys.length) break;
   for (const key of keys)
     expect(text.match(new RegExp(`(?<="key":"${key}","value":")[123](?=")`, "g"))).toEqual(["1", "2", "3"]);
 });
