@@ -162,7 +162,7 @@ export class ApplicationFaults {
 
   /**
    * Lets the clocks jump. That ends the requests and leases of a starting process, so where any may crash, it starts anew.
-   * One that only waits goes on, unless it throws soon afterwards.
+   * One that only waits goes on, unless its wait fails soon afterwards.
    */
   skip(duration: Millis): void {
     const mayCrash = this.#kinds.includes("process-crashes") && !this.#isHealed;

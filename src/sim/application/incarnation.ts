@@ -40,7 +40,7 @@ export class Incarnation implements Runtime {
   /** What the operating system does for a dead process, such as closing its sockets. */
   readonly onKill = new Set<() => void>();
   /** Whether an uncaught error has restarted the process instead of failing the test. */
-  restartsOnError = (): boolean => false;
+  restartsOnError = (_error: unknown): boolean => false;
   readonly #application: Application;
   readonly #subject: string;
   #client: Pick<Database<Record<never, never>>, "status"> | null = null;
@@ -99,7 +99,7 @@ export class Incarnation implements Runtime {
   }
 
   onUncaught(error: unknown): void {
-    if (!this.clock.killed && !this.restartsOnError())
+    if (!this.clock.killed && !this.restartsOnError(error))
       this.#application.fail(`${this.#subject} threw`, error);
   }
 }

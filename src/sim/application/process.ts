@@ -1,5 +1,6 @@
 /** A process of an application, which runs its function anew after each crash. */
 import type { ClientOptions, Database, Keyspaces } from "../../client/connect.ts";
+import { KvorumError } from "../../core/errors.ts";
 import type { Application } from "./application.ts";
 import { Incarnation } from "./incarnation.ts";
 
@@ -22,7 +23,7 @@ export interface Faultable {
   /** Whether its function has returned since the last start. */
   readonly hasReturned: boolean;
   readonly incarnation: Pick<Incarnation, "isIdle">;
-  /** Until this elapsed time, an uncaught error restarts it once, and fails no test. */
+  /** Until this elapsed time, an uncaught `KvorumError` restarts it once, and fails no test. */
   restartsUntil: number;
   kill(): void;
   pause(): void;
@@ -33,6 +34,10 @@ export interface Faultable {
 /** The time that a closed client takes to release its leases. */
 const EXIT_GRACE_MS = 1_000;
 const RESTART_MS = 300;
+
+/** Any other error is the program's own, which a test has to report. */
+const stemsFromKvorum = (error: unknown): boolean =>
+  error instanceof KvorumError || (error instanceof Error && stemsFromKvorum(error.cause));
 
 export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
   readonly name: string;
@@ -110,8 +115,8 @@ export class ApplicationProcess<K extends Keyspaces, T> implements Faultable {
       incarnation.kill();
       if (!this.#isFaulty) this.restore();
     };
-    incarnation.restartsOnError = () => {
-      const restarts = this.#application.elapsed < this.restartsUntil;
+    incarnation.restartsOnError = (error) => {
+      const restarts = this.#application.elapsed < this.restartsUntil && stemsFromKvorum(error);
       if (restarts) restart();
       return restarts;
     };

@@ -3,7 +3,16 @@ import { randomUUID } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { expectOutput } from "../../../test/output.ts";
-import { channel, context, counter, lock, queue, register, replicated } from "../../entries/client.ts";
+import {
+  channel,
+  context,
+  counter,
+  KvorumError,
+  lock,
+  queue,
+  register,
+  replicated,
+} from "../../entries/client.ts";
 import { gateway } from "../../entries/gateway.ts";
 import { type Run, simulate, type Simulation, SimulationError } from "../../entries/testing.ts";
 
@@ -322,19 +331,25 @@ test("fastForward wakes a process whose function only waits", () =>
     expect(wakes).toBe(1);
   }));
 
-test("fastForward restarts a waiting process that throws after the jump", () =>
+const throwAfterJump = (error: Error): Promise<void> =>
   simulate({ ...CALM, faults: ["process-crashes"], seeds: 1 }, async ({ fastForward, spawn }) => {
     let hasFailed = false;
     const importer = spawn("importer", async () => {
       if (hasFailed) return;
       await new Promise((resolve) => setTimeout(resolve, 500_000));
       hasFailed = true;
-      throw new Error("the start took too long");
+      throw error;
     });
     await fastForward(600_000);
     await importer.ready();
     expect(hasFailed).toBe(true);
-  }));
+  });
+
+test("fastForward restarts a process whose wait fails, but reports the program's own error", async () => {
+  const cause = new KvorumError("timeout", "The job has no result yet.");
+  await throwAfterJump(new Error("cannot import", { cause }));
+  expect((await failureOf(throwAfterJump(new TypeError("a bug")))).message).toContain("a bug");
+});
 
 test("fastForward restarts a process that holds a lock, so that it takes the lock again", () =>
   simulate(
