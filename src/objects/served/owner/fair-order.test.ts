@@ -40,8 +40,7 @@ test.each([
   ["the program's calls pass only the pages' calls that came later", "ABCwwwwwDEF", "ABCwwDwwEwF"],
   ["the program's calls pass a flooding page", "AAAAAw", "AAwAAA"],
   ["pages wait for two calls of a flood each", "wwwwwwwABC", "wwAwwBwwCw"],
-  ["pages wait for one call that has far more time than they", "bbbbbbABC", "bbAbBbCbb"],
-  ["an ordinary timeout costs the program no turn", "mmmmmmmABC", "mmAmmBmmCm"],
+  ["a long timeout costs the program no turn while no call expires", "bbbbbbbABC", "bbAbbBbbCb"],
   ["a call that expires uses no turn", "wwwwwwABCDE--!!!", "wwDwwEww"],
   ["a flooding client delays itself", "wwwwwx", "wwxwww"],
   ["a flooding page delays itself", "AAAAAB", "AABAAA"],
@@ -57,24 +56,14 @@ test("few calls pass pages that have waited for a third of their timeout", () =>
 });
 
 test.each([
-  ["bulk work waits for pages that are short of time, also after a call has expired", "b", "ABb"],
-  ["other work passes them once a call has expired", "m", "mAB"],
-])("%s", (_, work, expected) => {
+  ["bulk work waits for pages that are short of time", "b", "ABb"],
+  ["other work passes such pages", "m", "mAB"],
+  ["bulk work does not hold up other work behind it", "bm", "bABm"],
+])("once a call has expired, %s", (_, work, expected) => {
   const order = new FairOrder();
   order.giveTurn([{ ...callOf("x"), deadline: 10 }], 85);
-  const queue: Task[] = [callOf("A", 1), callOf("B", 2), callOf(work)];
+  const queue: Task[] = [callOf("A", 1), callOf("B", 2), ...Array.from(work, (id) => callOf(id))];
   order.giveTurn(queue, 85);
-  expect(textOf(queue)).toBe(expected);
-});
-
-test.each([
-  ["b", "Abb"],
-  ["m", "bAm"],
-])("bulk work gives up its second turn only if no ordinary call waits behind it: %s", (last, expected) => {
-  const order = new FairOrder();
-  order.onStart(callOf("b"), 0);
-  const queue: Task[] = [callOf("A", 2), callOf("b"), { ...callOf(last, 1), origin: "b" }];
-  order.giveTurn(queue, 3);
   expect(textOf(queue)).toBe(expected);
 });
 
@@ -131,14 +120,15 @@ test.each([
   [150_000, 1000, "bBb"],
   [1000, 150_000, "bBb"],
 ])(
-  "with calls of %i ms from pages and %i ms of its own, bulk work keeps its second turn only if it needs it",
+  "with calls of %i ms from pages and %i ms of its own, bulk work passes a late page only if it has to",
   (pageMs, workMs, expected) => {
     const [order, now] = [new FairOrder(), pageMs + workMs];
+    order.giveTurn([{ ...callOf("x"), deadline: 0 }], 0);
     order.onStart(callOf("b"), 0);
     order.onStart(callOf("A"), workMs);
     order.onStart(callOf("b"), now);
-    const page = { ...callOf("B", now), deadline: now + 200_000 };
-    const bulk = { ...callOf("b", now - 1), deadline: now + 900_000 };
+    const page = { ...callOf("B", now - 1000), deadline: now + 1000 };
+    const bulk = { ...callOf("b", now - 1001), deadline: now + 900_000 };
     const queue: Task[] = [page, ...Array.from({ length: 5 }, () => ({ ...bulk }))];
     order.giveTurn(queue, now);
     expect(textOf(queue).slice(0, 3)).toBe(expected);

@@ -93,13 +93,12 @@ export class FairOrder {
   /** The program's call that passes this one, if any. */
   #workBefore(call: CallTask, queue: readonly Task[], now: Millis): CallTask | undefined {
     if (groupOf(call) === "program") return undefined;
+    const wouldStarve = this.#hasExpired && !this.#canWait(call, queue, now);
+    this.#share = wouldStarve || !hasWaited(YIELDING_SHARE, call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
+    if (this.#ahead >= this.#share) return undefined;
     const work = queue.find(
       (task): task is CallTask => isOf("program")(task) && task.receivedAt < call.receivedAt,
     );
-    const canWait = work !== undefined && this.#canWait(call, queue, now);
-    const wouldStarve = this.#hasExpired && !canWait;
-    this.#share = wouldStarve || !hasWaited(YIELDING_SHARE, call, now) ? WORK_PER_PAGE : WORK_PER_LATE_PAGE;
-    if (this.#ahead >= this.#share || (canWait && this.#ahead > 0)) return undefined;
     if (work === undefined || wouldStarve) return work;
     const pages = queue.filter(isOf("pages"));
     return hasWaited(STOPPING_SHARE, pages.at(-1)!, now + pages.length * this.#pace.pages) ? undefined : work;
@@ -110,7 +109,9 @@ export class FairOrder {
     const calls = queue.filter(isOf("program"));
     const ordinary = BULK_FACTOR * Math.max(timeoutOf(page), DEFAULT_CALL_TIMEOUT_MS);
     const end = now + calls.length * (this.#pace.program + this.#pace.pages);
-    return calls.every((call) => timeoutOf(call) > ordinary && !hasWaited(STOPPING_SHARE, call, end));
+    const hasTime = (call: CallTask): boolean =>
+      timeoutOf(call) > ordinary && !hasWaited(STOPPING_SHARE, call, end);
+    return calls.length > 0 && calls.every(hasTime);
   }
 
   #roundOf(queue: readonly Task[], task: CallTask): number {
