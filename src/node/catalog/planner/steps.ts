@@ -101,11 +101,15 @@ export const arrivalsOf = ({ replicas, settled, newReaders = [] }: CatalogGroup)
   ...newReaders,
 ];
 
+/** A barred replica stays outside the view for as long as its node is slow, so no move may wait for it. */
+const canMove = ({ view }: CatalogGroup, { isUp }: Pace, node: NodeId): boolean =>
+  isUp(node) && view?.barred?.includes(node) !== true;
+
 /** Except under views, new voters join together, so none of them can while one is down. */
-function activeArrivalsOf(group: CatalogGroup, { isUp }: Pace): readonly NodeId[] {
+function activeArrivalsOf(group: CatalogGroup, pace: Pace): readonly NodeId[] {
   const { replicas, settled, view, newReaders = [] } = group;
-  const isHeldUp = view === undefined && replicas.some((node) => !settled.includes(node) && !isUp(node));
-  return (isHeldUp ? newReaders : arrivalsOf(group)).filter(isUp);
+  const isHeldUp = view === undefined && replicas.some((node) => !settled.includes(node) && !pace.isUp(node));
+  return (isHeldUp ? newReaders : arrivalsOf(group)).filter((node) => canMove(group, pace, node));
 }
 
 /** The node that most likely sends the copy: the preferred leader, or else another that has one. */
@@ -129,8 +133,7 @@ function isSafe(change: Change, group: CatalogGroup, keyspace: CatalogKeyspace, 
   if (from !== null && (!isUp(from.id) || (!settled.includes(from.id) && reason !== "balance")))
     return canServe;
   const isMoving = [...replicas, ...settled].some(
-    (node) =>
-      isUp(node) && !group.view?.barred?.includes(node) && replicas.includes(node) !== settled.includes(node),
+    (node) => canMove(group, pace, node) && replicas.includes(node) !== settled.includes(node),
   );
   if (isMoving) return false;
   if (from === null) return true;

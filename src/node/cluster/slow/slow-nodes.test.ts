@@ -228,6 +228,19 @@ test("replicas move while a node gives way", () => {
   expect(story.pauseWithin(2000)).toBeLessThan(40);
 });
 
+test("the replicas that views leave out for being slow use up no node's turns to move", () => {
+  const story = new Writing();
+  story.createKeyspace({ name: "wide", replication: "chain", shards: 8, replicas: 3 });
+  story.createKeyspace({ name: "users", replication: "raft", shards: 3, replicas: 1 });
+  story.host("n3").disk.setDelay(40);
+  story.pass(6000);
+  expect(story.verdicts).toBe(1);
+  story.admin("n2", { type: "keyspace-alter", name: "users", limits: {}, replicas: 3 });
+  story.pass(10_000);
+  const { keyspaces } = story.statusOf("n2").placement!;
+  expect(keyspaces.find(({ keyspace }) => keyspace === "users")).toMatchObject({ copies: 3 });
+});
+
 test("a keyspace migrates while a node gives way", () => {
   const story = new Writing();
   story.host("n3").disk.setDelay(40);
