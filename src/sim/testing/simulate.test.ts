@@ -376,6 +376,7 @@ test("fastForward restarts a worker that holds a job, instead of letting its ack
       });
       await fastForward(600_000);
       await heal();
+      // In virtual time. The job has to be delivered again, and then takes thirty seconds.
       await expect(db.jobs.result(id, { timeout: 100_000 })).resolves.toBeUndefined();
     },
   ));
