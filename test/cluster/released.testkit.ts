@@ -29,6 +29,7 @@ export const RELEASES = {
   "1.0.0": "48415f3",
   "1.1.0": "e485120",
   "1.2.0": "416b724",
+  "1.3.0": "628073a",
 } as const;
 
 export const LAST_RELEASE = Object.values(RELEASES).at(-1)!;
