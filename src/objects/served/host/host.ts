@@ -71,6 +71,9 @@ const MOVED = "moved";
 /** This one has the next owner load the object at once, since its background work waits for that owner. */
 const DRAINED_WITH_WORK = "drained with work";
 
+/** By client, the servers whose drain waits for work. Each keyspace has its own server, with its own `Caller`. */
+const finishingHosts = new WeakMap<Caller["driver"], Set<ServerHost>>();
+
 const PERMITTED_KINDS: ReadonlySet<string> = new Set(["call", "pull"]);
 /** A stamp becomes the object's horizon in the end, so one from the future would refuse the calls of others. */
 const MAX_STAMP_LEAD_MS = 2_000;
@@ -155,6 +158,8 @@ export class ServerHost implements HostServices {
   readonly #arriving = new PendingMap<string, Task[]>();
   /** The sockets, viewers, streams and long work of each object that has any. */
   readonly #pins = new Map<string, number>();
+  /** The objects whose work a drain waits for. */
+  #kept: ReadonlySet<string> = new Set();
   readonly #forgetClient: () => void;
   /** Told when the network opens, or why it does not. */
   #opening: ((error?: KvorumError) => void) | null = null;
@@ -368,18 +373,56 @@ export class ServerHost implements HostServices {
   /** Keeps each object out of a drain until its background work and its streams have ended, or the time is over. */
   async finishWork(timeout: Millis): Promise<void> {
     const { driver } = this.caller;
-    // The directory stops renewing the lease of a draining server that releases nothing.
-    const deadline = driver.clock.now() + Math.min(timeout, WATCHED_LEASE_MS);
+    const hasTime = this.#timeLimit(timeout);
+    const finishing = finishingHosts.get(driver) ?? new Set();
+    finishingHosts.set(driver, finishing.add(this));
     this.isFinishing = true;
-    let kept = new Set(this.#objects.keys());
-    while (!this.#isShutDown && driver.clock.now() < deadline) {
-      const working = [...kept].filter((name) => this.#objects.get(name)?.hasWorkToFinish);
-      kept = new Set([...working, ...this.streams.objectsRead]);
-      if (kept.size === 0) break;
-      this.serving.keep(kept);
+    this.#kept = new Set(this.#objects.keys());
+    while (hasTime()) {
+      const working = [...this.#kept].filter((name) => this.#objects.get(name)?.hasWorkToFinish);
+      this.#kept = new Set([...working, ...this.streams.objectsRead]);
+      if (this.#kept.size === 0) break;
+      this.serving.keep(this.#kept);
       await driver.sleep(DRAIN_CHECK_MS);
     }
-    this.serving.keep(new Set());
+    finishing.delete(this);
+    this.serving.keep((this.#kept = new Set()));
+  }
+
+  /**
+   * Resolves once another server is up, or the client's drains have no work left, or the time is over. Until then
+   * that work may call any object of this keyspace, and no other server could answer.
+   */
+  async untilDispensable(timeout: Millis): Promise<void> {
+    const { driver } = this.caller;
+    const hasTime = this.#timeLimit(timeout);
+    let isSurveyed = false;
+    void this.#liveness.checkForChange().then(() => (isSurveyed = true));
+    const hasSuccessor = (): boolean => isSurveyed && this.#liveness.isAnotherUp;
+    // The drains of the client's other keyspaces may begin later in this turn.
+    await Promise.resolve();
+    while (hasTime() && finishingHosts.get(driver)!.size > 0 && !hasSuccessor())
+      await driver.sleep(DRAIN_CHECK_MS);
+  }
+
+  /** Returns whether a drain that begins now may still wait. */
+  #timeLimit(timeout: Millis): () => boolean {
+    const { clock } = this.caller.driver;
+    // The directory stops renewing the lease of a draining server that releases nothing.
+    const deadline = clock.now() + Math.min(timeout, WATCHED_LEASE_MS);
+    return () => !this.#isShutDown && clock.now() < deadline;
+  }
+
+  /**
+   * An object that stays only for the work of others leaves a call to its next owner if that would prolong the drain
+   * by a stream, or could pile up work that cannot begin. It takes the calls of methods, which the work may await.
+   */
+  #isForNextOwner(name: string, { kind = "call", method, origin, caller }: Request): boolean {
+    const isOfMethod = kind === "call" && origin !== "" && caller === undefined;
+    if (this.#kept.has(name) || isOfMethod || (kind !== "call" && kind !== "message")) return false;
+    return (
+      this.definition.isStream(method) || Boolean(this.#objects.get(name)?.loaded?.schedule?.work.all.size)
+    );
   }
 
   abandonCalls(): void {
@@ -460,6 +503,8 @@ export class ServerHost implements HostServices {
   take(name: string, task: Task): void {
     this.#queuedBytes += task.bytes;
     if (this.#opening !== null) return this.settle(task, AGAIN);
+    if (this.isFinishing && task.kind === "call" && this.#isForNextOwner(name, task.request))
+      return this.settle(task, AGAIN);
     // A repeated call costs nothing, and must not be told that it has failed.
     if (
       this.#queuedBytes > MAX_QUEUED_BYTES &&
