@@ -53,6 +53,11 @@ export interface ClassOptions<T> {
    * generator `_answer`, however that has ended. It gets the work's arguments, and `servedContext().ended`.
    */
   readonly endings?: Readonly<Record<string, string>>;
+  /**
+   * For a served class: generators whose runs in the background do not depend on each other, such as the payments of
+   * different orders. By default, a run begins only after the cancelled runs and the due endings of its generator.
+   */
+  readonly independent?: readonly ((keyof T & string) | (string & {}))[];
   /** The classes whose instances may be in the state, in arguments and in results. Their keys are stored. */
   readonly classes?: Readonly<Record<string, ValueClass>>;
   /**
@@ -113,6 +118,7 @@ export const CLASS_OPTIONS: OptionNames<ClassOptions<object>> = {
   readOnly: "reads queries",
   batchWrites: "batch groupCommit shareCommits",
   endings: "",
+  independent: "",
   classes: "types",
   getters: "",
   computed: "",
@@ -165,6 +171,7 @@ export class Definition<T extends object = object> {
   readonly methods: readonly string[];
   /** The names of the endings, by those of their generators. */
   readonly endings: ReadonlyMap<string, string>;
+  readonly independent: readonly string[];
   readonly classes: ValueClasses;
   readonly declaresGetters: boolean;
   readonly transient: readonly string[];
@@ -221,6 +228,8 @@ export class Definition<T extends object = object> {
     this.#readOnly = namesIn("readOnly", options.readOnly ?? [], all);
     this.transient = namesIn("transient", options.transient ?? []);
     this.endings = this.#checkedEndings(options.endings ?? {});
+    const generators = [...this.#functions.keys()].filter((name) => this.isStream(name));
+    this.independent = namesIn("independent", options.independent ?? [], generators);
     this.classes = valueClassesOf(options.classes);
     this.declaresGetters = options.getters === "declared";
     if (!this.declaresGetters && options.getters !== undefined)

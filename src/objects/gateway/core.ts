@@ -124,7 +124,8 @@ export class GatewayCore {
     for (const [name, exposed] of this.#exposed) {
       if (exposed.definition.isReplicated)
         this.#laterObjects.set(exposed, new LaterObjects(exposed, this.clusterClock.now, reportHealth));
-      const report = (error: unknown): void => this.report(`Presence in ${name}`, error);
+      const report = (error: unknown, call?: string): void =>
+        this.report(`Presence in ${name}${call ? ` (${call})` : ""}`, error);
       this.#presences.set(
         exposed,
         openPresence(exposed.access, exposed.presence, report, time, exposed.allowMethod),

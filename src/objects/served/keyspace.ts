@@ -166,8 +166,12 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
     const declared = this.#classFor("Serving");
     // A server that cannot run methods must not become the owner of objects.
     containRejections();
-    const terms = termsOf(options, this.#names.keyspace);
-    const definition = declared.servedWith(terms.dependencies ?? [], (error) => host.report(error));
+    const terms = termsOf(options);
+    const definition: Definition = declared.servedWith(terms.dependencies ?? [], (error) => {
+      const run = currentRun();
+      if (run?.definition === definition) host.report(error, run.name, currentScope()!.method);
+      else host.report(error);
+    });
     if (definition.batchesWrites || definition.computed !== null)
       contexts.earlierWrites = () => currentRun()?.earlierWrites();
     const host: ServerHost = new ServerHost(callerOfServer(this.#caller), this.#names, definition, terms);

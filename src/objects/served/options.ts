@@ -12,6 +12,15 @@ import type { AnyDependencies } from "../classes/types.ts";
 /** The methods that only the server calls. */
 export const HOOKS = ["onAlarm", "onConnect", "onMessage", "onClose"] as const;
 
+/** Where an error of a server has occurred. */
+export interface ErrorSource {
+  readonly keyspace: string;
+  /** Absent for an error of the whole server, such as a lost lease. */
+  readonly object?: string;
+  /** Absent if no method was running, as in a load. */
+  readonly method?: string;
+}
+
 export interface ObjectServerOptions<Dependencies extends unknown[] = never> {
   /** The arguments of the constructor, such as a pool. A field that holds one of these objects is not stored. */
   readonly dependencies?: Readonly<Dependencies>;
@@ -40,9 +49,10 @@ export interface ObjectServerOptions<Dependencies extends unknown[] = never> {
   readonly streamTimeout?: Millis;
   /**
    * Gets the errors that have no caller: of alarms, sockets, loading and leases. Default: `console.error`.
-   * A load that keeps failing is reported once a minute.
+   * A load that keeps failing is reported once a minute. The second argument is an `ErrorSource`.
    */
-  readonly onError?: (error: unknown) => void;
+  // oxlint-disable-next-line typescript/no-explicit-any -- Programs pass functions whose second parameter has another type.
+  readonly onError?: (error: unknown, source?: any) => void;
   readonly onStatus?: (status: ServingStatus) => void;
   /**
    * Wraps each run of a method in a span. It calls `run` at once, which resolves after the commit and never
@@ -96,12 +106,21 @@ export type ServerTerms = ObjectServerOptions<AnyDependencies> &
     >
   >;
 
+function logServerError(error: unknown, { keyspace, object, method }: ErrorSource): void {
+  const place = object === undefined ? [] : [`${method ? `${method}() of ` : ""}${JSON.stringify(object)}:`];
+  console.error("kvorum: objects of %s:", keyspace, ...place, error);
+}
+
+/** A listener of one parameter gets only the error, since it may take further arguments for its own, as loggers do. */
+export const tell = (terms: ServerTerms, error: unknown, source: ErrorSource): void =>
+  terms.onError.length === 1 ? terms.onError(error) : terms.onError(error, source);
+
 /** Checks what the directory does not, and fills in the defaults. */
-export function termsOf(options: ObjectServerOptions<AnyDependencies>, keyspace: string): ServerTerms {
+export function termsOf(options: ObjectServerOptions<AnyDependencies>): ServerTerms {
   checkOptions(options, SERVER_OPTIONS);
   const { name = "server", ttl = DEFAULT_TTL_MS, idle = DEFAULT_IDLE_MS } = options;
   const { methodTimeout = DEFAULT_METHOD_TIMEOUT_MS, onStatus = () => undefined } = options;
-  const { onError = (error: unknown) => console.error("kvorum: objects of %s:", keyspace, error) } = options;
+  const { onError = logServerError } = options;
   if (typeof name !== "string" || !/^[\w.:@-]{1,64}$/.test(name))
     throw new KvorumError("bad-request", "A server's name has 1 to 64 letters, digits and any of . : @ _ -");
   if (typeof onError !== "function" || typeof onStatus !== "function")

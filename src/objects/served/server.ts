@@ -119,7 +119,7 @@ export class ObjectServer {
         .then(() => upgrader.handleUpgrade(request, socket, head, (open) => this.accept(name, open, request)))
         .catch((error: unknown) => {
           if (error instanceof NotMineError) return refuse("421 Misdirected Request");
-          if (!(error instanceof KvorumError)) this.#host.report(error);
+          if (!(error instanceof KvorumError)) this.#host.report(error, name);
           return refuse("503 Service Unavailable");
         });
     };

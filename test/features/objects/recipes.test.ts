@@ -31,6 +31,7 @@ test("no recipe is added without a test of two callers, a drain and a kill", () 
     "docs/guides/messages.md Account",
     "docs/guides/payments.md Show", // payments-guide.test.ts
     "docs/guides/streams.md Assistant", // served-guide.test.ts
+    "docs/guides/streams.md Order", // undoing-guide.test.ts
     "docs/guides/tables.md Channel", // tables-guide.test.ts
     "docs/guides/tables.md copyAgain", // tables-guide.test.ts
     "docs/guides/tenants.md publish", // tenants-guide.test.ts

@@ -43,9 +43,10 @@ async function open<const K extends Keyspaces>(keyspaces: K) {
   return db;
 }
 
-test("every TypeScript block of the guide is in this file", () => {
+test("every TypeScript block of the guide is in this file, or in the test of the order", () => {
   const plain = (code: string): string => code.replace(/\s+/g, " ");
-  const here = plain(readFileSync(new URL(import.meta.url), "utf8"));
+  const files = [import.meta.url, "./undoing-guide.test.ts"].map((file) => new URL(file, import.meta.url));
+  const here = plain(files.map((file) => readFileSync(file, "utf8")).join(""));
   expect(blocks("ts").length).toBeGreaterThan(4);
   expect(blocks("ts").filter((block) => !here.includes(plain(block)))).toEqual([]);
 });

@@ -33,7 +33,7 @@ export interface PresenceOptions<T = Record<string, () => void>, V = { readonly 
 export type OpenPresence = (
   access: ObjectAccess,
   options: PresenceOptions | null,
-  report: (error: unknown) => void,
+  report: (error: unknown, call?: string) => void,
   time: () => number | Promise<number>,
   allow?: string,
 ) => Presence;

@@ -19,12 +19,12 @@ export const openPresence: OpenPresence = (access, options, onError, time, allow
   let lastError = { text: "", at: 0 };
 
   /** What fails here is tried again every few seconds. */
-  function report(error: unknown): void {
+  function report(error: unknown, call?: string): void {
     const [text, at] = [String(error), driver.clock.now()];
     const isKnown = text === lastError.text && at - lastError.at < REPEAT_ERROR_MS;
     if (isKnown || isClosed || driver.closed || isTransient(error)) return;
     lastError = { text, at };
-    onError(error);
+    onError(error, call);
   }
 
   const peers: Peers<RoomItem> = new Peers(driver, access.names.keyspace, {

@@ -37,7 +37,8 @@ interface VisitsHost {
   readonly address: string;
   readonly allow: string | undefined;
   time(): number | Promise<number>;
-  report(error: unknown): void;
+  /** `call` names the method and the object that have thrown. */
+  report(error: unknown, call?: string): void;
 }
 
 const isOver = ({ refused, code }: ErrorRecord): boolean => refused === true && code === VISIT_OVER.code;
@@ -164,7 +165,9 @@ export class Visits {
       // So may an earlier attempt, after a long outage.
       if (attempts++ > 0 && (await this.#join(record)) !== null) return;
       const outcome = await this.#call(record, leave, 2, Math.floor(await this.#host.time()));
-      if (!outcome.ok && !isOver(outcome.error)) this.#host.report(errorOf(outcome.error));
+      if (outcome.ok || isOver(outcome.error)) return;
+      const [, object] = JSON.parse(record) as VisitRecord;
+      this.#host.report(errorOf(outcome.error), `${leave}() of ${JSON.stringify(object)}`);
     });
     await this.#records.remove(record);
   }

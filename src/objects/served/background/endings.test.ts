@@ -137,6 +137,72 @@ test("an ending that throws is retried, also by the next owner, and later work w
     expect(await logAfter(6000)).toBe("a cancelled, a begins, a writes, a returned");
   }));
 
+test("work that an ending holds up is reported once, with that ending", () =>
+  play(async ({ call, serve, errors }) => {
+    await serve();
+    await call.setBroken(true);
+    await call.add("a", 10);
+    await sleep(500);
+    expect(errors).toEqual(["broken"]);
+    await Promise.all([call.add("b", 10), call.add("c", 10)]);
+    await sleep(10_000);
+    expect(errors.filter((message) => message !== "broken")).toEqual([
+      expect.stringMatching(/_work\(\) of "job" in "jobs" waits for the ending _onEnded\(\) .*: broken/),
+    ]);
+  }));
+
+test("independent runs wait for no ending that fails, and for no cancelled run", () =>
+  play(
+    async ({ call, serve, logAfter, errors }) => {
+      await serve();
+      await call.setBroken(true);
+      await call.add("a", 20_000);
+      await sleep(200);
+      await call.start("b", 10);
+      expect(await logAfter(200)).toBe("a begins, b begins, b writes");
+      await call.setBroken(false);
+      expect(await logAfter(2000)).toBe("a begins, b begins, b writes, a cancelled, b returned");
+      expect(new Set(errors)).toEqual(new Set(["broken"]));
+    },
+    { jobs: served(Job, { ...options, independent: ["_work"] }) },
+  ));
+
+test("only generators can be independent", () =>
+  expect(() => served(Job, { independent: ["read"] })).toThrow(/^independent lists "read"/));
+
+class Busy extends Job {
+  async block(duration: number): Promise<void> {
+    await sleep(duration);
+  }
+  _onEndedSlowly(label: string): Promise<void> {
+    return sleep(400).then(() => void this.log.push(`${label} ended`));
+  }
+}
+
+test("a synchronous ending runs before the calls that were waiting when its work ended", () =>
+  play(
+    async ({ call, serve }) => {
+      await serve();
+      await call.add("a", 100);
+      const busy = call as unknown as { block(duration: number): Promise<void> };
+      const [, , log] = await Promise.all([busy.block(300), busy.block(10), call.read()]);
+      expect(log).toBe("a begins, a writes, a returned");
+    },
+    { jobs: served(Busy, options) },
+  ));
+
+test("endings that return a promise take turns with calls", () =>
+  play(
+    async ({ call, serve }) => {
+      await serve();
+      await Promise.all(Array.from({ length: 50 }, (_, at) => call.add(`${at}`, 60_000)));
+      const start = Date.now();
+      await Promise.all([call.stop(), call.read()]);
+      expect(Date.now() - start).toBeLessThan(2000);
+    },
+    { jobs: served(Busy, { shards: 1, endings: { _work: "_onEndedSlowly" } }) },
+  ));
+
 test("an erasure removes endings too", () =>
   play(async ({ db, call, serve, logAfter }) => {
     const first = await serve();
@@ -222,7 +288,9 @@ test("an ending that waits is listed as one, and outlasts a discard of all waiti
     await discardAll(call);
     await call.setBroken(false);
     expect(await logAfter(5000)).toBe("a begins, a writes, a returned");
-    expect(note.mock.lastCall![0].what).toBe("The ending _onEnded()");
+    expect(note.mock.lastCall![0].what).toBe(
+      "The ending _onEnded() (which holds up further runs of _work())",
+    );
   }));
 
 test("discarded work has its ending, also at a class that has lost the generator", () =>

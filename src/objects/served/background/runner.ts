@@ -14,12 +14,16 @@ import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WorkAttempt, CAUSE_PREFIX, causeOf, type AttemptEnd } from "./attempt.ts";
 import { endWork, type Outcome } from "../schedule/endings.ts";
+import type { Note } from "../schedule/waiting-list.ts";
+import type { Timer } from "../timers/table.ts";
 import type { Work } from "../schedule/work-table.ts";
 
 /** From one try at this owner to the next, from the third on. */
 const PAUSES: Backoff = { base: 500, cap: 60_000 };
 /** Not at its first `yield`, which work that then ends its server would reach in each attempt. */
 const HARMLESS_AFTER_MS = 5_000;
+const HOLD_HINT =
+  "See `kvorum object waiting`. If the runs do not depend on each other, list the generator in the option independent.";
 const UNCHANGED: Committed = { patch: null, undo: () => undefined };
 
 /** Work that this owner has taken up. It outlasts a reload of the object. */
@@ -33,9 +37,7 @@ interface Entry {
   triedAt: Millis;
 }
 
-/** The generators that have ended, and whose ending has yet to run. */
-const methodsThatEnd = ({ schedule }: LoadedState): Set<string> =>
-  new Set(schedule?.timers.pendingEndings.map(({ ending }) => ending!.ended.method));
+const generatorOf = ({ ending }: Timer): string => ending!.ended.method;
 
 export class BackgroundRunner {
   /** Whether work waits for the ending of earlier work, so that each commit has to reconcile. */
@@ -44,6 +46,8 @@ export class BackgroundRunner {
   readonly #entries = new Map<string, Entry>();
   /** The attempts whose triggers have failed a commit. Their work is removed once the object is loaded again. */
   readonly #failed = new Set<string>();
+  /** The generators whose work is held up, once that has been reported. */
+  readonly #reported = new Set<string>();
   #unpin: (() => void) | null = null;
   #overlap: Overlap | null = null;
 
@@ -66,19 +70,46 @@ export class BackgroundRunner {
     const { host, name } = this.#object;
     const stored = schedule?.work.all ?? new Map<string, Work>();
     if (schedule !== null) schedule.work.hasChanged = false;
-    const stopping = methodsThatEnd(loaded);
+    const endings = this.#holdingEndings(loaded);
+    const stopping = new Set(endings.map(generatorOf));
     this.awaitsEnding = stopping.size > 0;
     for (const [id, { timer, attempt, method }] of this.#entries) {
       if (stored.has(id)) continue;
       timer?.cancel();
       attempt?.stop();
       if (attempt === null) this.#entries.delete(id);
-      else stopping.add(method);
+      else if (!host.definition.independent.includes(method)) stopping.add(method);
     }
     // The `finally` blocks and endings of earlier work come before the work that replaces it.
     for (const work of stored.values()) if (!stopping.has(work.method)) this.#plan(work);
     if (this.#entries.size > 0) this.#unpin ??= host.pin(name);
     else this.#release();
+    this.#reportHolds(endings, loaded);
+  }
+
+  /** The endings that have yet to run, and before which no run of their generator begins (BG9). */
+  #holdingEndings({ schedule }: LoadedState): Timer[] {
+    const { independent } = this.#object.host.definition;
+    return schedule?.timers.pendingEndings.filter((timer) => !independent.includes(generatorOf(timer))) ?? [];
+  }
+
+  /** Reports each generator once whose work waits for an ending that is listed as waiting itself. */
+  #reportHolds(endings: readonly Timer[], { schedule }: LoadedState): void {
+    const notes = new Map<string, Note>();
+    for (const ending of endings) {
+      const note = schedule!.waiting.get("timer", ending.name);
+      if (note !== undefined) notes.set(generatorOf(ending), note);
+    }
+    for (const method of this.#reported) if (!notes.has(method)) this.#reported.delete(method);
+    for (const [method, note] of notes) {
+      const work = [...schedule!.work.all.values()].find(
+        (each) => each.method === method && !this.#entries.get(each.id)?.attempt,
+      );
+      if (work === undefined || this.#reported.has(method)) continue;
+      this.#reported.add(method);
+      const problem = `waits for the ending ${note.method}() of an earlier run, which cannot commit: ${note.reason}`;
+      this.#report(work, problem, HOLD_HINT);
+    }
   }
 
   onUnloaded(why: string): void {
@@ -98,7 +129,7 @@ export class BackgroundRunner {
     const stored = table.all.get(task.timer.id)!;
     const entry = this.#entryOf(stored);
     // Either may have come about while the task waited.
-    if (host.isFinishing || methodsThatEnd(loaded).has(stored.method)) {
+    if (host.isFinishing || this.#holdingEndings(loaded).map(generatorOf).includes(stored.method)) {
       entry.timer?.cancel();
       entry.timer = null;
       return queue.settle(task, AGAIN);
@@ -199,7 +230,7 @@ export class BackgroundRunner {
     const entry = this.#entries.get(work.id)!;
     entry.attempt = entry.timer = null;
     if (end.kind === "threw") {
-      object.host.report(end.error);
+      object.host.report(end.error, object.name, work.method);
       if (task.measurement !== undefined) task.measurement.error = recordOf(end.error);
       this.#remove(work, loaded, { outcome: "threw", error: recordOf(end.error).message });
     } else if (end.kind === "returned") this.#remove(work, loaded, { outcome: "returned" });
@@ -257,10 +288,10 @@ export class BackgroundRunner {
     });
   }
 
-  #report({ method }: Work, problem: string): void {
+  #report({ method }: Work, problem: string, hint?: string): void {
     const { host, name, keyspace } = this.#object;
     const subject = `The background work ${method}() of ${JSON.stringify(name)} in "${keyspace}"`;
-    host.report(new KvorumError("aborted", `${subject} ${problem}`.trimEnd()));
+    host.report(new KvorumError("aborted", `${subject} ${problem}`.trimEnd(), hint), name, method);
   }
 
   #release(): void {

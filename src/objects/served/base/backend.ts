@@ -13,5 +13,6 @@ export interface Backend {
   readonly server: string;
   /** The cluster's time. */
   time(): number;
-  report(error: unknown): void;
+  /** Tells `onError`. An error of an object names it, and the method if one was running. */
+  report(error: unknown, object?: string, method?: string): void;
 }

@@ -249,7 +249,7 @@ export class CrashGuard {
     if (suspect.at <= host.time() || suspect.code !== code) return null;
     const subject = `${workText(work)} of ${JSON.stringify(name)} in "${host.names.keyspace}"`;
     const pause = new PausedError(subject, suspect);
-    if (isNew) host.report(pause);
+    if (isNew) host.report(pause, name, work.method);
     scopes()
       .witness?.()
       ?.onPause(pause.message, pause.until - host.time());

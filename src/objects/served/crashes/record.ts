@@ -59,7 +59,7 @@ export class CrashRecord {
     } catch (error) {
       // The work runs all the same: an outage or a full keyspace must not stop it for this.
       const isFull = error instanceof KvorumError && error.code === "too-large";
-      if (!isFull && !isTransient(error)) host.report(error);
+      if (!isFull && !isTransient(error)) host.report(error, this.#name);
     }
     this.#forgetWritten(changed);
   }

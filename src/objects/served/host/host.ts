@@ -38,7 +38,7 @@ import { directoryOf } from "../caller/requests.ts";
 import { Liveness, WATCHED_LEASE_MS } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
-import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
+import { checkedName, MAX_QUEUED_BYTES, type ServerTerms, tell } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
 import { ALARM } from "../timers/table.ts";
 import { DEFAULT_LIMITS, LIMITS, type Limits } from "../capacity/limits.ts";
@@ -56,7 +56,7 @@ import { Deploys } from "../owner/deploys.ts";
 import { LiveObject } from "./live-object.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { RecentCalls } from "../owner/recent-calls.ts";
-import { callTask, event, isAwaitedCall, mayBeRefused, type Task } from "../owner/tasks.ts";
+import { callTask, event, isAwaitedCall, mayBeRefused, methodOf, type Task } from "../owner/tasks.ts";
 import { Telemetry } from "../owner/telemetry.ts";
 import { CallAdmission } from "./admission.ts";
 import { WaitingSweep } from "./waiting-sweep.ts";
@@ -130,7 +130,7 @@ export class ServerHost implements HostServices {
   /** How many objects were unloaded, and how many loads refused, for lack of memory. */
   readonly shortage = { evicted: 0, refused: 0 };
   readonly recentCalls = new RecentCalls();
-  readonly awaitingMethods = new Set<string>();
+  readonly awaitingMethods = new Map<string, "promise" | "triggers">();
   readonly methodTimeout: Millis;
   readonly server: string;
   readonly running = new Map<OwnedObject, Millis>();
@@ -550,7 +550,7 @@ export class ServerHost implements HostServices {
       });
     } catch (error) {
       const passes = error instanceof NotMineError || isTransient(error) || this.caller.driver.closed;
-      if (!(error instanceof KvorumError)) this.report(error);
+      if (!(error instanceof KvorumError)) this.report(error, name, first && methodOf(first));
       const answer = passes || !(error instanceof KvorumError) ? AGAIN : refusal(error);
       for (const task of arrived()) this.settle(task, answer);
     }
@@ -581,9 +581,10 @@ export class ServerHost implements HostServices {
   }
 
   /** Later, so that the listener does not run in the middle of a step. */
-  report(error: unknown): void {
-    if (!this.caller.driver.closed)
-      notifyLater(() => contained("onError", logFailure, () => this.#terms.onError(error)));
+  report(error: unknown, object?: string, method?: string): void {
+    if (this.caller.driver.closed) return;
+    const source = { keyspace: this.names.keyspace, ...(object && { object }), ...(method && { method }) };
+    notifyLater(() => contained("onError", logFailure, () => tell(this.#terms, error, source)));
   }
 
   /** For errors that come back with every tick. */

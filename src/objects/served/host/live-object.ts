@@ -42,7 +42,7 @@ import { serveReads } from "./reads.ts";
 import type { Run } from "../owner/run.ts";
 import { TaskRunner } from "./runner.ts";
 import { TaskQueue } from "../owner/task-queue.ts";
-import type { CallTask, Task } from "../owner/tasks.ts";
+import { type CallTask, methodOf, type Task } from "../owner/tasks.ts";
 import { TasksAside, type Wait, WAITS } from "../owner/waits.ts";
 
 /** The indexes wake an object several times a second. One that has failed to load waits this long. */
@@ -195,7 +195,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   onBroken(cause: unknown, culprit = this.runner.running?.task): void {
     const { host, name, runner } = this;
     const problem = `${JSON.stringify(name)} of "${this.keyspace}" is loaded again after an error: ${recordOf(cause).message}`;
-    host.report(new Error(problem, { cause }));
+    host.report(new Error(problem, { cause }), name, culprit && methodOf(culprit));
     if (this.commitQueue.isClosed) return;
     this.commitQueue.close();
     runner.requeue();
@@ -411,7 +411,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     const { waiting } = this.queue;
     const timer = waiting.length > 1 ? this.#scheduleRunner?.takeDueTimer() : null;
     if (timer) this.queue.add(timer);
-    if (this.#isObsolete(this.queue.next(), loaded)) {
+    const ending = this.#scheduleRunner?.urgentEnding();
+    if (this.#isObsolete(ending && this.queue.putFirst(ending) ? ending : this.queue.next(), loaded)) {
       this.queue.settle(waiting.shift()!, null);
       return null;
     }
@@ -662,7 +663,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     const reason = Object.assign(new KvorumError(code, detail, hint), { cause: error });
     // A version that no server has is one problem, however many objects have it.
     const problem = error instanceof OutdatedError ? error.message : detail;
-    if (host.loadReports.admits(problem, host.caller.driver.clock.now())) host.report(reason);
+    if (host.loadReports.admits(problem, host.caller.driver.clock.now())) host.report(reason, name);
     this.#turnAway(refusal(reason));
   }
 

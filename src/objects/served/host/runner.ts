@@ -99,19 +99,24 @@ export class TaskRunner {
       }
       if (hasAwaited) queueMicrotask(() => this.#object.resume());
     };
+    let awaited: "promise" | "triggers" = "promise";
+    const settle = (instance: object): Promise<void> | null => {
+      awaited = "triggers";
+      return run.tableDraft!.triggers.settle(instance);
+    };
     host.telemetry.run(task, run.name, plan.method, () =>
       loaded.state.run(
         plan.method,
         plan.args,
         run,
         (outcome) => this.#object.guard(() => onEnded(outcome), task),
-        tables?.hasTriggers === true ? (instance) => run.tableDraft!.triggers.settle(instance) : undefined,
+        tables?.hasTriggers === true ? settle : undefined,
       ),
     );
     if (this.running !== running) return;
     host.running.set(this.#object, startedAt);
     if (task.kind === "timer") this.#object.grants.onTimerAwaits();
-    host.awaitingMethods.add(methodOf(task));
+    host.awaitingMethods.set(methodOf(task), awaited);
     if (generators?.delayMethods !== true) return this.background?.share(loaded, run);
     // It is not declared `async`, and so was taken to end at once. A generator must not see its unfinished changes.
     this.requeue();
@@ -275,7 +280,8 @@ export class TaskRunner {
       let error = outcome.ok ? null : outcome.error;
       if (!outcome.ok && run.delivery !== null) error = withFrames(outcome.error, outcome.thrown);
       const receipt = scheduleRunner.onEnded(task, run, loaded, error);
-      if (!outcome.ok && task.kind !== "call" && task.kind !== "step") host.report(outcome.thrown);
+      if (!outcome.ok && task.kind !== "call" && task.kind !== "step")
+        host.report(outcome.thrown, run.name, methodOf(task));
       if (!outcome.ok) connections.onThrew(task);
       let answer = receipt ?? AGAIN;
       let kept: Operation<unknown> | undefined;

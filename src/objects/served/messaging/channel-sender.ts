@@ -207,7 +207,7 @@ export class ChannelSender {
     this.#lastReported = code;
     void this.#update(() => this.#object.onDelayed(this.#channel, recordOf(error)));
     const problem = `${describe(message, name)} waits, and is repeated. ${recordOf(error).message}`;
-    host.report(Object.assign(new KvorumError(code, problem), { cause: error }));
+    host.report(Object.assign(new KvorumError(code, problem), { cause: error }), name);
   }
 }
 

@@ -1,4 +1,5 @@
 /** Turns the outcomes of methods into answers, and back. */
+import type { Backend } from "../base/backend.ts";
 import { type Answer, bytesOfText, type Request, textOf } from "../../../api/objects/messages.ts";
 import { isNodeCaller } from "../../../api/objects/served.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -34,11 +35,11 @@ export const outcomeOf = ({ kind, body, position = 0 }: Answer): CallOutcome =>
 export function errorFor(
   { from, request }: { readonly from: string; readonly request: Request },
   { error, thrown }: Extract<Applied, { ok: false }>,
-  host: { report(error: unknown): void },
+  host: Pick<Backend, "report">,
 ): ErrorRecord {
   const isBug = looksLikeBug(error) || (thrown instanceof Error && "errno" in thrown);
   if (request.user !== undefined || isNodeCaller(from)) {
-    if (isBug) host.report(thrown);
+    if (isBug) host.report(thrown, request.object, request.method);
     return error;
   }
   // A program's own calls may be turned down all the time, as by a rate limit, and each stack would be stored.

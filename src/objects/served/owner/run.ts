@@ -138,12 +138,20 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   get #controller(): AbortController {
-    return (this.#cancellation ??= guardedController((error) => this.definition.report?.(error)));
+    if (this.#cancellation) return this.#cancellation;
+    const method = currentScope()?.method;
+    return (this.#cancellation = guardedController((error) =>
+      this.host.backend.report(error, this.name, method),
+    ));
   }
 
   get report(): Report {
-    return (what, cause) =>
-      this.definition.report?.(new Error(`${what} failed: ${recordOf(cause).message}`, { cause }));
+    return (what, cause, method) =>
+      this.host.backend.report(
+        new Error(`${what} failed: ${recordOf(cause).message}`, { cause }),
+        this.name,
+        method,
+      );
   }
 
   onBroken(error: unknown): void {

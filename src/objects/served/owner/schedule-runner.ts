@@ -11,7 +11,7 @@ import type { Pool } from "../capacity/pool.ts";
 import type { Channel, Refused, Unsent } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
 import { Run, type RunHost } from "./run.ts";
-import { type CallTask, event, type ObjectHost, type Task } from "./tasks.ts";
+import { type CallTask, event, isAsync, type ObjectHost, type Task } from "./tasks.ts";
 import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { ALARM, NO_ARGUMENTS, type Timer, timerOfRefused } from "../timers/table.ts";
@@ -90,6 +90,17 @@ export class ScheduleRunner implements SendingObject {
     armed.timer = null;
     armed.handle.cancel();
     return this.#timerTask(timer);
+  }
+
+  /**
+   * The task of an ending that has to run before all others (../background/SPEC.md, BG11). One that awaits or fails
+   * takes its turn like any timer, since a hundred of them would make calls time out.
+   */
+  urgentEnding(): Task | null {
+    const ending = this.#schedule?.timers.nextEnding(
+      (timer) => timer.failures === 0 && !this.#paused.includes(timer) && !isAsync(this.host, timer.method),
+    );
+    return ending ? this.#timerTask(ending) : null;
   }
 
   // The steps of a task
@@ -321,6 +332,7 @@ export class ScheduleRunner implements SendingObject {
         "Send it again with `kvorum object retry`, or in a method of the sender. The option onRefused handles refusals.";
       return this.host.report(
         Object.assign(new KvorumError("aborted", problem, hint), { cause: errorOf(error) }),
+        this.name,
       );
     }
     const [name, id, at] = [timerOfRefused(refused), this.#newId(), this.host.time()];

@@ -132,8 +132,8 @@ export type Task = CallTask | StepTask | SocketTask | TimerTask | UpdateTask | D
 
 /** The server, as the parts of an object see it. */
 export interface ObjectHost extends Backend {
-  /** The methods that have returned a promise. */
-  readonly awaitingMethods: Set<string>;
+  /** The methods whose calls have awaited, and whether that was for their own promise or only for triggers. */
+  readonly awaitingMethods: Map<string, "promise" | "triggers">;
   readonly methodTimeout: Millis;
   readonly dueIndex: DueIndex;
   readonly scheduler: ServerScheduler;
@@ -227,6 +227,11 @@ export const mayBeRefused = (task: Task): boolean =>
 /** The requests of followers stay open until there is news, so their waiting is no delay. */
 export const isAwaitedCall = (task: Task): task is CallTask =>
   task.kind === "call" && !isFollowing(task.request.kind);
+
+/** Whether the method is declared `async`, or has returned a promise. */
+export const isAsync = ({ definition, awaitingMethods }: ObjectHost, method: string): boolean =>
+  awaitingMethods.get(method) === "promise" ||
+  (definition.has(method) && definition.functionOf(method).constructor.name === "AsyncFunction");
 
 /** Empty for a task that runs none. */
 export function methodOf(task: Task): string {

@@ -58,7 +58,7 @@ export class Telemetry {
     if (trace === undefined) return inCleanContext(() => body(measurement));
 
     const call = { keyspace: names.keyspace, className: definition.name, object, method, traceparent };
-    const report = (error: unknown): void => host.report(error);
+    const report = (error: unknown): void => host.report(error, object, method);
     return inCleanContext(() =>
       traced(trace, call, report, (onEnd, isInSpan) => {
         measurement.onEnd = onEnd;

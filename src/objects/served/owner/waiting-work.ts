@@ -42,8 +42,12 @@ export class WaitingWork {
     const { name, id, method, refused, isWork, at, schedule } = timer;
     const message = refused === undefined ? undefined : this.#schedule.sent.refused.get(refused)?.message;
     if (isWork) this.#note("work", id, { what: `The background work ${method}()`, method }, why);
-    else if (timer.ending) this.#note("timer", name, { what: `The ending ${method}()`, method }, why);
-    else if (message !== undefined)
+    else if (timer.ending) {
+      const generator = timer.ending.ended.method;
+      const isIndependent = this.#host.definition.independent.includes(generator);
+      const hold = isIndependent ? "" : ` (which holds up further runs of ${generator}())`;
+      this.#note("timer", name, { what: `The ending ${method}()${hold}`, method }, why);
+    } else if (message !== undefined)
       this.#note(
         "timer",
         name,

@@ -15,7 +15,7 @@
 import { bytesOfText } from "../../../api/objects/messages.ts";
 import { notify } from "../../../client/user-code.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { closeTask, type ObjectHost, type SocketTask, type Task } from "../owner/tasks.ts";
+import { closeTask, methodOf, type ObjectHost, type SocketTask, type Task } from "../owner/tasks.ts";
 import type { Fields } from "../base/fields.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { uniqueId } from "../unique-id.ts";
@@ -206,7 +206,7 @@ export class ObjectSockets {
 
   #confirm({ task, effects }: Unconfirmed): void {
     for (const effect of effects) {
-      notify(effect, (error) => this.#host.report(error));
+      notify(effect, (error) => this.#host.report(error, this.#name, methodOf(task)));
       if (effect.closes !== undefined) this.#inUse?.closing.delete(effect.closes);
     }
     if (task.kind !== "socket") return;

@@ -1,5 +1,5 @@
 /** The generators that run on one object and may write, and how they share it with its calls (SPEC.md). */
-import { methodOf, type ObjectHost, type Task } from "../owner/tasks.ts";
+import { isAsync, methodOf, type ObjectHost, type Task } from "../owner/tasks.ts";
 
 /** How far behind a waiting method a call is looked for that can run before it. */
 const MAX_OVERTAKEN = 256;
@@ -59,11 +59,7 @@ export class Generators {
   }
 
   #mayAwait(task: Task): boolean {
-    const { definition, awaitingMethods } = this.#host;
     const method = methodOf(task);
-    return (
-      awaitingMethods.has(method) ||
-      (definition.has(method) && definition.functionOf(method).constructor.name === "AsyncFunction")
-    );
+    return this.#host.awaitingMethods.has(method) || isAsync(this.#host, method);
   }
 }

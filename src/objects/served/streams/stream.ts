@@ -168,7 +168,7 @@ export class OpenStream {
     // With its reader gone, an error other than the cancellation itself would go unseen.
     const error = recordOf(thrown);
     if (this.#isClosed && !(thrown instanceof KvorumError) && error.name !== "AbortError")
-      this.#host.report(thrown);
+      this.#host.report(thrown, this.task.request.object, this.task.request.method);
     this.#finish({ ok: false, error: errorFor(this.task, { ok: false, error, thrown }, this.#host) });
     this.#source.cancel(thrown);
   }

@@ -48,6 +48,8 @@ export interface Tables {
 
 /** The run, as its draft sees it. */
 export interface Drafting extends Writer {
+  /** The object's. */
+  readonly name: string;
   readonly isReadOnly: boolean;
   readonly hasEnded: boolean;
   readonly erases: boolean;
@@ -267,6 +269,7 @@ export class TableDraft {
     for (const [name, written] of this.#written) this.objects.onCommit(name, written);
     this.tables.released?.onCommit(
       backend,
+      this.run.name,
       this.objects.released([...this.#written.keys()]),
       ({ name, key }) => this.#written.get(name)?.rows.has(key) === true,
     );

@@ -10,16 +10,17 @@ const MAX_WATCHED = 100;
 
 type Watched = Pick<HeldRow, "name" | "key" | "contents">;
 
-export function reportIfChanged({ definition }: Backend, rows: readonly Watched[]): boolean {
+export function reportIfChanged(backend: Backend, object: string, rows: readonly Watched[]): boolean {
   const row = rows.find(({ contents }) => hasChanged(contents));
   if (row === undefined) return false;
   const problem = `The row ${JSON.stringify(row.key)} of ${row.name} was changed after its call had ended, which is not stored.`;
-  definition.report?.(
+  backend.report(
     new KvorumError(
       "bad-request",
       problem,
       "Await what the method starts, and read a row in the call that changes it.",
     ),
+    object,
   );
   return true;
 }
@@ -29,9 +30,14 @@ export class ReleasedRows {
   #rows: Watched[] = [];
 
   /** A call commits, and lets `released` go. It may have stored a changed row again. */
-  onCommit(backend: Backend, released: readonly Watched[], isWritten: (row: Watched) => boolean): void {
+  onCommit(
+    backend: Backend,
+    object: string,
+    released: readonly Watched[],
+    isWritten: (row: Watched) => boolean,
+  ): void {
     const rows = this.#rows.filter((row) => !isWritten(row));
-    this.#rows = (reportIfChanged(backend, rows) ? [] : rows).concat(released).slice(-MAX_WATCHED);
+    this.#rows = (reportIfChanged(backend, object, rows) ? [] : rows).concat(released).slice(-MAX_WATCHED);
   }
 }
 

@@ -338,7 +338,7 @@ export class OpenTable implements Table<unknown> {
       const copies = found.map(({ key, value }) => ({ key, value: copy(value) }));
       if (isReadOnly) return copies;
       const unawaited = copies.map(({ key, value }) => ({ name, key, contents: contentsOf(value) }));
-      backend.caller.driver.defer(() => reportIfChanged(backend, unawaited));
+      backend.caller.driver.defer(() => reportIfChanged(backend, draft.run.name, unawaited));
       return copies;
     }
     const [{ objects }, written, since] = [draft, draft.writtenTo(name), this.#writtenSince(source)];

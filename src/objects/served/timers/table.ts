@@ -10,6 +10,7 @@ export const NO_ARGUMENTS = "[]";
 /** The time of an ending whose work has not ended. It still fits into its part of the index of due objects. */
 export const NEVER: number = 2 ** 47;
 const FEW = 4;
+const NONE: readonly never[] = [];
 
 /** What a method of the option `endings` learns of its background work. */
 export interface EndedWork {
@@ -92,6 +93,14 @@ export class TimerTable {
   /** The endings whose work has ended. */
   get pendingEndings(): Timer[] {
     return this.endings.filter(({ at }) => at !== NEVER);
+  }
+
+  /** The earliest of the pending endings that pass the test. */
+  nextEnding(test: (ending: Timer) => boolean): Timer | null {
+    let next: Timer | null = null;
+    for (const timer of this.#endings ?? NONE)
+      if (timer.at !== NEVER && test(timer)) next = earlier(next, timer);
+    return next;
   }
 
   /** The earliest but for those with these ids. */

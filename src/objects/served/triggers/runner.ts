@@ -160,7 +160,8 @@ export class TriggerRunner implements Triggers {
     } catch (cause) {
       const problem = `A trigger of ${JSON.stringify(this.#object.name)} failed: ${recordOf(cause).message}`;
       this.failure = Object.assign(new KvorumError("aborted", problem), { cause });
-      if (!(cause instanceof SupersededError)) this.#object.host.report(this.failure);
+      if (!(cause instanceof SupersededError))
+        this.#object.host.report(this.failure, this.#object.name, passing?.lastTrigger);
       if (passing?.lastWriter) this.#object.runner.background?.onTriggerFailed(passing.lastWriter.cause);
     }
     this.#holding = null;
@@ -212,7 +213,7 @@ export class TriggerRunner implements Triggers {
           await this.#object.commitQueue.committed();
         }
     } catch (error) {
-      if (!(error instanceof SupersededError) && !driver.closed) host.report(error);
+      if (!(error instanceof SupersededError) && !driver.closed) host.report(error, this.#object.name);
     } finally {
       this.#paces.delete(name);
       this.#erased = null;
@@ -348,7 +349,7 @@ export class TriggerRunner implements Triggers {
       pace.retryAt,
       host.caller.driver.clock.now() + delayAfter(++pace.failures, RETRIES),
     );
-    host.report(new Error(`In ${JSON.stringify(name)}, ${problem}`, { cause }));
+    host.report(new Error(`In ${JSON.stringify(name)}, ${problem}`, { cause }), name, method);
     this.#object.scheduleRunner.waiting.noteTrigger({ table, method }, { cause: "failing", reason: problem });
     this.#call(this.#loaded.state, (draft) => (draft.stored = stored));
   }

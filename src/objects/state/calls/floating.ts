@@ -15,7 +15,7 @@ export function containRejections(): ReturnType<typeof guardProcess> {
       "context" in owner
         ? [owner.method === undefined ? "a method" : `${owner.method}()`, owner.context.report]
         : [owner.code, owner.report];
-    report(`A promise that ${code} did not await`, reason);
+    report(`A promise that ${code} did not await`, reason, "context" in owner ? owner.method : undefined);
   });
 }
 

@@ -8,7 +8,7 @@ import type { BuiltInsWatch } from "./built-ins.ts";
 import type { CallContext } from "./call-context.ts";
 
 /** Gets an error that has no caller, and what has failed with it. */
-export type Report = (what: string, error: unknown) => void;
+export type Report = (what: string, error: unknown, method?: string) => void;
 
 /** In the place of a scope, for other code of the user (floating.ts). */
 interface Callback {

@@ -140,6 +140,7 @@ export class TableMaintenance {
     if (this.steps.has(tasks[0]!) && error instanceof KvorumError && error.code !== "conflict")
       host.report(
         new KvorumError(error.code, `The upkeep of the tables of "${name}" waits. ${error.message}`),
+        name,
       );
   }
 
@@ -172,7 +173,7 @@ export class TableMaintenance {
         await this.#object.commitQueue.committed();
       }
     } catch (error) {
-      if (!(error instanceof SupersededError) && !driver.closed) host.report(error);
+      if (!(error instanceof SupersededError) && !driver.closed) host.report(error, name);
     } finally {
       this.isRunning = false;
       unpin();
@@ -316,6 +317,7 @@ export class TableMaintenance {
     if (failed.count < MAX_REPORTED_ROWS)
       host.report(
         new Error(`The row ${key} of ${table.name} in "${name}" cannot be migrated: ${message}`, { cause }),
+        name,
       );
     return text;
   }

@@ -103,6 +103,7 @@ export class TriggerDraft {
   pieces: ReadonlyMap<string, string> | undefined;
   /** The writer of the last row that a trigger has got. */
   lastWriter: Writer | null = null;
+  lastTrigger: string | undefined;
   readonly held: HeldChanges[] = [];
   readonly #draft: Draft;
   readonly #tables = new Map<string, Changes>();
@@ -294,6 +295,7 @@ export class TriggerDraft {
     if (writer !== undefined && writer !== run)
       [run.caller, run.onBehalfOf] = [writer.caller, writer.onBehalfOf];
     this.hasRun = true;
+    this.lastTrigger = method;
     this.#passingFor = this.lastWriter = writer ?? run;
     try {
       synchronous(backend.definition.functionOf(method).call(instance, key, ...rows), () =>
