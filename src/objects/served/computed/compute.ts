@@ -11,6 +11,7 @@ import { Slots } from "../../state/parts/slots.ts";
 import { PinnedProxies } from "../../state/proxies/pinned-proxies.ts";
 import { isTable } from "../../state/values/table-field.ts";
 import type { TableDraft } from "../tables/draft.ts";
+import type { Computation } from "../tables/open-table.ts";
 import { TableReads } from "../tables/reads.ts";
 import { ComputedResults, type ReadSet } from "./results.ts";
 
@@ -26,28 +27,27 @@ interface CallingRun {
 }
 
 interface ComputedScope extends Scope {
-  readonly rows?: TableReads | null;
+  readonly computation?: Computation;
 }
 
-/** Collects the rows that the running computed method reads. Null outside one. */
-export const computedReads = (): TableReads | null =>
-  (currentScope() as ComputedScope | undefined)?.rows ?? null;
+/** Set within a computed method that runs in its caller's very scope, to see the caller's changes. */
+let inCaller: AsyncStorage<Computation & { readonly scope: Scope }> | undefined;
 
-/** Has the caller's scope, within a computed method that runs in that very scope to see the caller's changes. */
-let borrowedScope: AsyncStorage<Scope> | undefined;
-
-/** Whether the running code belongs to a computed method that sees its caller's changes. */
-export const isComputingInCaller = (): boolean =>
-  borrowedScope !== undefined && borrowedScope.getStore() === currentScope();
+/** The innermost run of a computed method that the running code belongs to. */
+export function currentComputation(): Computation | undefined {
+  const [scope, borrower] = [currentScope() as ComputedScope | undefined, inCaller?.getStore()];
+  return borrower?.scope === scope ? borrower : scope?.computation;
+}
 
 /** Null if the method has to run like any other. */
 export function compute(run: CallingRun, call: ComputedCall): Encoded | null {
   const found = lookUp(run, call);
-  const scope = currentScope()!;
-  if (found !== null || run.tableDraft === null || scope.isReadOnly === true) return found;
+  if (found !== null || run.tableDraft === null) return found;
+  const scope: ComputedScope = currentScope()!;
   const { classes } = run.tableDraft.tables.backend.definition;
-  borrowedScope ??= new (asyncHooks()!.AsyncLocalStorage)<Scope>();
-  const returned = borrowedScope.run(scope, () => call.body.apply(call.instance, call.args));
+  const computation = { scope, reads: scope.computation?.reads ?? null, readSoFar: { rows: 0, bytes: 0 } };
+  inCaller ??= new (asyncHooks()!.AsyncLocalStorage)<typeof computation>();
+  const returned = inCaller.run(computation, () => call.body.apply(call.instance, call.args));
   return andThen(returned, (value) => encodeValue(value, classes));
 }
 
@@ -137,7 +137,7 @@ class Lookup {
 
   #addToCaller({ slots, rows }: ReadSet): void {
     this.#proxies?.reads?.include(slots);
-    if (rows !== null) (this.#scope.rows ?? this.#run.tableDraft!.pinned?.reads)?.include(rows);
+    if (rows !== null) (this.#scope.computation?.reads ?? this.#run.tableDraft!.pinned?.reads)?.include(rows);
   }
 
   readonly #onUntracked = (what: string): void => {
@@ -155,8 +155,9 @@ class Lookup {
       if (!isTable(graph.transient!.get(name))) this.#onUntracked(`the unstored field "${String(name)}"`);
     };
     const proxies = new PinnedProxies(pin, onTransient, reads.slots);
+    const computation: Computation = { reads: reads.rows, readSoFar: { rows: 0, bytes: 0 } };
     // It inherits, so that it ends with the caller's scope.
-    const own = { isReadOnly: true, rows: reads.rows, onUntracked: this.#onUntracked };
+    const own = { isReadOnly: true, computation, onUntracked: this.#onUntracked };
     const scope: ComputedScope = Object.assign(Object.create(this.#scope) as Scope, own);
     const onSource = (): void => this.#onUntracked("a clock or random numbers");
     const keep = (value: unknown, isAsync: boolean): string => {

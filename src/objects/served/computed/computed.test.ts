@@ -3,6 +3,7 @@ import { context, map, replicated, served, servedContext, table } from "../../..
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
 import { ObjectMemory } from "../capacity/memory.ts";
+import { HeldRows } from "../tables/held-rows.ts";
 import { sleep } from "../tables/scene.testkit.ts";
 
 type Script<R = unknown> = (org: Org) => R;
@@ -221,6 +222,60 @@ test(
     expect(await next.orgs.get("org").call.derive(RATE)).toBe(5);
   }),
 );
+
+const rowsOf =
+  (user: string): Script<Promise<number>> =>
+  async (org) =>
+    (await org.rows.by("user", user).first(Infinity)).length;
+
+test(
+  "each run reads within a limit of its own, whatever is kept and whoever calls it",
+  play(async ({ call, write, read }) => {
+    // The rows of two users together are over the limit of 8 MiB.
+    for (const user of ["b", "c"])
+      await write((org) => {
+        for (let row = 0; row < 20; row++)
+          org.rows.add({ user, tokens: 0, text: "x".repeat(250_000) } as never);
+      });
+    const [b, c] = [idOf(rowsOf("b")), idOf(rowsOf("c"))];
+    const sumBy =
+      (...keys: unknown[]): Script =>
+      async (org) =>
+        ((await org.derive(b, ...keys)) as number) +
+        ((await org.derive(c, ...keys)) as number) +
+        (await rowsOf("b")(org));
+    const [sum, both] = [
+      idOf(sumBy()),
+      idOf(async (org) => (await rowsOf("b")(org)) + (await rowsOf("c")(org))),
+    ];
+    const codeOf = (result: unknown): Promise<unknown> =>
+      Promise.resolve(result).catch(({ code }: { code: string }) => code);
+    const afterWrite = (script: Script): Promise<unknown> => write((org) => (org.rate++, script(org)));
+    const nested: Script = async (org) => [await org.derive(sum), await rowsOf("c")(org)];
+    for (const caller of [read, read, write, afterWrite]) {
+      expect([await caller(nested), await caller(sumBy()), await caller(sumBy({}))]).toEqual([
+        [60, 20],
+        60,
+        60,
+      ]);
+      expect(await caller((org) => codeOf(org.derive(both)))).toBe("too-large");
+      expect(await caller((org) => codeOf(scripts[both]!(org)))).toBe("too-large");
+    }
+    const yielded: unknown[] = [];
+    for await (const result of call.work(idOf((org) => org.derive(both)))) yielded.push(result);
+    expect(yielded).toEqual([40]);
+  }),
+);
+
+test("a call that has written does not hold the rows that its computed methods read", () => {
+  const hold = vi.spyOn(HeldRows.prototype, "hold");
+  onTestFinished(() => hold.mockRestore());
+  return play(async ({ write }) => {
+    hold.mockClear();
+    expect(await write((org) => (org.rate++, org.derive(TOKENS)))).toBe(10);
+    expect(hold).not.toHaveBeenCalled();
+  })();
+});
 
 test("results add to the object's weight, within a bound, and can be dropped", () => {
   const touch = vi.spyOn(ObjectMemory.prototype, "touch");

@@ -19,7 +19,7 @@ import { currentScope, type Report } from "../../state/calls/scope.ts";
 import { recordOf } from "../../state/errors.ts";
 import { WorkDraft } from "../schedule/work-draft.ts";
 import type { Maker } from "../caller/outgoing.ts";
-import { compute, computedReads, isComputingInCaller } from "../computed/compute.ts";
+import { compute, currentComputation } from "../computed/compute.ts";
 import type { ServedContext, Writes } from "../context.ts";
 import { MessageDraft, type MessageRefusal } from "../messaging/draft.ts";
 import type { Schedule } from "../schedule/schedule.ts";
@@ -215,7 +215,7 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   openTable(name: string): Table<unknown> {
-    return new OpenTable(this.tableDraft!, name, computedReads(), isComputingInCaller());
+    return new OpenTable(this.tableDraft!, name, currentComputation());
   }
 
   compute(call: ComputedCall): Encoded | null {

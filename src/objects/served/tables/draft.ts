@@ -29,6 +29,12 @@ const FIELD_BYTES = 64;
 /** The later changes that are kept in memory, so that a read-only generator can take them back. */
 const MAX_PINNED_BYTES = 64 * 1024 * 1024;
 
+/** What counts towards one limit on reading. */
+export interface ReadCount {
+  rows: number;
+  bytes: number;
+}
+
 export interface Tables {
   readonly backend: Backend;
   readonly declared: ReadonlyMap<string, TableDeclaration>;
@@ -88,7 +94,7 @@ export class TableDraft {
   #triggers: TriggerDraft | null = null;
   #written = new Map<string, Written>();
   #writtenSoFar = { rows: 0, bytes: 0 };
-  #readSoFar = { rows: 0, bytes: 0 };
+  #readSoFar: ReadCount = { rows: 0, bytes: 0 };
 
   constructor(tables: Tables, run: Drafting) {
     this.tables = tables;
@@ -220,15 +226,19 @@ export class TableDraft {
   }
 
   /** A generator may run for long, so its limit is that of each read. */
+  get limitsEachRead(): boolean {
+    return this.stepping !== null || this.isReadOnlyStream;
+  }
+
   beginRead(): void {
-    if (this.stepping === null && !this.isReadOnlyStream) return;
+    if (!this.limitsEachRead) return;
     this.#readSoFar = { rows: 0, bytes: 0 };
     for (const { seen } of this.#written.values()) if (seen.size > MAX_ROWS) seen.clear();
   }
 
-  countRead(key: string, text: Text): void {
-    this.#readSoFar.bytes += bytesOfRow(key, text);
-    if (++this.#readSoFar.rows > MAX_ROWS || this.#readSoFar.bytes > MAX_BYTES)
+  countRead(key: string, text: Text, soFar: ReadCount = this.#readSoFar): void {
+    soFar.bytes += bytesOfRow(key, text);
+    if (++soFar.rows > MAX_ROWS || soFar.bytes > MAX_BYTES)
       throw tooLarge("One call or view can read 10,000 rows, and 8 MiB. Read a page at a time.");
   }
 

@@ -15,7 +15,7 @@ import { refusal } from "../../state/errors.ts";
 import { reportErasedWrite } from "../../state/calls/warnings.ts";
 import { addedKey, decodeRow, named, type Text } from "./catalog.ts";
 import { contentsOf } from "./contents.ts";
-import { MAX_ROWS, type TableDraft } from "./draft.ts";
+import { MAX_ROWS, type ReadCount, type TableDraft } from "./draft.ts";
 import { reportIfChanged } from "./late-changes.ts";
 import { laterIndex } from "./later-index.ts";
 import { UnbuiltIndexError } from "./unbuilt-index.ts";
@@ -33,6 +33,14 @@ const ROWS_PER_FETCH = 100;
  * their latest rows.
  */
 const MAX_TRIES = 4;
+
+/** One run of a computed method. */
+export interface Computation {
+  /** Null unless its result, or that of a computed method around it, may be kept. */
+  readonly reads: TableReads | null;
+  /** Apart from its caller's, since a reused result reads nothing (../computed/SPEC.md, CM7). */
+  readonly readSoFar: ReadCount;
+}
 
 /** What one read sees. `stored` is undefined if the table has only the run's own rows. */
 interface Source {
@@ -77,19 +85,21 @@ export class OpenTable implements Table<unknown> {
   readonly #name: string;
   /** The reads of a computed method whose result may be kept. It gets copies of rows, and none of the run's writes. */
   readonly #computed: TableReads | null;
-  /** For any other computed method. It gets copies too, but of the rows as the run has changed them. */
+  /** For every computed method. Without `#computed`, the copies are of the rows as the run has changed them. */
   readonly #givesCopies: boolean;
+  /** Set if the rows do not count towards the run's limit. The run must then not keep them in memory. */
+  readonly #ownCount: ReadCount | undefined;
 
-  constructor(draft: TableDraft, name: string, computed: TableReads | null, givesCopies: boolean) {
-    this.#givesCopies = givesCopies;
-    this.#computed = computed;
+  constructor(draft: TableDraft, name: string, computation: Computation | undefined) {
+    this.#givesCopies = computation !== undefined;
+    this.#computed = computation?.reads ?? null;
+    this.#ownCount = draft.limitsEachRead ? undefined : computation?.readSoFar;
     this.#draft = draft;
     this.#name = name;
   }
 
   #checkWrite(method: string): void {
-    if (this.#computed !== null || this.#givesCopies)
-      throw badRequest(`A computed method cannot use ${this.#name}.${method}.`);
+    if (this.#givesCopies) throw badRequest(`A computed method cannot use ${this.#name}.${method}.`);
     this.#draft.run.check(`${this.#name}.${method}`);
   }
 
@@ -347,7 +357,7 @@ export class OpenTable implements Table<unknown> {
       const text = since.rows.has(key) ? since.rows.get(key)! : since.isCleared ? null : value;
       objects.onRead(name, key, text === null && value !== null);
       if (text === null) return { key, value: copy(value) };
-      const row = objects.lend(name, key, text, written);
+      const row = objects.lend(name, key, text, written, this.#ownCount === undefined);
       return { key, value: this.#givesCopies ? objects.copy(row) : row };
     });
   }
@@ -477,9 +487,9 @@ export class OpenTable implements Table<unknown> {
       );
       for (const key of some) {
         const text = (written.rows.has(key) ? written.rows : texts).get(key) ?? null;
-        if (!written.rows.has(key) && !draft.run.isReadOnly)
+        if (!written.rows.has(key) && !draft.run.isReadOnly && this.#ownCount === undefined)
           written.seen.set(key, [revision.stored.revision, text]);
-        draft.countRead(key, text);
+        draft.countRead(key, text, this.#ownCount);
         if (text !== null) entries.push({ key, value: text });
       }
     }

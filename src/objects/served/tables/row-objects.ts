@@ -70,13 +70,14 @@ export class RowObjects {
     return this.#held.changed().length > 0;
   }
 
-  /** The value of a row whose latest text this is. `written` has the run's own writes. */
-  lend(name: string, key: string, text: string, written: Written): unknown {
+  /** The value of a row whose latest text this is. `written` has the run's own writes. Unless it `holds`, it adds no row. */
+  lend(name: string, key: string, text: string, written: Written, holds: boolean): unknown {
     const theirs = this.#ofOthers(name, key);
     let row = this.#held.get(name, key) ?? (hasWritten(written, key) ? undefined : theirs);
     // What the program has frozen cannot take the reader's changes.
     if (row === undefined || (isFrozen(row.contents) && !hasChanged(row.contents))) {
       const value = this.#decode(name, text);
+      if (!holds) return value;
       const contents = contentsOf(value);
       if (isObject(value))
         this.#held.hold({ name, key, value, text, contents, decoded: contents, copies: undefined });
