@@ -4,6 +4,7 @@ import { ACTIVE_BUGS } from "./bugs/active.ts";
 import { BACKUP_BUGS } from "./bugs/backups.ts";
 import { CHAIN_BUGS } from "./bugs/chain.ts";
 import { CLIENT_BUGS } from "./bugs/client.ts";
+import { COMPUTED_BUGS } from "./bugs/computed.ts";
 import { CONNECTION_BUGS } from "./bugs/connections.ts";
 import { DAMAGE_BUGS } from "./bugs/damage.ts";
 import { DATA_BUGS } from "./bugs/data.ts";
@@ -66,6 +67,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...OBJECT_MESSAGE_BUGS,
   ...TABLE_BUGS,
   ...NAMED_VIEW_BUGS,
+  ...COMPUTED_BUGS,
   ...VISITOR_BUGS,
   ...POP_BUGS,
   ...STREAM_BUGS,

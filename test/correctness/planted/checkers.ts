@@ -5,6 +5,7 @@ export const EXCEPTION = "an exception";
 
 const CHECKERS: readonly (readonly [RegExp, string])[] = [
   [/^story:/, "a story"],
+  [/^computed:/, "computed results that equal fresh runs"],
   [/^following:/, "the moments of a backup"],
   [/disks that are promised/, "the disks of an acknowledged write"],
   [/though its stated condition holds|though others could relay/, "service while faults last"],

@@ -40,6 +40,7 @@ import {
 import { BRIEF, BRIEF_SHARE, fullOf } from "./brief.ts";
 import { OVERLAP, type Scenario, SCENARIOS } from "./cluster-scenarios.ts";
 import { runIdleOutage } from "./idle-outage.ts";
+import { COMPUTED_SCENARIOS } from "./computed-scenarios.ts";
 import { OWNER_SCENARIOS } from "./owner-scenarios.ts";
 import { PAGE_SCENARIOS } from "./page-scenarios.ts";
 import { runPipelines } from "./pipelines.ts";
@@ -98,7 +99,7 @@ type TwoLeadersName = keyof typeof TWO_LEADERS;
 
 const isTwoLeaders = (name: ScenarioName): name is TwoLeadersName => Object.hasOwn(TWO_LEADERS, name);
 
-const DIRECTED = { ...OWNER_SCENARIOS, ...PAGE_SCENARIOS };
+const DIRECTED = { ...OWNER_SCENARIOS, ...PAGE_SCENARIOS, ...COMPUTED_SCENARIOS };
 
 const isDirected = (name: ScenarioName): name is keyof typeof DIRECTED => Object.hasOwn(DIRECTED, name);
 
