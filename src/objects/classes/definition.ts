@@ -39,7 +39,7 @@ export interface ClassOptions<T> {
   readonly readOnly?: readonly MethodName<T>[];
   /**
    * For a served class: methods that derive a value from fields, rows and their arguments, and change nothing. Each
-   * returns a copy of what running it now would return. The server reuses a result until what it has read changes.
+   * returns a copy of its result, which the server reuses until those change. So it should not read a clock.
    */
   readonly computed?: readonly ((keyof T & string) | (string & {}))[];
   /**

@@ -1,6 +1,6 @@
 /** Lists the recipes that have timers, messages or background work, and runs the short ones straight from their pages. */
 import { readdirSync, readFileSync } from "node:fs";
-import { context, counter, queue, served, servedContext } from "kvorum-client";
+import { context, counter, queue, served, servedContext, table } from "kvorum-client";
 import { simulate } from "kvorum/testing";
 import { transformWithOxc } from "vite";
 import { expect, test } from "vitest";
@@ -37,7 +37,9 @@ test("no recipe is added without a test of two callers, a drain and a kill", () 
     "docs/guides/tenants.md publish", // tenants-guide.test.ts
     "docs/guides/testing.md Seat",
     "docs/guides/timers.md Cart",
+    "docs/guides/timers.md Offer",
     "docs/guides/timers.md Quota",
+    "docs/guides/timers.md Till",
     "examples/cards/table.ts Table", // test/release/examples
     "examples/chat/chat.ts Channel", // test/release/examples
   ]);
@@ -47,7 +49,11 @@ test("no recipe is added without a test of two callers, a drain and a kill", () 
 async function valueIn<T>(guide: string, pattern: RegExp): Promise<T> {
   const [source] = pattern.exec(read(`docs/guides/${guide}.md`))!;
   const { code } = await transformWithOxc(`const value = ${source};`, "recipe.ts");
-  return new Function("context", "servedContext", `${code} return value;`)(context, servedContext) as T;
+  return new Function("context", "servedContext", "table", `${code} return value;`)(
+    context,
+    servedContext,
+    table,
+  ) as T;
 }
 
 const classIn = <T>(guide: string, name: string): Promise<new () => T> =>
@@ -88,6 +94,56 @@ test("a quota is given to one caller after each refill, until it is closed", asy
     await call.close();
     await fastForward(11 * MINUTE);
     expect(await call.take()).toBe(false);
+  });
+});
+
+type Offer = { deadline: number; open(openFor: number): void; accept(): boolean };
+
+test("an offer is accepted by one caller", async () => {
+  const Offer = await classIn<Offer>("timers", "Offer");
+  await simulateTakeovers({ offers: served(Offer, one) }, async ({ db, inTakeovers }) => {
+    await db.offers.get("ride").call.open(10 * MINUTE);
+    const accepted = await inTakeovers((own) => own.offers.get("ride").call.accept());
+    expect(accepted.filter(Boolean)).toHaveLength(1);
+  });
+});
+
+test("an offer refuses a late call that has passed its timer", async () => {
+  class Busy extends (await classIn<Offer>("timers", "Offer")) {
+    route(): Promise<void> {
+      return new Promise((resolve) => void setTimeout(resolve, 50));
+    }
+    tryLate(): { hasTimerRun: boolean; isAccepted: boolean } {
+      return { hasTimerRun: this.deadline === 0, isAccepted: this.accept() };
+    }
+  }
+  const keyspaces = { offers: served(Busy, one) };
+  await simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db, connect, sleep }) => {
+    await db.offers.serve();
+    const [{ call }, other] = [db.offers.get("ride"), (await connect()).offers.get("ride").call];
+    await call.open(1000);
+    const backlog = Promise.all(Array.from({ length: 100 }, () => call.route()));
+    await sleep(3000);
+    expect(await other.tryLate()).toEqual({ hasTimerRun: false, isAccepted: false });
+    await backlog;
+  });
+});
+
+test("a till's computed total counts each sale once, and begins anew at each midnight", async () => {
+  const Till = await classIn<{ sell(cents: number): void; total(): Promise<number> }>("timers", "Till");
+  const tills = served(Till, { ...one, readOnly: ["total"], computed: ["total"] });
+  const DAY = 24 * 60 * MINUTE;
+  await simulateTakeovers({ tills }, async ({ db, inTakeovers, fastForward, sleep }) => {
+    const { call } = db.tills.get("bar");
+    await fastForward(DAY - (Date.now() % DAY) + MINUTE);
+    await inTakeovers((own) => own.tills.get("bar").call.sell(100));
+    for (const total of [200 * TURNS, 7]) {
+      await fastForward(DAY - (Date.now() % DAY) - MINUTE);
+      expect(await call.total()).toBe(total);
+      await sleep(MINUTE + 15_000);
+      expect(await call.total()).toBe(0);
+      await call.sell(7);
+    }
   });
 });
 

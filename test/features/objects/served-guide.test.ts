@@ -17,6 +17,7 @@ import {
   queue,
   served,
   servedContext,
+  table,
 } from "../../../src/entries/client.ts";
 import { ACCESS } from "../../../src/objects/classes/access.ts";
 import { createTestEnvironment } from "../../../src/entries/index.ts";
@@ -67,6 +68,54 @@ test("the account prints what the page says", async () => {
     ...Object.values(globals),
   );
   expect(`${printed.join("\n")}\n`).toBe(`serving\n${blocks("text")[0]}`);
+});
+
+test("an offer and a till, on an embedded node", async () => {
+  class Offer {
+    deadline = 0;
+
+    open(openFor: number): void {
+      this.deadline = context().now + openFor;
+      servedContext().timers.set("_close", { at: this.deadline });
+    }
+
+    accept(): boolean {
+      if (context().now >= this.deadline) return false;
+      this._close();
+      return true;
+    }
+
+    _close(): void {
+      this.deadline = 0;
+    }
+  }
+
+  class Till {
+    today = "";
+    sales = table<{ day: string; cents: number }>({ by: ["day"] });
+
+    sell(cents: number): void {
+      this._setDay();
+      this.sales.add({ day: this.today, cents });
+    }
+
+    async total(): Promise<number> {
+      const rows = await this.sales.by("day", this.today).first(10_000);
+      return rows.reduce((sum, { value }) => sum + value.cents, 0);
+    }
+
+    _setDay(): void {
+      const { now, timers } = servedContext();
+      this.today = new Date(now).toISOString().slice(0, 10);
+      timers.set("_setDay", { cron: "0 0 * * *", timeZone: "UTC" });
+    }
+  }
+
+  const db = await open({ offers: served(Offer), tills: served(Till, { computed: ["total"] }) });
+  await Promise.all([db.offers.serve(), db.tills.serve()]);
+  const [offer, till] = [db.offers.get("ride").call, db.tills.get("bar").call];
+  await offer.open(3_600_000);
+  expect([await offer.accept(), await offer.accept(), await till.total()]).toEqual([true, false, 0]);
 });
 
 test("jobs, writes, timers and versions, on an embedded node", async () => {
