@@ -19,10 +19,10 @@ import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { availableParallelism, constants, homedir, setPriority } from "node:os";
+import { availableParallelism, constants, setPriority } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
-import { toolCommand } from "./programs.mjs";
+import { NODE_24, toolCommand } from "./programs.mjs";
 import { summarize } from "./test-summary.mjs";
 
 /**
@@ -57,11 +57,6 @@ const SOAK_SECONDS = "test/runner/soak-seconds.json";
 const OUTSIDE_JOURNAL = /^test\/runner\/\w+-seconds\.json$|^CHANGELOG\.md$|\.test\.ts$/;
 const SHARES = 48;
 const MIN_SOAK_SECONDS = 6;
-/** Where install-runtimes.sh puts the version that the manual recommends. */
-const NODE_24 = join(
-  process.env.KVORUM_RUNTIMES ?? join(homedir(), ".cache/kvorum/runtimes"),
-  "node24/bin/node",
-);
 const SOAK_NODE = existsSync(NODE_24) ? NODE_24 : process.execPath;
 
 const args = process.argv.slice(2);

@@ -12,6 +12,12 @@ export const tasks = {
   setAge: (to) => void (ageMs = to),
   writeHeapSnapshot,
   written: () => Number(/wchar: (\d+)/.exec(readFileSync("/proc/self/io", "utf8"))[1]),
+  /** Unlike `count`, it collects no garbage. */
+  usage() {
+    const { user, system } = process.cpuUsage();
+    const { rss, heapTotal } = process.memoryUsage();
+    return { rss, heapTotal, descriptors: readdirSync("/proc/self/fd").length, cpuUs: user + system };
+  },
   async count() {
     globalThis.gc();
     // Finalizers run between the two collections.

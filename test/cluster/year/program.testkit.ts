@@ -2,6 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { EventEmitter, once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
+import type { ControlGroup } from "../../control-group.testkit.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
 
 /** V8 would drop the bytecode of functions that are seldom used, which could hide a leak. */
@@ -15,16 +16,19 @@ export class Program {
   readonly #answers = new EventEmitter().setMaxListeners(0);
   #lastId = 0;
 
-  constructor(args: readonly string[], env: NodeJS.ProcessEnv, log: string) {
+  constructor(args: readonly string[], env: NodeJS.ProcessEnv, log: string, group?: ControlGroup) {
     this.#log = log;
     const output = openSync(log, "w");
-    this.#child = spawn(process.execPath, [...NODE_OPTIONS, "--import", PROBE, ...args], {
-      env,
-      stdio: ["ignore", output, output, "ipc"],
-    });
+    const all = [...NODE_OPTIONS, "--import", PROBE, ...args];
+    const [program, rest] = group?.command([process.execPath, ...all]) ?? [process.execPath, all];
+    this.#child = spawn(program, rest, { env, stdio: ["ignore", output, output, "ipc"] });
     closeSync(output);
     this.#ended = once(this.#child, "exit");
     this.#child.on("message", (answer: { id: number }) => this.#answers.emit(String(answer.id), answer));
+  }
+
+  get isRunning(): boolean {
+    return this.#child.connected;
   }
 
   get output(): string {
@@ -37,7 +41,7 @@ export class Program {
       new Error(
         `${task} ${args.join(" ")}: ${problem}\nThe end of ${this.#log}:\n${this.output.slice(-1500)}`,
       );
-    if (!this.#child.connected) throw failure("the process has ended");
+    if (!this.isRunning) throw failure("the process has ended");
     const id = ++this.#lastId;
     this.#child.send({ id, task, args });
     const answered = once(this.#answers, String(id), { signal: AbortSignal.timeout(WAIT_LIMIT_MS) });

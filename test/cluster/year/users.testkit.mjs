@@ -9,11 +9,16 @@ import { allow, authenticate, keyspaces, open, pollsOf, release, timeout } from 
 import { tasks } from "./probe.testkit.mjs";
 
 globalThis.WebSocket ??= WebSocket;
-const [redisUrl, site, proxy] = process.argv.slice(2);
+/** Each argument may list several addresses, of which every use picks one. */
+const [redisUrl, site, proxy] = process.argv.slice(2).map((list) => {
+  const urls = list.split(",");
+  let uses = 0;
+  return () => urls[uses++ % urls.length];
+});
 /** It sets a timer for the end of the year, and `db` calls with it until then. The very first is never pruned. */
 const EARLY_RELEASE = "deploy-6";
-const db = await open({ ...keyspaces, ...pollsOf(EARLY_RELEASE) });
-const visit = (token, options) => connectPage(`${site}/kvorum`, { token, release, timeout, ...options });
+export const db = await open({ ...keyspaces, ...pollsOf(EARLY_RELEASE) });
+const visit = (token, options) => connectPage(`${site()}/kvorum`, { token, release, timeout, ...options });
 const resident = visit("resident").rooms.get("lobby", "latest");
 resident.subscribe(() => undefined);
 
@@ -21,30 +26,38 @@ async function browse(name, options) {
   const page = visit(name, options);
   const room = page.rooms.get("lobby", "latest");
   room.subscribe(() => undefined);
-  await Promise.all([room.read(), room.call.post(name), page.boards.get("all").call.vote(1)]);
-  for await (const word of room.call.greet()) assert.equal(word, "hello");
-  page.close();
+  try {
+    await Promise.all([room.read(), room.call.post(name), page.boards.get("all").call.vote(1)]);
+    for await (const word of room.call.greet()) assert.equal(word, "hello");
+  } finally {
+    page.close();
+  }
 }
 
-const CHURN = {
+export const CHURN = {
   async redis(name) {
-    const redis = new Redis(redisUrl, { connectionName: name });
-    // The store frees a collection of this size by its range, and not record by record.
-    await redis.hset(name, Array.from({ length: 100 }, (_, field) => [field, name]).flat());
-    await redis.set(`${name}-large`, randomBytes(8192), "PX", 100);
-    await Promise.all([redis.watch(name), redis.pexpire(name, 100)]);
-    await redis.subscribe(name);
-    redis.disconnect();
+    const redis = new Redis(redisUrl(), { connectionName: name });
+    try {
+      // The store frees a collection of this size by its range, and not record by record.
+      await redis.hset(name, Array.from({ length: 100 }, (_, field) => [field, name]).flat());
+      await redis.set(`${name}-large`, randomBytes(8192), "PX", 100);
+      await Promise.all([redis.watch(name), redis.pexpire(name, 100)]);
+      await redis.subscribe(name);
+    } finally {
+      redis.disconnect();
+    }
   },
   async client(name) {
     const client = await open(keyspaces);
-    await Promise.all([client.hits.increment("all"), client.rooms.get("lobby").call.post(name)]);
-    await client.close();
+    try {
+      await Promise.all([client.hits.increment("all"), client.rooms.get("lobby").call.post(name)]);
+    } finally {
+      await client.close();
+    }
   },
   async copy(name) {
     const copy = await db.boards.open(name);
-    await copy.call.vote(1);
-    await copy.close();
+    await copy.call.vote(1).finally(() => copy.close());
     await db.boards.delete(name);
   },
   async gossip(name) {
@@ -55,7 +68,7 @@ const CHURN = {
   page: browse,
   polling: (name) => browse(name, { transport: "http" }),
   resident: (name) => resident.call.post(name),
-  proxy: async (name) => assert.equal(await (await fetch(`${proxy}/${name}`)).text(), "well"),
+  proxy: async (name) => assert.equal(await (await fetch(`${proxy()}/${name}`)).text(), "well"),
   job: (name) => db.jobs.enqueue({ name }, { id: name, group: name, keep: 100 }),
   lock: async (name) => (await db.locks.acquire(name)).release(),
   object: (name) => db.carts.get(name, { idempotencyKey: name }).call.add(name),
