@@ -183,6 +183,7 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/features/objects/operating.test.ts": ["src/objects/served"],
   "test/features/postgres/effects.test.ts": ["src/client/postgres"],
   "test/features/postgres/outbox.test.ts": ["src/client/postgres"],
+  "test/features/postgres/reports.test.ts": ["src/client/postgres", "src/objects/served"],
   "test/features/queues/exactly-once.test.ts": ["src/client/queues", "src/data/types/queue"],
   "test/features/queues/operating.test.ts": ["src/client/queues"],
   "test/redis/differential/bits-and-sketches.test.ts": ["src/data/types"],

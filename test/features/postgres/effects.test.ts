@@ -16,7 +16,9 @@ import { Fences, Inbox, Outbox } from "../../../src/entries/postgres.ts";
 import { extent } from "../../extent.ts";
 import { lacksPostgres, range, useStores } from "./stores.testkit.ts";
 
-const page = readFileSync(new URL("../../../docs/guides/postgres.md", import.meta.url), "utf8");
+const guide = readFileSync(new URL("../../../docs/guides/postgres.md", import.meta.url), "utf8");
+/** Without the section that reports.test.ts runs. */
+const page = guide.replace(/^## Reports in SQL$[^]*?(?=^## )/m, "");
 const blocksOf = (language: string): string[] =>
   [...page.matchAll(new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\``, "gm"))].map(([, block]) => block!);
 
