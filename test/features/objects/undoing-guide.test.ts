@@ -64,12 +64,14 @@ class Order {
   }
 
   async *_charge(): AsyncGenerator<void> {
+    yield; // only for linters, which expect one in a generator
     const { name, signal } = servedContext();
     this.payment = await provider.charge(name, signal);
     if (this.status === "paying") this.status = this.payment === null ? "declined" : "paid";
   }
 
   async *_refund(): AsyncGenerator<void> {
+    yield;
     const { name, signal } = servedContext();
     const payment = this.payment ?? (await provider.charge(name, signal)); // learns how the charge has ended
     if (payment !== null) await provider.refund(name, payment, signal);
