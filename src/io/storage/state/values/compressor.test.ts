@@ -1,5 +1,5 @@
 /** Values that are compressed before they reach the store: space, crashes, full disks and damage, in virtual time. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { binaryString } from "../../../../core/bytes.ts";
 import type { StorePage } from "../../../../core/world.ts";
 import { SYMBOL_TABLES_RANGE } from "../keys.ts";
@@ -185,9 +185,25 @@ test("a snapshot's pages end at their limit, also where values become smaller, a
     counts.push(readChunk(data)!.entries.length);
     cursor = next;
   }
-  expect(read).toBeLessThan(1.1 * counts.reduce((sum, count) => sum + count));
+  expect(read).toBeLessThan(1.3 * counts.reduce((sum, count) => sum + count));
   expect(Math.max(...counts)).toBeGreaterThan(60);
   // In this order, each guess from the page before is wrong in the other way.
   const again = cursors.toReversed().map((cursor) => readChunk(pageAt(cursor).data)!.entries.length);
   expect(again.toReversed()).toEqual(counts);
+});
+
+test("a snapshot's page takes about one trip to the store, although its values differ in size", () => {
+  const story = sampled();
+  const { node } = story;
+  for (const key of upTo(KEYS)) story.change([key], 600 + ((key * key * 7919) % 1201));
+  node.flush();
+  const handle = node.wait<SnapshotHandle>((done) => node.state.exportSnapshot(G1, done));
+  const trips = vi.spyOn(node.store, "range");
+  let pages = 0;
+  for (let cursor: Uint8Array | null = new Uint8Array(0); cursor !== null; pages++) {
+    const from: Uint8Array = cursor;
+    cursor = node.wait<ExportedChunk>((done) => handle.read(from, 40 * BYTES, done)).next;
+  }
+  expect(pages).toBeGreaterThan(10);
+  expect(trips.mock.calls.length).toBeLessThanOrEqual(pages + 2);
 });

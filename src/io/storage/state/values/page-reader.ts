@@ -10,6 +10,9 @@ import type { ValueFolder } from "./value-folder.ts";
 /** Decompressing and reading parts of files take so long in a turn. The thread pool costs more than such a read. */
 const TURN_MS: Millis = 2;
 
+/** So many times the records that are expected to fit are asked for, since a short page costs another trip. */
+const SURPLUS = 1.2;
+
 interface Source {
   readonly store: Store;
   readonly clock: Clock;
@@ -63,7 +66,7 @@ export class PageReader {
     // A page that turns out too short is continued, which shows the same state only in a snapshot.
     const perByte = range.snapshot === undefined || range.reverse === true ? null : this.#recordsPerByte;
     const expected = perByte === null ? Infinity : perByte * range.limitBytes;
-    const limit = Math.min(range.limit, Math.ceil(expected) + 1);
+    const limit = Math.min(range.limit, Math.ceil(SURPLUS * expected) + 1);
     store.range(limit < range.limit ? { ...range, limit } : range, (error, page) => {
       if (error !== null) return done(error);
       const { entries, more } = page!;
