@@ -120,6 +120,12 @@ export type JoinDecision = (
 
 /** The responder belongs to a cluster that was not founded with the asking directory. */
 const MUST_JOIN = "must join";
+/** A member that has just told its members is silent about a join while it waits for the system group. */
+const UNDECIDED: Refused = {
+  ok: false,
+  reason:
+    "it runs, but no majority of the cluster has agreed. `kvorum status` says which members to bring back",
+};
 /** Longer than a member waits between two attempts to reach another. */
 const LISTEN_MS = 1500;
 const ASK_INTERVAL_MS = 200;
@@ -524,7 +530,7 @@ export class Formation {
       if (known === null || !("members" in known)) return tryNext(known);
       const addresses = joiningAddresses({ nodes: known.members }, instance, this.#options);
       this.#call<Membership | Refused>(target, { type: "join", name, instance, addresses }, (answer) =>
-        answer?.ok === true ? this.#adopt(answer, addresses) : tryNext(answer),
+        answer?.ok === true ? this.#adopt(answer, addresses) : tryNext(answer ?? UNDECIDED),
       );
     });
   }
