@@ -20,6 +20,15 @@ groups:
             Run `kvorum status`, and start the node if it is down; stop no other node meanwhile. If it is
             up, Prometheus' targets page shows what is wrong with the token or the certificate.
 
+      - alert: KvorumNodeRestarting
+        # An upgrade, its rollback and a second attempt are three restarts.
+        expr: changes(kvorum_process_start_time_seconds[1h]) > 3
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times within an hour."
+          description: >-
+            Read its log and its supervisor's. If its log just ends, it was killed, most often for lack of memory.
+
       - alert: KvorumMajorityDown
         expr: avg by (cluster) (up{job="kvorum"}) <= 0.5
         for: 1m
@@ -322,6 +331,14 @@ groups:
           description: >-
             Check the machine's CPU, the container's CPU limit and `SLOWLOG GET`. docs/operating/processes.md shows how to
             use more cores.
+
+      - alert: KvorumCpuThrottled
+        expr: avg_over_time(kvorum_cpu_throttled_ratio[5m]) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The CPU limit of {{ $labels.instance }} stops it in {{ $value | humanizePercentage }} of the kernel's periods.
+          description: "Raise or remove the limit: limits.cpu in Kubernetes, CPUQuota in systemd."
 
       - alert: KvorumClockSkew
         expr: abs(kvorum_clock_skew_seconds) > 1

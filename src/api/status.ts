@@ -191,6 +191,12 @@ export interface NodeStatus {
   readonly loopLagMilliseconds: number;
   /** Only while the node gives way to faster ones. */
   readonly slow?: SlowNode;
+  /** Only while a CPU limit keeps stopping the process: in which share of the kernel's periods. */
+  readonly cpuThrottledRatio?: number;
+  /** How often the node has restarted in the last hour. Absent if never, and before 1.4.0. */
+  readonly recentRestarts?: number;
+  /** Of the process's container or control group. Absent without a limit, and before 1.4.0. */
+  readonly memoryLimitBytes?: number;
   /** Absent in older versions. */
   readonly clock?: {
     /** How far the machine's clock is ahead of the cluster's time; negative: behind. */

@@ -174,6 +174,12 @@ export interface NodeOptions {
   readonly busyShare: () => number;
   /** For how many milliseconds in all the event loop has stood still without working. */
   readonly stalledTime: () => number;
+  /** In which share of the kernel's periods a CPU limit has lately stopped the process, and whether that lasts. */
+  readonly throttling?: { ratio(): number; isLasting(): boolean };
+  /** How often the node has restarted in the last hour. */
+  readonly recentRestarts?: () => number;
+  /** Of the process's control group; 0: it has none. */
+  readonly memoryLimitBytes?: number;
   /**
    * A clock that is further off, in milliseconds, is not believed. Default 1000; raised where tests set
    * clocks.

@@ -17,6 +17,7 @@ import { type TlsIdentity, tlsSockets } from "../io/transport/tls-sockets.ts";
 import { noteTime, plausibleTime } from "./last-time.ts";
 import { createdAt } from "../io/world/platform/created-at.ts";
 import { driveIdOf } from "../io/world/platform/drive-id.ts";
+import { watchThrottling } from "../io/world/platform/throttling.ts";
 import { type LoopDelays, type LoopLag, measureLoopLag } from "../io/world/loop-lag.ts";
 import { Holder } from "./backup/cluster/holder.ts";
 import { MachineClock } from "../io/world/machine-clock.ts";
@@ -25,7 +26,7 @@ import { watchDiskUsage } from "./history/disk-usage.ts";
 import { recordHistory } from "./history/recorder.ts";
 import { type HttpServer, startHttpServer } from "./http/http-server.ts";
 import { type ServerOptions, formatAddress } from "./options/table.ts";
-import { memoryBounds, memoryShare } from "./options/memory.ts";
+import { containerMemory, memoryBounds, memoryShare } from "./options/memory.ts";
 import { type ConnectionBudget, processBudget } from "./listeners/connection-budget.ts";
 import { canonicalFlags } from "./resp/notifications/flags.ts";
 import type { RespOptions } from "./resp/options.ts";
@@ -44,6 +45,7 @@ import { StopClaim } from "./processes/stop-claim.ts";
 import { readScale, untilPodMayStop } from "./kubernetes/termination.ts";
 import { findZone } from "./kubernetes/zone.ts";
 import { ProcessBox } from "./diagnostics/process-box.ts";
+import { noteStart } from "./diagnostics/restarts.ts";
 
 export interface RunningServer {
   readonly node: KvorumNode;
@@ -156,6 +158,8 @@ export async function startServer(
     const fatal = new Fatal();
     const lag = measureLoopLag();
     undo.push(async () => lag.stop());
+    const throttling = watchThrottling();
+    undo.push(async () => throttling.stop());
     const box = new ProcessBox(directory, log, options.quarantine.enabled);
     undo.push(async () => box.close());
     const tracing = options.tracing.enabled
@@ -176,6 +180,8 @@ export async function startServer(
         directoryCreatedAt: () => createdAt(`${directory}/state`),
         driveId: () => driveIdOf(directory),
         plausibleTime: plausibleTime(world.disk),
+        throttling,
+        memoryLimitBytes: containerMemory(),
         diskUsed: usage.bytes,
         diskSize: usage.volumeBytes,
         ...(tls !== null && { certificateEnds: () => tls.ends }),
@@ -186,6 +192,8 @@ export async function startServer(
     );
     undo.push(() => new Promise((done) => node.close(done)));
     usage.onStarted();
+    // A start uses all the CPU that it can get.
+    node.whenReady(() => throttling.forget());
     undo.push(noteTime(node, world));
     const history = recordHistory(node, lag);
     undo.push(async () => history.stop());
@@ -392,10 +400,12 @@ async function startNode(world: World, options: NodeOptions, fatal: Fatal): Prom
       else failed(error ?? new Error("the data directory has no identity"));
     });
   });
+  // Only now is the directory known to be this node's.
+  const recentRestarts = noteStart(world);
   return new Promise((done, failed) => {
     Node.start(
       world,
-      options,
+      { ...options, recentRestarts },
       identity,
       (error) => fatal.report(error),
       (error, node) => {

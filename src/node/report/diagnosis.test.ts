@@ -283,3 +283,19 @@ describe("maintenance", () => {
     expect(outagesOf(assembleView({ url: "", status: nodes[0]!.status! }, nodes)).get(0)).toBe("no-majority");
   });
 });
+
+test("a CPU limit and repeated restarts are notes, which leave the cluster healthy", () => {
+  const story = new Story({ peerVersion: PEER_VERSION, defaultShards: 1 });
+  story.pass(5000);
+  const noted = (changes: Partial<NodeStatus>): string[] => {
+    const { health, notes } = diagnose(viewOf(story, changes), { ignored: ["no-backup"] });
+    expect(health).toBe("healthy");
+    return notes.map(({ text }) => text);
+  };
+  expect(noted({ recentRestarts: 3 })).toEqual([]);
+  expect(noted({ recentRestarts: 4, development: true })).toEqual([]);
+  expect(noted({ cpuThrottledRatio: 0.9, recentRestarts: 4, memoryLimitBytes: 2 ** 27 })).toEqual([
+    "The CPU limit of n1 stops it in 90% of the kernel's periods.",
+    "n1 has restarted 4 times within an hour, under a memory limit of 128 MiB.",
+  ]);
+});

@@ -18,6 +18,7 @@ import { type Finding, noCurrentAdvice, reducedViews, tooFewAdvice } from "./in-
 import { Reachability } from "./links.ts";
 import { alike, listOf, sentence, shardsIn, shardsOf } from "./phrases.ts";
 import type { ProblemCode } from "./problem-codes.ts";
+import { processNotes } from "./processes.ts";
 import { isSingleNode, redundancyFindings, unexplainedShortages } from "./redundancy.ts";
 import { runningOut } from "./running-out.ts";
 import { adviseOnShards } from "./shard-advice.ts";
@@ -120,6 +121,7 @@ export function diagnose(
   const notes = [
     ...found.flatMap(({ code, text, advice }) => (noted.includes(code) ? { code, text, advice } : [])),
     ...statuses.flatMap(givingWay),
+    ...statuses.flatMap(processNotes),
     ...stoppedCopies(statuses, false),
     ...backups.notes,
     ...adviseOnShards(statuses),

@@ -30,6 +30,8 @@ export const PROBLEM_CODES = {
     "node-stopping": "A node is shutting down.",
     "node-slow": "A node's event loop runs late, as after a long command or on an overloaded machine.",
     "node-gives-way": "A note: a node is much slower than others, which have taken over its work.",
+    "cpu-throttled": "A note: a CPU limit has kept stopping a node for most of the last 30 seconds.",
+    "node-restarting": "A note: a node has restarted more than three times within an hour.",
     "link-down": "Two running nodes cannot reach each other directly.",
     "requests-stalled": "Requests through some nodes have not been served for seconds.",
     "clock-skew": "A node's clock differs from the others by more than a second.",

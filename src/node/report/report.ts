@@ -147,6 +147,8 @@ export class Report {
     const trouble = this.storageTrouble();
     const [doubt = this.#loss] = this.#doubts.values();
     const obstacle = this.obstacle();
+    const { throttling, memoryLimitBytes = 0 } = options;
+    const recentRestarts = options.recentRestarts?.() ?? 0;
     const status: NodeStatus = {
       version: options.version,
       cluster: identity.cluster,
@@ -173,6 +175,9 @@ export class Report {
       },
       loopLagMilliseconds: options.loopLag(),
       ...(running?.slow.own && { slow: running.slow.own }),
+      ...(throttling?.isLasting() === true && { cpuThrottledRatio: throttling.ratio() }),
+      ...(recentRestarts > 0 && { recentRestarts }),
+      ...(memoryLimitBytes > 0 && { memoryLimitBytes }),
     };
     if (running === null) return status;
     const usesEngine = table.catalog.keyspaces.some(({ groups }) => table.isExternal(groups[0]!));
@@ -324,6 +329,7 @@ export class Report {
       gauges: {
         ...members.gauges,
         ...this.gauges(),
+        cpu_throttled_ratio: options.throttling?.ratio() ?? 0,
         mesh_links: this.#parts.transport.linkCount,
         clock_skew_seconds: (clock?.skewMilliseconds ?? 0) / 1000,
         log_time_ahead_seconds: (clock?.logAheadMilliseconds ?? 0) / 1000,

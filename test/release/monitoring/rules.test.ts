@@ -14,6 +14,10 @@ const SHARD = 'keyspace="a",shard="0"';
 const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
   ["NotScraped", ["up", "1 stale", 0]],
   ["NodeDown", ["up", 0, "1 0 0 1+0x30"]],
+  [
+    "NodeRestarting",
+    ["kvorum_process_start_time_seconds", "1+0x4 stale 2+0x3 3+0x4 4+0x4 5+0x9", "1 stale 2 3 4+0x30"],
+  ],
   ["MajorityDown", ["up", 0], ['up{instance="n2"}', 0, 1], ['up{instance="n3"}', 1]],
   ["NodeNotReady", ["kvorum_ready", 0, "0 0 0 1+0x30"]],
   ["PeersUnreachable", ["kvorum_nodes", 3], ["kvorum_nodes_up", 2], ['up{instance="n2"}', 1, 0]],
@@ -101,6 +105,10 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
   ],
   ["Overloaded", ['kvorum_request_errors_total{code="overloaded"}', "0+1x30", "0 500+0x30"]],
   ["EventLoopLate", ["kvorum_loop_lag_seconds", 0.2, "2 2 0.05+0x30"]],
+  [
+    "CpuThrottled",
+    ["kvorum_cpu_throttled_ratio", "0.9 0 ".repeat(15).trim(), "1 1 1 0.1+0x9 1 1 1 0.1+0x30"],
+  ],
   ["ClockSkew", ["kvorum_clock_skew_seconds", 30, 0.2]],
   ["ClockSkew", ["kvorum_clock_skew_seconds", -30, "-30 0+0x30"]],
   ["LogTimeAhead", ["kvorum_log_time_ahead_seconds", 3600, "3600 0+0x30"]],

@@ -27,7 +27,7 @@ const RECEIPT = "recovered.json";
 const IDENTITY = "identity.json";
 const PARTS = ["log", "state", IDENTITY];
 /** Notes of the old node, which the new one must not take for its own. */
-const OUTDATED = /^(damaged|running|quarantine-[0-9a-f]+)$/;
+const OUTDATED = /^(damaged|running|starts\.json|quarantine-[0-9a-f]+)$/;
 
 const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true, maxRetries: 3 });
 
