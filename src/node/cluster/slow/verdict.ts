@@ -1,13 +1,15 @@
 /** Decides from measurements how slow a node is, and to which others it gives way. Pure; the rules are in SPEC.md. */
-import type { SlowNode } from "../../../api/status.ts";
+import type { SlowDisk, SlowNode } from "../../../api/status.ts";
+import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
+import { LATE_MS } from "../loads.ts";
 
 /** Slowness is a latency as a multiple of its limit. From 1 on, a disk is slow whatever the others do. */
 export const LOG_LIMIT_MS: Millis = 150;
 /** A node below this slowness costs clients too little to give way. */
 const NOTICEABLE = 0.1;
 /** The age of the oldest sample that counts. */
-export const WINDOW_MS: Millis = 5000;
+const WINDOW_MS: Millis = 5000;
 const LASTING_MS: Millis = 1500;
 /** Stalls that add up to this within the window are a slowness of 1. */
 const STALLED_LIMIT_MS: Millis = 3000;
@@ -16,6 +18,30 @@ const FASTER_FROM = 4;
 const FASTER_UNTIL = 2;
 /** A process that works less than this share of its time is not held up by its own work. */
 const LIGHT_WORK = 0.25;
+/** The latency of a log that has been idle for this long raises no suspicion. */
+const IDLE_MS: Millis = 1000;
+/** The limit of the event loop's lag, which is the worst of a second rather than a usual wait. */
+const LAG_LIMIT_MS: Millis = 1000;
+/** Every write waits for the log, some commands wait for scans, and none waits for a flush. */
+const LIMITS_MS = { log: LOG_LIMIT_MS, scans: 500, writes: 1000 };
+/** Event-loop turns that an operation may have to wait for. A flush yields in each layer of the store. */
+const TURNS = { log: 2, scans: 8, writes: 8 };
+
+export const GAUGES = ["log", "scans", "writes"] as const;
+export type Gauge = (typeof GAUGES)[number];
+
+/** What a node measures at one moment. The gauges are as in `Latency`. */
+export interface Reading extends Record<Gauge, { readonly current: Millis; readonly idleFor: Millis }> {
+  readonly lag: Millis;
+  readonly busy: number;
+  readonly stalled: Millis;
+  /** False: only the limits for disks apply. */
+  readonly compares: boolean;
+  readonly isBackedUp: boolean;
+  /** The node waits to join a view, and leads nothing. */
+  readonly isReturning: () => boolean;
+  readonly roundTripTo: (node: NodeId) => Millis;
+}
 
 export interface Sample {
   readonly at: Millis;
@@ -37,6 +63,32 @@ export type Trouble = Speed & Pick<SlowNode, "cause">;
 
 export interface Peer extends Speed {
   readonly roundTrip: Millis;
+}
+
+export const slownessOf = (reading: Reading, gauge: Gauge, lag: Millis = 0): number =>
+  (reading[gauge].current - TURNS[gauge] * lag) / LIMITS_MS[gauge];
+
+export function overLimit(reading: Reading): SlowDisk | null {
+  const gauge = GAUGES.find((each) => slownessOf(reading, each, reading.lag) >= 1);
+  if (gauge === undefined) return null;
+  return { part: gauge === "log" ? "log" : "store", milliseconds: Math.round(reading[gauge].current) };
+}
+
+/** A returning node that lags alone has no work to excuse its lag (SN5). */
+export const isUnsteady = ({ lag, isReturning }: Reading, peers: readonly Speed[]): boolean =>
+  lag >= LATE_MS && peers.every((peer) => isStillFaster(peer, lag / LAG_LIMIT_MS)) && isReturning();
+
+export function withSample(
+  samples: readonly Sample[],
+  at: Millis,
+  reading: Reading,
+  standsStill: boolean,
+): Sample[] {
+  const { lag, busy } = reading;
+  const log = reading.log.idleFor >= IDLE_MS ? 0 : slownessOf(reading, "log", lag * busy);
+  const stalled = standsStill ? at - (samples.at(-1)?.at ?? at) : reading.stalled;
+  const worst = Math.max(lag / LAG_LIMIT_MS, ...GAUGES.map((gauge) => slownessOf(reading, gauge)));
+  return [...samples.filter((each) => at - each.at <= WINDOW_MS), { at, log, stalled, worst }];
 }
 
 const quantile = (values: readonly number[], share: number): number =>
