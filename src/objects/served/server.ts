@@ -43,7 +43,7 @@ export class ObjectServer {
   }
 
   get status(): ServingStatus {
-    return this.#host.serving.status;
+    return this.#host.status;
   }
 
   /** The names of the objects that live here now. */

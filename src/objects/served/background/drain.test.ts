@@ -11,6 +11,9 @@ class Kitchen {
   print(ticket: string): void {
     this.tickets.push(ticket);
   }
+  printLater(after: number): void {
+    servedContext().timers.set("print", { after, args: ["timer"] });
+  }
   read(): string[] {
     return this.tickets;
   }
@@ -112,6 +115,22 @@ test(
     for (let paid = 0; paid < 110; paid++) await Promise.all([db.orders.get("b").call.pay(0), sleep(20)]);
     expect(await drained).toBe(10);
     await Promise.all([watched, until("all are printed", async () => (await tickets()).length === 111)]);
+  }),
+);
+
+test(
+  "the only server says at once that it drains, and leaves the calls and timers of others to its successor",
+  play(async ({ db, serve, tickets }) => {
+    const only = await serve();
+    const { call } = db.kitchens.get("kitchen");
+    await Promise.all([db.orders.get("a").call.pay(3000), call.printLater(1000), sleep(200)]);
+    const drained = drain(only);
+    const printed = call.print("outside");
+    expect(only.map(({ status }) => status)).toEqual(["draining", "draining"]);
+    await drained;
+    await Promise.all([serve(), printed, sleep(3000)]);
+    expect((await tickets())[0]).toBe("a 1");
+    expect((await tickets()).sort()).toEqual(["a 1", "outside", "timer"]);
   }),
 );
 

@@ -191,6 +191,32 @@ test("a synchronous ending runs before the calls that were waiting when its work
     { jobs: served(Busy, options) },
   ));
 
+class Session extends Job {
+  both(): void {
+    servedContext().start("_save", "first");
+    this.add("second", 1000);
+    servedContext().cancel("_save");
+    this.stop();
+  }
+  async *_save(_label: string): AsyncGenerator<void> {
+    yield sleep(1000);
+  }
+  async _onSaved(label: string): Promise<void> {
+    await sleep(10);
+    this.log.push(label);
+  }
+}
+
+test("a synchronous ending passes no earlier one that awaits", () =>
+  play(
+    async ({ call, serve, logAfter }) => {
+      await serve();
+      await Promise.all([(call as unknown as { both(): Promise<void> }).both(), call.read()]);
+      expect(await logAfter(500)).toBe("first, second cancelled");
+    },
+    { jobs: served(Session, { shards: 1, endings: { _save: "_onSaved", _work: "_onEnded" } }) },
+  ));
+
 test("endings that return a promise take turns with calls", () =>
   play(
     async ({ call, serve }) => {

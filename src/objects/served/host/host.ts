@@ -16,6 +16,7 @@ import { type Caller, MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
 import type { ReleaseReason } from "../../../client/directory/holdings.ts";
 import { Lookups } from "../../../client/directory/lookups.ts";
+import type { ServingStatus } from "../../../client/directory/member.ts";
 import type { Remote } from "../../../client/directory/remote.ts";
 import { Serving } from "../../../client/directory/serving.ts";
 import { closedError } from "../../../client/errors.ts";
@@ -56,6 +57,7 @@ import { Deploys } from "../owner/deploys.ts";
 import { LiveObject } from "./live-object.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { RecentCalls } from "../owner/recent-calls.ts";
+import { GENERATOR } from "../owner/run.ts";
 import { callTask, event, isAwaitedCall, mayBeRefused, methodOf, type Task } from "../owner/tasks.ts";
 import { Telemetry } from "../owner/telemetry.ts";
 import { CallAdmission } from "./admission.ts";
@@ -167,6 +169,7 @@ export class ServerHost implements HostServices {
   #timer: TimerHandle | null = null;
   readonly loadReports = new ReportThrottle();
   #lastProblem = "";
+  #toldStatus: ServingStatus | null = null;
   #isShutDown = false;
 
   constructor(
@@ -236,7 +239,7 @@ export class ServerHost implements HostServices {
   /** Resolves once callers can find the server. */
   async start(): Promise<void> {
     const { driver, defaultTimeout } = this.caller;
-    const { url = `kvorum:${this.server}`, weight = 1, ttl, idle, methodTimeout, onStatus } = this.#terms;
+    const { url = `kvorum:${this.server}`, weight = 1, ttl, idle, methodTimeout } = this.#terms;
     const { zone = "" } = driver.status();
     let timer: TimerHandle | undefined;
     let announced: Promise<void> | undefined;
@@ -264,7 +267,7 @@ export class ServerHost implements HostServices {
           status: (status) => {
             if (status === "up") void announce();
             else announced = undefined;
-            return contained("onStatus", logFailure, () => onStatus(status));
+            return this.#tellStatus(this.#shown(status));
           },
           error: (error) => this.report(error),
         },
@@ -377,6 +380,12 @@ export class ServerHost implements HostServices {
     const finishing = finishingHosts.get(driver) ?? new Set();
     finishingHosts.set(driver, finishing.add(this));
     this.isFinishing = true;
+    notifyLater(() =>
+      notify(
+        () => this.#tellStatus(this.status),
+        (error) => this.report(error),
+      ),
+    );
     this.#kept = new Set(this.#objects.keys());
     while (hasTime()) {
       const working = [...this.#kept].filter((name) => this.#objects.get(name)?.hasWorkToFinish);
@@ -414,15 +423,28 @@ export class ServerHost implements HostServices {
   }
 
   /**
-   * An object that stays only for the work of others leaves a call to its next owner if that would prolong the drain
-   * by a stream, or could pile up work that cannot begin. It takes the calls of methods, which the work may await.
+   * An object that stays only for the work of others is as good as gone for all but the calls of generators. Those wait
+   * too if they could pile up work, which cannot begin here.
    */
-  #isForNextOwner(name: string, { kind = "call", method, origin, caller }: Request): boolean {
-    const isOfMethod = kind === "call" && origin !== "" && caller === undefined;
-    if (this.#kept.has(name) || isOfMethod || (kind !== "call" && kind !== "message")) return false;
-    return (
-      this.definition.isStream(method) || Boolean(this.#objects.get(name)?.loaded?.schedule?.work.all.size)
-    );
+  leavesToNextOwner({ name, loaded }: LiveObject, task: Task): boolean {
+    if (!this.isFinishing || this.#kept.has(name)) return false;
+    if (!isAwaitedCall(task)) return task.kind === "timer";
+    return !task.request.waiters.includes(GENERATOR) || Boolean(loaded?.schedule?.work.all.size);
+  }
+
+  /** The directory learns of a drain only once the server is dispensable, but the program does at once. */
+  get status(): ServingStatus {
+    return this.#shown(this.serving.status);
+  }
+
+  #shown(status: ServingStatus): ServingStatus {
+    return this.isFinishing && status === "up" ? "draining" : status;
+  }
+
+  #tellStatus(status: ServingStatus): unknown {
+    if (status === this.#toldStatus) return;
+    this.#toldStatus = status;
+    return contained("onStatus", logFailure, () => this.#terms.onStatus(status));
   }
 
   abandonCalls(): void {
@@ -503,8 +525,6 @@ export class ServerHost implements HostServices {
   take(name: string, task: Task): void {
     this.#queuedBytes += task.bytes;
     if (this.#opening !== null) return this.settle(task, AGAIN);
-    if (this.isFinishing && task.kind === "call" && this.#isForNextOwner(name, task.request))
-      return this.settle(task, AGAIN);
     // A repeated call costs nothing, and must not be told that it has failed.
     if (
       this.#queuedBytes > MAX_QUEUED_BYTES &&
@@ -624,7 +644,7 @@ export class ServerHost implements HostServices {
       live.runner.abort(new KvorumError("aborted", `${detail} It has changed nothing.`));
     }
     this.#guard(() => this.#tickScheduler());
-    if (this.serving.status !== "up") return;
+    if (this.status !== "up") return;
     this.socketIndex.tick();
     for (const search of this.#dueSearches) search.tick();
     this.#waitingSweep.tick();

@@ -60,6 +60,7 @@ type Host = HostServices & {
   /** Gives up an object to free its memory, unless something pins it. */
   evict(object: LiveObject): boolean;
   onLoadRefused(object: LiveObject): void;
+  leavesToNextOwner(object: LiveObject, task: Task): boolean;
 };
 
 export class LiveObject implements OwnedObject, CommitListener, Resident {
@@ -409,11 +410,14 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   /** Takes one task out of the queue, or returns why the queue waits. */
   #startNext(loaded: LoadedState): Wait | null {
     const { waiting } = this.queue;
-    const timer = waiting.length > 1 ? this.#scheduleRunner?.takeDueTimer() : null;
-    if (timer) this.queue.add(timer);
     const ending = this.#scheduleRunner?.urgentEnding();
-    if (this.#isObsolete(ending && this.queue.putFirst(ending) ? ending : this.queue.next(), loaded)) {
-      this.queue.settle(waiting.shift()!, null);
+    const timer = waiting.length > 1 || ending ? this.#scheduleRunner?.takeDueTimer() : null;
+    if (timer) this.queue.add(timer);
+    // Timers keep their order among themselves.
+    if (this.queue.next().kind !== "timer" && ending) this.queue.putFirst(ending);
+    const isObsolete = this.#isObsolete(waiting[0]!, loaded);
+    if (isObsolete || this.host.leavesToNextOwner(this, waiting[0]!)) {
+      this.queue.settle(waiting.shift()!, isObsolete ? null : AGAIN);
       return null;
     }
     const at = this.generators?.nextToRun(waiting) ?? 0;
@@ -459,6 +463,10 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** Reads have no queue, so any wait sets them aside. */
   #admitsRead(task: CallTask): boolean {
+    if (this.host.leavesToNextOwner(this, task)) {
+      this.queue.settle(task, AGAIN);
+      return false;
+    }
     const wait = this.crashes.waitOf(task);
     if (task.verdict instanceof PausedError)
       this.queue.settle(task, failed(task.verdict.code, task.verdict.message));

@@ -93,14 +93,14 @@ export class ScheduleRunner implements SendingObject {
   }
 
   /**
-   * The task of an ending that has to run before all others (../background/SPEC.md, BG11). One that awaits or fails
-   * takes its turn like any timer, since a hundred of them would make calls time out.
+   * The task of the next ending, if that has to run before all calls (../background/SPEC.md, BG11). One that awaits or
+   * fails takes its turn like any timer, since a hundred of them would make calls time out.
    */
   urgentEnding(): Task | null {
-    const ending = this.#schedule?.timers.nextEnding(
-      (timer) => timer.failures === 0 && !this.#paused.includes(timer) && !isAsync(this.host, timer.method),
+    const next = this.#schedule?.timers.nextEnding(
+      (each) => each.failures === 0 && !this.#paused.includes(each),
     );
-    return ending ? this.#timerTask(ending) : null;
+    return next && !isAsync(this.host, next.method) ? this.#timerTask(next) : null;
   }
 
   // The steps of a task
