@@ -130,7 +130,7 @@ test("an offer refuses a late call that has passed its timer", async () => {
 });
 
 test("a till's computed total counts each sale once, and begins anew at each midnight", async () => {
-  const Till = await classIn<{ sell(cents: number): void; total(): Promise<number> }>("timers", "Till");
+  const Till = await classIn<{ sell(cents: number): void; total(): number }>("timers", "Till");
   const tills = served(Till, { ...one, readOnly: ["total"], computed: ["total"] });
   const DAY = 24 * 60 * MINUTE;
   await simulateTakeovers({ tills }, async ({ db, inTakeovers, fastForward, sleep }) => {

@@ -17,7 +17,6 @@ import {
   queue,
   served,
   servedContext,
-  table,
 } from "../../../src/entries/client.ts";
 import { ACCESS } from "../../../src/objects/classes/access.ts";
 import { createTestEnvironment } from "../../../src/entries/index.ts";
@@ -92,21 +91,21 @@ test("an offer and a till, on an embedded node", async () => {
 
   class Till {
     today = "";
-    sales = table<{ day: string; cents: number }>({ by: ["day"] });
+    cents = 0;
 
     sell(cents: number): void {
       this._setDay();
-      this.sales.add({ day: this.today, cents });
+      this.cents += cents;
     }
 
-    async total(): Promise<number> {
-      const rows = await this.sales.by("day", this.today).first(10_000);
-      return rows.reduce((sum, { value }) => sum + value.cents, 0);
+    total(): number {
+      return this.cents;
     }
 
     _setDay(): void {
       const { now, timers } = servedContext();
-      this.today = new Date(now).toISOString().slice(0, 10);
+      const day = new Date(now).toISOString().slice(0, 10);
+      if (day > this.today) [this.today, this.cents] = [day, 0];
       timers.set("_setDay", { cron: "0 0 * * *", timeZone: "UTC" });
     }
   }

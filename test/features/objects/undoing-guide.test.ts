@@ -16,7 +16,8 @@ class Provider {
   failures = 0;
   readonly #asked = new Set<string>();
 
-  async charge(key: string, signal: AbortSignal): Promise<string | null> {
+  async charge(idempotencyKey: string, signal: AbortSignal): Promise<string | null> {
+    const key = /^charge-(.*)/.exec(idempotencyKey)![1]!;
     if (this.failures-- > 0) throw new Error("503");
     const delay = this.#asked.has(key) ? 10 : this.#firstDelay;
     this.#asked.add(key);
@@ -26,7 +27,8 @@ class Provider {
     return key === "declined" ? null : `payment of ${key}`;
   }
 
-  async refund(key: string, payment: string, signal: AbortSignal): Promise<void> {
+  async refund(idempotencyKey: string, payment: string, signal: AbortSignal): Promise<void> {
+    const key = /^refund-(.*)/.exec(idempotencyKey)![1]!;
     if (this.failures-- > 0) throw new Error("503");
     if (!this.charged.has(key) || payment !== `payment of ${key}`) throw new Error("No such payment");
     this.refunds.set(key, (this.refunds.get(key) ?? 0) + 1);
@@ -66,15 +68,15 @@ class Order {
   async *_charge(): AsyncGenerator<void> {
     yield; // only for linters, which expect one in a generator
     const { name, signal } = servedContext();
-    this.payment = await provider.charge(name, signal);
+    this.payment = await provider.charge(`charge-${name}`, signal);
     if (this.status === "paying") this.status = this.payment === null ? "declined" : "paid";
   }
 
   async *_refund(): AsyncGenerator<void> {
     yield;
     const { name, signal } = servedContext();
-    const payment = this.payment ?? (await provider.charge(name, signal)); // learns how the charge has ended
-    if (payment !== null) await provider.refund(name, payment, signal);
+    const payment = this.payment ?? (await provider.charge(`charge-${name}`, signal));
+    if (payment !== null) await provider.refund(`refund-${name}`, payment, signal);
     this.status = "cancelled";
   }
 
