@@ -12,7 +12,7 @@ import type { Manifest } from "./repository/manifest.ts";
 import { type ChunkSource, Restore } from "./restore.ts";
 import { takeBackup } from "./take.ts";
 
-const SUPERVISION: Supervision = {
+export const SUPERVISION: Supervision = {
   signal: new AbortController().signal,
   retryForMs: 0,
   onRetry() {},

@@ -1,5 +1,5 @@
 /** `kvorum backup`: takes, lists, verifies and prunes backups. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import {
   type FailedBackup,
   type FinishedBackup,
@@ -49,6 +49,7 @@ interface Flags extends ClusterFlags, KeyFlag {
   readonly keep?: string;
   readonly at?: string;
   readonly test?: true;
+  readonly strict?: true;
 }
 
 const FOLLOW_PERIOD_MS = 3_600_000;
@@ -56,6 +57,8 @@ const RESOLUTION_MS = { least: 100, usual: DEFAULT_RESOLUTION_MS, most: MAX_RESO
 
 const KEEP_OPTION = ["--keep <count>", "remove all but so many of the newest backups"] as const;
 const TEST_OPTION = ["--test", "also restore into a temporary node, and compare"] as const;
+const strictOption = (): Option =>
+  new Option("--strict", "like --test, but fail if the backup holds damaged keys").implies({ test: true });
 
 const EXAMPLES = [
   ["kvorum backup backups", "the whole cluster; the next run stores only what changed"],
@@ -79,6 +82,7 @@ export function defineBackup(backup: Command, context: CliContext): void {
     .option("--resolution <duration>", "with --follow: from one restorable moment to the next (default: 1s)")
     .option(...KEEP_OPTION)
     .option(...TEST_OPTION)
+    .addOption(strictOption())
     .action(action((place, ...rest) => (place === "-" ? toStream(...rest) : toDirectory(place, ...rest))));
   command(backup, "list <source>")
     .description("List the backups in a directory, a bucket or a file.")
@@ -88,6 +92,7 @@ export function defineBackup(backup: Command, context: CliContext): void {
     .description("Check every backup against its checksums. Exit code 0: all are sound.")
     .addOption(selector("--at <time|id>", "only this backup"))
     .option(...TEST_OPTION)
+    .addOption(strictOption())
     .action(action(verify));
   command(backup, "prune <directory>")
     .description("Remove old backups, and what unfinished ones left behind.")
@@ -262,7 +267,7 @@ function toRepository(
   };
   let startedAt = 0;
   const finishAt = async (endpoint: ReportEndpoint, manifest: Manifest): Promise<void> => {
-    if (flags.test === true) session.say(await testRestore(repository, manifest, session), aside);
+    if (flags.test === true) session.say(await testRestore(repository, manifest, flags, session), aside);
     // Backups that take longer than their period follow each other, and are not overdue.
     const interval = Math.ceil(Math.max(period, performance.now() - startedAt));
     await record(endpoint, manifest, flags, repeats ? interval : null, session);
@@ -298,10 +303,21 @@ function toRepository(
 const notePinned = (session: Session) => (id: string, pinFile: string) =>
   session.warn(`note: ${id} is kept, as it is being read or its restore is unfinished (${pinFile})`);
 
-async function testRestore(repository: Repository, manifest: Manifest, session: Session): Promise<string> {
+async function testRestore(
+  repository: Repository,
+  manifest: Manifest,
+  flags: Flags,
+  session: Session,
+): Promise<string> {
   const { rehearse } = await import("../../../server/backup/rehearsal.ts");
   const { keys, damage } = await rehearse(repository, manifest, session);
   for (const note of damage) session.warn(`warning: ${note}`);
+  // Such a backup still restores all other keys, and a failure keeps a schedule from pruning, so failing is opt-in.
+  if (flags.strict === true && damage.length > 0)
+    throw new BackupError(
+      `the backup ${manifest.id} holds ${plural(damage.length, "damaged key")}`,
+      "Run `kvorum verify --repair`, and take another.",
+    );
   const verdict = damage.length === 0 ? "all equal" : `${damage.length} of them damaged`;
   return `test restore of ${manifest.id}: ${plural(keys, "key")}, ${verdict}`;
 }
@@ -376,7 +392,9 @@ const verify = (source: string, flags: Flags, context: CliContext, session: Sess
     if (failure !== null) throw failure;
     if (test !== true) return;
     const { point, pin } = await choosePinned(repository, () => choosePoint(repository, [], at));
-    const tested = withPoint(repository, point, session, (...backup) => testRestore(...backup, session));
+    const tested = withPoint(repository, point, session, (...backup) =>
+      testRestore(...backup, flags, session),
+    );
     session.say(await tested.finally(() => pin.remove()));
   });
 
