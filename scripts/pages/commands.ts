@@ -16,6 +16,7 @@ import {
 } from "../../src/data/engine/limits/cost.ts";
 import { mergingCommand } from "../../src/data/merging/commands.ts";
 import { allCommands, publicCommands } from "../../src/data/shard/command-table.ts";
+import { pageOf, table } from "./markdown.ts";
 
 /** `api/command-ids.ts`. */
 export function clientTable(): string {
@@ -45,16 +46,35 @@ export const COMMAND_IDS: Readonly<Record<CommandName, number>> = { ...READS, ..
 /** `docs/reference/commands.md`. */
 export function commandPage(): string {
   const groups = new Set(publicCommands.map(({ doc }) => doc?.[0]));
-  const sections = [...groups].map((group) =>
-    [
-      `## Group \`${group}\``,
-      "",
-      "| command | what it does | flags | work / writes / reply | in Redis since | in keyspaces that merge |",
-      "|---|---|---|---|---|---|",
-      ...publicCommands.filter(({ doc }) => doc?.[0] === group).flatMap(rowsOf),
-    ].join("\n"),
+  const sections = [...groups].flatMap((group) => [
+    `## Group \`${group}\``,
+    ...sectionOf(publicCommands.filter(({ doc }) => doc?.[0] === group)),
+  ]);
+  return pageOf([INTRODUCTION, ...sections]);
+}
+
+/** What holds for all commands of a group stands once, above their table. */
+function sectionOf(specs: readonly CommandSpec[]): readonly string[] {
+  const answers = new Set(specs.map(merges));
+  const refusal = answers.size === 1 ? /^no(: .+)?$/.exec([...answers][0]!) : null;
+  const isOwn = specs.every(({ doc }) => !doc?.[1]);
+  const sentences = [
+    ...(isOwn ? ["Redis lacks these commands."] : []),
+    ...(refusal === null
+      ? []
+      : [`Keyspaces that merge refuse ${isOwn ? "them" : "these commands"}${refusal[1] ?? ""}.`]),
+  ];
+  const head = ["command", "what it does", "flags", "work / writes / reply"];
+  if (!isOwn) head.push("in Redis since");
+  if (refusal === null) head.push("in keyspaces that merge");
+  const rows = specs.flatMap((spec) =>
+    rowsOf(spec).map((cells) => [
+      ...cells,
+      ...(isOwn ? [] : [spec.doc?.[1] ?? "–"]),
+      ...(refusal === null ? [merges(spec)] : []),
+    ]),
   );
-  return `${[INTRODUCTION, ...sections].join("\n\n")}\n`;
+  return [sentences.join(" "), table(head, rows)];
 }
 
 const count = (amount: number): string => String(amount).replace(/\B(?=(\d{3})+$)/g, ",");
@@ -133,24 +153,19 @@ If a transaction of the typed client exceeds a cost limit, it has no effect at a
 commands that count towards that limit are refused, and the other commands still take effect, as after any error.
 However, an \`EXEC\` over several shards may fail as a whole.`;
 
-function rowsOf(spec: CommandSpec): readonly string[] {
+function rowsOf(spec: CommandSpec): readonly string[][] {
   const { name, syntax, doc, access, acrossShards, subcommands } = spec;
   const flags = [
     access,
     ...(acrossShards === undefined ? [] : ["per shard"]),
     ...(["frees", "lasting", "guard"] as const).filter((flag) => spec[flag]),
   ];
-  const row = (args: string, summary = ""): string => {
-    const cells = [
-      `\`${name.toUpperCase()} ${args}\``,
-      summary,
-      flags.join(", "),
-      `${spec.cost.work} / ${spec.cost.written} / ${spec.cost.reply}`,
-      doc?.[1] ?? "–",
-      merges(spec),
-    ];
-    return `| ${cells.map((cell) => cell.replaceAll("|", "\\|")).join(" | ")} |`;
-  };
+  const row = (args: string, summary = ""): string[] => [
+    `\`${name.toUpperCase()} ${args}\``,
+    summary,
+    flags.join(", "),
+    `${spec.cost.work} / ${spec.cost.written} / ${spec.cost.reply}`,
+  ];
   if (subcommands === undefined) return [row(syntax, doc?.[2])];
   return [...subcommands].map(([word, { hasKey, syntax: rest, summary }]) =>
     row(`${word.toUpperCase()}${hasKey ? " key" : ""}${rest ? ` ${rest}` : ""}`, summary),
