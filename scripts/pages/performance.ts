@@ -63,9 +63,10 @@ export function readmeWithFigures(
   );
   const pause = rounded(cellsOf(page, "failover", "`raft`")[0], 1_000);
   const redis = rounded(cellsOf(page, "peers", "\\*Kvorum reaches\\*")[1]);
+  const times = redis === "1" ? "" : `${redis}x `;
   const lines = [
     redis &&
-      `- Small writes reach about ${redis}x the rate of a Redis that syncs each write and waits for a replica.\n`,
+      `- Small writes reach about ${times}the rate of a Redis that syncs each write and waits for a replica.\n`,
     loaded &&
       `- Calls of loaded objects reach about ${loaded}x the rate at which PostgreSQL, with a synchronous standby, reads and\n` +
         `  updates a row. Calls of new objects reach about ${fresh}x, and those of unloaded ones ${unloaded}x.\n`,
