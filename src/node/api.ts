@@ -15,6 +15,7 @@ import type { TimeAlone } from "../core/replication/ordered.ts";
 import type { Consistency } from "../core/replication/replications.ts";
 import type { Seen } from "../core/replication/seen.ts";
 import type { Failure, Reply } from "../core/reply.ts";
+import type { Latency } from "../io/storage/latency.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
 import type { DatabaseCall, DatabaseWatch } from "../data/engine/database-call.ts";
 import type { ListenerCounts, OutsideFacts } from "../data/engine/state/scope.ts";
@@ -139,6 +140,7 @@ export type ReplyCallback = (reply: Reply, seen: Seen | null) => void;
 /** Counters and gauges for /metrics; names without the `kvorum_` prefix. */
 export interface NodeMetrics {
   readonly requests?: MeterTotals;
+  readonly syncs?: Latency["totals"] | undefined;
   readonly counters: Readonly<Record<string, number>>;
   readonly gauges: Readonly<Record<string, number>>;
 }

@@ -174,6 +174,8 @@ export interface NodeOptions {
   readonly busyShare: () => number;
   /** For how many milliseconds in all the event loop has stood still without working. */
   readonly stalledTime: () => number;
+  /** The part of that time in which a write to the disk held it up. */
+  readonly blockedTime?: () => number;
   /** In which share of the kernel's periods a CPU limit has lately stopped the process, and whether that lasts. */
   readonly throttling?: { ratio(): number; isLasting(): boolean };
   /** How often the node has restarted in the last hour. */

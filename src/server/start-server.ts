@@ -18,6 +18,7 @@ import { noteTime, plausibleTime } from "./last-time.ts";
 import { createdAt } from "../io/world/platform/created-at.ts";
 import { driveIdOf } from "../io/world/platform/drive-id.ts";
 import { watchThrottling } from "../io/world/platform/throttling.ts";
+import { WritePace } from "../io/storage/disk/write-pace.ts";
 import { type LoopDelays, type LoopLag, measureLoopLag } from "../io/world/loop-lag.ts";
 import { Holder } from "./backup/cluster/holder.ts";
 import { MachineClock } from "../io/world/machine-clock.ts";
@@ -388,6 +389,7 @@ function nodeOptions(
     loopLag: lag.lagMilliseconds,
     busyShare: lag.busyShare,
     stalledTime: lag.stalledTime,
+    blockedTime: () => WritePace.blockedTime,
   };
 }
 

@@ -2,7 +2,12 @@
 import type { Millis } from "../../core/replication/machine.ts";
 import type { Clock } from "../../core/world.ts";
 
+/** The upper bounds of the buckets of `Latency.totals`. */
+export const LATENCY_BOUNDS: readonly Millis[] = [0.25, 1, 2.5, 5, 15, 50, 150, 500, 1500, 5000, Infinity];
+
 export class Latency {
+  /** Of all completed operations: their number by bucket, and the sums of their durations and of the squares. */
+  readonly totals = { counts: LATENCY_BOUNDS.map(() => 0), sum: 0, squares: 0 };
   readonly #clock: Clock;
   #pending = 0;
   #allowance: Millis = 0;
@@ -24,6 +29,10 @@ export class Latency {
   end(allowance: Millis): void {
     const now = this.#clock.now();
     this.#last = Math.max(0, now - this.#since - this.#allowance);
+    const took = now - this.#since;
+    this.totals.counts[LATENCY_BOUNDS.findIndex((bound) => took <= bound)]!++;
+    this.totals.sum += took;
+    this.totals.squares += this.#last ** 2;
     this.#since = now;
     this.#pending--;
     this.#allowance -= allowance;

@@ -338,6 +338,7 @@ export class Report {
         ...replicas.gauges,
       },
       requests: requests.meter.totals(),
+      syncs: running?.storage.log.latency.totals,
     };
   }
 

@@ -31,6 +31,8 @@ const SMALL_BYTES = 8 * 1024;
 const WEIGHT = 0.1;
 
 export class WritePace {
+  /** For how long in all stalled writes have blocked this thread's event loop. */
+  static blockedTime: Millis = 0;
   #quickShare = 1;
   #isStalled = false;
   #poolUntil: Millis = 0;
@@ -52,7 +54,9 @@ export class WritePace {
   note(took: Millis, now: Millis): void {
     this.#quickShare += ((took <= QUICK_MS ? 1 : 0) - this.#quickShare) * WEIGHT;
     this.#isStalled = took >= STALL_MS;
-    if (this.#isStalled) this.#poolUntil = now + CALM_MS;
-    else if (this.#quickShare < QUICK_SHARE) this.#poolUntil = now + PROBE_MS;
+    if (this.#isStalled) {
+      this.#poolUntil = now + CALM_MS;
+      WritePace.blockedTime += took;
+    } else if (this.#quickShare < QUICK_SHARE) this.#poolUntil = now + PROBE_MS;
   }
 }

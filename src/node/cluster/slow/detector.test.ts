@@ -19,6 +19,8 @@ const HEALTHY = {
   lag: 0,
   busy: 0,
   stalled: 0,
+  blocked: 0,
+  sync: 0,
   trip: 0,
   compares: 1,
   returning: 0,
@@ -70,14 +72,16 @@ class Runner {
       this.#step({ type: "report", from: nodeId(from), report }),
     );
     if (!this.#detector.isWatching && !asked.includes("sample-now") && this.#now % 1000 !== 0) return;
-    const { log, scans, writes, idle, lag, busy, stalled, trip, compares, returning } = this.#measured;
+    const { log, scans, writes, idle, lag, busy, stalled, blocked, sync, trip, compares, returning } =
+      this.#measured;
     const reading = {
       log: { current: log, idleFor: idle },
       scans: { current: scans, idleFor: idle },
       writes: { current: writes, idleFor: idle },
       lag,
       busy,
-      stalled,
+      before: { stalled: 0, blocked: 0, sum: 0, squares: 0 },
+      totals: { stalled, blocked, sum: sync, squares: sync ** 2 },
       compares: compares === 1,
       isBackedUp: false,
       isReturning: () => returning === 1,

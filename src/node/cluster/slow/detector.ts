@@ -135,7 +135,13 @@ export class Detector {
       invariant(cause !== undefined, "a node turns slow without a cause");
       if (!was) this.#episodes = now - this.#last.slow > PROBATION.cap ? 1 : this.#episodes + 1;
       if (!was && !disk)
-        effects.push(log("warn", "this node is slow: faster ones take over what they can", { ...trouble }));
+        effects.push(
+          log("warn", "this node is slow: faster ones take over what they can", {
+            cause,
+            slowness: trouble?.slowness,
+            busy,
+          }),
+        );
       this.#last.slow = now;
       this.state = { type: "slow", cause, faster, disk, lateTicks, lateAt };
     } else {
@@ -167,7 +173,7 @@ export class Detector {
       const roundTrip = isOverLimit ? 0 : Math.max(0, reading.roundTripTo(node) - reading.lag);
       return verdict.isMuchFaster({ ...report, roundTrip }, trouble) ? node : [];
     });
-    if (trouble !== null && (trouble.cause === "disk" || this.#samples.at(-1)!.stalled > 0))
+    if (trouble !== null && trouble.isOver !== true)
       if (faster.some((node) => verdict.isStillFaster(this.of(node), trouble.slowness))) last.behind = now;
     const hasInherited = before.length === 0 && Math.abs(last.quick - last.takeover) <= TAKEOVER_MS;
     const helps = faster.length >= 2 && !hasInherited && this.#isOnProbation(now, last.behind);

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { extent } from "../../../../test/extent.ts";
 import { growthProblems } from "../../../cli/admin/doctor/cluster-checks.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
+import { LATENCY_BOUNDS } from "../../../io/storage/latency.ts";
 import { healthReports } from "../../../sim/oracle/service.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../../sim/simulated-host.ts";
@@ -136,6 +137,21 @@ test.each([20, 100])(
     expect([whyNeeded(view, "n3"), whyCatchingUp(view, story.statusOf("n1"))]).toEqual([null, null]);
   },
 );
+
+test("a disk that stalls now and then gives way for good, and is named", () => {
+  const story = new Writing();
+  const { disk, clock, node } = story.host("n1");
+  const stall = (): void => {
+    disk.setDelay(200);
+    clock!.setTimer(60, () => disk.setDelay(0));
+    clock!.setTimer(610, stall);
+  };
+  stall();
+  story.pass(6000);
+  expect(story.pauseWithin(20_000)).toBeLessThan(PACE_MS);
+  expect([story.verdicts, story.statusOf("n1").slow]).toEqual([1, { cause: "disk" }]);
+  expect(node!.metrics().syncs!.counts[LATENCY_BOUNDS.indexOf(500)]).toBeGreaterThan(30);
+});
 
 test.each([
   ["stops", 500, (host: SimulatedHost) => host.stop(() => undefined)],

@@ -7,7 +7,7 @@ import type { NodeContext } from "../../context.ts";
 import { encodeJsonFrame } from "../../network/peers/frames.ts";
 import type { OpenStorage } from "../../replicas/storage/open-storage.ts";
 import { Detector, type Input, type SpeedReport } from "./detector.ts";
-import { LOG_LIMIT_MS } from "./verdict.ts";
+import { LOG_LIMIT_MS, type Totals } from "./verdict.ts";
 
 export type { SpeedReport };
 
@@ -26,13 +26,13 @@ export class SlowNodes {
   readonly #storage: OpenStorage;
   readonly #host: Host;
   readonly #detector = new Detector();
-  #stalledTime: Millis;
+  #totals: Totals;
 
   constructor(node: NodeContext, storage: OpenStorage, host: Host) {
     this.#node = node;
     this.#storage = storage;
     this.#host = host;
-    this.#stalledTime = node.options.stalledTime();
+    this.#totals = this.#readTotals();
   }
 
   /** Null unless this node's disk is over one of its limits. */
@@ -83,19 +83,26 @@ export class SlowNodes {
     this.#step({ type: "peer-up" });
   }
 
+  #readTotals(): Totals {
+    const { stalledTime, blockedTime } = this.#node.options;
+    const { sum, squares } = this.#storage.log.latency.totals;
+    return { stalled: stalledTime(), blocked: blockedTime?.() ?? 0, sum, squares };
+  }
+
   #sample(): void {
     const { isStopped, options, table, roundTrips, replicas, self } = this.#node;
     if (isStopped()) return;
     const { log, state } = this.#storage;
-    const before = this.#stalledTime;
-    this.#stalledTime = options.stalledTime();
+    const before = this.#totals;
+    this.#totals = this.#readTotals();
     const reading = {
       log: log.latency,
       scans: state.latencyOf("scans"),
       writes: state.latencyOf("writes"),
       lag: options.loopLag(),
       busy: options.busyShare(),
-      stalled: this.#stalledTime - before,
+      before,
+      totals: this.#totals,
       compares: table().clusterVersion >= SINCE.slowNodes && !this.#host.isHealing(),
       isBackedUp: this.#host.isBackedUp(),
       isReturning: () =>

@@ -13,6 +13,8 @@ const WINDOW_MS: Millis = 5000;
 const LASTING_MS: Millis = 1500;
 /** Stalls that add up to this within the window are a slowness of 1. */
 const STALLED_LIMIT_MS: Millis = 3000;
+/** `Sample.syncs` of a log that is noticeably slow for a quarter of a second. */
+const LATE_SYNCS_MS: Millis = NOTICEABLE * 250;
 /** Another node counts as faster from the first ratio on, and until the ratio falls below the second. */
 const FASTER_FROM = 4;
 const FASTER_UNTIL = 2;
@@ -30,11 +32,16 @@ const TURNS = { log: 2, scans: 8, writes: 8 };
 export const GAUGES = ["log", "scans", "writes"] as const;
 export type Gauge = (typeof GAUGES)[number];
 
+/** As `stalledTime` and `blockedTime` of the node's options, and as `Latency.totals` of its log. */
+export type Totals = Readonly<Record<"stalled" | "blocked" | "sum" | "squares", number>>;
+
 /** What a node measures at one moment. The gauges are as in `Latency`. */
 export interface Reading extends Record<Gauge, { readonly current: Millis; readonly idleFor: Millis }> {
   readonly lag: Millis;
   readonly busy: number;
-  readonly stalled: Millis;
+  /** At the previous reading, and at this one. */
+  readonly before: Totals;
+  readonly totals: Totals;
   /** False: only the limits for disks apply. */
   readonly compares: boolean;
   readonly isBackedUp: boolean;
@@ -49,6 +56,10 @@ export interface Sample {
   readonly log: number;
   /** For how long the process has stood still since the sample before. */
   readonly stalled: Millis;
+  /** The part of that which it spent in writes to its disk. */
+  readonly blocked: Millis;
+  /** Over the syncs since then: the slowness of each, without its waits for the event loop, times its duration. */
+  readonly syncs: Millis;
   /** The worst slowness of the disk and the event loop, whatever its cause. */
   readonly worst: number;
 }
@@ -59,7 +70,8 @@ export interface Speed {
   readonly busy?: number;
 }
 
-export type Trouble = Speed & Pick<SlowNode, "cause">;
+/** `isOver`: only earlier samples show it. */
+export type Trouble = Speed & Pick<SlowNode, "cause"> & { readonly isOver?: boolean };
 
 export interface Peer extends Speed {
   readonly roundTrip: Millis;
@@ -85,10 +97,16 @@ export function withSample(
   standsStill: boolean,
 ): Sample[] {
   const { lag, busy } = reading;
+  const grown = (total: keyof Totals): number => reading.totals[total] - reading.before[total];
   const log = reading.log.idleFor >= IDLE_MS ? 0 : slownessOf(reading, "log", lag * busy);
-  const stalled = standsStill ? at - (samples.at(-1)?.at ?? at) : reading.stalled;
+  const stalled = standsStill ? at - (samples.at(-1)?.at ?? at) : grown("stalled");
+  const excused = Math.max(TURNS.log * lag, stalled);
+  const syncs = Math.max(0, grown("squares") - excused * grown("sum")) / LOG_LIMIT_MS;
   const worst = Math.max(lag / LAG_LIMIT_MS, ...GAUGES.map((gauge) => slownessOf(reading, gauge)));
-  return [...samples.filter((each) => at - each.at <= WINDOW_MS), { at, log, stalled, worst }];
+  return [
+    ...samples.filter((each) => at - each.at <= WINDOW_MS),
+    { at, log, stalled, blocked: grown("blocked"), syncs, worst },
+  ];
 }
 
 const quantile = (values: readonly number[], share: number): number =>
@@ -102,33 +120,51 @@ function latest(samples: readonly Sample[]): readonly Sample[] {
   return samples.slice(Math.max(0, first));
 }
 
-const stallsOf = (samples: readonly Sample[]): Millis =>
-  samples.reduce((sum, { stalled }) => sum + stalled, 0);
+type Wait = "stalled" | "blocked" | "syncs";
 
-/** Leaves out the longest stall, since any process may have one. */
-const slownessByStalls = (samples: readonly Sample[]): number =>
-  (stallsOf(samples) - Math.max(0, ...samples.map(({ stalled }) => stalled))) / STALLED_LIMIT_MS;
+const sumOf = (samples: readonly Sample[], wait: Wait): Millis =>
+  samples.reduce((sum, sample) => sum + sample[wait], 0);
+
+/** Leaves out the worst sample, since any process or disk may stall once. */
+const slownessBy = (samples: readonly Sample[], wait: Wait): number =>
+  (sumOf(samples, wait) - Math.max(0, ...samples.map((sample) => sample[wait]))) /
+  (wait === "syncs" ? WINDOW_MS : STALLED_LIMIT_MS);
 
 /** Whether the node should ask the others how fast they are. */
 export const isSuspect = (samples: readonly Sample[]): boolean =>
-  Math.max(samples.at(-1)!.log, stallsOf(samples) / STALLED_LIMIT_MS) >= NOTICEABLE;
+  Math.max(samples.at(-1)!.log, sumOf(samples, "stalled") / STALLED_LIMIT_MS, slownessBy(samples, "syncs")) >=
+  NOTICEABLE;
 
 /** What has lastingly slowed the node, if anything (SN1). A process that stalls makes its disk look slow too. */
 export function troubleOf(samples: readonly Sample[], busy: number): Trouble | null {
   const recent = latest(samples);
   const stalled = samples.filter((sample) => sample.stalled > 0);
-  const stalls = spanOf(stalled) + (stalled[0]?.stalled ?? 0) >= LASTING_MS ? slownessByStalls(samples) : 0;
+  const stalls =
+    spanOf(stalled) + (stalled[0]?.stalled ?? 0) >= LASTING_MS ? slownessBy(samples, "stalled") : 0;
+  const late = samples.filter((sample) => sample.syncs >= LATE_SYNCS_MS);
+  const syncs = spanOf(late) >= LASTING_MS ? slownessBy(samples, "syncs") : 0;
   const logs = recent.map((sample) => sample.log);
   const log = spanOf(recent) >= LASTING_MS ? quantile(logs, 0.2) : 0;
-  const slowness = Math.max(stalls, log);
-  return slowness < NOTICEABLE ? null : { cause: stalls >= NOTICEABLE ? "process" : "disk", slowness, busy };
+  const slowness = Math.max(stalls, syncs, log);
+  if (slowness < NOTICEABLE) return null;
+  const isProcess =
+    stalls >= Math.max(NOTICEABLE, syncs) && 2 * sumOf(samples, "blocked") < sumOf(samples, "stalled");
+  const last = samples.at(-1)!;
+  const goesOn = last.stalled > 0 || (!isProcess && (log >= NOTICEABLE || late.includes(last)));
+  return { cause: isProcess ? "process" : "disk", slowness, busy, isOver: !goesOn };
 }
 
 /** What a node tells the others. It errs on the slow side, so that no node looks fast by chance (SN2). */
 export function reportedSlowness(samples: readonly Sample[]): number {
   const recent = latest(samples).map(({ worst }) => worst);
   const overLimit = recent.filter((slowness) => slowness >= 1);
-  return Math.max(quantile(recent, 0.5), recent.at(-1) ?? 0, ...overLimit, slownessByStalls(samples));
+  return Math.max(
+    quantile(recent, 0.5),
+    recent.at(-1) ?? 0,
+    ...overLimit,
+    slownessBy(samples, "stalled"),
+    slownessBy(samples, "syncs"),
+  );
 }
 
 /** Whether the peer would do the node's work much faster (SN3). */

@@ -23,7 +23,7 @@ import { metricFamily, surveyMetrics } from "./metric-family.ts";
 import { METRIC_HELP } from "./metric-help.ts";
 import { PREFIX, processMetrics } from "./process-metrics.ts";
 import { queueMetrics } from "./queue-metrics.ts";
-import { requestMetrics } from "./request-metrics.ts";
+import { requestMetrics, syncMetrics } from "./request-metrics.ts";
 import { DIRECTORIES, LEDGERS, QUEUES, survey } from "./survey.ts";
 import { surveyLedKeyspaces, waitingMetrics } from "./waiting-metrics.ts";
 
@@ -234,7 +234,10 @@ export function metricsPage(
         updateDirectories(directories, access);
         updateWaiting(waiting, access);
         const requests = counted.requests ? requestMetrics(counted.requests) : "";
-        return (await registry.metrics()) + (deprecated ? await deprecatedOnes.metrics() : "") + requests;
+        const syncs = counted.syncs ? syncMetrics(counted.syncs) : "";
+        return (
+          (await registry.metrics()) + (deprecated ? await deprecatedOnes.metrics() : "") + requests + syncs
+        );
       });
       previous = page.catch(() => undefined);
       return page;
