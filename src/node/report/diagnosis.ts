@@ -530,7 +530,7 @@ function laggingReplicas(view: ClusterView): Problem[] {
     return warning(
       "replica-behind",
       `${shardsIn(replicas)}: ${node} is ${most === 0 ? "catching up" : `up to ${plural(most, "log entry")} behind`}`,
-      `That is normal after a restart or a move; stop no other node meanwhile. If it lasts, check the disk and network of ${node}.`,
+      `That is normal after a restart or a move; stop no other node meanwhile. If it lasts, check the disk, CPU and network of ${node}.`,
     );
   });
 }

@@ -57,7 +57,8 @@ export const PROBLEM_CODES = {
     "under-replicated": "Shards lack copies that are still to be made. Stop no node meanwhile.",
     "below-majority": "Writes are being stored by fewer than a majority of a shard's replicas.",
     "replica-left-out": "A replica is excluded, because it cannot replicate with all of the others.",
-    "replica-behind": "A replica is catching up, which is normal after a restart or a move.",
+    "replica-behind":
+      "A replica is catching up, which is normal after a restart or a move, or a slow node has fallen behind.",
     "replica-stopped": "A replica has stopped after an error, which is in its node's log.",
     "reader-behind": "A read replica lags, so its `sequential` and `stale` reads are old.",
     "read-replicas-missing": "A region has too few nodes for the read replicas that a keyspace asks for.",

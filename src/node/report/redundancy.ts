@@ -101,7 +101,9 @@ export function missingCopies(view: ClusterView): ReadonlyMap<number, number> {
   for (const { group, keyspace, replicas, standby = [] } of view.shards) {
     const wanted = targets.get(keyspace);
     if (wanted === undefined) continue;
-    const copies = replicas.filter(({ votes, role }) => votes && role !== "stand-in").length + standby.length;
+    const copies = replicas.filter(({ node, votes, role }) =>
+      standby.includes(node) ? role !== "catching up" : votes && role !== "stand-in",
+    ).length;
     if (copies < wanted) missing.set(group, wanted - copies);
   }
   return missing;

@@ -8,7 +8,7 @@ import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
 import { addHelp, type ReportFlags, selector, URL_OPTION } from "../../shared/help.ts";
 import { durationOf } from "../../shared/input/duration-flag.ts";
-import { clusterView } from "../../shared/remote/cluster-status.ts";
+import { healthView } from "../../shared/remote/cluster-status.ts";
 import { nodeUrls, reachNode } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
 import { printable } from "../../shared/text/printable.ts";
@@ -50,7 +50,7 @@ export function defineStatus(status: Command, context: CliContext): void {
         await watch(urls, flags, context);
         return;
       }
-      const view = await clusterView(urls, { withWaitingWork: true });
+      const view = await healthView(urls);
       if (view.removed === undefined || flags.json === true) show(view, flags, context);
       if (view.removed !== undefined) throw noMember(view.removed);
       const problem = diagnose(view).problems.find(({ severity }) => severity === "critical");
@@ -116,7 +116,7 @@ async function watch(urls: readonly string[], flags: StatusFlags, context: CliCo
   const release = context.onSignal(() => stop());
   try {
     for (;;) {
-      const text = await clusterView(urls, { withWaitingWork: true }).then(
+      const text = await healthView(urls).then(
         (view) => (flags.json === true ? `${JSON.stringify(view)}\n` : page(view, flags, context)),
         (error: unknown) => {
           // In watch mode, a briefly unreachable cluster is not fatal.

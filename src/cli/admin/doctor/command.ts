@@ -7,7 +7,7 @@ import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
 import { addHelp, type ReportFlags, URL_OPTION, wordList } from "../../shared/help.ts";
 import { typedPath } from "../../shared/input/text-file.ts";
-import { clusterView } from "../../shared/remote/cluster-status.ts";
+import { healthView } from "../../shared/remote/cluster-status.ts";
 import { nodeUrls } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
 import { printable } from "../../shared/text/printable.ts";
@@ -85,17 +85,15 @@ async function ofCluster(
   flags: DoctorFlags,
   { env, stdout, style }: CliContext,
 ): Promise<readonly Problem[]> {
-  const view = await clusterView(nodeUrls(flags.url, env), { withWaitingWork: true }).catch(
-    (error: unknown) => {
-      if (!(error instanceof CliError) || error.exitCode !== EXIT.unreachable) throw error;
-      throw new CliError(
-        error.message,
-        `${error.advice} If a node does not start, run \`kvorum doctor DIRECTORY\`.`,
-        error.exitCode,
-        error,
-      );
-    },
-  );
+  const view = await healthView(nodeUrls(flags.url, env)).catch((error: unknown) => {
+    if (!(error instanceof CliError) || error.exitCode !== EXIT.unreachable) throw error;
+    throw new CliError(
+      error.message,
+      `${error.advice} If a node does not start, run \`kvorum doctor DIRECTORY\`.`,
+      error.exitCode,
+      error,
+    );
+  });
   const diagnosis = diagnose(view, {
     ignored: flags.ignore ?? [],
     noted: flags.strict ? [] : STRICT_CODES,

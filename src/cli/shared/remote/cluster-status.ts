@@ -1,6 +1,8 @@
 /** The state of a whole cluster, asked of each node over HTTP. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeStatus } from "../../../api/status.ts";
 import { isCertificateRefused } from "../../../core/text/tls-problems.ts";
+import { findBehind, withBehind } from "../../../node/report/caught-up.ts";
 import {
   assembleView,
   type ClusterView,
@@ -10,6 +12,12 @@ import {
 import { isUnknownHost, whyUnreachable } from "./endpoint-probe.ts";
 import { fetchStatus, lookUp, reachNode, urlOfHost } from "./http-client.ts";
 import { remote } from "./login.ts";
+
+/** The view by which health is judged. */
+export async function healthView(urls: readonly string[]): Promise<ClusterView> {
+  const view = await clusterView(urls, { withWaitingWork: true });
+  return withBehind(view, await findBehind(view, () => clusterView(urls), sleep));
+}
 
 /** Asks one node for the list of nodes, then all the others at once. Throws when no node answers. */
 export async function clusterView(

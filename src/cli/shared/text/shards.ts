@@ -93,7 +93,7 @@ export function keyspaceTable(
       group === 0 ? style.dim(keyspace) : keyspace,
       replication,
       String(shards.filter(({ retired }) => !retired).length),
-      ...(placement ? [copiesText(placement, keyspace)] : []),
+      ...(placement ? [copiesText(placement, shards)] : []),
       healthText(shards, style) + where,
     ];
   });
@@ -101,10 +101,18 @@ export function keyspaceTable(
 }
 
 /** Such as `3`, or `1 of 3` while the keyspace has fewer than it wants. */
-function copiesText({ keyspaces }: PlacementStatus, name: string): string {
-  const found = keyspaces.find(({ keyspace }) => keyspace === name);
+function copiesText({ keyspaces }: PlacementStatus, shards: readonly RatedShard[]): string {
+  const found = keyspaces.find(({ keyspace }) => keyspace === shards[0]!.keyspace);
   if (found === undefined) return "-";
-  return found.copies < found.wanted ? `${found.copies} of ${found.wanted}` : String(found.copies);
+  const behind = shards.map(
+    ({ replicas, standby }) =>
+      replicas.filter(({ node, role }) => standby?.includes(node) && role === "catching up").length,
+  );
+  const copies = Math.min(
+    found.copies,
+    ...behind.flatMap((count) => (count > 0 ? found.wanted - count : [])),
+  );
+  return copies < found.wanted ? `${copies} of ${found.wanted}` : String(copies);
 }
 
 export function shardTable(shards: readonly ShardView[], style: Style): string {

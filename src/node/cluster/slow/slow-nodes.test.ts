@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { extent } from "../../../../test/extent.ts";
 import { growthProblems } from "../../../cli/admin/doctor/cluster-checks.ts";
+import type { GroupId } from "../../../core/ids.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { LATENCY_BOUNDS } from "../../../io/storage/latency.ts";
 import { healthReports } from "../../../sim/oracle/service.ts";
@@ -10,8 +11,11 @@ import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 import { commandCall } from "../../../sim/workloads/workload.ts";
 import { DEFAULT_PLACEMENT } from "../../options.ts";
+import { findBehind, withBehind } from "../../report/caught-up.ts";
+import type { ClusterView } from "../../report/cluster-view.ts";
 import { diagnose } from "../../report/diagnosis.ts";
 import { whyCatchingUp, whyNeeded } from "../../report/maintenance.ts";
+import { missingCopies } from "../../report/redundancy.ts";
 
 const PROTOCOLS = ["raft", "primary", "chain", "active"] as const;
 const PACE_MS = 50;
@@ -64,6 +68,16 @@ class Writing extends Story {
 
   get view() {
     return healthReports(this.cluster)[0]!.view;
+  }
+
+  /** The view of `kvorum status`. A stopped process answers when it runs again. */
+  async health(): Promise<ClusterView> {
+    const look = async () => {
+      this.until("all to run", () => this.cluster.hosts.every(({ clock }) => !clock!.paused));
+      return this.view;
+    };
+    const view = await look();
+    return withBehind(view, await findBehind(view, look, async (time) => this.pass(time)));
   }
 
   get verdicts(): number {
@@ -163,6 +177,38 @@ test.each([
   expect(story.verdicts).toBe(1);
   end(story.host("n1"));
   expect(story.pauseWithin(5000)).toBeLessThan(limit);
+});
+
+test("a slow replica counts as a copy only while it could step in", async () => {
+  const story = new Writing();
+  story.host("n3").disk.setDelay(100);
+  story.pass(5000);
+  story.host("n3").laggingShard = story.view.shards.find(({ keyspace }) => keyspace === "chain")!
+    .group as GroupId;
+  story.pass(500);
+  // A single look cannot tell whether a few missing entries are made up soon.
+  expect(diagnose(story.view).health).toBe("healthy");
+  const view = await story.health();
+  expect(diagnose(view).problems).toMatchObject([
+    { code: "replica-behind", text: expect.stringMatching(/chain.*n3/) },
+  ]);
+  expect([...missingCopies(view).values()]).toEqual([1]);
+  story.host("n3").laggingShard = null;
+  story.pass(2000);
+  expect(diagnose(await story.health()).health).toBe("healthy");
+  story.host("n1").crash("process");
+  expect(story.pauseWithin(5000)).toBeLessThan(2500);
+});
+
+test.each<[string, (story: Writing) => void]>([
+  ["disk", (story) => story.host("n3").disk.setDelay(120)],
+  ["process", (story) => story.starve(() => story.host("n3"), 200, 20)],
+])("health does not flap beside a slow %s that keeps up", async (_, strike) => {
+  const story = new Writing();
+  strike(story);
+  story.pass(6000);
+  for (let i = 0; i < 12; i++, story.pass(130)) expect(diagnose(await story.health()).problems).toEqual([]);
+  expect(story.verdicts).toBe(1);
 });
 
 test("a node that stops after all were busy serves until its long leases are over", () => {

@@ -2,12 +2,14 @@
  * Keeps this node's event journal, and collects the statuses and journals of other nodes while there are
  * readers.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { NodeStatus, ReplicaStatus } from "../../../api/status.ts";
 import { untilNextPeriod } from "../../../core/algorithms/periods.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { KvorumNode } from "../../../node/api.ts";
-import { unjoined } from "../../../node/report/cluster-view.ts";
+import { findBehind } from "../../../node/report/caught-up.ts";
+import { assembleView, type NodeView, unjoined } from "../../../node/report/cluster-view.ts";
 import { EventJournal, latestEvents, type Observation } from "../../../node/report/journal.ts";
 import { type ClusterEvent, timelineOf } from "../../../node/report/timeline.ts";
 import type { Reports } from "./overview.ts";
@@ -129,20 +131,26 @@ export class ClusterObserver {
     this.#reportsUntil = Infinity;
     this.#hasNews = false;
     this.#liveEvents = null;
-    const nodes = await Promise.all(
-      own.nodes.map(async (info) => {
-        const status =
-          info.id === own.id
-            ? Object.assign(own, await this.#surveyWaiting())
-            : await this.#ask<NodeStatus>(info.id, "status", null);
-        return { info, status, problem: status !== null || info.up ? null : "unreachable" };
-      }),
-    );
+    const [nodes, waiting] = await Promise.all([this.#askAll(own), this.#surveyWaiting()]);
+    Object.assign(own, waiting);
+    const look = async (status = this.#node.status(), all?: readonly NodeView[]) =>
+      assembleView({ url: "", status }, all ?? (await this.#askAll(status)));
+    const isAnySlow = nodes.some(({ status }) => status?.slow !== undefined);
+    const behind = isAnySlow ? await findBehind(await look(own, nodes), look, sleep) : new Map();
     const replicas = nodes.reduce((sum, { status }) => sum + (status?.replicas.length ?? 0), 0);
     this.#reportsUntil = performance.now() + REUSE_MS_PER_REPLICA * replicas;
     const areIdle = nodes.every(({ status }) => status !== null && isAtRest(status));
     this.#idleUntil = areIdle ? performance.now() + IDLE_REUSE_MS : 0;
-    return { own, nodes: nodes.length === 0 ? [unjoined(own, "")] : nodes };
+    return { own, nodes: nodes.length === 0 ? [unjoined(own, "")] : nodes, behind };
+  }
+
+  #askAll(own: NodeStatus): Promise<NodeView[]> {
+    return Promise.all(
+      own.nodes.map(async (info) => {
+        const status = info.id === own.id ? own : await this.#ask<NodeStatus>(info.id, "status", null);
+        return { info, status, problem: status !== null || info.up ? null : "unreachable" };
+      }),
+    );
   }
 
   async #collectEvents(): Promise<readonly ClusterEvent[]> {

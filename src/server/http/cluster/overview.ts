@@ -8,6 +8,7 @@ import {
   type ReplicaView,
 } from "../../../node/report/cluster-view.ts";
 import { latestBackups } from "../../../node/report/backups.ts";
+import { type Behind, withBehind } from "../../../node/report/caught-up.ts";
 import { changesOf } from "../../../node/report/changes.ts";
 import { diagnose, LAGGING_ENTRIES } from "../../../node/report/diagnosis.ts";
 import { alike, SYSTEM_KEYSPACE } from "../../../node/report/phrases.ts";
@@ -22,18 +23,20 @@ const KEEPS_LEADER: ReadonlySet<Outage> = new Set(["held-write", "too-few-in-syn
 export interface Reports {
   readonly own: NodeStatus;
   readonly nodes: readonly NodeView[];
+  readonly behind?: Behind;
 }
 
-export function overviewOf({ own, nodes }: Reports, access: Access): Overview {
+export function overviewOf({ own, nodes, behind }: Reports, access: Access): Overview {
   // Whether a keyspace can be served may depend on the system group, so that counts for everybody.
   const visible = (status: NodeStatus): NodeStatus => ({
     ...visibleStatus(status, access),
     replicas: status.replicas.filter(({ keyspace }) => keyspace === SYSTEM_KEYSPACE || access.sees(keyspace)),
   });
-  const view = assembleView(
+  const seen = assembleView(
     { url: "", status: visible(own) },
     nodes.map((node) => ({ ...node, status: node.status && visible(node.status) })),
   );
+  const view = withBehind(seen, behind);
   const outages = outagesOf(view);
   const missing = missingCopies(view);
   const placements = new Map(own.keyspaces.map(({ name, placement }) => [name, placement]));
