@@ -43,7 +43,7 @@ export class ObjectServer {
   }
 
   get status(): ServingStatus {
-    return this.#host.status;
+    return this.#host.serving.status;
   }
 
   /** The names of the objects that live here now. */
@@ -130,8 +130,7 @@ export class ObjectServer {
    * owners. Rejects with `fenced` if the lease is lost first, and the objects then move as after a crash.
    *
    * With `timeout`, running background work and streams get that many milliseconds to end, up to five minutes. Their
-   * objects take calls meanwhile, and the others move as soon as another server is up. Without it, background work
-   * begins again elsewhere.
+   * objects take calls meanwhile, and the others move at once. Without it, background work begins again elsewhere.
    */
   drain(options: { readonly timeout?: Millis | undefined } | undefined): Promise<void>;
   /** Drains without a timeout. In this form, the method also fits where a listener is expected. */
@@ -142,10 +141,7 @@ export class ObjectServer {
       throw new KvorumError("bad-request", "timeout is a number of milliseconds from 0.");
     try {
       if (timeout !== undefined)
-        await Promise.all([
-          this.#host.finishWork(timeout),
-          this.#host.untilDispensable(timeout).then(() => this.#host.serving.drain()),
-        ]);
+        await Promise.all([this.#host.finishWork(timeout), this.#host.serving.drain()]);
       else {
         if (this.#host.streams.isRead) await this.#host.streams.ended();
         await this.#host.serving.drain();

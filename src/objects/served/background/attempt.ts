@@ -29,6 +29,14 @@ interface Listener {
 
 const aborted = (problem: string): KvorumError => refusal(new KvorumError("aborted", problem));
 
+const UNANSWERED: ReadonlySet<unknown> = new Set(["no-server", "timeout", "unreachable"]);
+
+/** Whether the error, or its cause, is that of a call which a drain of the last server leaves without an answer (BG12). */
+const isUnanswered = (error: unknown): boolean =>
+  [error, error instanceof Error && error.cause].some(
+    (each) => each instanceof KvorumError && UNANSWERED.has(each.code),
+  );
+
 export const CAUSE_PREFIX = "work ";
 
 /** Each attempt makes calls of its own, since it may not repeat those of the last. */
@@ -93,7 +101,10 @@ export class WorkAttempt extends WritingSource {
     } catch (thrown) {
       const error = readable(thrown);
       const isCancellation = recordOf(error).name === "AbortError" || recordOf(error).code === "aborted";
-      this.#end(this.isCancelled && isCancellation ? { kind: "returned" } : { kind: "threw", error });
+      if (this.isCancelled && isCancellation) this.#end({ kind: "returned" });
+      else if (this.object.host.isFinishing && isUnanswered(error))
+        this.abandon("a call was not answered during a drain");
+      else this.#end({ kind: "threw", error });
     }
   }
 

@@ -1,4 +1,4 @@
-/** Drains whose work calls other objects while no other server is up (SPEC.md, BG10), in virtual time. */
+/** Drains whose work calls other objects while no other server is up (SPEC.md, BG12), in virtual time. */
 import { expect, test } from "vitest";
 import { type ObjectServer, served, type ServedKeyspace, servedContext } from "../../../entries/client.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
@@ -11,14 +11,8 @@ class Kitchen {
   print(ticket: string): void {
     this.tickets.push(ticket);
   }
-  printLater(after: number): void {
-    servedContext().timers.set("print", { after, args: ["timer"] });
-  }
   read(): string[] {
     return this.tickets;
-  }
-  async *watch(): AsyncGenerator<number> {
-    for (;;) yield sleep(100).then(() => this.tickets.length);
   }
 }
 
@@ -29,7 +23,7 @@ class Order {
   async *_charge(duration: number): AsyncGenerator<void> {
     const { db, name, attempt } = servedContext<{ kitchens: ServedKeyspace<Kitchen> }>();
     yield sleep(duration);
-    await db.kitchens.get("kitchen").call.print(`${name} ${attempt}`);
+    await db.kitchens.get("kitchen", { timeout: 5000 }).call.print(`${name} ${attempt}`);
   }
 }
 
@@ -60,85 +54,29 @@ async function drain(servers: readonly ObjectServer[], timeout = 20_000): Promis
 }
 
 test.each([
-  { duration: 1000, seconds: 1, ticket: "a 1" },
-  { duration: 5000, seconds: 3, ticket: "a 2" },
-])("the only server answers its work of $duration ms until the timeout", ({ duration, seconds, ticket }) =>
+  { timeout: 3000, seconds: 3 },
+  { timeout: 20_000, seconds: 6 },
+])(
+  "work whose call the last server cannot answer begins again, with the timeout $timeout",
+  ({ timeout, seconds }) =>
+    play(async ({ db, serve, tickets }) => {
+      const only = await serve();
+      await db.orders.get("a").call.pay(1000);
+      await sleep(100);
+      expect(await drain(only, timeout)).toBe(seconds);
+      await Promise.all([serve(), sleep(8000)]);
+      expect(await tickets()).toContain("a 2");
+    })(),
+);
+
+test(
+  "work finishes on the last server if its keyspace drains before the one that it calls",
   play(async ({ db, serve, tickets }) => {
-    const only = await serve();
-    await db.orders.get("a").call.pay(duration);
+    const [kitchens, orders] = await serve();
+    await db.orders.get("a").call.pay(1000);
     await sleep(100);
-    expect(await drain(only, 3000)).toBe(seconds);
-    await Promise.all([serve(), sleep(8000)]);
-    expect(await tickets()).toEqual([ticket]);
-  })(),
-);
-
-test(
-  "a successor that comes up meanwhile gets the objects without work",
-  play(async ({ db, serve, tickets }) => {
-    const only = await serve();
-    await Promise.all([db.orders.get("a").call.pay(6000), tickets(), sleep(200)]);
-    const drained = drain(only);
-    await sleep(1000);
-    expect(only[0].objects()).toEqual(["kitchen"]);
-    await Promise.all([serve(), sleep(1500)]);
-    expect(only.map((server) => server.objects())).toEqual([[], ["a"]]);
-    expect([await drained, await tickets()]).toEqual([6, ["a 1"]]);
-  }),
-);
-
-test(
-  "a server that has just begun to drain is no successor",
-  play(async ({ db, serve, tickets }) => {
-    const first = await serve();
-    await Promise.all([db.orders.get("a").call.pay(2000), sleep(200)]);
-    const [last] = await Promise.all([serve(), sleep(1100)]);
-    const drained = drain(first);
-    await sleep(200);
-    await Promise.all([db.orders.get("b").call.pay(2000), sleep(100)]);
-    expect([await drain(last), await drained]).toEqual([2, 1]);
+    expect([await drain([orders]), await drain([kitchens])]).toEqual([1, 0]);
     await serve();
-    expect(await tickets()).toEqual(["a 1", "b 1"]);
-  }),
-);
-
-test(
-  "the objects that stay for the work of others neither prolong the drain nor refuse work",
-  play(async ({ db, serve, tickets, until }) => {
-    const only = await serve();
-    await Promise.all([db.orders.get("a").call.pay(10_000), sleep(200)]);
-    const drained = drain(only).finally(serve);
-    await sleep(100);
-    const watched = (async (): Promise<void> => {
-      for await (const count of db.kitchens.get("kitchen").call.watch()) if (count > 100) return;
-    })();
-    for (let paid = 0; paid < 110; paid++) await Promise.all([db.orders.get("b").call.pay(0), sleep(20)]);
-    expect(await drained).toBe(10);
-    await Promise.all([watched, until("all are printed", async () => (await tickets()).length === 111)]);
-  }),
-);
-
-test(
-  "the only server says at once that it drains, and leaves the calls and timers of others to its successor",
-  play(async ({ db, serve, tickets }) => {
-    const only = await serve();
-    const { call } = db.kitchens.get("kitchen");
-    await Promise.all([db.orders.get("a").call.pay(3000), call.printLater(1000), sleep(200)]);
-    const drained = drain(only);
-    const printed = call.print("outside");
-    expect(only.map(({ status }) => status)).toEqual(["draining", "draining"]);
-    await drained;
-    await Promise.all([serve(), printed, sleep(3000)]);
-    expect((await tickets())[0]).toBe("a 1");
-    expect((await tickets()).sort()).toEqual(["a 1", "outside", "timer"]);
-  }),
-);
-
-test(
-  "a keyspace that drains by itself does not wait for the work of another",
-  play(async ({ db, serve }) => {
-    const [kitchen] = await serve();
-    await Promise.all([db.orders.get("a").call.pay(10_000), sleep(200)]);
-    expect(await drain([kitchen])).toBe(0);
+    expect(await tickets()).toEqual(["a 1"]);
   }),
 );

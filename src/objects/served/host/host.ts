@@ -16,7 +16,6 @@ import { type Caller, MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
 import type { ReleaseReason } from "../../../client/directory/holdings.ts";
 import { Lookups } from "../../../client/directory/lookups.ts";
-import type { ServingStatus } from "../../../client/directory/member.ts";
 import type { Remote } from "../../../client/directory/remote.ts";
 import { Serving } from "../../../client/directory/serving.ts";
 import { closedError } from "../../../client/errors.ts";
@@ -57,7 +56,6 @@ import { Deploys } from "../owner/deploys.ts";
 import { LiveObject } from "./live-object.ts";
 import type { HostServices, OwnedObject } from "../owner/owned-object.ts";
 import { RecentCalls } from "../owner/recent-calls.ts";
-import { GENERATOR } from "../owner/run.ts";
 import { callTask, event, isAwaitedCall, mayBeRefused, methodOf, type Task } from "../owner/tasks.ts";
 import { Telemetry } from "../owner/telemetry.ts";
 import { CallAdmission } from "./admission.ts";
@@ -72,9 +70,6 @@ const COMPACT_AFTER_MS = 1_000;
 const MOVED = "moved";
 /** This one has the next owner load the object at once, since its background work waits for that owner. */
 const DRAINED_WITH_WORK = "drained with work";
-
-/** By client, the servers whose drain waits for work. Each keyspace has its own server, with its own `Caller`. */
-const finishingHosts = new WeakMap<Caller["driver"], Set<ServerHost>>();
 
 const PERMITTED_KINDS: ReadonlySet<string> = new Set(["call", "pull"]);
 /** A stamp becomes the object's horizon in the end, so one from the future would refuse the calls of others. */
@@ -160,8 +155,6 @@ export class ServerHost implements HostServices {
   readonly #arriving = new PendingMap<string, Task[]>();
   /** The sockets, viewers, streams and long work of each object that has any. */
   readonly #pins = new Map<string, number>();
-  /** The objects whose work a drain waits for. */
-  #kept: ReadonlySet<string> = new Set();
   readonly #forgetClient: () => void;
   /** Told when the network opens, or why it does not. */
   #opening: ((error?: KvorumError) => void) | null = null;
@@ -169,7 +162,6 @@ export class ServerHost implements HostServices {
   #timer: TimerHandle | null = null;
   readonly loadReports = new ReportThrottle();
   #lastProblem = "";
-  #toldStatus: ServingStatus | null = null;
   #isShutDown = false;
 
   constructor(
@@ -239,7 +231,7 @@ export class ServerHost implements HostServices {
   /** Resolves once callers can find the server. */
   async start(): Promise<void> {
     const { driver, defaultTimeout } = this.caller;
-    const { url = `kvorum:${this.server}`, weight = 1, ttl, idle, methodTimeout } = this.#terms;
+    const { url = `kvorum:${this.server}`, weight = 1, ttl, idle, methodTimeout, onStatus } = this.#terms;
     const { zone = "" } = driver.status();
     let timer: TimerHandle | undefined;
     let announced: Promise<void> | undefined;
@@ -267,7 +259,7 @@ export class ServerHost implements HostServices {
           status: (status) => {
             if (status === "up") void announce();
             else announced = undefined;
-            return this.#tellStatus(this.#shown(status));
+            return contained("onStatus", logFailure, () => onStatus(status));
           },
           error: (error) => this.report(error),
         },
@@ -376,75 +368,18 @@ export class ServerHost implements HostServices {
   /** Keeps each object out of a drain until its background work and its streams have ended, or the time is over. */
   async finishWork(timeout: Millis): Promise<void> {
     const { driver } = this.caller;
-    const hasTime = this.#timeLimit(timeout);
-    const finishing = finishingHosts.get(driver) ?? new Set();
-    finishingHosts.set(driver, finishing.add(this));
+    // The directory stops renewing the lease of a draining server that releases nothing.
+    const deadline = driver.clock.now() + Math.min(timeout, WATCHED_LEASE_MS);
     this.isFinishing = true;
-    notifyLater(() =>
-      notify(
-        () => this.#tellStatus(this.status),
-        (error) => this.report(error),
-      ),
-    );
-    this.#kept = new Set(this.#objects.keys());
-    while (hasTime()) {
-      const working = [...this.#kept].filter((name) => this.#objects.get(name)?.hasWorkToFinish);
-      this.#kept = new Set([...working, ...this.streams.objectsRead]);
-      if (this.#kept.size === 0) break;
-      this.serving.keep(this.#kept);
+    let kept = new Set(this.#objects.keys());
+    while (!this.#isShutDown && driver.clock.now() < deadline) {
+      const working = [...kept].filter((name) => this.#objects.get(name)?.hasWorkToFinish);
+      kept = new Set([...working, ...this.streams.objectsRead]);
+      if (kept.size === 0) break;
+      this.serving.keep(kept);
       await driver.sleep(DRAIN_CHECK_MS);
     }
-    finishing.delete(this);
-    this.serving.keep((this.#kept = new Set()));
-  }
-
-  /**
-   * Resolves once another server is up, or the client's drains have no work left, or the time is over. Until then
-   * that work may call any object of this keyspace, and no other server could answer.
-   */
-  async untilDispensable(timeout: Millis): Promise<void> {
-    const { driver } = this.caller;
-    const hasTime = this.#timeLimit(timeout);
-    let isSurveyed = false;
-    void this.#liveness.checkForChange().then(() => (isSurveyed = true));
-    const hasSuccessor = (): boolean => isSurveyed && this.#liveness.isAnotherUp;
-    // The drains of the client's other keyspaces may begin later in this turn.
-    await Promise.resolve();
-    while (hasTime() && finishingHosts.get(driver)!.size > 0 && !hasSuccessor())
-      await driver.sleep(DRAIN_CHECK_MS);
-  }
-
-  /** Returns whether a drain that begins now may still wait. */
-  #timeLimit(timeout: Millis): () => boolean {
-    const { clock } = this.caller.driver;
-    // The directory stops renewing the lease of a draining server that releases nothing.
-    const deadline = clock.now() + Math.min(timeout, WATCHED_LEASE_MS);
-    return () => !this.#isShutDown && clock.now() < deadline;
-  }
-
-  /**
-   * An object that stays only for the work of others is as good as gone for all but the calls of generators. Those wait
-   * too if they could pile up work, which cannot begin here.
-   */
-  leavesToNextOwner({ name, loaded }: LiveObject, task: Task): boolean {
-    if (!this.isFinishing || this.#kept.has(name)) return false;
-    if (!isAwaitedCall(task)) return task.kind === "timer";
-    return !task.request.waiters.includes(GENERATOR) || Boolean(loaded?.schedule?.work.all.size);
-  }
-
-  /** The directory learns of a drain only once the server is dispensable, but the program does at once. */
-  get status(): ServingStatus {
-    return this.#shown(this.serving.status);
-  }
-
-  #shown(status: ServingStatus): ServingStatus {
-    return this.isFinishing && status === "up" ? "draining" : status;
-  }
-
-  #tellStatus(status: ServingStatus): unknown {
-    if (status === this.#toldStatus) return;
-    this.#toldStatus = status;
-    return contained("onStatus", logFailure, () => this.#terms.onStatus(status));
+    this.serving.keep(new Set());
   }
 
   abandonCalls(): void {
@@ -644,7 +579,7 @@ export class ServerHost implements HostServices {
       live.runner.abort(new KvorumError("aborted", `${detail} It has changed nothing.`));
     }
     this.#guard(() => this.#tickScheduler());
-    if (this.status !== "up") return;
+    if (this.serving.status !== "up") return;
     this.socketIndex.tick();
     for (const search of this.#dueSearches) search.tick();
     this.#waitingSweep.tick();

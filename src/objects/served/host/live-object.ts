@@ -60,7 +60,6 @@ type Host = HostServices & {
   /** Gives up an object to free its memory, unless something pins it. */
   evict(object: LiveObject): boolean;
   onLoadRefused(object: LiveObject): void;
-  leavesToNextOwner(object: LiveObject, task: Task): boolean;
 };
 
 export class LiveObject implements OwnedObject, CommitListener, Resident {
@@ -415,9 +414,8 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     if (timer) this.queue.add(timer);
     // Timers keep their order among themselves.
     if (this.queue.next().kind !== "timer" && ending) this.queue.putFirst(ending);
-    const isObsolete = this.#isObsolete(waiting[0]!, loaded);
-    if (isObsolete || this.host.leavesToNextOwner(this, waiting[0]!)) {
-      this.queue.settle(waiting.shift()!, isObsolete ? null : AGAIN);
+    if (this.#isObsolete(waiting[0]!, loaded)) {
+      this.queue.settle(waiting.shift()!, null);
       return null;
     }
     const at = this.generators?.nextToRun(waiting) ?? 0;
@@ -463,10 +461,6 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
 
   /** Reads have no queue, so any wait sets them aside. */
   #admitsRead(task: CallTask): boolean {
-    if (this.host.leavesToNextOwner(this, task)) {
-      this.queue.settle(task, AGAIN);
-      return false;
-    }
     const wait = this.crashes.waitOf(task);
     if (task.verdict instanceof PausedError)
       this.queue.settle(task, failed(task.verdict.code, task.verdict.message));

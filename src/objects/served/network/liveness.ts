@@ -40,8 +40,6 @@ export class Liveness implements Heartbeats {
    * death, since a server can come and go between two surveys.
    */
   changedAt = 0;
-  /** Whether the latest survey found another server that takes objects. */
-  isAnotherUp = false;
   readonly #backend: Backend;
   readonly #terms: ServerTerms;
   readonly #listener: LivenessListener;
@@ -148,11 +146,7 @@ export class Liveness implements Heartbeats {
       if (!result.ok) return isTransient(result.error) ? undefined : this.#listener.onError(result.error);
       const { version, servers } = result.value;
       this.#cursor = version;
-      if (servers !== null) {
-        const others = servers.filter(({ name }) => name !== server);
-        this.#others = others.map(({ name }) => name);
-        this.isAnotherUp = others.some(({ status }) => status === "up");
-      }
+      if (servers !== null) this.#others = servers.flatMap(({ name }) => (name === server ? [] : name));
       this.#listener.onServers(this.#pulse.follow(this.#others));
     });
   }

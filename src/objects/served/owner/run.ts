@@ -47,9 +47,6 @@ export function isInAbortedRun(): boolean {
 const badRequest = (problem: string): KvorumError => new KvorumError("bad-request", problem);
 
 /** The object, as a run sees it. */
-/** Among the waiters of a call: a generator awaits it. That holds no object, but a drain may be waiting for it. */
-export const GENERATOR = "generator";
-
 export interface RunHost {
   readonly name: string;
   readonly keyspace: string;
@@ -324,8 +321,8 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   }
 
   waiters(): readonly string[] {
-    if (this.beforeEffect !== null) return [GENERATOR];
-    return !this.hasEnded && !this.isReadOnly ? [this.origin, ...this.host.waiters()] : [];
+    const holdsObject = !this.hasEnded && !this.isReadOnly && this.beforeEffect === null;
+    return holdsObject ? [this.origin, ...this.host.waiters()] : [];
   }
 
   /** The ordinal of its next call of this object. */
