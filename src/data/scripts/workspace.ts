@@ -179,6 +179,7 @@ export class Workspace implements RecordWriter, Runner {
   #run(spec: CommandSpec, args: Args, start: number): Reply | Task<Reply> {
     const context = this.#context;
     context.shard.history.command = spec.id;
+    context.shard.onScriptCommand?.(spec);
     context.misses = 0;
     const result = this.#isMetered
       ? context.meter.run(spec, this, args, context)

@@ -278,7 +278,11 @@ export class Controller {
    * again.
    */
   #stepDown(replica: OrderedReplica): void {
-    const transferee = this.#transfereeOf(replica, () => true);
+    // Between full disks the leadership would go round. Without a log, though, not even deletions work here.
+    const transferee = this.#transfereeOf(
+      replica,
+      (node) => !this.#space.canLog || !this.#space.isFullAt(node),
+    );
     if (transferee === null) return;
     this.#leaderships.vacate(replica);
     this.#leaderships.stepDown(replica, transferee);

@@ -21,6 +21,7 @@ import type { AttemptId } from "../../data/engine/transactions/transaction-steps
 import { type ReadStep, ShardMachine } from "../../data/shard/apply.ts";
 import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import { internalCall, internalCallOf } from "../../data/shard/internal-call.ts";
+import { tryOut } from "../../data/shard/space-need.ts";
 import type { ShardRecords } from "../../io/storage/state/records.ts";
 import { Evictor, type EvictorHost } from "./eviction/evictor.ts";
 import type { Applier, EarlyStep, ReadRun, Run, RunStep } from "./hosting/applier.ts";
@@ -209,8 +210,15 @@ export class ShardApplier implements Applier {
   }
 
   #read(operation: Operation, now: Millis): ReadRun {
-    if (operation.kind !== "command") throw new InvariantError("a transaction is not a read");
-    return new ShardRead(this.#reading, operation, now);
+    if (operation.kind === "command") return new ShardRead(this.#reading, operation, now);
+    if (operation.mode !== "rehearsal") throw new InvariantError("a transaction is not a read");
+    const trial = tryOut(this.#records, this.meta(), operation.calls, Math.floor(now));
+    return {
+      next(loaded?: readonly LoadedRange[]): RunStep {
+        const { done, value } = trial.next(loaded);
+        return done === true ? { type: "done", replies: [value] } : value;
+      },
+    };
   }
 
   meta(): Uint8Array {

@@ -1,14 +1,16 @@
 /** Decides which operations a full shard refuses. */
 import { binaryString } from "../../../core/bytes.ts";
-import type { CommandCall } from "../../engine/contract.ts";
+import type { CommandCall, CommandSpec } from "../../engine/contract.ts";
 import { mayGrow } from "../../engine/limits/bound.ts";
 import type { ShardState } from "../../engine/state/shard-state.ts";
 import { commitFrees } from "../../types/hash/commit.ts";
 import { findCommand } from "../command-table.ts";
 
 /** One shard's part of a command over several shards is judged by what it does here. */
-const grows = ({ spec, args }: CommandCall): boolean =>
-  mayGrow(spec.name === ".part" ? (findCommand(binaryString(args[2]!)) ?? spec) : spec);
+export const commandOf = ({ spec, args }: CommandCall): CommandSpec =>
+  spec.name === ".part" ? (findCommand(binaryString(args[2]!)) ?? spec) : spec;
+
+const grows = (call: CommandCall): boolean => mayGrow(commandOf(call));
 
 const PLACING: ReadonlySet<string> = new Set([
   "directory.join",
@@ -21,7 +23,7 @@ const PLACING: ReadonlySet<string> = new Set([
 const placesObject = ({ spec, args }: CommandCall): boolean =>
   PLACING.has(spec.name) && /^(?:[^:]*:)?servers$/.test(binaryString(args[0]!));
 
-const isExempt = (call: CommandCall, knowsObjects: boolean): boolean =>
+export const isExempt = (call: CommandCall, knowsObjects: boolean): boolean =>
   call.spec.name === ".hcommit" ? commitFrees(call.args) : knowsObjects && placesObject(call);
 
 const MAKING_ROOM: ReadonlySet<string> = new Set([".making-room", ".xadd-after", "hset"]);
@@ -40,7 +42,7 @@ const writesServed = ({ spec, args }: CommandCall): boolean =>
   /^(?:[^:]*:)?served\/\{/.test(binaryString(args[0]!));
 
 /** Only a copy or a server can tell that a call does not grow its object, since only it has the class. */
-const makesRoom = (calls: readonly CommandCall[]): boolean =>
+export const makesRoom = (calls: readonly CommandCall[]): boolean =>
   calls[0]?.spec.name === ".making-room" &&
   calls.filter(grows).every((call) => writesReplicated(call) || writesServed(call) || writesHint(call));
 

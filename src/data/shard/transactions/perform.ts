@@ -129,7 +129,7 @@ function* load(wanted: readonly RangeRequest[], trial: TrialRecords | null): Tas
 }
 
 /** The ranges that the task asks for show what has been tried before it. */
-function* onTrial<T>(task: Task<T>, trial: TrialRecords | null): Task<T> {
+export function* onTrial<T>(task: Task<T>, trial: TrialRecords | null): Task<T> {
   let step = task.next();
   while (step.done !== true)
     step = task.next(step.value.type === "load" ? yield* load(step.value.requests, trial) : yield step.value);

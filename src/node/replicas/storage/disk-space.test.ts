@@ -1,9 +1,7 @@
 import { expect, test } from "vitest";
 import { SILENT } from "../../../core/silent-logger.ts";
-import { call } from "../../../data/data.testkit.ts";
 import { VirtualClock } from "../../../io/world/clocks.testkit.ts";
 import { DiskSpace } from "./disk-space.ts";
-import { freesSpace } from "./space-admission.ts";
 
 test("below its reserve a disk is low, until there is room again", () => {
   const clock = new VirtualClock();
@@ -40,13 +38,4 @@ test("below its reserve a disk is low, until there is room again", () => {
   const before = reliefs;
   expect([after(100), reliefs]).toEqual([false, before]);
   space.stop();
-});
-
-test("a nearly full disk accepts only writes that free space, also in a transaction", () => {
-  const isTaken = (...names: string[]): boolean =>
-    freesSpace({ kind: "transaction", watched: [], calls: names.map((name) => call(name)) });
-  for (const name of ["del", "unlink", "hdel", "srem", "expire", ".flush", ".expire"])
-    expect(isTaken(name, "get")).toBe(true);
-  expect(isTaken("set")).toBe(false);
-  expect(isTaken("del", "set")).toBe(false);
 });

@@ -10,15 +10,21 @@
  * Several large writes after a series of small ones can still exceed the reserve. A shard continues without a full
  * replica that it does not need, but refuses COPY and the like while that replica holds more than
  * `limits.maxOverlayBytes` that it cannot store.
+ *
+ * Without room, data/shard/space-need.ts says what is admitted all the same. A write that needs a trial for that waits
+ * until the earlier ones of its shard have been applied, so that the trial sees what the write will.
  */
+import { binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { amplifiesWrites, MAX_WRITTEN_BYTES, maxBytesWritten } from "../../../data/engine/limits/cost.ts";
 import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
+import { spaceNeedOf, type Trial } from "../../../data/shard/space-need.ts";
 import { stepOf } from "../log/admission.ts";
 import type { Request } from "../request.ts";
+import type { Allowance } from "./allowance.ts";
 
 export interface SpaceAdmissionHost {
   readonly clock: Clock;
@@ -30,6 +36,11 @@ export interface SpaceAdmissionHost {
   applied(): number;
   /** Much data is being flushed to the store, where it will take less space than is reserved for it. */
   isFlushing(): boolean;
+  readonly allowance: Allowance;
+  /** So little is free that only deletions may use it. */
+  isExhausted(): boolean;
+  /** Null: it could not be tried. */
+  tryOut(request: Request, done: (trial: Trial | null) => void): void;
   /** Routes a write that has waited. */
   submit(request: Request): void;
 }
@@ -56,6 +67,7 @@ export class SpaceAdmission {
   #dequeued: Request | null = null;
   readonly #reservations = new Map<Request, number>();
   #reserved = 0;
+  readonly #trials = new WeakMap<Request, Trial | null | "running">();
   /**
    * What one amplifying command is expected to write: the limit at first, then less while they write little.
    */
@@ -89,14 +101,41 @@ export class SpaceAdmission {
     const room = Math.min(own, this.#host.othersRoom(group, amplifies));
     const isSmall = known < SMALL_BYTES && !amplifies;
     if ((isSmall && room >= 0) || freesSpace(operation)) return true;
+    const need = room < COPIES * known ? spaceNeedOf(callsOf(operation)) : null;
+    if (need === "nothing" || (need === "little" && !this.#host.isExhausted())) return true;
     const bytes = this.#reservationFor(operation, known);
-    if (!isSmall && this.#mustWait(operation, bytes, room)) this.#enqueue(request);
-    else if (room < COPIES * known) request.fail("disk-full", room === own ? "" : OTHERS_FULL);
-    else {
-      this.#reserve(request, bytes, amplifies);
+    const waits =
+      need === "trial" ? this.#awaitsTrial(request) : !isSmall && this.#mustWait(operation, bytes, room);
+    if (waits) this.#enqueue(request);
+    else if (need === null || (need === "trial" && this.#passesTrial(request))) {
+      this.#reserve(request, need === null ? bytes : COPIES * known, need === null && amplifies);
       return true;
-    }
+    } else request.fail("disk-full", room === own ? "" : OTHERS_FULL);
     return false;
+  }
+
+  /** Starts the trial once it is the write's turn. */
+  #awaitsTrial(request: Request): boolean {
+    if (this.#trials.has(request)) return this.#trials.get(request) === "running";
+    for (const { group, heldKey } of this.#reservations.keys())
+      if (group === request.group && heldKey === null) return true;
+    this.#trials.set(request, "running");
+    this.#host.tryOut(request, (trial) => {
+      this.#trials.set(request, trial);
+      this.#deferDrain();
+    });
+    return this.#trials.get(request) === "running";
+  }
+
+  #passesTrial(request: Request): boolean {
+    const trial = this.#trials.get(request) as Trial | null;
+    this.#trials.delete(request);
+    if (trial === null) return false;
+    const [added, account, onlyFrees] = trial;
+    if (!onlyFrees && this.#host.isExhausted()) return false;
+    if (added > 0) return account !== null && this.#host.allowance.take(binaryString(account), added);
+    this.#host.allowance.repay(-added);
+    return true;
   }
 
   #mustWait(operation: Operation, bytes: number, room: number): boolean {
@@ -191,11 +230,14 @@ export class SpaceAdmission {
     return stepOf(request.operation) !== undefined && !this.#stillWaits(request);
   }
 
-  #stillWaits({ operation, group }: Request): boolean {
+  #stillWaits(request: Request): boolean {
+    const { operation, group } = request;
     const known = argumentBytes(operation);
     const amplifies = isAmplifying(operation);
-    if ((known < SMALL_BYTES && !amplifies) || freesSpace(operation)) return false;
     const room = Math.min(this.#host.ownRoom(), this.#host.othersRoom(group, amplifies));
+    const need = room < COPIES * known ? spaceNeedOf(callsOf(operation)) : "room";
+    if (need === "trial") return this.#awaitsTrial(request);
+    if ((known < SMALL_BYTES && !amplifies) || need !== "room" || freesSpace(operation)) return false;
     return this.#mustWait(operation, this.#reservationFor(operation, known), room);
   }
 }
@@ -218,7 +260,7 @@ function bytesOf({ args }: CommandCall): number {
   return bytes;
 }
 
-/** Decides which operations a node accepts on a nearly full disk: those that free space or need none. */
-export function freesSpace(operation: Operation): boolean {
+/** Such operations reserve no space. */
+function freesSpace(operation: Operation): boolean {
   return callsOf(operation).every(({ spec }) => spec.access === "read" || spec.frees);
 }

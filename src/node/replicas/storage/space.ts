@@ -5,15 +5,18 @@ import { majorityOf, waitsForAll } from "../../../core/replication/in-sync.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { Clock, Disk } from "../../../core/world.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
+import { spaceNeedOf, type Trial } from "../../../data/shard/space-need.ts";
 import type { NodeContext } from "../../context.ts";
 import { encodeRoomFrame, type RoomReport } from "../../network/peers/frames.ts";
 import type { Persister } from "../hosting/persister.ts";
-import { NO_OPERATION, type Request } from "../request.ts";
+import { NO_OPERATION, Request } from "../request.ts";
+import { shardStateOf } from "../shard-applier.ts";
+import { Allowance } from "./allowance.ts";
 import { Ballast } from "./ballast.ts";
 import { DiskSpace } from "./disk-space.ts";
 import type { OpenStorage } from "./open-storage.ts";
-import { freesSpace, SpaceAdmission } from "./space-admission.ts";
+import { SpaceAdmission } from "./space-admission.ts";
 import { headroomOf, reserveOf } from "./volume.ts";
 
 /** The log keeps the segment that it writes, the next one, and often the one before. */
@@ -26,6 +29,7 @@ export class Space {
   readonly #persister: Persister;
   readonly #own: DiskSpace;
   readonly #peers: PeerRoom;
+  readonly #allowance: Allowance;
   readonly #headroom: number;
   readonly #trimmable: () => number;
 
@@ -43,6 +47,7 @@ export class Space {
     this.#state = state;
     this.#persister = persister;
     this.#peers = new PeerRoom(clock, applied);
+    this.#allowance = new Allowance(sizes.deletionBytes / 4);
     this.#headroom = headroomOf(sizes);
     this.#trimmable = () => Math.max(0, log.stats().bytes - KEPT_SEGMENTS * sizes.logSegmentBytes);
     this.#own = new DiskSpace(clock, disk, logger, {
@@ -65,10 +70,13 @@ export class Space {
     });
     this.admission = new SpaceAdmission({
       clock,
-      ownRoom: () => this.#own.room,
+      ownRoom: () => (this.isLow ? Math.min(-1, this.room) : this.room),
       othersRoom: (group, amplifies) => (this.#peers.isEmpty ? Infinity : this.#othersRoom(group, amplifies)),
       applied,
       isFlushing: () => state.problem === null && state.overlayBytes() > sizes.flushBytes,
+      allowance: this.#allowance,
+      isExhausted: () => (this.free ?? Infinity) < sizes.reserveBytes / 2,
+      tryOut: (request, done) => this.#tryOut(request, done),
       submit: (request) => (node.isStopped() ? request.fail("closing") : submit(request)),
     });
   }
@@ -103,6 +111,11 @@ export class Space {
     return this.#persister.full || this.#own.isLow;
   }
 
+  /** As `isFull`, for any node, as far as is known here. */
+  isFullAt(node: NodeId): boolean {
+    return node === this.#node.self ? this.isFull : this.#peers.isFull(node);
+  }
+
   /**
    * The bytes that copies may take at this or another node, as far as is known here: another node reports only near
    * its reserve.
@@ -131,7 +144,8 @@ export class Space {
   refusesWrite(operation: Operation): { error: ErrorCode; detail: string } | null {
     const persister = this.#persister;
     const { isLow } = this.#own;
-    if (persister.full || (isLow && !freesSpace(operation))) return { error: "disk-full", detail: "" };
+    if (persister.full || (isLow && spaceNeedOf(callsOf(operation)) === "room"))
+      return { error: "disk-full", detail: "" };
     // What does not fit on the disk stays in memory, and only deletions make it less.
     if (this.#state.overloaded && !isLow) {
       return { error: "overloaded", detail: "Applied state waits to be stored (maxOverlayBytes)." };
@@ -153,10 +167,27 @@ export class Space {
 
   sweep(): void {
     this.#peers.sweep();
+    const isFull = ({ id }: { readonly id: NodeId }): boolean => this.isFullAt(id);
+    if (this.room >= 0 && !this.#node.table().catalog.nodes.some(isFull)) this.#allowance.repay(Infinity);
   }
 
   stop(): void {
     this.#own.stop();
+  }
+
+  #tryOut({ group, operation, deadline }: Request, done: (trial: Trial | null) => void): void {
+    const replica = this.#node.replicas.ordered(group);
+    if (replica?.failure !== null || shardStateOf(replica) === null) return done(null);
+    const rehearsal: Operation = {
+      kind: "transaction",
+      mode: "rehearsal",
+      watched: [],
+      calls: callsOf(operation),
+    };
+    const read = { group, operation: rehearsal, write: false, consistency: "stale", deadline } as const;
+    replica.readLocal(
+      new Request(read, null, (reply) => done(Array.isArray(reply) ? (reply as unknown as Trial) : null)),
+    );
   }
 
   #tellRoom(): void {
@@ -260,6 +291,10 @@ class PeerRoom {
     // The node may not have applied yet what this one had when the report came, so count from the report
     // before.
     return heard.bytes === 0 ? -1 : heard.bytes - Math.max(0, this.#written() - heard.writtenBefore);
+  }
+
+  isFull(node: NodeId): boolean {
+    return this.#heard.get(node)?.bytes === 0;
   }
 
   isOverloaded(node: NodeId): boolean {
