@@ -330,6 +330,8 @@ export interface KvorumNode {
   isCutOff(): boolean;
   /** Undefined until a node first gives way, and another object after each change. */
   readonly fasterNodes?: FasterNodes | undefined;
+  /** Whether that node's disk is full, as far as this node knows. */
+  isFull?(node: NodeId): boolean;
   /** The members of the cluster, as in `status`. */
   nodes(): readonly NodeInfo[];
   /** The liveness of members, as far as this node knows. The catalog alone defines who is a member. */

@@ -385,6 +385,10 @@ export class Node implements KvorumNode {
     return this.#state.running?.withdrawal.fasterNodes;
   }
 
+  isFull(node: NodeId): boolean {
+    return this.#state.running?.space.isFullAt(node) ?? false;
+  }
+
   isCutOff(): boolean {
     return this.#state.running?.isCutOff() ?? false;
   }

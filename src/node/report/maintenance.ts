@@ -143,7 +143,8 @@ export function whyCatchingUp(view: ClusterView, own: NodeStatus): string | null
   const isOldest = nodes.every((other) => !other.up || other.id >= id!);
   for (const { group, from, to } of view.placement?.moving ?? [])
     if (to === name && (from !== null || isOldest)) wanted.delete(group);
-  for (const [group, outage] of outagesOf(view)) if (outage !== "no-leader") wanted.delete(group);
+  for (const [group, outage] of outagesOf(view))
+    if (outage !== "no-leader" && outage !== "no-room") wanted.delete(group);
   const late = view.shards.find((shard) => {
     if (!wanted.has(shard.group) || shard.orphaned) return false;
     const isStandby = shard.standby?.includes(name) === true;

@@ -6,22 +6,30 @@ import type { KvorumNode } from "../../node/api.ts";
 import { observeProgress, type Wait } from "../../node/report/caught-up.ts";
 import { assembleView, type ClusterView, type NodeView } from "../../node/report/cluster-view.ts";
 import { obstacleFor } from "../../node/report/cut-off.ts";
+import { isBetterLeft } from "../../node/report/gives-way.ts";
 import { whyCatchingUp } from "../../node/report/maintenance.ts";
 import type { AskingNode } from "../processes/stop-claim.ts";
 
 interface ReadyQuery {
   readonly keyspace?: string;
   readonly caughtUp?: string;
+  readonly fast?: string;
 }
 
 interface Health {
   readonly ready: boolean;
-  /** For programs: `Obstacle.problem`, or `catching-up`. */
+  /** For programs: `Obstacle.problem`, `catching-up` or `gives-way`. */
   readonly problem?: string;
   /** For people. */
   readonly reason?: string;
   readonly waitingMilliseconds?: number;
 }
+
+const GIVES_WAY: Health = {
+  ready: false,
+  problem: "gives-way",
+  reason: "it is much slower than other nodes",
+};
 
 /**
  * A node is live unless it needs a restart. Killing a node that is catching up, waiting for a leader or out
@@ -34,18 +42,29 @@ export function serveHealth(app: FastifyInstance, node: KvorumNode, fatalError: 
   });
   const catchUp = new CatchUpTracker(node);
   app.get<{ Querystring: ReadyQuery }>("/health/ready", async ({ query }, reply) => {
-    const status = node.status();
+    const status = query.caughtUp === "true" ? despiteFullDisks(node) : node.status();
     const reason = query.caughtUp === "true" ? await catchUp.waitsFor(status) : null;
     const health: Health =
       reason !== null && status.ready
         ? { ready: false, problem: "catching-up", reason }
         : healthOf(status, query.keyspace);
+    if (health.ready && query.fast === "true" && isBetterLeft(node, status.id!))
+      return reply.code(503).send(GIVES_WAY);
     return reply.code(health.ready ? 200 : 503).send(health);
   });
   app.get("/health", async (_request, reply) => {
     const health = healthOf(node.status());
     return reply.code(health.ready ? 200 : 503).send({ live: fatalError() === null, ...health });
   });
+}
+
+/** Equal disks fill together. Once most are full, clients need these nodes to read and to delete. */
+function despiteFullDisks(node: KvorumNode): NodeStatus {
+  const status = node.status();
+  if (status.obstacle?.problem !== "disk-full" || node.isCutOff()) return status;
+  const running = status.nodes.filter(({ up }) => up);
+  const full = running.filter(({ id }) => node.isFull?.(id) === true);
+  return 2 * full.length > running.length ? { ...status, obstacle: null, ready: true } : status;
 }
 
 function healthOf(status: NodeStatus, keyspace?: string): Health {

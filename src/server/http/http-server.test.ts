@@ -3,6 +3,8 @@ import { PassThrough } from "node:stream";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { once } from "node:events";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
+import { nodeId } from "../../core/ids.ts";
+import type { KvorumNode } from "../../node/api.ts";
 import type { Logger } from "../../core/world.ts";
 import { fakeNode, type FakeNode } from "./fake-node.testkit.ts";
 import { startHttpServer, type HttpServer } from "./http-server.ts";
@@ -93,6 +95,43 @@ describe("health", () => {
       problem: "disk-full",
       reason: "the disk is full",
     });
+  });
+
+  /** The problem that n1 of three names, if any. */
+  async function problemAt(
+    query: string,
+    full: readonly number[],
+    more: Partial<KvorumNode> = {},
+  ): Promise<unknown> {
+    const obstacle = { problem: "disk-full", reason: "the disk is full", milliseconds: 0 } as const;
+    const nodes = [1, 2, 3].map((id) => ({ ...fakeNode().nodes()[0]!, id: nodeId(id), name: `n${id}` }));
+    const node = fakeNode({
+      nodes,
+      keyspaces: [],
+      replicas: [],
+      ...(full.includes(1) && { obstacle, ready: false }),
+    });
+    const { url } = await serve(Object.assign(node, { isFull: (id: number) => full.includes(id) }, more));
+    const response = await fetch(`${url}/health/ready?${query}`);
+    const { problem } = (await response.json()) as { problem?: string };
+    expect(response.status).toBe(problem === undefined ? 200 : 503);
+    return problem;
+  }
+
+  it("passes the chart's probe on a full disk only while most disks are full", async () => {
+    expect(await problemAt("caughtUp=true", [1, 2, 3])).toBeUndefined();
+    expect(await problemAt("caughtUp=true", [1, 2])).toBeUndefined();
+    expect(await problemAt("caughtUp=true", [1])).toBe("disk-full");
+    expect(await problemAt("caughtUp=true", [1, 2, 3], { isCutOff: () => true })).toBe("disk-full");
+    expect(await problemAt("", [1, 2, 3])).toBe("disk-full");
+  });
+
+  it("fails at a node that gives way only on request, and while a faster one has room", async () => {
+    const slow = { fasterNodes: { 1: [nodeId(2), nodeId(3)] } };
+    expect(await problemAt("fast=true", [], slow)).toBe("gives-way");
+    expect(await problemAt("fast=true", [2, 3], slow)).toBeUndefined();
+    expect(await problemAt("fast=true", [])).toBeUndefined();
+    expect(await problemAt("", [], slow)).toBeUndefined();
   });
 });
 

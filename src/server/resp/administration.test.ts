@@ -89,6 +89,28 @@ describe("SENTINEL", () => {
     ]);
     for (const client of [listener, spy]) expect(await client.call("PING")).toEqual(["pong", ""]);
   });
+
+  test("announces once that a master gives way, and names no slow node while a faster one is up", async () => {
+    const listener = await logIn("reader");
+    await listener.call("SUBSCRIBE", "+switch-master");
+    const setSlow = (slow: number, ...faster: number[]): void => {
+      Object.assign(node, { fasterNodes: { [slow]: faster } });
+      follow();
+      follow();
+    };
+    setSlow(3, 1, 2);
+    expect(await listener.call("PING")).toEqual(["pong", ""]);
+    setSlow(2, 1, 3);
+    expect(await listener.readMany(1)).toEqual([
+      ["message", "+switch-master", "mymaster n2.example 7410 n1.example 7410"],
+    ]);
+    expect(await listener.call("PING")).toEqual(["pong", ""]);
+    lead(1);
+    setSlow(1, 3);
+    expect(await address()).not.toContain("n1.example");
+    node.others = [member(2, true), member(3, false)];
+    expect(await address()).toEqual(["n1.example", "7410"]);
+  });
 });
 
 test("ACL shows roles as rules, to administrators", async () => {

@@ -1,5 +1,5 @@
 /**
- * Chooses the node that Sentinel clients are sent to, and tells them when it has failed.
+ * Chooses the node that Sentinel clients are sent to, and tells them when it has failed or gives way.
  *
  * Any node takes any command, so the choice only saves a hop, and nodes need not agree on it. For the same
  * reason a mere change of leader is not announced: clients would drop working connections and resend writes.
@@ -10,6 +10,7 @@ import { compileGlob } from "../../data/engine/arguments/glob.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { HOME_KEY } from "../../data/engine/state/scope.ts";
 import type { KvorumNode } from "../../node/api.ts";
+import { isBetterLeft } from "../../node/report/gives-way.ts";
 import { clusterNodes } from "./cluster/nodes.ts";
 import type { ClusterNode } from "./cluster/slot-map.ts";
 import type { Recipient } from "./recipient.ts";
@@ -62,7 +63,8 @@ export class Failovers {
     if (self === undefined || group === null) return null;
     const hasQuorum = reachesMajority(node, group);
     const leader = node.leaderOf(group);
-    const master = nodes.find(({ id, up }) => up && id === leader) ?? self;
+    const fit = nodes.filter((each) => this.#isFit(each));
+    const master = fit.find(({ id }) => id === leader) ?? (fit.includes(self) ? self : (fit[0] ?? self));
     if (hasQuorum) this.#masters.set(master.id, master);
     else this.#masters.clear();
     return { nodes, self, master, hasQuorum };
@@ -77,11 +79,15 @@ export class Failovers {
     if (topology === null) return;
     const { master, nodes } = topology;
     for (const [id, { host, port }] of this.#masters) {
-      if (nodes.some((node) => node.id === id && node.up)) continue;
+      if (id === master.id || nodes.some((node) => node.id === id && this.#isFit(node))) continue;
       this.#masters.delete(id);
       announce(listeners, "+sdown", `master ${this.#name} ${host} ${port}`);
       announce(listeners, "+switch-master", `${this.#name} ${host} ${port} ${master.host} ${master.port}`);
     }
+  }
+
+  #isFit({ id, up }: ClusterNode): boolean {
+    return up && !isBetterLeft(this.#node, id);
   }
 }
 

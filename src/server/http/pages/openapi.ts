@@ -260,10 +260,14 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     ),
     query: z.strictObject({
       keyspace: z.string().optional().meta({ description: "Asks about this keyspace alone." }),
-      caughtUp: z
+      caughtUp: z.enum(["true", "false"]).optional().meta({
+        description:
+          "Also 503 until its replicas have caught up after an absence, but 200 on a full disk if most are full.",
+      }),
+      fast: z
         .enum(["true", "false"])
         .optional()
-        .meta({ description: "Also 503 until its replicas have caught up after an absence." }),
+        .meta({ description: "Also 503 while it gives way to faster nodes." }),
     }),
   },
   get("/health", "health", "Is the node both live and ready?", readiness),
