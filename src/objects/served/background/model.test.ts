@@ -155,7 +155,10 @@ test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, in
       for (const old of up.splice(0)) {
         const began = Date.now();
         if (timeout !== undefined) await Promise.all(old.value!.map((server) => server.drain({ timeout })));
-        if (count > 1) expect(Date.now() - began, "the length of a drain").toBeLessThan(DRAIN_TIMEOUT_MS / 2);
+        // On the last server, the work waits for the timeout of its call.
+        expect(Date.now() - began, "the length of a drain").toBeLessThan(
+          DRAIN_TIMEOUT_MS / Math.min(2, count),
+        );
         old.kill();
         await sleep(below(1000));
         await start(release);
