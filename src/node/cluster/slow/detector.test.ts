@@ -9,7 +9,7 @@
 import { expect, test } from "vitest";
 import { nodeId } from "../../../core/ids.ts";
 import { runTranscripts } from "../../../protocols/ordered/transcript.testkit.ts";
-import { Detector, type Effect, type Input, type SpeedReport } from "./detector.ts";
+import { SlownessDetector, type Effect, type Input, type SpeedReport } from "./detector.ts";
 
 const HEALTHY = {
   log: 1,
@@ -35,7 +35,7 @@ function describe(effect: Effect): string {
 
 class Runner {
   readonly out: string[] = [];
-  readonly #detector = new Detector();
+  readonly #detector = new SlownessDetector();
   readonly #peers = new Map<number, SpeedReport>();
   #measured = HEALTHY;
   #now = 0;

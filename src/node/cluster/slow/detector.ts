@@ -62,7 +62,7 @@ const log = (level: "info" | "warn", text: string, fields = {}): Effect => ({
   text,
 });
 
-export class Detector {
+export class SlownessDetector {
   state: State = { type: "quick" };
   report = QUICK;
   /** Some node is in doubt, so a `sample-soon` is pending. */

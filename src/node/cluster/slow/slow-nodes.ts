@@ -6,7 +6,7 @@ import { SINCE } from "../../../core/versions.ts";
 import type { NodeContext } from "../../context.ts";
 import { encodeJsonFrame } from "../../network/peers/frames.ts";
 import type { OpenStorage } from "../../replicas/storage/open-storage.ts";
-import { Detector, type Input, type SpeedReport } from "./detector.ts";
+import { SlownessDetector, type Input, type SpeedReport } from "./detector.ts";
 import { LOG_LIMIT_MS, type Totals } from "./verdict.ts";
 
 export type { SpeedReport };
@@ -25,7 +25,7 @@ export class SlowNodes {
   readonly #node: NodeContext;
   readonly #storage: OpenStorage;
   readonly #host: Host;
-  readonly #detector = new Detector();
+  readonly #detector = new SlownessDetector();
   #totals: Totals;
 
   constructor(node: NodeContext, storage: OpenStorage, host: Host) {
