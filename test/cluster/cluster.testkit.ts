@@ -9,6 +9,7 @@ import type { NodeStatus } from "../../src/api/status.ts";
 import { freeNodePorts } from "../../src/cli/shared/launch/free-ports.ts";
 import { entryArguments, type Ports, serveArguments } from "../../src/cli/shared/launch/layout.ts";
 import { redundancyMissing } from "../../src/cli/shared/launch/redundancy.ts";
+import type { ControlGroup } from "../control-group.testkit.ts";
 import { MAIN } from "../runner/bundle.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 
@@ -45,6 +46,8 @@ export class TestNode {
   execArgv: readonly string[] = SHORT_LIVED;
   /** Which version runs. */
   main = MAIN;
+  /** The control group in which it starts. */
+  group: ControlGroup | null = null;
   #process: ChildProcess | null = null;
 
   constructor(name: string, ports: Required<Ports>, directory: string, args: readonly string[]) {
@@ -61,7 +64,8 @@ export class TestNode {
   start(): void {
     const serve = serveArguments({ ...this.ports, name: this.name, dataDir: this.directory });
     const args = [...this.execArgv, this.main, ...serve, ...this.presets, ...this.args];
-    const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "pipe"] });
+    const [program, rest] = this.group?.command([process.execPath, ...args]) ?? [process.execPath, args];
+    const child = spawn(program, rest, { stdio: ["ignore", "pipe", "pipe"] });
     const log = createWriteStream(`${this.directory}.log`, { flags: "a" });
     child.stdout.pipe(log, { end: false });
     child.stderr.pipe(log, { end: false });
@@ -77,9 +81,8 @@ export class TestNode {
     const child = this.#process;
     if (child === null) return;
     const ends = signal === "SIGKILL" || signal === "SIGTERM";
-    const gone = new Promise<void>((done) => void child.once("exit", () => done()));
     child.kill(signal);
-    if (ends) await gone;
+    if (ends) await new Promise((done) => child.once("exit", done));
   }
 
   async status(): Promise<NodeStatus | null> {

@@ -208,6 +208,7 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/release/examples/example.test.ts": ["examples"],
   "test/release/examples/likes.test.ts": ["examples/likes"],
   "test/release/monitoring/rules.test.ts": ["deploy"],
+  "test/release/monitoring/troubles.test.ts": ["deploy/monitoring", "src/node/report"],
   "test/release/package/deploying.test.ts": ["starter", "docs/operating/deploying.md"],
   "test/release/package/next.test.ts": ["starter", "src/objects/react"],
   "test/release/scripts/course.test.ts": ["exercises"],
