@@ -229,7 +229,10 @@ groups:
           description: Check the disk, or replace the node. Keep the other nodes running.
 
       - alert: KvorumNodeGivesWay
-        expr: kvorum_gives_way_for_disk == 1 or kvorum_gives_way_for_process == 1
+        # A node that returns now and then must not begin the five minutes anew.
+        expr: >-
+          kvorum_gives_way_for_disk == 1 or kvorum_gives_way_for_process == 1 or
+          avg_over_time(kvorum_gives_way_for_disk[10m]) + avg_over_time(kvorum_gives_way_for_process[10m]) > 0.5
         for: 5m
         labels: { severity: warning }
         annotations:

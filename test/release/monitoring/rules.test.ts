@@ -83,6 +83,11 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
   ["DiskSlow", ["kvorum_disk_slow", 1, "1 0+0x30"]],
   ["NodeGivesWay", ["kvorum_gives_way_for_disk", 1, "1 0+0x30"]],
   ["NodeGivesWay", ["kvorum_gives_way_for_process", 1, "1 0+0x30"]],
+  [
+    "NodeGivesWay",
+    ["kvorum_gives_way_for_disk", "1 1 0 0 ".repeat(7).trim(), "0+0x9 1 1 1 1 0+0x30"],
+    ["kvorum_gives_way_for_process", "0 0 1 0 ".repeat(7).trim(), 0],
+  ],
   ["ShardStalled", ["kvorum_shards_stalled", 1, "1 0+0x30"]],
   ["ReplicaFailed", ["kvorum_replicas_failed", 1, 0]],
   ["EtcdFailing", ["kvorum_etcd_failing", 1, "1 0+0x30"]],
