@@ -1,5 +1,5 @@
 /**
- * Writes to a socket's descriptor while its stream has nothing queued. The stream makes a request object and
+ * Writes to a socket's descriptor while its stream is uncorked and empty. The stream makes a request object and
  * a tick for each write, also when the kernel takes it at once.
  */
 import { writeSync } from "node:fs";
@@ -41,7 +41,8 @@ export class DirectWriter {
   #tryWrite(bytes: Uint8Array, start: number, end: number): number {
     const socket = this.#socket;
     // The descriptor of a destroyed socket may be another file's by now.
-    if (!socket.writable || socket.connecting || socket.writableLength > 0) return 0;
+    if (!socket.writable || socket.connecting || socket.writableLength > 0 || socket.writableCorked > 0)
+      return 0;
     // After a large write its owner may wait for `drain`, which only the stream emits.
     if (end - start >= socket.writableHighWaterMark) return 0;
     this.#descriptor ??= descriptorOf(socket);
