@@ -62,7 +62,8 @@ export interface NodeSettings {
   readonly region?: string | null;
   /**
    * Size of the node relative to the others: a node of weight 2 takes twice the replicas of a node of weight
-   * 1. Default: 1.
+   * 1. The placements `ring` and `rendezvous` follow weights only roughly, unless they have many shards.
+   * Default: 1.
    */
   readonly weight?: number;
   /**

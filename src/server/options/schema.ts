@@ -99,7 +99,8 @@ export const schema = z.strictObject({
     1,
     1000,
     "shares",
-    "Size of the node relative to the others: a node of weight 2 takes twice the replicas of a node of weight 1.",
+    "Size of the node relative to the others: a node of weight 2 takes twice the replicas of a node of weight 1. " +
+      "The placements `ring` and `rendezvous` follow weights only roughly, unless they have many shards.",
   ),
   mesh: z
     .enum(MESHES)

@@ -10,6 +10,7 @@ import { type Ticket, Tickets } from "../http/console/tickets.ts";
 
 export type ToDevNode =
   | { readonly isCut: boolean }
+  | { readonly cutLinks: readonly string[] }
   | { readonly regions: RegionMap }
   | { readonly tickets: readonly Ticket[] }
   | Barrier;
@@ -43,6 +44,7 @@ export class DevLink {
     obeyParent();
     process.on("message", (message: ToDevNode) => {
       if ("isCut" in message) this.#cable.setCut(message.isCut);
+      else if ("cutLinks" in message) this.#cable.setCutLinks(message.cutLinks);
       else if ("regions" in message) this.#wideArea?.update(message.regions);
       else if ("tickets" in message) this.tickets.merge(message.tickets);
       else if ("barrier" in message) process.send?.(message, () => undefined);

@@ -43,6 +43,7 @@ export type DevEvent =
       readonly type: "stopped" | "killed" | "paused" | "resumed" | "cut" | "healed" | "removed";
       readonly node: NodeLayout;
     }
+  | { readonly type: "link"; readonly name: string; readonly isCut: boolean }
   /** Every shard has a living leader again. */
   | { readonly type: "led"; readonly afterMs: number; readonly view: ClusterView }
   | { readonly type: "leaderless"; readonly groups: number; readonly afterMs: number };
@@ -62,11 +63,16 @@ export interface DevNodeView {
   readonly node: NodeLayout;
   readonly state: ProcessState;
   readonly isCut: boolean;
+  /** The names of the nodes to which its link is cut; absent if there are none. */
+  readonly cutLinks?: readonly string[];
   readonly pid: number | null;
   readonly ageMs: number;
   readonly status: NodeStatus | null;
   readonly exit: ExitInfo | null;
 }
+
+/** The two ends of a link, the lower number first. */
+type Link = readonly [NodeProcess, NodeProcess];
 
 const POLL_MS = 100;
 /**
@@ -263,48 +269,95 @@ export class DevCluster {
     return `${list(paused)} running again`;
   }
 
-  /** A node is cut off from all other nodes. A region is cut off as a whole, so its nodes stay in touch. */
+  /**
+   * A node is cut off from all other nodes. A region is cut off as a whole, so its nodes stay in touch. A link is cut
+   * in both directions.
+   */
   async cut(words: readonly string[]): Promise<string> {
-    const meant = this.select(words);
-    const regions = this.#regions.filter((region) => words.includes(region));
-    const others = words.filter((word) => !regions.includes(word));
+    const { links, rest, meant } = this.#selectWithLinks(words);
+    const regions = this.#regions.filter((region) => rest.includes(region));
+    const others = rest.filter((word) => !regions.includes(word));
     const single = others.length === 0 ? [] : requireAlive(this.select(others), "cut off");
     for (const process of single) process.setCut(true);
     for (const region of regions) this.#links.setCut(region, true);
+    for (const link of links) this.#setLinkCut(link, true);
     await this.#flush();
     for (const { node, isCut } of meant) if (isCut) this.#emit({ type: "cut", node });
     this.#watchLeaders();
     const parts = [
       ...(single.length === 0 ? [] : [`${list(single)} cut off from the other nodes`]),
       ...regions.map((region) => `${region} is cut off from the other regions`),
+      ...links.map((link) => `the link ${linkName(link)} is cut`),
     ];
-    return `${parts.join("; ")}. Reconnect: npx kvorum dev heal ${[numbers(single), ...regions].join(" ").trim()}`;
+    const names = [numbers(single), ...regions, ...links.map(linkName)];
+    return `${parts.join("; ")}. Reconnect: npx kvorum dev heal ${names.join(" ").trim()}`;
   }
 
-  /** Healing a node heals its region too. */
-  async heal(processes: readonly NodeProcess[]): Promise<string> {
+  /** Healing a node heals its region and its links too. */
+  async heal(words: readonly string[]): Promise<string> {
+    const { links: named, meant } = this.#selectWithLinks(words);
+    const links = this.#cutLinks.filter(
+      (link) => link.some((end) => meant.includes(end)) || named.map(linkName).includes(linkName(link)),
+    );
     const regions = this.#regions.filter(
-      (region) => this.#links.isCut(region) && processes.some(({ node }) => node.region === region),
+      (region) => this.#links.isCut(region) && meant.some(({ node }) => node.region === region),
     );
     const cut = this.select(["all"]).filter(({ isCut }) => isCut);
-    if (regions.length === 0 && !processes.some(({ isCut }) => isCut))
-      throw usage(`${list(processes)} not cut off`, "Cut a node off with: npx kvorum dev cut 2");
+    if (links.length + regions.length === 0 && !meant.some(({ isCut }) => isCut)) {
+      if (meant.length > 0)
+        throw usage(`${list(meant)} not cut off`, "Cut a node off with: npx kvorum dev cut 2");
+      const text = named.map((link) => `the link ${linkName(link)} is not cut`).join("; ");
+      throw usage(text, "See what is cut with: npx kvorum dev status");
+    }
     for (const region of regions) this.#links.setCut(region, false);
-    for (const process of processes) process.setCut(false);
+    for (const process of meant) process.setCut(false);
+    for (const link of links) this.#setLinkCut(link, false);
     await this.#flush();
     const healed = cut.filter(({ isCut }) => !isCut);
     for (const { node } of healed) this.#emit({ type: "healed", node });
     if (this.#leaderless) this.#watchLeaders();
-    return `${list(healed.length === 0 ? processes : healed)} connected again`;
+    const parts = links.map((link) => `the link ${linkName(link)} works again`);
+    if (healed.length > 0 || links.length === 0)
+      parts.unshift(`${list(healed.length === 0 ? meant : healed)} connected again`);
+    return parts.join("; ");
   }
 
-  /** A region's cut holds only when the nodes on both sides know of it. */
+  /** As `select`, but a word may also name a link, as 1-3 or n1-n3. A region of such a name comes first. */
+  #selectWithLinks(words: readonly string[]): { links: Link[]; rest: string[]; meant: NodeProcess[] } {
+    const rest = words.filter((word) => this.#regions.includes(word) || !/^n?\d+-n?\d+$/.test(word));
+    const links = words
+      .filter((word) => !rest.includes(word))
+      .map((word): Link => {
+        const [one, other] = this.select(word.split("-")).sort((a, b) => a.node.number - b.node.number);
+        if (other === undefined)
+          throw usage(`${word} is not a link`, "Name two different nodes, such as 1-3.");
+        return [one!, other];
+      });
+    return { links, rest, meant: links.length > 0 && rest.length === 0 ? [] : this.select(rest) };
+  }
+
+  get #cutLinks(): readonly Link[] {
+    return this.select(["all"]).flatMap((one) =>
+      one.cutLinks
+        .filter(({ number }) => number > one.node.number)
+        .map(({ number }): Link => [one, this.#processes.get(number)!]),
+    );
+  }
+
+  #setLinkCut(link: Link, isCut: boolean): void {
+    const [one, other] = link;
+    one.setLinkCut(other.node, isCut);
+    other.setLinkCut(one.node, isCut);
+    this.#emit({ type: "link", name: linkName(link), isCut });
+  }
+
+  /** The cut of a region or a link holds only when the nodes on both sides know of it. */
   async #flush(): Promise<void> {
     await Promise.all(this.select(["all"]).map((process) => process.flush()));
   }
 
   /** One node more, which joins the cluster. Without `region` it goes to the one whose turn it is. */
-  async add(region?: string): Promise<string> {
+  async add(region?: string, weight?: number): Promise<string> {
     const number = nextNumber(this.#marker.nodes);
     if (nodeNumber(String(number)) === null || !portsFit(number, this.#marker.basePort)) {
       throw usage("there are no ports left for another node", "Use a lower --base-port.");
@@ -315,7 +368,7 @@ export class DevCluster {
         "this cluster has no regions",
         "Start one that has: kvorum dev --fresh --regions eu,us,asia",
       );
-    const process = this.#process(number, region);
+    const process = this.#process(number, region, weight);
     await waitForPorts([process.node], () => undefined);
     // A node that joins starts empty, and a removed one may have had its number.
     const { dataDir } = process.node;
@@ -323,6 +376,7 @@ export class DevCluster {
     this.#processes.set(number, process);
     this.#remember({
       nodes: [...this.#marker.nodes, number],
+      ...(weight && { weights: { ...this.#marker.weights, [number]: weight } }),
       ...(regions && {
         regions: { ...regions, chosen: { ...regions.chosen, [number]: process.node.region! } },
       }),
@@ -350,6 +404,7 @@ export class DevCluster {
         state: process.state,
         pid: process.pid,
         isCut: process.isCut,
+        ...(process.cutLinks.length > 0 && { cutLinks: process.cutLinks.map(({ name }) => name) }),
         ageMs: process.age,
         exit: process.lastExit,
         status: process.state === "running" ? (await this.#ask(process.node)).status : null,
@@ -373,9 +428,17 @@ export class DevCluster {
 
   // Internals
 
-  #process(number: number, region = regionOfNode(this.#marker, number)): NodeProcess {
+  #process(
+    number: number,
+    region = regionOfNode(this.#marker, number),
+    weight = this.#marker.weights?.[number],
+  ): NodeProcess {
     const { directory, self, env, logLevel, link } = this.#settings;
-    const node = { ...nodeLayout(number, this.#marker.basePort, directory), ...(region && { region }) };
+    const node = {
+      ...nodeLayout(number, this.#marker.basePort, directory),
+      ...(region && { region }),
+      ...(weight && { weight }),
+    };
     return new NodeProcess({
       node,
       self,
@@ -508,8 +571,14 @@ export class DevCluster {
       const joined = process.state !== "running" || typeof own?.id === "number";
       if (members.has(node.name) || !joined || this.#processes.size === 1) continue;
       await process.stop(STOP_TIMEOUT_MS);
+      // A later node may get the same number, and must inherit neither cut links nor a weight.
+      for (const link of this.#cutLinks) if (link.includes(process)) this.#setLinkCut(link, false);
       this.#processes.delete(node.number);
-      this.#remember({ nodes: this.#marker.nodes.filter((number) => number !== node.number) });
+      const { nodes, weights } = this.#marker;
+      this.#remember({
+        nodes: nodes.filter((number) => number !== node.number),
+        ...(weights && { weights: { ...weights, [node.number]: undefined } }),
+      });
       this.#emit({ type: "removed", node });
     }
   }
@@ -572,6 +641,8 @@ function list(processes: readonly NodeProcess[]): string {
   const names = processes.map((process) => process.node.name);
   return `${names.join(", ")} ${names.length === 1 ? "is" : "are"}`;
 }
+
+const linkName = ([one, other]: Link): string => `${one.node.number}-${other.node.number}`;
 
 function numbers(processes: readonly NodeProcess[]): string {
   return processes.map((process) => process.node.number).join(" ");

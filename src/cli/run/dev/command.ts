@@ -74,6 +74,7 @@ export function defineDev(dev: Command, context: CliContext): void {
       ["kvorum dev kill 2", "from another terminal: SIGKILL, like a crash"],
       ["kvorum dev restart 2", "bring it back; all of them: kvorum dev restart all"],
       ["kvorum dev pause 1 && sleep 10 && kvorum dev resume 1", "a stall of ten seconds"],
+      ["kvorum dev cut 1-3", "break only the link between n1 and n3; mend it: kvorum dev heal 1-3"],
       ["kvorum dev add", "a fourth node joins"],
       ["kvorum dev --fresh --regions eu,us,asia --delay 40ms", "three regions"],
       ["kvorum dev cut eu", "a region reaches no other; kill and stop take regions too"],
@@ -103,9 +104,9 @@ export function defineDev(dev: Command, context: CliContext): void {
     [
       "cut",
       "<nodes...>",
-      "Cut nodes off from the other nodes, or a region from the other regions; clients still reach them.",
+      "Cut nodes off from the other nodes, a region from the other regions, or one link, such as 1-3. Clients still reach all nodes.",
     ],
-    ["heal", "<nodes...>", "Reconnect nodes or regions that were cut off."],
+    ["heal", "<nodes...>", "Reconnect nodes, regions or links that were cut."],
   ];
   for (const [verb, args, description] of verbs) {
     const sub = command(dev, `${verb} ${args}`)
@@ -122,13 +123,16 @@ export function defineDev(dev: Command, context: CliContext): void {
     .description("Start another node, which joins the cluster.")
     .option(...sameDirectory)
     .option("--region <name>", "in a cluster with regions (default: the one whose turn it is)")
-    .action((flags: Partial<DevFlags> & { readonly region?: string }) => {
+    .option("--weight <shares>", "its size relative to the others, as in `kvorum serve` (default: 1)")
+    .action((flags: Partial<DevFlags> & { readonly region?: string; readonly weight?: string }) => {
+      const weight = wholeNumber("--weight", flags.weight, 1, 1_000);
       const region = flags.region === undefined ? undefined : regionOf("--region", flags.region);
-      return tell(directoryOf(flags), { verb: "add", nodes: [], region }, context);
+      return tell(directoryOf(flags), { verb: "add", nodes: [], region, weight }, context);
     });
   addHelp(add, [
     ["kvorum dev add", ""],
     ["kvorum dev add --region us", ""],
+    ["kvorum dev add --weight 2", "a server that is twice as large"],
   ]);
   const status = command(dev, "status")
     .description("Show the processes of the cluster.")
@@ -402,12 +406,12 @@ async function perform(cluster: DevCluster, request: ControlRequest): Promise<st
     case "restart":
     case "pause":
     case "resume":
-    case "heal":
       return cluster[request.verb](cluster.select(request.nodes));
     case "cut":
-      return cluster.cut(request.nodes);
+    case "heal":
+      return cluster[request.verb](request.nodes);
     case "add":
-      return cluster.add(request.region);
+      return cluster.add(request.region, request.weight);
     case "status":
     case "shutdown":
       throw new Error(`${request.verb} is answered elsewhere`);

@@ -137,7 +137,7 @@ export class ConsoleServer {
   async #carryOut({ action, node }: Fault): Promise<void> {
     const cluster = this.#cluster();
     try {
-      if (action === "cut") await cluster.cut([node]);
+      if (action === "cut" || action === "heal") await cluster[action]([node]);
       else await cluster[action === "restart" ? "relaunch" : action](cluster.select([node]));
     } catch (error) {
       if (error instanceof CliError)

@@ -38,10 +38,11 @@ export type Verb = (typeof VERBS)[number];
 
 export interface ControlRequest {
   readonly verb: Verb;
-  /** As typed: 2, n2, a region or all. Empty where the verb needs none. */
+  /** As typed: 2, n2, a region, all, or a link such as 1-3. Empty where the verb needs none. */
   readonly nodes: readonly string[];
   /** Only with `add`. */
   readonly region?: string | undefined;
+  readonly weight?: number | undefined;
 }
 
 export type ControlAnswer =
@@ -154,7 +155,8 @@ function parseRequest(line: string): ControlRequest {
     );
   }
   const region = typeof request.region === "string" ? request.region : undefined;
-  return { verb, nodes: request.nodes.map(String), region };
+  const weight = typeof request.weight === "number" ? request.weight : undefined;
+  return { verb, nodes: request.nodes.map(String), region, weight };
 }
 
 function firstLine(socket: Socket): Promise<string> {

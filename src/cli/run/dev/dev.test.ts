@@ -119,6 +119,55 @@ describe("regions", () => {
   });
 });
 
+describe("one link", () => {
+  const cutLinksOf = (name: string) => readFileSync(join(directory, name, "cut-links"), "utf8");
+
+  it("is cut at both ends, stays cut through a restart, and heals alone or with a node", async () => {
+    await dev();
+    expect((await tell("cut", "n3-1")).out).toBe("the link 1-3 is cut. Reconnect: npx kvorum dev heal 1-3\n");
+    expect(["n1", "n3"].map(cutLinksOf)).toEqual([22, 2].map((offset) => `127.0.0.1:${basePort + offset}`));
+    expect((await tell("status")).out).toMatch(/^n1 .* ready, no link to n3 .*\nn2 .* ready  /m);
+    rmSync(join(directory, "n3", "cut-links"));
+    await tell("restart", "3");
+    await expect.poll(() => cutLinksOf("n3")).toBe(`127.0.0.1:${basePort + 2}`);
+    await tell("cut", "2-3", "1-2");
+    expect((await tell("heal", "1-2")).out).toBe("the link 1-2 works again\n");
+    expect(cutLinksOf("n3")).toBe(`127.0.0.1:${basePort + 2},127.0.0.1:${basePort + 12}`);
+    expect((await tell("heal", "3")).out).toBe("the link 1-3 works again; the link 2-3 works again\n");
+    expect(["n1", "n2", "n3"].map(cutLinksOf)).toEqual(["", "", ""]);
+
+    expect((await tell("heal", "1-3")).err).toContain("the link 1-3 is not cut");
+    expect((await tell("cut", "1-1")).err).toContain("1-1 is not a link");
+    expect((await tell("cut", "1-2", "1-9")).err).toContain("there is no node 9");
+    expect((await tell("status")).out).not.toContain("no link");
+  });
+
+  it("gives way to a region of the same name", async () => {
+    await dev("--regions", "1-3,us");
+    expect((await tell("cut", "1-3")).out).toContain("1-3 is cut off from the other regions");
+  });
+});
+
+it("an added node keeps its weight, and the next one with its number inherits nothing", async () => {
+  const weight = () => readFileSync(join(directory, "n4", "weight"), "utf8");
+  await dev();
+  expect((await tell("add", "--weight", "0")).code).toBe(2);
+  await tell("add", "--weight", "2");
+  expect(weight()).toBe("2");
+  await tell("stop");
+  await running[0]!.done;
+  const cluster = await dev();
+  expect(weight()).toBe("2");
+
+  await tell("cut", "1-4");
+  writeFileSync(join(directory, "removed-n4"), "");
+  await cluster.printed(/n4 was removed/);
+  rmSync(join(directory, "removed-n4"));
+  await tell("add");
+  expect(weight()).toBe("");
+  expect((await tell("status")).out).not.toContain("no link");
+});
+
 describe("a development cluster", () => {
   it("starts three nodes, shows them, and stops them on a signal", async () => {
     const cluster = await dev();

@@ -26,6 +26,8 @@ export interface Marker {
   /** True once it was ready for the first time: from then on a node without data has to join. */
   readonly founded: boolean;
   readonly regions?: DevRegions;
+  /** By node number: the weights that were chosen with `kvorum dev add --weight`. */
+  readonly weights?: Readonly<Record<number, number | undefined>>;
 }
 
 interface DevRegions {

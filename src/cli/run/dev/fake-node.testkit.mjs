@@ -23,6 +23,7 @@ if (existsSync(join(dirname(dataDir), `refuse-${name}`))) {
 mkdirSync(dataDir, { recursive: true });
 // Whether it was told to found or to join is what some tests are about.
 writeFileSync(join(dataDir, "entry"), options.has("--join") ? "join" : "initial");
+writeFileSync(join(dataDir, "weight"), options.get("--weight") ?? "");
 const settings = Object.entries(process.env).filter(([variable]) => variable.startsWith("KVORUM_"));
 writeFileSync(join(dataDir, "environment"), JSON.stringify(Object.fromEntries(settings)));
 console.log(`{"level":30,"msg":"fake ${name} started"}`);
@@ -111,6 +112,10 @@ const server = createServer((incoming, response) => {
 server.listen(httpPort, "127.0.0.1");
 
 process.on("message", (message) => "barrier" in message && process.send(message));
+process.on(
+  "message",
+  ({ cutLinks }) => cutLinks && writeFileSync(join(dataDir, "cut-links"), cutLinks.join()),
+);
 process.on("SIGTERM", () => process.exit(0));
 process.on("disconnect", () => {
   writeFileSync(join(dataDir, "orphaned"), "");

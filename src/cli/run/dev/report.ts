@@ -75,7 +75,8 @@ export function nodesTable(nodes: readonly DevNodeView[], view: ClusterView | nu
     `http://${HOST}:${entry.node.http}`,
     `${HOST}:${entry.node.peer}`,
     entry.pid === null ? "-" : String(entry.pid),
-    stateText(entry, style),
+    stateText(entry, style) +
+      (entry.cutLinks ? style.yellow(`, no link to ${entry.cutLinks.join(" ")}`) : ""),
     view === null ? "-" : leadsText(view, entry.node, style),
   ]);
   return table(columns, rows, style);
@@ -132,6 +133,8 @@ export function eventText(event: DevEvent, style: Style): string {
       return `${style.yellow(`${event.node.name} cut off`)}\n`;
     case "healed":
       return `${event.node.name} connected again\n`;
+    case "link":
+      return `${event.isCut ? style.yellow(`link ${event.name} cut`) : `link ${event.name} works again`}\n`;
     case "removed":
       return `${event.node.name} was removed from the cluster and is stopped; its files stay in ${event.node.dataDir}\n`;
     case "led": {

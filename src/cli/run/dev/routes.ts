@@ -7,7 +7,10 @@ export const faultSchema = z.strictObject({
   action: z
     .enum(["kill", "stop", "restart", "pause", "resume", "cut", "heal"])
     .describe("`restart` does not wait until the node is ready."),
-  node: z.string().max(63).meta({ description: "`n2`, `2`, a region or `all`." }),
+  node: z
+    .string()
+    .max(63)
+    .meta({ description: "`n2`, `2`, a region or `all`; for `cut` and `heal` also a link, such as `1-3`." }),
 });
 
 const processesSchema = z.array(

@@ -23,6 +23,7 @@ export interface NodeLayout extends Ports {
   /** Where it listens; `HOST` if absent. */
   readonly host?: string;
   readonly region?: string;
+  readonly weight?: number;
   readonly dataDir: string;
   readonly logFile: string;
 }

@@ -1,6 +1,7 @@
 /** One node of `kvorum dev` or `kvorum chaos` as a supervised process. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { closeSync, openSync } from "node:fs";
+import { formatAddress } from "../../../io/transport/address.ts";
 import type { RegionMap } from "../../../io/transport/wide-area.ts";
 import { askToStop, PAUSE_STDIO, pauseChild, resumeChild } from "../../../io/world/platform/children.ts";
 import type { Barrier, FromDevNode, ToDevNode } from "../../../server/processes/dev-link.ts";
@@ -37,6 +38,7 @@ export class NodeProcess {
   #since = performance.now();
   #expected = false;
   #isCut = false;
+  #cutLinks: readonly NodeLayout[] = [];
   readonly #barriers: (() => void)[] = [];
   #regions: RegionMap | null = null;
   #hasStarted = false;
@@ -66,6 +68,11 @@ export class NodeProcess {
     return this.alive && (this.#isCut || this.#regions?.cut.includes(this.#regions.own) === true);
   }
 
+  /** The nodes to which its link is cut. */
+  get cutLinks(): readonly NodeLayout[] {
+    return this.#cutLinks;
+  }
+
   /** This process has been ready. */
   get hasStarted(): boolean {
     return this.#hasStarted;
@@ -93,6 +100,7 @@ export class NodeProcess {
       ...(node.cluster === undefined ? [] : ["--cluster-port", String(node.cluster)]),
       ...(link === undefined ? [] : ["--dev-port", String(link.port)]),
       ...(node.region === undefined ? [] : ["--region", node.region]),
+      ...(node.weight === undefined ? [] : ["--weight", String(node.weight)]),
       ...(this.#regions === null ? [] : ["--dev-regions", JSON.stringify(this.#regions)]),
       // Any other host is on a network that only this machine has: between network namespaces.
       ...(hostOf(node) === HOST ? [] : ["--insecure"]),
@@ -110,6 +118,7 @@ export class NodeProcess {
         env: { ...nodeEnvironment(this.#settings.env), [SUPERVISED_VARIABLE]: "true" },
       });
       this.#follow(child, entry);
+      if (this.#cutLinks.length > 0) this.#tellCutLinks();
     } finally {
       closeSync(log);
     }
@@ -159,6 +168,19 @@ export class NodeProcess {
   setCut(isCut: boolean): void {
     this.#isCut = isCut;
     this.tell({ isCut });
+  }
+
+  /** Cuts or heals this end of the link to one peer. Holds for later processes too. */
+  setLinkCut(peer: NodeLayout, isCut: boolean): void {
+    const others = this.#cutLinks.filter((other) => other !== peer);
+    this.#cutLinks = isCut ? [...others, peer] : others;
+    this.#tellCutLinks();
+  }
+
+  #tellCutLinks(): void {
+    this.tell({
+      cutLinks: this.#cutLinks.map((node) => formatAddress({ host: hostOf(node), port: node.peer })),
+    });
   }
 
   /** Holds for later processes too. */
