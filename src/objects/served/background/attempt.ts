@@ -29,14 +29,6 @@ interface Listener {
 
 const aborted = (problem: string): KvorumError => refusal(new KvorumError("aborted", problem));
 
-const UNANSWERED: ReadonlySet<unknown> = new Set(["no-server", "timeout", "unreachable"]);
-
-/** Whether the error, or its cause, is that of a call which a drain of the last server leaves without an answer (BG12). */
-const isUnanswered = (error: unknown): boolean =>
-  [error, error instanceof Error && error.cause].some(
-    (each) => each instanceof KvorumError && UNANSWERED.has(each.code),
-  );
-
 export const CAUSE_PREFIX = "work ";
 
 /** Each attempt makes calls of its own, since it may not repeat those of the last. */
@@ -101,10 +93,7 @@ export class WorkAttempt extends WritingSource {
     } catch (thrown) {
       const error = readable(thrown);
       const isCancellation = recordOf(error).name === "AbortError" || recordOf(error).code === "aborted";
-      if (this.isCancelled && isCancellation) this.#end({ kind: "returned" });
-      else if (this.object.host.isFinishing && isUnanswered(error))
-        this.abandon("a call was not answered during a drain");
-      else this.#end({ kind: "threw", error });
+      this.#end(this.isCancelled && isCancellation ? { kind: "returned" } : { kind: "threw", error });
     }
   }
 
@@ -158,6 +147,11 @@ export class WorkAttempt extends WritingSource {
       if (this.hasEnded || this.isCancelled) throw aborted("The background work has ended.");
       this.#onProgress();
     };
+  }
+
+  /** Before the generator sees the error, which it would take for a failure of its own (BG12). */
+  protected override onNoServer(): void {
+    if (this.object.host.isFinishing) this.abandon("it has called an object whose last server is draining");
   }
 
   #onProgress(): void {

@@ -23,7 +23,11 @@ class Order {
   async *_charge(duration: number): AsyncGenerator<void> {
     const { db, name, attempt } = servedContext<{ kitchens: ServedKeyspace<Kitchen> }>();
     yield sleep(duration);
-    await db.kitchens.get("kitchen", { timeout: 5000 }).call.print(`${name} ${attempt}`);
+    try {
+      await db.kitchens.get("kitchen", { timeout: 5000 }).call.print(`${name} ${attempt}`);
+    } catch {
+      // Work that saw the error would end here, without a ticket.
+    }
   }
 }
 

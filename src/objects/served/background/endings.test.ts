@@ -191,6 +191,28 @@ test("a synchronous ending runs before the calls that were waiting when its work
     { jobs: served(Busy, options) },
   ));
 
+class Late extends Busy {
+  deadline(after: number): void {
+    servedContext().timers.set("_expire", { after });
+  }
+  _expire(): void {
+    this.log.push("expired");
+  }
+}
+
+test("an ending passes no timer that was due before it", () =>
+  play(
+    async ({ call, serve, logAfter }) => {
+      await serve();
+      const late = call as unknown as Record<"block" | "deadline", (duration: number) => Promise<void>>;
+      await Promise.all([call.add("a", 300), late.deadline(200)]);
+      await sleep(50);
+      await Promise.all([late.block(500), call.read()]);
+      expect(await logAfter(100)).toBe("a begins, a writes, expired, a returned");
+    },
+    { jobs: served(Late, options) },
+  ));
+
 class Session extends Job {
   both(): void {
     servedContext().start("_save", "first");

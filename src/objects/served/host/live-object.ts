@@ -409,12 +409,10 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
   /** Takes one task out of the queue, or returns why the queue waits. */
   #startNext(loaded: LoadedState): Wait | null {
     const { waiting } = this.queue;
-    const ending = this.#scheduleRunner?.urgentEnding();
-    const timer = waiting.length > 1 || ending ? this.#scheduleRunner?.takeDueTimer() : null;
+    const timer = waiting.length > 1 ? this.#scheduleRunner?.takeDueTimer() : null;
     if (timer) this.queue.add(timer);
-    // Timers keep their order among themselves.
-    if (this.queue.next().kind !== "timer" && ending) this.queue.putFirst(ending);
-    if (this.#isObsolete(waiting[0]!, loaded)) {
+    const ending = this.#scheduleRunner?.urgentEnding();
+    if (this.#isObsolete(ending && this.queue.putFirst(ending) ? ending : this.queue.next(), loaded)) {
       this.queue.settle(waiting.shift()!, null);
       return null;
     }

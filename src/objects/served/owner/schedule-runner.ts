@@ -97,10 +97,16 @@ export class ScheduleRunner implements SendingObject {
    * fails takes its turn like any timer, since a hundred of them would make calls time out.
    */
   urgentEnding(): Task | null {
-    const next = this.#schedule?.timers.nextEnding(
-      (each) => each.failures === 0 && !this.#paused.includes(each),
-    );
-    return next && !isAsync(this.host, next.method) ? this.#timerTask(next) : null;
+    const timers = this.#schedule?.timers;
+    const ending = timers?.nextEnding((timer) => this.#canRun(timer));
+    if (!ending || isAsync(this.host, ending.method)) return null;
+    // Timers keep their order, and the earlier one must not pass a call that may cancel it.
+    const first = timers!.next!;
+    return first.at < ending.at && this.#canRun(first) ? null : this.#timerTask(ending);
+  }
+
+  #canRun(timer: Timer): boolean {
+    return timer.failures === 0 && !this.#paused.includes(timer);
   }
 
   // The steps of a task

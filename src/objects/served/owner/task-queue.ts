@@ -124,11 +124,12 @@ export class TaskQueue {
     return this.waiting[0]!;
   }
 
-  /** Has the task, or its waiting copy, be the next. */
-  putFirst(task: Task): void {
+  /** Has the task, or its waiting copy, be the next. False if that is open, but does not wait here. */
+  putFirst(task: Task): boolean {
     if (!this.has(task)) this.admit(task);
     const at = this.waiting.findLastIndex(({ id }) => id === task.id);
     if (at > 0) this.waiting.unshift(...this.waiting.splice(at, 1));
+    return at >= 0;
   }
 
   /** Takes out a waiting task in order to start it. */
