@@ -30,6 +30,9 @@ const KEYSPACES = {
   /** `counted` is missing: no node could know what another one, out of reach, has counted already. */
   gossip: {
     repeated: counter({ shards, replication: "gossip" }),
+    /** Of a like and its taking back, the later one wins, even if their nodes knew nothing of each other. */
+    timedLikes: set<string>({ shards, replication: "gossip", conflicts: "timestamps" }),
+    /** The likes that versions up to 1.3.0 stored, whose policy cannot be changed. They count until they are taken back. */
     likes: set<string>({ shards, replication: "gossip" }),
     clicks: set<string>({ shards, replication: "gossip" }),
   },
@@ -69,12 +72,15 @@ export class Likes {
   readonly #db: Raft | Gossip;
   /** For what only raft can do: once for each idempotency key. */
   readonly #raft: Raft | null;
+  /** For what only gossip needs: timestamps. */
+  readonly #gossip: Gossip | null;
   /** Null: gossip has no order in which changes could be told. */
   readonly #doorbell: Doorbell | null;
 
   private constructor(db: Raft | Gossip) {
     this.#db = db;
     this.#raft = "counted" in db ? db : null;
+    this.#gossip = "counted" in db ? null : db;
     this.#doorbell = "counted" in db ? new Doorbell([db.repeated, db.counted, db.likes, db.clicks]) : null;
   }
 
@@ -107,9 +113,8 @@ export class Likes {
       this.#db.repeated.increment(page, 1, { delivery: "at-least-once" }),
       // The client's session covers its own repetitions; the click's id those of the browser, through another front end too.
       this.#raft?.counted.increment(page, 1, { idempotencyKey: id }),
-      this.#raft === null
-        ? this.#db.likes.add(page, user)
-        : this.#raft.likes.add(page, user, { idempotencyKey: id }),
+      this.#raft?.likes.add(page, user, { idempotencyKey: id }),
+      this.#gossip?.timedLikes.add(page, user),
       this.#db.clicks.add(page, id),
     ]);
   }
@@ -117,21 +122,31 @@ export class Likes {
   /**
    * g(S) = S \ {user}. Idempotent as well, but f(g(f(S))) is not g(f(S)): a like that is repeated *after* it was taken back
    * would bring it back. On raft the click's id keeps that from happening: the late repetition is answered, and not done.
+   * On gossip the removal leaves a tombstone with its time, which defeats an earlier like that has yet to arrive.
    */
   async takeBack({ id, page, user }: Click): Promise<void> {
-    if (this.#raft === null) await this.#db.likes.remove(page, user);
-    else await this.#raft.likes.remove(page, user, { idempotencyKey: id });
+    await Promise.all([
+      this.#raft?.likes.remove(page, user, { idempotencyKey: id }),
+      this.#gossip?.timedLikes.remove(page, user),
+      this.#gossip?.likes.remove(page, user),
+    ]);
   }
 
   async doesLike(page: string, user: string): Promise<boolean> {
-    return this.#db.likes.has(page, user);
+    return (await this.#gossip?.timedLikes.has(page, user)) === true || this.#db.likes.has(page, user);
+  }
+
+  async #countUsers(page: string): Promise<number> {
+    if (this.#gossip === null) return this.#db.likes.size(page);
+    const sets = await Promise.all([this.#gossip.timedLikes.all(page), this.#gossip.likes.all(page)]);
+    return new Set(sets.flat()).size;
   }
 
   async counts(page: string): Promise<Counts> {
     const [repeated, counted, users, clicks] = await Promise.all([
       this.#db.repeated.get(page),
       this.#raft?.counted.get(page) ?? null,
-      this.#db.likes.size(page),
+      this.#countUsers(page),
       this.#db.clicks.size(page),
     ]);
     return { repeated, counted, users, clicks };
@@ -148,6 +163,7 @@ export class Likes {
       this.#db.repeated.delete(page),
       this.#raft?.counted.delete(page),
       this.#db.likes.clear(page),
+      this.#gossip?.timedLikes.clear(page),
       this.#db.clicks.clear(page),
     ]);
   }

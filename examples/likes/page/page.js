@@ -1,4 +1,6 @@
 /** The like button in the browser. Everything that users typed reaches the page as text, never as markup. */
+import { offerStories } from "./stories.js";
+
 const PAGE = "home";
 const ATTEMPTS = 10;
 const TIMEOUT_MS = 8000;
@@ -46,6 +48,7 @@ $("replication").textContent = PROMISES[replication];
 if (replication === "gossip")
   $("counted-about").textContent =
     "Not to be had: keyspaces that merge take no idempotency key, and the client’s types say so.";
+offerStories(frontEnds, replication === "gossip" && cutOff !== null);
 await refresh();
 void lookAround();
 

@@ -1,10 +1,14 @@
 /** The like button of examples/likes under what it is about: double clicks, lost answers, a node that dies. */
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { Cluster } from "../../../examples/likes/cluster.ts";
 import { FrontEnd } from "../../../examples/likes/front-end.ts";
-import type { Replication } from "../../../examples/likes/likes.ts";
+import { Likes, type Replication } from "../../../examples/likes/likes.ts";
+import { connect, set } from "../../../src/entries/client.ts";
 import { SimulatedRandom } from "../../../src/sim/simulated-random.ts";
 import { TestCluster, until } from "../../cluster/cluster.testkit.ts";
+import { lacks } from "../../requirements.ts";
+import { WAIT_LIMIT_MS } from "../../timeout.ts";
+import { launchChromium, watch } from "../console/chromium.testkit.ts";
 import { ask, insist } from "./browser.testkit.ts";
 
 const FRONT_ENDS = 3;
@@ -169,3 +173,58 @@ describe.each<Replication>(["raft", "gossip"])(
     });
   },
 );
+
+describe("the like button's timestamps", () => {
+  let cluster: Cluster;
+  beforeAll(async () => void (cluster = await Cluster.start()));
+  afterAll(() => cluster.close());
+
+  test("likes that 1.3.0 stored without timestamps count once, until they are taken back", async () => {
+    const keyspaces = { likes: set<string>({ shards: 2, replication: "gossip" }) };
+    const old = await connect(cluster.urlOf(1), { keyspaces, ensure: true, openTimeout: WAIT_LIMIT_MS });
+    await old.likes.addAll("old", ["ann", "bob"]);
+    old.close();
+    const likes = await Likes.open(cluster.urlOf(1), "gossip");
+    onTestFinished(() => likes.close());
+    const users = async () => (await likes.counts("old")).users;
+    await expect.poll(users).toBe(2);
+    expect(await likes.doesLike("old", "bob")).toBe(true);
+    for (const user of ["ann", "cat"]) await likes.like({ id: user, page: "old", user });
+    expect(await users()).toBe(3);
+    for (const user of ["ann", "bob"]) await likes.takeBack({ id: `${user}-back`, page: "old", user });
+    expect([await users(), await likes.doesLike("old", "ann")]).toEqual([1, false]);
+  });
+
+  test.skipIf(lacks("chromium"))(
+    "in the page's stories, equal sets end as the later click says",
+    async () => {
+      const frontEnds: FrontEnd[] = [];
+      const addresses = (): string[] => frontEnds.map(({ address }) => address);
+      onTestFinished(async () => void (await Promise.all(frontEnds.map((frontEnd) => frontEnd.close()))));
+      for (let number = 1; number <= FRONT_ENDS; number++)
+        frontEnds.push(
+          await FrontEnd.start({ cluster, replication: "gossip", port: 0, number, frontEnds: addresses }),
+        );
+      const browser = await launchChromium();
+      onTestFinished(() => browser.close());
+      const page = await browser.newPage();
+      const faults = watch(page);
+      page.setDefaultTimeout(WAIT_LIMIT_MS);
+      // The page asks all front ends, which `watch` accepts once it has visited them.
+      for (const address of addresses()) await page.goto(`${address}/icon.svg`);
+      await page.goto(addresses()[0]!);
+
+      const endings = { "The like is lost": "{Tara}", "The removal is lost": "{ }", "Both are lost": "{ }" };
+      for (const [story, ending] of Object.entries(endings)) {
+        await page.getByRole("button", { name: story }).click();
+        await page.getByText(`${story}: `).waitFor();
+        const sets = await page.locator("#steps td:not(:first-child)").allTextContents();
+        expect(sets.slice(-6)).toEqual(["{Tara}", "{Tara}", "{ }", ending, ending, ending]);
+        expect(await page.locator("#outcome").textContent()).toContain(
+          ending === "{ }" ? "in no" : "in every",
+        );
+      }
+      expect(faults).toEqual([]);
+    },
+  );
+});
