@@ -11,14 +11,12 @@ import { ensure, fail, ROOT } from "./ensure.mjs";
 import { toolCommand } from "./programs.mjs";
 
 const SITES = [0, 1, 2];
+const DATA = join(ROOT, "examples/.kvorum");
 
 const examples = readdirSync(join(ROOT, "examples")).filter((name) =>
   existsSync(join(ROOT, "examples", name, "main.ts")),
 );
-const [asked, ...rest] = process.argv.slice(2);
-// The manuals of 0.5.0 and earlier name this command.
-const name = asked === "microblog" ? "chat" : asked;
-if (name !== asked) console.log("the chat has replaced the microblog");
+const [name, ...rest] = process.argv.slice(2);
 if (name === undefined || !examples.includes(name))
   fail(
     `there is no example ${name ?? "without a name"}`,
@@ -44,12 +42,17 @@ process.on("SIGINT", () => {
 
 // An example with a cluster of its own starts it itself.
 const bringsCluster = existsSync(join(ROOT, "examples", name, "cluster.ts"));
-const url = namedCluster() ?? (bringsCluster ? undefined : await startCluster());
+const directory = process.env.KVORUM_EXAMPLE_DIR ?? join(DATA, name);
+const given = namedCluster();
+const startsCluster = given === undefined && !bringsCluster;
+const url = startsCluster ? await startCluster() : given;
 const port =
   process.env.PORT ??
   String(await firstFree([8080, 8180, 8280, 8380], (first) => SITES.map((site) => first + site)));
 const site = start(join(ROOT, `examples/dist/${name}/main.js`), rest, {
   PORT: port,
+  // For an example that kills nodes with `kvorum dev`.
+  EXAMPLE_CLUSTER_DIR: startsCluster ? directory : undefined,
   ...(url === undefined ? {} : { KVORUM_URL: url }),
 });
 site.on("exit", (code) => end(code ?? 1));
@@ -71,14 +74,16 @@ function namedCluster() {
 
 /** Its data stays, with the ports that its nodes know of each other. */
 async function startCluster() {
-  const directory = process.env.KVORUM_EXAMPLE_DIR ?? join(ROOT, "examples/.kvorum", name);
-  const marker = join(directory, "kvorum-dev.json");
-  const known = existsSync(marker) ? JSON.parse(readFileSync(marker, "utf8")).basePort : undefined;
   /** @param {number} first */
   const nodesAt = (first) => [1, 2, 3].map((number) => nodeLayout(number, first, directory));
   /** @param {number} first */
   const portsAt = (first) => nodesAt(first).flatMap(({ resp, http, peer }) => [resp, http, peer]);
-  const base = known ?? (await firstFree([7610, 7710, 7810, 7910], portsAt));
+  // Prefer ports that no other example's data has, so that the examples can later run side by side.
+  const taken = examples.map((other) => basePortIn(join(DATA, other)));
+  const firsts = [7610, 7710, 7810, 7910].sort(
+    (a, b) => Number(taken.includes(a)) - Number(taken.includes(b)),
+  );
+  const base = basePortIn(directory) ?? (await firstFree(firsts, portsAt));
   const nodes = nodesAt(base);
   console.log(`starting a cluster of three nodes (data in ${directory}) …`);
   const cluster = start(join(ROOT, "dist/cli/main.js"), [
@@ -101,6 +106,12 @@ async function startCluster() {
     await new Promise((done) => void setTimeout(done, 200));
   }
   return `kvorum://${nodes.map(({ resp }) => `${HOST}:${resp}`).join(",")}`;
+}
+
+/** @type {(folder: string) => number | undefined} */
+function basePortIn(folder) {
+  const marker = join(folder, "kvorum-dev.json");
+  return existsSync(marker) ? JSON.parse(readFileSync(marker, "utf8")).basePort : undefined;
 }
 
 /** @param {number} httpPort */

@@ -207,6 +207,7 @@ export const SLOW_TESTS: Readonly<Record<string, readonly string[]>> = {
   "test/release/examples/chat.test.ts": ["examples/chat"],
   "test/release/examples/example.test.ts": ["examples"],
   "test/release/examples/likes.test.ts": ["examples/likes"],
+  "test/release/examples/microblog.test.ts": ["examples/microblog"],
   "test/release/monitoring/rules.test.ts": ["deploy"],
   "test/release/monitoring/troubles.test.ts": ["deploy/monitoring", "src/node/report"],
   "test/release/package/deploying.test.ts": ["starter", "docs/operating/deploying.md"],

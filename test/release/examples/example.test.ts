@@ -1,9 +1,7 @@
 /** What a newcomer types, from the first line to Ctrl-C. */
-import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { Client } from "pg";
 import type { Locator } from "playwright-core";
 import { afterAll, expect, onTestFinished, test } from "vitest";
@@ -17,32 +15,19 @@ import { lacks } from "../../requirements.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
 import { launchChromium, watch } from "../console/chromium.testkit.ts";
 import { ask } from "./browser.testkit.ts";
+import { startExample } from "./example.testkit.ts";
 import { Typist } from "./typist.testkit.ts";
 
-const SCRIPT = fileURLToPath(new URL("../../../scripts/example.mjs", import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), "kvorum-example-"));
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-/** Without `url` the example starts a cluster of its own. */
-function example(args: readonly string[], url = "") {
-  const { PORT: _port, ...env } = process.env;
-  const child = spawn(process.execPath, [SCRIPT, ...args], {
-    env: { ...env, KVORUM_URL: url, KVORUM_EXAMPLE_DIR: join(directory, "data") },
-    stdio: ["ignore", "pipe", "pipe"],
-  });
-  const run = { child, output: "", code: undefined as number | null | undefined };
-  for (const stream of [child.stdout, child.stderr])
-    stream.on("data", (text: Buffer) => void (run.output += text.toString()));
-  child.once("close", (code) => void (run.code = code));
-  return run;
-}
+const example = (args: readonly string[], url = "") => startExample(args, join(directory, "data"), url);
 
 const enter = (input: Locator, text: string) => input.fill(text).then(() => input.press("Enter"));
 
 test.skipIf(lacks("chromium"))("the chat shows messages live, and what users type as text", async () => {
-  // The name that earlier releases had for it.
-  const run = example(["microblog"]);
+  const run = example(["chat"]);
   onTestFinished(async () => {
     run.child.kill("SIGTERM");
     await until(async () => run.code !== undefined, "the chat to end");
@@ -231,5 +216,5 @@ test("an unknown example is refused with the list of available ones", async () =
   const run = example(["blog"]);
   await until(async () => run.code !== undefined, "the answer");
   expect(run.code).toBe(1);
-  expect(run.output).toContain("npm run example cards | chat | editor | likes | shop");
+  expect(run.output).toContain("npm run example cards | chat | editor | likes | microblog | shop");
 });

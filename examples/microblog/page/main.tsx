@@ -1,0 +1,147 @@
+/** The page. React shows whatever users type as text, never as markup. */
+import { useEffect, useState } from "react";
+import { createRoot } from "react-dom/client";
+import type { Home, Post } from "../blog.ts";
+import type { Replica } from "../replicas.ts";
+
+const CROWD = ["bob", "cleo", "dara", "emil", "fay"];
+const CLOCK = new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle: "medium" });
+const NEWEST_POSTS = 8;
+
+async function ask<T>(path: string, body?: object): Promise<T> {
+  const post = {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(body),
+  };
+  const answer = await (await fetch(`/api/${path}`, body && post)).json();
+  if (answer.error === undefined) return answer;
+  throw new Error(
+    answer.error.message + (body && !answer.error.definite ? " It may still take effect." : ""),
+  );
+}
+
+/** Asks twice a second. */
+function usePolled<T>(path: string): { value?: T; problem?: string } {
+  const [state, setState] = useState({});
+  useEffect(() => {
+    let isShown = true;
+    const poll = async (): Promise<void> => {
+      const next = await ask<T>(path).then(
+        (value) => ({ value }),
+        ({ message }: Error) => ({ problem: message }),
+      );
+      if (!isShown) return;
+      setState(next);
+      setTimeout(() => void poll(), 500);
+    };
+    void poll();
+    return () => void (isShown = false);
+  }, [path]);
+  return state;
+}
+
+/** Newest first, each with its position in `posts`. */
+const Posts = ({ posts, limit }: { posts: readonly Post[]; limit?: number }) => (
+  <ol reversed start={posts.length}>
+    {posts
+      .toReversed()
+      .slice(0, limit)
+      .map(({ author, text, time }, i) => (
+        <li key={posts.length - i}>
+          <b>{author}</b> <time>{CLOCK.format(time)}</time>
+          <p>{text}</p>
+        </li>
+      ))}
+  </ol>
+);
+
+function Microblog() {
+  const [user, setUser] = useState("ada");
+  const [refusal, setRefusal] = useState("");
+  const { value: home, problem } = usePolled<Home>(`home?${new URLSearchParams({ user })}`);
+  const { value: cluster } = usePolled<{ replicas: Replica[]; verdict: string; canKill: boolean }>(
+    "replicas",
+  );
+  const send = (path: string, body: object): void => {
+    setRefusal("");
+    ask(path, body).catch(({ message }: Error) => setRefusal(message));
+  };
+  const postAtOnce = (): void =>
+    CROWD.forEach((name) => send("posts", { user: name, text: `Hello from ${name}!` }));
+  return (
+    <main>
+      <h1>Microblog</h1>
+      <p>
+        Three replicas execute every post, in one order. Post, kill a replica, post again, and then revive it.
+      </p>
+      <form action={(form) => send("posts", { user, text: form.get("text") })}>
+        <label>
+          You are <input value={user} size={8} onChange={({ target }) => setUser(target.value)} />
+        </label>
+        <input name="text" placeholder="What is new?" autoComplete="off" maxLength={280} required />
+        <button>Post</button>
+        <button type="button" onClick={postAtOnce}>
+          Five users post at once
+        </button>
+      </form>
+      <p role="alert">{refusal || (problem && `Cannot read the timeline. ${problem}`)}</p>
+      <div className="columns">
+        <section aria-label="Timeline">
+          <h2>My timeline</h2>
+          <small>Your posts, and those of the people you follow.</small>
+          <Posts posts={home?.timeline ?? []} />
+        </section>
+        <section aria-label="People">
+          <h2>People to follow</h2>
+          {home?.people.length === 0 && <small>Nobody else has posted yet.</small>}
+          {home?.people.map((other) => (
+            <label key={other}>
+              <input
+                type="checkbox"
+                checked={home.following.includes(other)}
+                onChange={({ target }) => send("follows", { user, other, follows: target.checked })}
+              />{" "}
+              {other}
+            </label>
+          ))}
+        </section>
+        <section aria-label="Followers">
+          <h2>Who follows me</h2>
+          <p>{home?.followers.join(", ")}</p>
+          {home?.followers.length === 0 && (
+            <small>Nobody yet. Take another name above, and follow {user}.</small>
+          )}
+        </section>
+      </div>
+      <h2>What each replica has stored</h2>
+      <p role="status">{cluster?.verdict}</p>
+      <div className="columns replicas">
+        {cluster?.replicas.map(({ name, role, posts, problem: why }) => (
+          <section key={name} aria-label={name} className={role}>
+            <h3>
+              {name}: {role}
+            </h3>
+            <small>
+              {why !== undefined ? "Posts when last read" : "Posts"}: {posts.length}
+            </small>
+            {cluster.canKill && (
+              <button
+                onClick={() => send("faults", { node: name, action: role === "down" ? "restart" : "kill" })}
+              >
+                {role === "down" ? "Revive" : "Kill"}
+              </button>
+            )}
+            {role === "waiting" && <small>{why}</small>}
+            <Posts posts={posts} limit={NEWEST_POSTS} />
+          </section>
+        ))}
+      </div>
+      <small>
+        The sequencer is the replica that numbers the posts. Posting needs two of the three replicas.
+      </small>
+    </main>
+  );
+}
+
+createRoot(document.querySelector("#root")!).render(<Microblog />);
