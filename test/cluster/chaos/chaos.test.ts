@@ -42,6 +42,7 @@ test.each(["gossip", "quorum"])(
     const args = ["--replication", replication, "--faults", "kill", "--seconds", "3", "--seed", "6"];
     const { code, stdout } = await kvorum("chaos", ...args, "--directory", temporaryDirectory());
     expect(stdout).toMatch(/faults +kill.*ok +replicas converge\nok +what merging-sets promise/s);
+    expect(stdout).toMatch(/^verdict +everything holds$/m);
     expect(code).toBe(0);
   },
 );
@@ -71,7 +72,7 @@ describe("wrong options", () => {
   });
 
   test("a run too short for any operation has checked nothing, and fails", async () => {
-    const args = ["--workload", "idle", "--clients", "1", "--seconds", "1", "--faults", "none"];
+    const args = ["--workload", "idle", "--clients", "1", "--seconds", "1", "--faults", "kill,pause"];
     const { code, stdout } = await kvorum(
       "chaos",
       ...args,
@@ -79,6 +80,9 @@ describe("wrong options", () => {
       join(temporaryDirectory(), "idle"),
     );
     expect(stdout).toMatch(/unknown.*enough to judge/);
+    expect(stdout).toMatch(
+      /1 s under no faults.*\nleft out: kill, pause, for lack of time.*\nskipped +kill, pause\n/s,
+    );
     expect(code).toBe(3);
   });
 });

@@ -19,7 +19,6 @@ import {
   REPLICATIONS,
 } from "../../../core/replication/replications.ts";
 import { DEFAULT_REPLICAS } from "../../../node/catalog/state.ts";
-import { formatVerdict } from "../../../sim/checkers/verdict.ts";
 import {
   isWorkloadName,
   WORKLOAD_NAMES,
@@ -39,9 +38,8 @@ import {
   ORDER_OPTION,
 } from "../../shared/input/front-end-flags.ts";
 import { DEFAULT_DELAY_MS, DELAY_OPTION, delayOf, regionsOf } from "../../shared/launch/regions.ts";
-import type { Style } from "../../shared/text/style.ts";
 import { table } from "../../shared/text/table.ts";
-import { duration, plural } from "../../shared/text/units.ts";
+import { plural } from "../../shared/text/units.ts";
 import { numberOf, refuseMisfit, wholeOf } from "../sim/flags.ts";
 import {
   CHAOS_FAULT_NAMES,
@@ -55,6 +53,8 @@ import { acknowledgesOneDisk } from "./merging.ts";
 import { whyNoNamespaces, whyNoNetem } from "./network.ts";
 import { CHAOS_CHANGES, type ChaosChange } from "./operator.ts";
 import { type ChaosOptions, type ChaosResult, runChaos } from "./run.ts";
+import { unscheduledFaults } from "./schedule.ts";
+import { summaryOf } from "./summary.ts";
 import { whyNoVolumes } from "./volumes.ts";
 
 interface ChaosFlags extends FrontEndFlags {
@@ -87,7 +87,7 @@ export function defineChaos(chaos: Command, context: CliContext): void {
     )
     .option(
       "--seconds <seconds>",
-      `time under faults, longer if one has not struck by then (default: ${DEFAULTS.seconds})`,
+      `time under faults; those that do not fit are left out (default: ${DEFAULTS.seconds})`,
     )
     .option("--seed <number>", "repeats the plan of faults (default: a random one)")
     .option(
@@ -147,16 +147,23 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
   const clients = wholeOf("--clients", flags.clients, 1, 1000) ?? DEFAULTS.clients;
   const seed = wholeOf("--seed", flags.seed, 0, Number.MAX_SAFE_INTEGER) ?? Math.floor(Math.random() * 1e9);
   const { faults, leftOut } = possibleFaults(flags, replication);
+  const unscheduled = unscheduledFaults(seed, { faults, nodes, duration: seconds * 1000 });
+  const planned = faults.filter((fault) => !unscheduled.faults.includes(fault));
   const { directory, isTemporary } = directoryFor(flags.directory);
 
   const { stdout, style } = context;
   const where = regions === undefined ? "" : ` in ${regions.length} regions ${delayMs} ms apart`;
   stdout.write(
     `${plural(nodes, "node")}${where}, ${replication}, ${workload}, ${plural(clients, "client")}, ` +
-      `${seconds} s under ${faults.join(", ") || "no faults"}; ` +
+      `${seconds} s under ${planned.join(", ") || "no faults"}; ` +
       `seed ${seed}\n${style.dim(`data in ${directory}`)}\n`,
   );
   for (const line of leftOut) stdout.write(`${style.dim(`left out: ${line}`)}\n`);
+  if (unscheduled.faults.length > 0)
+    stdout.write(
+      `left out: ${unscheduled.faults.join(", ")}, for lack of time; ` +
+        `--seconds ${unscheduled.secondsForAll} --seed ${seed} has room for all\n`,
+    );
   const width = Math.max(2, ...(regions ?? []).map(({ length }) => length));
   const interruption = new AbortController();
   const release = context.onSignal((signal) => interruption.abort(signal));
@@ -200,7 +207,7 @@ async function run(flags: ChaosFlags, context: CliContext): Promise<void> {
     if (isTemporary && isOver && flags.keep !== true) rmSync(directory, { recursive: true, force: true });
   }
   const kept = !isTemporary || flags.keep === true || result.exitCode !== 0;
-  stdout.write(summaryOf(result, style));
+  stdout.write(summaryOf(result, { faults, changes }, style));
   if (kept || flags.out !== undefined) stdout.write(`history     ${result.history}\n`);
   if (kept) stdout.write(`logs        ${join(directory, "logs")}\n`);
   if (result.exitCode !== 0) {
@@ -326,37 +333,4 @@ function listing({ style }: CliContext): string {
       style,
     )}`;
   return [named("Faults", CHAOS_FAULTS), named("Workloads", WORKLOADS)].join("\n");
-}
-
-/**
- * Formats the summary of a chaos run. Each violation is shown with the operations that contradict each other.
- */
-function summaryOf(result: ChaosResult, style: Style): string {
-  const { events, struck, changed, gap, judgements, exitCode } = result;
-  const count = (type: string): string =>
-    `${events.filter((event) => event.type === type).length.toLocaleString("en")} ${type}`;
-  const listed = (counts: ReadonlyMap<string, number>): string =>
-    [...counts].map(([name, times]) => `${name} ${times}`).join(", ") || "none";
-  const lines = [
-    "",
-    `operations  ${count("ok")}, ${count("fail")}, ${count("info")}`,
-    `faults      ${listed(struck)}`,
-    `changes     ${listed(changed)}`,
-    `longest time without an acknowledged operation: ${(gap.milliseconds / 1000).toFixed(2)} s ` +
-      `(from ${duration(gap.at)} on)`,
-  ];
-  for (const { property, verdict } of judgements) {
-    const mark =
-      verdict.ok === true ? "ok       " : verdict.ok === false ? style.red("VIOLATED ") : "unknown  ";
-    lines.push(`${mark}   ${property}`);
-    if (verdict.ok !== true)
-      lines.push(
-        ...formatVerdict(verdict)
-          .split("\n")
-          .map((line) => `  ${line}`),
-      );
-  }
-  const words = { 0: "everything holds", 1: "violated", 3: "undecided, which is not ok" } as const;
-  lines.push(`verdict     ${exitCode === 0 ? style.bold(words[0]) : style.red(words[exitCode])}`, "");
-  return lines.join("\n");
 }

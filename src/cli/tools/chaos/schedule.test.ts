@@ -1,6 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { CHAOS_FAULTS, CHAOS_FAULT_NAMES, type ChaosFault, strikesAlone } from "./faults.ts";
-import { BETWEEN_WIPES_MS, drawChaosSchedule, minorityOf, type ChaosStrike } from "./schedule.ts";
+import {
+  BETWEEN_WIPES_MS,
+  drawChaosSchedule,
+  minorityOf,
+  type ChaosStrike,
+  unscheduledFaults,
+} from "./schedule.ts";
 
 const SEEDS = Array.from({ length: 100 }, (_, seed) => seed);
 
@@ -51,6 +57,20 @@ describe("a schedule of faults", () => {
       expect(schedule.length).toBeGreaterThan(5);
     }
   });
+
+  test.each([1000, 3500, 30_000])(
+    "of %i ms names each fault that it lacks, and a duration that has all",
+    (duration) => {
+      for (const seed of SEEDS.slice(0, 20)) {
+        const options = { faults: CHAOS_FAULT_NAMES, nodes: 3 + (seed % 3), duration };
+        const within = (ms: number) =>
+          new Set(drawChaosSchedule(seed, { ...options, duration: ms }).map(({ fault }) => fault));
+        const { faults, secondsForAll } = unscheduledFaults(seed, options);
+        expect([...within(duration), ...faults].sort()).toEqual(CHAOS_FAULT_NAMES.toSorted());
+        expect(within(secondsForAll * 1000)).toEqual(new Set(CHAOS_FAULT_NAMES));
+      }
+    },
+  );
 
   test("goes on when the only fault has to wait", () => {
     const times = draw(1, 3, ["wipe"]).map(({ at }) => at);

@@ -2,6 +2,7 @@
  * Draws the fault schedule (which fault, node and time) from the seed before the run. A seed repeats the
  * schedule, but not the processes' behaviour.
  */
+import { invariant } from "../../../core/assert.ts";
 import { SimulatedRandom } from "../../../sim/simulated-random.ts";
 import { CHAOS_FAULTS, type ChaosFault, strikesAlone } from "./faults.ts";
 
@@ -90,4 +91,19 @@ export function drawChaosSchedule(
     at += MIN_BETWEEN_MS - Math.log(1 - random.next()) * (MEAN_BETWEEN_MS - MIN_BETWEEN_MS);
   }
   return strikes;
+}
+
+/** The faults for which the schedule has no room, and a longer duration, in whole seconds, that has room for all. */
+export function unscheduledFaults(
+  seed: number,
+  options: ChaosScheduleOptions,
+): { readonly faults: readonly ChaosFault[]; readonly secondsForAll: number } {
+  invariant(minorityOf(options.nodes) > 0, "a node may fail, or no duration would be long enough");
+  const missingWithin = (duration: number): readonly ChaosFault[] => {
+    const schedule = drawChaosSchedule(seed, { ...options, duration });
+    return options.faults.filter((fault) => !schedule.some((strike) => strike.fault === fault));
+  };
+  let seconds = Math.ceil(options.duration / 1000);
+  while (missingWithin(seconds * 1000).length > 0) seconds++;
+  return { faults: missingWithin(options.duration), secondsForAll: seconds };
 }
