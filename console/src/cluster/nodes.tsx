@@ -15,6 +15,7 @@ import {
   plural,
   Table,
 } from "../ui/index.ts";
+import { holdersOf } from "./copies.ts";
 import { colorsOf, ledBy, NodeLink, type Overview } from "./overview.tsx";
 import { ShardTable } from "./shards.tsx";
 import { formatRate, peakOf, rateOf } from "./vitals.tsx";
@@ -26,7 +27,7 @@ const TONES = { ready: "good", "not ready": "warn", silent: "warn", unreachable:
 const heldBy = ({ keyspaces }: Overview, name: string): Overview["keyspaces"] =>
   keyspaces.map((keyspace) => ({
     ...keyspace,
-    shards: keyspace.shards.filter(({ replicas }) => replicas.some(({ node }) => node === name)),
+    shards: keyspace.shards.filter((shard) => holdersOf(shard).some(({ node }) => node === name)),
   }));
 
 const columnsOf = (overview: Overview): Column<Node>[] => [

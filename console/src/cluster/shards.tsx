@@ -13,10 +13,10 @@ import {
   formatCount,
   href,
   Loaded,
-  plural,
   Table,
   useFirst,
 } from "../ui/index.ts";
+import { holdersOf, lagOf, standInsOf } from "./copies.ts";
 import { HEALTH_TONES, isSystem, type Keyspace, NodeLink, type Shard, shardHref } from "./overview.tsx";
 
 interface Props {
@@ -36,12 +36,6 @@ const PLACEMENTS: Readonly<Record<string, string>> = {
 
 const nameOf = ({ keyspace, shard }: Props): string => `${keyspace.name}/${shard.shard}`;
 
-function lagOf({ equal, replicas }: Shard): string | null {
-  if (equal !== null) return equal ? "replicas are equal" : "replicas differ";
-  const lags = replicas.flatMap(({ lag }) => lag ?? []);
-  return lags.length === 0 ? null : plural(Math.max(...lags), "entry", "entries");
-}
-
 const FACTS: readonly Column<Props>[] = [
   { header: "State", cell: ({ shard }) => <Badge tone={HEALTH_TONES[shard.health]}>{shard.health}</Badge> },
   {
@@ -52,7 +46,7 @@ const FACTS: readonly Column<Props>[] = [
   {
     header: "Replicas",
     cell: ({ shard }) =>
-      shard.replicas
+      holdersOf(shard)
         .map(({ node, role }) => (role === "unreachable" ? `${node} (${role})` : node))
         .join(", "),
   },
@@ -109,6 +103,7 @@ export function ShardTable({ keyspaces }: { readonly keyspaces: readonly Keyspac
 
 export function ShardDetail(props: Props): ReactNode {
   const { keyspace, shard } = props;
+  const standIns = standInsOf(shard);
   const handOver: Column<Shard["replicas"][number]> = {
     header: "Leadership",
     end: true,
@@ -154,7 +149,7 @@ export function ShardDetail(props: Props): ReactNode {
       <Card title="Replicas" description={PLACEMENTS[keyspace.placement ?? ""]}>
         <Table
           label="Replicas"
-          rows={shard.replicas}
+          rows={holdersOf(shard)}
           rowKey={({ node }) => node}
           columns={[
             { header: "Node", cell: ({ node }) => <NodeLink name={node} /> },
@@ -163,6 +158,18 @@ export function ShardDetail(props: Props): ReactNode {
           ]}
         />
       </Card>
+      {standIns.length > 0 && (
+        <Card
+          title="Stand-ins"
+          description="A stand-in is no replica. It keeps writes that a replica has missed, called hints, until it can hand them over."
+        >
+          {standIns.map((node) => (
+            <div key={node}>
+              <NodeLink name={node} />
+            </div>
+          ))}
+        </Card>
+      )}
     </>
   );
 }

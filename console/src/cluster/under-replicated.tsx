@@ -2,6 +2,7 @@
 import type { ReactNode } from "react";
 import { alike } from "../../../src/node/report/phrases.ts";
 import { Badge, Card, formatCount, plural, Table, useFirst } from "../ui/index.ts";
+import { holdersOf } from "./copies.ts";
 import {
   HEALTH_TONES,
   isSystem,
@@ -30,8 +31,7 @@ function whyLacking({ role, lag }: Shard["replicas"][number]): string {
 export const underReplicated = ({ keyspaces }: Overview): Short[] =>
   keyspaces.flatMap((keyspace) =>
     keyspace.shards.flatMap((shard) => {
-      // A stand-in keeps only the writes that another replica misses.
-      const holders = shard.replicas.filter(({ role }) => role !== "stand-in");
+      const holders = holdersOf(shard);
       const lacking = holders
         .filter(({ current }) => !current)
         .map((each) => ({ node: each.node, why: whyLacking(each) }));
