@@ -2,7 +2,8 @@
  * A frame is one instant of a history, as plain data to draw. A node, link, message or operation keeps its
  * object identity until it changes.
  */
-import type { Millis, PlainData } from "../../core/replication/machine.ts";
+import type { Ack, Millis, PlainData } from "../../core/replication/machine.ts";
+import type { Consistency } from "../../core/replication/replications.ts";
 import type { InterceptAction } from "./history.ts";
 
 /** Names and values, for a table. */
@@ -100,6 +101,9 @@ export interface OperationView {
   readonly node: string;
   readonly command: string;
   readonly requestId: boolean;
+  /** Only if the request chose them. */
+  readonly consistency?: Consistency;
+  readonly ack?: Ack;
   readonly attempts: number;
   readonly invokedAt: Millis;
   readonly completedAt: Millis | null;
@@ -140,7 +144,8 @@ export interface Frame {
 }
 
 export interface Judgement {
-  readonly verdict: "linearizable" | "violated" | "undecided";
+  /** `unpromised`: the answers are linearizable so far, but the protocol or the clients' choices do not ensure that. */
+  readonly verdict: "linearizable" | "unpromised" | "violated" | "undecided";
   readonly sentence: string;
   /** The ids of the operations that contradict each other. */
   readonly operations: readonly number[];

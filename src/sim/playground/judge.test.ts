@@ -19,7 +19,7 @@ test("a retry that fails leaves the first attempt in doubt", () => {
   playground.act({ type: "crash", node: "n3" });
   playground.act({ type: "retry", operation: 1, node: "n3" });
   expect(answer(playground).state).toBe("unknown");
-  expect([ask(playground, "n1", "GET x").result, playground.judge().verdict]).toEqual(["1", "linearizable"]);
+  expect([ask(playground, "n1", "GET x").result, playground.judge().verdict]).toEqual(["1", "unpromised"]);
 });
 
 test("a stale read contradicts only the write before it, and only from then on", () => {
@@ -36,15 +36,47 @@ test("a stale read contradicts only the write before it, and only from then on",
   expect(playground.judge().verdict).toBe("linearizable");
 });
 
-test.each(["raft", "gossip"] as const)(
+test.each([
+  ["raft", {}, {}, "linearizable"],
+  ["paxos", {}, {}, "linearizable"],
+  ["raft", {}, { consistency: "stale" }, "unpromised"],
+  ["chain", {}, { consistency: "sequential" }, "unpromised"],
+  ["primary", {}, {}, "linearizable"],
+  ["primary", { ack: "primary" }, {}, "unpromised"],
+  ["primary", { ack: "primary" }, { ack: "all" }, "linearizable"],
+  ["active", { answer: "uniform" }, {}, "linearizable"],
+  ["active", { answer: "first" }, {}, "unpromised"],
+  ["quorum", { r: 2, w: 2 }, {}, "unpromised"],
+] as const)(
+  "correct answers of %s with %j, to requests with %j, are %s",
+  (protocol, setup, choice, verdict) => {
+    const playground = play(protocol, setup);
+    expect(ask(playground, "n1", "SET x 1", "ack" in choice ? choice : {}).result).toBe("OK");
+    expect(ask(playground, "n1", "GET x", "ack" in choice ? {} : choice).result).toBe("1");
+    expect(playground.judge().verdict).toBe(verdict);
+  },
+);
+
+test("a retry without a request id has no guarantee, even if it did no harm", () => {
+  const playground = play("raft");
+  playground.act({ type: "intercept", to: "Ann", count: 1 });
+  ask(playground, "n1", "SET x 1");
+  playground.act({ type: "retry", operation: 1 });
+  expect([answer(playground).result, playground.judge().verdict]).toEqual(["OK", "unpromised"]);
+});
+
+test.each([
+  ["raft", "linearizable"],
+  ["gossip", "unpromised"],
+] as const)(
   "%s on one node is judged as a single copy, and expiring keys are skipped",
-  (protocol) => {
+  (protocol, verdict) => {
     const playground = play(protocol, { nodes: 1, shards: 2 });
     const commands =
       "SET a 5,INCR a,DECR a; INCR b,MGET a b,SADD s b a,SMEMBERS s,HSET h g 1 f 2,HGETALL h,DEL a,ZADD z 1 m,ZRANGE z 0 -1,SET t 1 PX 1,GET t";
     for (const command of commands.split(",")) ask(playground, "n1", command);
     expect(playground.judge()).toMatchObject({
-      verdict: "linearizable",
+      verdict,
       sentence: expect.stringMatching(/Not checked.*: t\.$/),
     });
   },

@@ -3,6 +3,7 @@
  * one.
  */
 import type { RecordWriter } from "../../core/records.ts";
+import { isMerging } from "../../core/replication/replications.ts";
 import type { Reply } from "../../core/reply.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
@@ -81,8 +82,22 @@ export function judge(operations: readonly OperationView[], setup: Setup): Judge
       return { verdict: "violated", sentence: explain(culprits), operations: culprits.map(({ id }) => id) };
   }
   if (!isDecided) return undecided("Too many operations overlap to try all their orders.");
-  const sentence = `A single copy of the data could have given the same answers.${note}`;
-  return { verdict: "linearizable", sentence, operations: [] };
+  const single = "A single copy of the data could have given the same answers";
+  const [risk] = checked.flatMap((part) => part.seen).flatMap((operation) => riskOf(operation, setup) ?? []);
+  return risk === undefined
+    ? { verdict: "linearizable", sentence: `${single}.${note}`, operations: [] }
+    : { verdict: "unpromised", sentence: `${single}, but ${risk}.${note}`, operations: [] };
+}
+
+/** Why an operation is not promised to be linearizable; null if it is. */
+function riskOf(operation: Seen, { protocol, answer, ack }: Setup): string | null {
+  const { readOnly, consistency = "linearizable", attempts, requestId } = operation;
+  if (isMerging(protocol)) return `in a ${protocol} keyspace a read may miss an acknowledged write`;
+  if (readOnly)
+    return consistency === "linearizable" ? null : `a ${consistency} read may miss an acknowledged write`;
+  if ((operation.ack ?? ack) === "primary" || answer === "first")
+    return "a failover may lose a write that waited for only one disk";
+  return attempts > 1 && !requestId ? "a retry without a request id may take effect twice" : null;
 }
 
 /** Empty for an operation that neither changed nor returned a value. */

@@ -99,6 +99,22 @@ test.each(extent({ gate: [0], soak: [...FRAMES.keys()] }))(
   },
 );
 
+test("the nodes on the stage have the colours of their points on the ring", async () => {
+  const page = await open(`${file}#lesson=consistent-hashing`);
+  await press(page, "Find out");
+  const fillOf = (shape: Locator): Promise<string> =>
+    shape.first().evaluate((it) => getComputedStyle(it).fill);
+  const names = ["n1", "n2", "n3"];
+  const onStage = await Promise.all(
+    names.map((name) => fillOf(button(page, new RegExp(`^${name},`)).locator(".body"))),
+  );
+  const onRing = await Promise.all(
+    names.map((name) => fillOf(page.locator(".ring .owner", { hasText: name }))),
+  );
+  expect(onStage).toEqual(onRing);
+  expect(new Set(onStage).size).toBe(3);
+});
+
 test("by keyboard on a phone: a one-way cut causes a stale read, which the checker shows and a link replays", async () => {
   const page = await open(file + freePlay("raft"), { phone: true, dark: true });
   await page.getByLabel("Protocol").selectOption("gossip");
@@ -126,7 +142,7 @@ test("by keyboard on a phone: a one-way cut causes a stale read, which the check
   await page.reload();
   expect(await textOf(page, "What clients saw")).toBe(seen);
   await seek(page, 90);
-  expect(await textOf(page, "What clients saw")).toContain("Linearizable");
+  expect(await textOf(page, "What clients saw")).toContain("No guarantee of linearizability");
 });
 
 test("a node serves the playground; messages can be dropped, and time stepped and played", async () => {

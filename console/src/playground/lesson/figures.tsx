@@ -1,5 +1,6 @@
 /** What a lesson shows beside the stage: a table, a hash ring, or a walk down a hash tree. */
 import type { ReactNode } from "react";
+import { firstAtOrAfter } from "../../../../src/core/placement/ring.ts";
 import { plural } from "../../../../src/core/text/plural.ts";
 import type { RingFigure, TableFigure, TreeFigure } from "../../../../src/sim/playground/lessons/view.ts";
 import { Prose } from "../controls.tsx";
@@ -51,11 +52,21 @@ const Table = ({ columns, rows }: TableFigure): ReactNode => (
   </table>
 );
 
-const RING_RADIUS = 105;
+const RING_RADIUS = 118;
+/** An arrow ends this fraction of the circle before its point. */
+const ARROW_GAP = 0.004;
 
-function arc(start: number, end: number): string {
-  const [a, b] = [onCircle(start, RING_RADIUS), onCircle(end, RING_RADIUS)];
-  return `M${a.x} ${a.y}A${RING_RADIUS} ${RING_RADIUS} 0 ${(end - start + 1) % 1 > 0.5 ? 1 : 0} 1 ${b.x} ${b.y}`;
+/** Draws at the top of the ring, and turns that to `position`. */
+const onRing = (position: number): string => `rotate(${360 * position}) translate(0 ${-RING_RADIUS})`;
+
+function Arrow({ from, to }: { readonly from: number; readonly to: number }): ReactNode {
+  const [a, b] = [onCircle(from, RING_RADIUS), onCircle(to - 2 * ARROW_GAP, RING_RADIUS)];
+  return (
+    <>
+      <path className="way" d={`M${a.x} ${a.y}A${RING_RADIUS} ${RING_RADIUS} 0 0 1 ${b.x} ${b.y}`} />
+      <path d="M0 0l-7-4.5v9z" transform={onRing(to - ARROW_GAP)} />
+    </>
+  );
 }
 
 function Ring({ points, shards }: RingFigure): ReactNode {
@@ -68,40 +79,49 @@ function Ring({ points, shards }: RingFigure): ReactNode {
     <>
       <svg
         className="ring"
-        viewBox="-150 -140 300 280"
+        viewBox="-158 -148 316 296"
         role="img"
         aria-label={`Hash ring. ${shares.join(", ")}; ${moved} moved.`}
       >
+        <circle className="circle-line" r={RING_RADIUS} />
         {nodes.map((node, n) => (
-          <g key={node} className={nodeHue(node)}>
-            <path
-              d={points
-                .map((point, i) =>
-                  point.node === node ? arc(points.at(i - 1)!.position, point.position) : "",
-                )
-                .join("")}
-            />
-            <g transform={translate({ x: -46, y: 18 * (n - (nodes.length - 1) / 2) })}>
-              <circle r={5} />
-              <text x={11} y={4}>
-                {shares[n]}
-              </text>
-            </g>
-          </g>
-        ))}
-        {shards.map(({ position, label, node, movedFrom }) => (
           <g
-            key={label}
+            key={node}
             className={nodeHue(node)}
-            transform={translate(onCircle(position, RING_RADIUS + 20))}
+            transform={translate({ x: -46, y: 18 * (n - (nodes.length - 1) / 2) })}
           >
-            <title>{`${label}: ${movedFrom === null ? "" : `${movedFrom} → `}${node}`}</title>
-            {movedFrom !== null && <circle className={`moved ${nodeHue(movedFrom)}`} r={9} />}
-            <circle r={5.5} />
+            <circle r={5} />
+            <text x={11} y={4}>
+              {shares[n]}
+            </text>
           </g>
         ))}
+        {points.map(({ position, node }) => (
+          <g key={position} className={nodeHue(node)}>
+            <rect x={-1.75} y={-10} width={3.5} height={20} transform={onRing(position)} />
+            <text className="owner" {...onCircle(position, RING_RADIUS + 20)}>
+              {node}
+            </text>
+          </g>
+        ))}
+        {shards.map(({ position, label, node, movedFrom }) => {
+          const next = points[firstAtOrAfter(points, position)]!;
+          return (
+            <g key={label} className={nodeHue(next.node)}>
+              <Arrow from={position} to={next.position} />
+              <g className={nodeHue(node)} transform={onRing(position)}>
+                <title>{`${label}: ${movedFrom === null ? "" : `${movedFrom} → `}${node}`}</title>
+                {movedFrom !== null && <circle className={`moved ${nodeHue(movedFrom)}`} r={8} />}
+                <circle r={5.5} />
+              </g>
+            </g>
+          );
+        })}
       </svg>
-      <small>A dot is a shard. One that has moved is circled in its former owner's colour.</small>
+      <small>
+        Dots are shards, circled in the former owner's colour if they moved. Bars are the few points that
+        matter here. Not to scale.
+      </small>
     </>
   );
 }

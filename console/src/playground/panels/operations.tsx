@@ -8,6 +8,7 @@ import { barsOf } from "./bars.ts";
 
 const VERDICTS: Record<Judgement["verdict"], string> = {
   linearizable: "Linearizable",
+  unpromised: "No guarantee of linearizability",
   violated: "Not linearizable",
   undecided: "No verdict",
 };

@@ -1,7 +1,7 @@
 /** Nodes and clients on the stage. */
 import { memo, type ReactNode } from "react";
 import type { NodeView, OperationView } from "../../../../src/sim/playground/frame.ts";
-import { classes, outcomeOf, shorten, statusOf, valuesOf } from "../words.ts";
+import { classes, nodeHue, outcomeOf, shorten, statusOf, valuesOf } from "../words.ts";
 import { type Place, translate } from "./geometry.ts";
 import { asButton, type Select } from "./selection.ts";
 
@@ -15,6 +15,8 @@ interface NodeProps extends ActorProps {
   readonly node: NodeView;
   /** The lesson's next step is about it. */
   readonly hinted: boolean;
+  /** A figure tells the nodes apart by colour, so the stage uses the same colours. */
+  readonly coloured: boolean;
 }
 
 const CROWN = "M-7 4V-4l4 3 3-5 3 5 4-3V4z";
@@ -28,6 +30,7 @@ export const NodeShape = memo(function NodeShape({
   place,
   selected,
   hinted,
+  coloured,
   select,
 }: NodeProps): ReactNode {
   const { name, state, replicas } = node;
@@ -40,7 +43,14 @@ export const NodeShape = memo(function NodeShape({
   return (
     <g
       transform={translate(place)}
-      className={classes("node", state, leads && "leads", campaigns && "campaigns", hinted && "hinted")}
+      className={classes(
+        "node",
+        state,
+        leads && "leads",
+        campaigns && "campaigns",
+        hinted && "hinted",
+        coloured && `coloured ${nodeHue(name)}`,
+      )}
     >
       <g {...asButton(`${name}, ${statusOf(node)}`, selected, () => select({ kind: "node", name }))}>
         <circle className="halo" r={radius + 5} />

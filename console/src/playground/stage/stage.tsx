@@ -74,6 +74,7 @@ function Drawing({ size, ...props }: StageProps & { readonly size: Size }): Reac
             place={layout.places.get(node.name)!}
             selected={node.name === chosen}
             hinted={wantedBy(lesson).some((action) => "node" in action && action.node === node.name)}
+            coloured={lesson?.figure?.kind === "ring"}
             select={select}
           />
         ))}

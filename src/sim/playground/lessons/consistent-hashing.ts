@@ -1,7 +1,7 @@
 // Playground lesson: "A server joins the ring"
 import { nodeId } from "../../../core/ids.ts";
 import { ringOf, ringPositionOf } from "../../../node/catalog/planner/hashing.ts";
-import { CIRCLE, firstAtOrAfter } from "../../../core/placement/ring.ts";
+import { firstAtOrAfter } from "../../../core/placement/ring.ts";
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";
 import { task } from "./tasks.ts";
@@ -10,6 +10,9 @@ import { listed } from "./words.ts";
 
 /** With so few, chance matters: at this number, the newcomer's share is nearest to the expected quarter. */
 const SHARDS = Array.from({ length: 15 }, (_, shard) => shard);
+
+/** In the figure, the last point after a shard lies this far on the way to the next shard. */
+const GAP_SHARE = 0.7;
 
 export const consistentHashing: Lesson = {
   id: "consistent-hashing",
@@ -24,26 +27,48 @@ export const consistentHashing: Lesson = {
 
 const positionOf = (scene: Scene, shard: number): number => ringPositionOf(scene.cluster.groupOf(shard));
 
-/** The ring that the catalog places by, with each shard where it really is. */
-function ring(scene: Scene, before: readonly string[]): RingFigure {
+/** The points of the ring that the catalog places by. */
+function pointsOf(scene: Scene): RingFigure["points"] {
   const names = new Map(
     scene.cluster.frame.nodes.flatMap(({ id, name, state }) =>
       id === null || state === "removed" ? [] : [[nodeId(id), name] as const],
     ),
   );
+  const { points } = ringOf([...names.keys()].map((node) => ({ node, weight: 1 })));
+  return points.map(({ position, node }) => ({ position, node: names.get(node)! }));
+}
+
+/**
+ * The real ring has hundreds of points, each within a degree or so of the next. So the figure has only those that
+ * decide: the next after each shard, and that of the shard's former owner. It keeps their order, and spaces them evenly.
+ */
+function ring(scene: Scene, before: readonly string[]): RingFigure {
+  const all = pointsOf(scene);
+  const positions = SHARDS.map((shard) => positionOf(scene, shard));
+  const deciding = positions.flatMap((position, shard) =>
+    [all, all.filter(({ node }) => node === before[shard])].map(
+      (points) => points[firstAtOrAfter(points, position)],
+    ),
+  );
+  // Begins at the last shard, so that the gap which spans position 0 is in clockwise order too.
+  const start = firstAtOrAfter(all, Math.max(...positions));
+  const shown = [...all.slice(start), ...all.slice(0, start)].filter((point) => deciding.includes(point));
+  // Shards have fixed places, so that none seems to move when points come and go.
+  const gapOf = (position: number): number =>
+    positions.filter((each) => each <= position).length % SHARDS.length;
   return {
     kind: "ring",
     caption: "A shard belongs to the node with the next point clockwise",
-    points: ringOf([...names.keys()].map((node) => ({ node, weight: 1 }))).points.map(
-      ({ position, node }) => ({
-        position: position / CIRCLE,
-        node: names.get(node)!,
-      }),
-    ),
+    points: shown.map((point) => {
+      const gap = gapOf(point.position);
+      const inGap = shown.filter((other) => gapOf(other.position) === gap);
+      const offset = (GAP_SHARE * (inGap.indexOf(point) + 1)) / inGap.length;
+      return { node: point.node, position: (gap + offset) / SHARDS.length };
+    }),
     shards: before.map((was, shard) => {
       const node = scene.leader(shard) ?? was;
       return {
-        position: positionOf(scene, shard) / CIRCLE,
+        position: gapOf(positions[shard]!) / SHARDS.length,
         label: `shard ${shard}`,
         node,
         movedFrom: node === was ? null : was,
@@ -64,9 +89,9 @@ function* script(scene: Scene): Script {
         .map((node) => `${nodes.filter((each) => each === node).length} ${word} ${node}`),
     );
   const hasSettled = (): boolean => {
-    const { points, shards } = ring(scene, before);
-    return shards.every(
-      ({ position }, shard) => scene.leader(shard) === points[firstAtOrAfter(points, position)]!.node,
+    const points = pointsOf(scene);
+    return SHARDS.every(
+      (shard) => scene.leader(shard) === points[firstAtOrAfter(points, positionOf(scene, shard))]!.node,
     );
   };
   yield {

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { extent, seeds } from "../../../../test/extent.ts";
+import { firstAtOrAfter } from "../../../core/placement/ring.ts";
 import type { Frame } from "../frame.ts";
 import type { Playground } from "../playground.ts";
 import { CHAPTERS, LESSONS } from "./lessons.ts";
@@ -118,7 +119,9 @@ const POINTS: Readonly<Record<string, (played: Played) => void>> = {
   },
   "hinted-handoff": ({ end, at, playground }) => {
     expect(playground.messages().map(({ type }) => type)).not.toContain("families");
+    expect(playground.judge().verdict).toBe("violated");
     expect(values(at(2), "cart")).toEqual(["tea", "tea", null, "tea"]);
+    expect(playground.judge().verdict).toBe("unpromised");
     expect(values(at(3), "cart")).toEqual(["tea", "tea", "tea", null]);
     expect(results(end, "GET")).toEqual(["tea", "coffee"]);
     expect(values(end, "cart")[2]).toBe("coffee");
@@ -230,6 +233,18 @@ it.each([
   const { phase, steps } = visit.tutor.view(playground);
   expect([phase, steps.length]).toEqual(["strayed", step]);
 });
+
+it.each([1, 2, 3])(
+  "at step %i, the ring shows few points, and a shard's next one is its owner's",
+  (toStep) => {
+    const { points, shards } = play(open(lessonOf("consistent-hashing")), { toStep }).figure as RingFigure;
+    expect(points.length).toBeLessThanOrEqual(2 * shards.length);
+    for (const { position, node } of shards)
+      expect(points[firstAtOrAfter(points, position)]!.node).toBe(node);
+    const marks = [...points, ...shards].map(({ position }) => 360 * position).sort((a, b) => a - b);
+    expect(Math.min(...marks.slice(1).map((degrees, i) => degrees - marks[i]!))).toBeGreaterThan(3);
+  },
+);
 
 it("the ring marks the shards that moved to the new node until the next step", () => {
   const { shards } = play(open(lessonOf("consistent-hashing")), { toStep: 2 }).figure as RingFigure;

@@ -62,11 +62,11 @@ export interface TableFigure {
   readonly rows: readonly (readonly string[])[];
 }
 
-/** Positions are fractions of the circle, clockwise. */
+/** Positions are fractions of the circle, clockwise: in their real order, but not to scale. */
 export interface RingFigure {
   readonly kind: "ring";
   readonly caption: string;
-  /** In order, some hundreds. A node owns the arc that ends at its point. */
+  /** In order. Only those that decide about a shard. */
   readonly points: readonly { readonly position: number; readonly node: string }[];
   readonly shards: readonly {
     readonly position: number;
