@@ -262,11 +262,15 @@ async function releaseCheck() {
   const env = { TEST_RELEASE: "1", ...journalEnv("release") };
   // The gate is never resumed, since some of its tests read the other test files.
   await tests("the gate", { TEST_RELEASE: "1", TEST_FILES: "gate" });
-  await step("the site", async () => {
-    const child = spawn(process.execPath, [join(ROOT, "scripts/site.mjs"), "--build"], { stdio: "inherit" });
-    const [code] = await once(child, "close");
-    return { ok: code === 0 };
-  });
+  for (const [name, script, ...args] of [
+    ["the site", "scripts/site.mjs", "--build"],
+    ["the site's search", "site/check-search.mjs"],
+  ])
+    await step(name, async () => {
+      const child = spawn(process.execPath, [join(ROOT, script), ...args], { stdio: "inherit" });
+      const [code] = await once(child, "close");
+      return { ok: code === 0 };
+    });
   await tests("all other tests, on Node.js 24", { ...env, TEST_FILES: "all-but-gate" }, { node: NODE_24 });
 }
 

@@ -2,43 +2,93 @@
  * Tunes the search for questions in plain English. VitePress sends the functions of `miniSearch` to the browser as
  * text, so they can use nothing outside of their own bodies.
  */
+import { KEYWORDS } from "./keywords.mjs";
 
-/** Keeps "back up" and "log in" together, and indexes `no-leader` or "master slave" both whole and by its parts. */
-function tokenize(text) {
-  const joined = text
-    .replace(/\b(back up|roll back|log in|log out|fail over|time out|block chains?)\b/gi, (pair) =>
-      pair.replace(" ", ""),
-    )
-    .replace(/\b(master|multi) (master|slave)\b/gi, "$1-$2");
-  const words = joined.match(/[\p{L}\p{N}]+(-[\p{L}\p{N}]+)*/gu) ?? [];
-  return words.flatMap((word) => (word.includes("-") ? [...word.split("-"), word] : word));
-}
+/**
+ * The terms of a text or a question. Both are reduced alike: filler words are dropped, and synonyms and inflections
+ * become one term. Headings and questions also yield each pair of neighbours, so that "read replica" finds the section
+ * of that name before those that merely have both words.
+ */
+function tokenize(text, field) {
+  const FILLER = new Set(
+    `a about an and another any are as at be been between but by can could did do does enable for from give gives
+    got had happens has have how i if in into is it its just make may me mean means might much must my need needs of on one or other
+    others our out should so some something take than that the their them then there they thing things this to too use
+    uses using was we were what when where which while why will with work works would you your`.split(/\s+/),
+  );
+  /** Matches a verb whose particle follows within a few words, as in "bring a node back". */
+  const phrasal = (verb, particle) => `(?:${verb})(?= (?:\\w+ ){0,3}${particle}\\b)`;
+  /** For a word of the manual, what people say instead. The first row that matches wins. Groups must not capture. */
+  const SYNONYMS = {
+    "read replica": "read[- ]only (?:replica|node|server|cop(?:y|ie))s?",
+    backup: "back up",
+    rollback: "roll(?:ing)? back|downgrad(?:e|ing)",
+    login: "log in|sign in|auth|authenticat(?:e|ion)",
+    logout: "log out|sign out",
+    failover: "fail over|takes? over",
+    timeout: "times? out|timed out",
+    blockchain: "block chains?",
+    "multi-master": "(?:master|multi)[- ]master",
+    "leader follower master-slave": "master[- ]slave",
+    node: "servers?|machines?|hosts?|computers?|peers?",
+    leader: "masters?|boss",
+    follower: "slaves?|secondar(?:y|ies)",
+    replica: "copies",
+    database: "dbs?",
+    crash: "die[sd]?|dying|dead|(?:go|goes|going|went|is|was|are) (?:down|offline)|outages?",
+    recover: `recovery|reviv(?:e[sd]?|al)|rejoins?|(?:catch|catches|caught) up|${phrasal("brings?|brought", "back")}`,
+    return: "(?:come|comes|came) back",
+    retry: phrasal("sends?|sent|try|tries", "again"),
+    restart: "reboot(?:s|ed|ing)?",
+    elect: "elections?",
+    detect: "detect(?:ion|ors?)|notices?",
+    remove: `removal|decommission|${phrasal("takes?", "out")}`,
+    replace: "swap",
+    stale: "outdated|out of date",
+    memory: "ram",
+    damage: "corrupt(?:s|ed|ion)?",
+    region: "data ?cent(?:er|re)s?",
+    concurrent: "simultaneous(?:ly)?|concurrently|at the same time",
+    majority: "more than half",
+    duplicate: "twice",
+    choose: "pick|choice",
+    evict: "eviction|throws? (?:out|away)",
+    expire: "expiry|expiration",
+    limit: "maximum|largest",
+    lose: "lost|loss",
+    write: "wrote|written",
+    differ: "vs|versus|differences?|different",
+    encrypt: "encryption",
+    paginate: "paged|paging",
+    tls: "ssl",
+    kubernetes: "k8s",
+  };
+  const stem = (word) =>
+    word
+      .replace(/(?<=...)bility$/, "ble")
+      .replace(/(?<=....)en(ce|cy)$/, "ent")
+      .replace(/(?<=....)ically$/, "ic")
+      .replace(/(?<=..)ie[sd]$/, "y")
+      .replace(/(?<=..[^su])s$/, "")
+      .replace(/(?<=...)(ing|ed|e|(?<=at)ion)$/, "")
+      .replace(/(?<=..)([^ls])\1$/, "$1");
 
-/** Drops filler words, and reduces synonyms and inflections to one term. */
-function processTerm(word) {
-  const FILLER = /^(an?|and|are|be|for|from|i|if|in|is|it|my|of|on|or|that|the|there|to|with|you|your)$/;
-  const QUESTION = /^(can|do|does|enable|happens|how|make|should|use|what|when|where|which|why|will|works?)$/;
-  const VAGUE =
-    /^(about|as|at|but|by|did|has|have|its|just|me|means?|needs?|so|they|things?|this|was|we|were)$/;
-  const term = word.toLowerCase();
-  if ([FILLER, QUESTION, VAGUE].some((words) => words.test(term))) return null;
-  return term
-    .replace(/^(expiry|expiration)$/, "expire")
-    .replace(/^(auth|authenticate|authentication)$/, "login")
-    .replace(/^(maximum|largest)$/, "limit")
-    .replace(/^(lost|loss)$/, "lose")
-    .replace(/^(wrote|written)$/, "write")
-    .replace(/^(vs|versus|differences?|different)$/, "differ")
-    .replace(/(?<=...)bility$/, "ble")
-    .replace(/(?<=....)en(ce|cy)$/, "ent")
-    .replace(/^encryption$/, "encrypt")
-    .replace(/^(paged|paging)$/, "paginate")
-    .replace(/^ssl$/, "tls")
-    .replace(/^k8s$/, "kubernetes")
-    .replace(/(?<=..)ie[sd]$/, "y")
-    .replace(/(?<=..[^su])s$/, "")
-    .replace(/(?<=...)(ing|ed|e|(?<=at)ion)$/, "")
-    .replace(/(?<=..)([^ls])\1$/, "$1");
+  const names = Object.keys(SYNONYMS);
+  const anySynonym = new RegExp(`\\b(?:(${Object.values(SYNONYMS).join(")|(")}))\\b`, "g");
+  const plain = text
+    .toLowerCase()
+    .replace(/\b(can|won)['’]t\b|n['’]t\b|['’](s|re|ve|ll)\b/g, "")
+    .replace(anySynonym, (_, ...groups) => names[groups.findIndex(Boolean)]);
+  const words = (plain.match(/[\p{L}\p{N}]+(-[\p{L}\p{N}]+)*/gu) ?? []).filter((word) => !FILLER.has(word));
+  const parts = words
+    .flatMap((word) => word.split("-"))
+    .filter((word) => !FILLER.has(word))
+    .map(stem);
+  // A name such as `no-leader` is found both whole and by its parts.
+  const wholes = words.filter((word) => word.includes("-")).map(stem);
+  const pairs = field === "text" ? [] : parts.slice(1).map((word, i) => `${parts[i]} ${word}`);
+  // The last term of a question is the one being typed, which also matches as a prefix.
+  return [...pairs, ...wholes, ...parts];
 }
 
 /**
@@ -47,7 +97,7 @@ function processTerm(word) {
  */
 function boostDocument(id, _term, { titles }) {
   if (/\/(internals\/|experiments\/|changelog)/.test(id)) return 0.35;
-  if (/\/reference\/(api|routes|performance)\b/.test(id)) return 0.55;
+  if (/\/reference\/(api|cli|routes|performance)\b/.test(id)) return 0.55;
   return (/\/(course|reference)\//.test(id) ? 0.8 : 1) * (titles.length === 0 ? 1.3 : 1);
 }
 
@@ -58,8 +108,10 @@ const NOT_INDEXED = /^(source\/|(contents|index|reference\/(api|routes|cli))\.md
 function indexedHtml(source, env, md) {
   if (NOT_INDEXED.test(env.relativePath)) return "";
   const html = md.render(source.replace(/^```\w+/gm, "```"), env);
+  const keywords = KEYWORDS[env.relativePath.replace(/\.md$/, "")] ?? "";
   return (
     html
+      .replace("</h1>", `</h1>${keywords} `)
       .replace(/&#(?!39;|60;)\d+;|<br>/g, " ")
       // A row with an anchor, such as an error code, is a result of its own.
       .replace(/<td[^>]*><a id="([^"]+)"><\/a>(.*?)<\/td>/g, '<h3>$2<a href="#$1"></a></h3>')
@@ -72,13 +124,15 @@ export const search = {
     detailedView: true,
     _render: indexedHtml,
     miniSearch: {
-      options: { processTerm, tokenize },
+      options: { tokenize },
       searchOptions: {
-        boost: { title: 2.5, titles: 0.7, text: 2 },
+        boost: { title: 2, titles: 1, text: 2 },
+        // The words of a pair have counted already.
+        boostTerm: (term) => (term.includes(" ") ? 0.4 : 1),
         // Long sections and titles lose less than by default.
-        bm25: { k: 1.5, b: 0.3, d: 0.3 },
+        bm25: { k: 1.5, b: 0.5, d: 0.3 },
         boostDocument,
-        fuzzy: (term) => (term.length > 5 ? 1 : false),
+        fuzzy: (term) => (term.length > 5 && !term.includes(" ") ? 1 : false),
         prefix: (_term, index, terms) => index === terms.length - 1,
         weights: { fuzzy: 0.2, prefix: 0.2 },
       },
