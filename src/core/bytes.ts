@@ -29,6 +29,16 @@ const MAX_SLAB_BYTES = 1 << 20;
  */
 export const ON_HEAP_BYTES = 64;
 
+/**
+ * The bytes, or a copy if they are a small part of their buffer. Use it for what is kept long and counted by its length:
+ * a view keeps its whole buffer alive, such as the 64 KiB that a socket has read.
+ */
+export function unshared(bytes: Uint8Array): Uint8Array {
+  // Asking a small array for its buffer would move it out of V8's heap.
+  const isMost = bytes.length > ON_HEAP_BYTES && 2 * bytes.length >= bytes.buffer.byteLength;
+  return isMost ? bytes : new Uint8Array(bytes);
+}
+
 const COPIED_ONE_BY_ONE = 24;
 /** Payloads of at least this size are referenced instead of copied. */
 export const LARGE_PAYLOAD_BYTES = 32 * 1024;

@@ -4,7 +4,7 @@
 import { describe, expect, test } from "vitest";
 import { familiesOf } from "../../core/algorithms/merkle/comparison.ts";
 import { MerkleTree } from "../../core/algorithms/merkle/tree.ts";
-import { nodeId, replicaId } from "../../core/ids.ts";
+import { nodeId, replicaId, requestId } from "../../core/ids.ts";
 import { gossipCodec } from "../gossip/codec.ts";
 import { DEFAULT_GOSSIP_OPTIONS, Gossip } from "../gossip/gossip.ts";
 import type { GossipMessage, GossipTimer } from "../gossip/gossip.ts";
@@ -54,6 +54,20 @@ function asking() {
     });
   return { ...it, session, context, families };
 }
+
+test("a logged command does not hold the buffer in which it arrived", () => {
+  const { group } = pair();
+  const text = `add ${"x".repeat(96)}`;
+  const command = bytes(text.padEnd(65_536)).subarray(0, text.length);
+
+  const effects = group
+    .host(1)
+    .machine!.step(group.now, { type: "propose", id: requestId(1), command, w: 1 });
+
+  const records = effects.flatMap((effect) => (effect.type === "persist" ? effect.records : []));
+  const sizes = records.flatMap((record) => (record.type === "entry" ? record.bytes.buffer.byteLength : []));
+  expect(sizes).toEqual([text.length]);
+});
 
 describe("the initiator of anti-entropy", () => {
   test("adopts the peer's causal context once nothing differs or all is merged", () => {

@@ -5,6 +5,7 @@
  */
 import { PendingMap } from "../../core/algorithms/pending-map.ts";
 import { invariant, unreachable } from "../../core/assert.ts";
+import { unshared } from "../../core/bytes.ts";
 import type { NodeId, ReplicaId, RequestId, WriteId } from "../../core/ids.ts";
 import { writeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
@@ -197,7 +198,7 @@ export class DeltaReplica<M, T extends string> {
   /** Persists the entry with this step's write and has it applied once that is durable. Gives its index. */
   append(change: Change, then: Applied): LogIndex {
     const index = ++this.#lastIndex;
-    const record: EntryRecord = { type: "entry", index, kind: change.type, bytes: bytesOf(change) };
+    const record: EntryRecord = { type: "entry", index, kind: change.type, bytes: unshared(bytesOf(change)) };
     this.#entries.push(record);
     this.#logBytes += weight(record);
     this.#pendingBytes += weight(record);

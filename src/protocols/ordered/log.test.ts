@@ -17,6 +17,17 @@ const logOf = (terms: readonly number[], startIndex = 0, startTerm = 0): Log =>
     terms.map((term) => entry(term)),
   );
 
+test.each([1, 100, 20_000, 40_000])("an entry of %i bytes holds at most twice as much memory", (length) => {
+  const received = Uint8Array.from({ length: 65_536 }, (_, at) => at % 251);
+  const given: LogEntry = { kind: "command", term: 1, command: received.subarray(7, 7 + length) };
+  const log = new Log(0, 0, [given]);
+  log.append([given]);
+
+  expect(log.entries).toEqual([given, given]);
+  for (const held of log.entries)
+    expect(held.kind === "command" && held.command.buffer.byteLength).toBeLessThanOrEqual(2 * length);
+});
+
 test("terms are known from the start to the end, and nowhere else", () => {
   const log = logOf([2, 2, 5], 10, 1);
   expect([9, 10, 11, 13, 14].map((index) => log.termAt(index))).toEqual([undefined, 1, 2, 5, undefined]);

@@ -5,6 +5,7 @@
  */
 import { search } from "../../core/algorithms/search.ts";
 import { invariant } from "../../core/assert.ts";
+import { unshared } from "../../core/bytes.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";
 import type { LogEntry } from "../../core/replication/ordered.ts";
 
@@ -18,6 +19,13 @@ export function entryBytes(entry: LogEntry): number {
   return ENTRY_OVERHEAD_BYTES + 8 * (voters.length + outgoing.length + learners.length);
 }
 
+/** A quiet group keeps its entries for days, so they must not hold the buffers in which they arrived. */
+function kept(entry: LogEntry): LogEntry {
+  if (entry.kind !== "command") return entry;
+  const command = unshared(entry.command);
+  return command === entry.command ? entry : { ...entry, command };
+}
+
 export class Log {
   #startIndex: LogIndex;
   #startTerm: number;
@@ -27,7 +35,7 @@ export class Log {
   constructor(startIndex: LogIndex, startTerm: number, entries: readonly LogEntry[]) {
     this.#startIndex = startIndex;
     this.#startTerm = startTerm;
-    this.#entries = [...entries];
+    this.#entries = entries.map(kept);
     for (const entry of entries) this.#bytes += entryBytes(entry);
   }
 
@@ -80,7 +88,7 @@ export class Log {
         entry.term >= this.lastTerm,
         () => `term ${entry.term} after ${this.lastTerm} at ${this.lastIndex}`,
       );
-      this.#entries.push(entry);
+      this.#entries.push(kept(entry));
       this.#bytes += entryBytes(entry);
     }
   }

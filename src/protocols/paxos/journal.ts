@@ -3,6 +3,7 @@
  * between.
  */
 import { invariant } from "../../core/assert.ts";
+import { unshared } from "../../core/bytes.ts";
 import { type WriteId, writeId } from "../../core/ids.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";
 import type { Acceptors } from "../../core/replication/per-key.ts";
@@ -21,6 +22,16 @@ function bytesOf(change: Change): number {
 
 const entryBytes = ({ changes }: Entry): number =>
   changes.reduce((sum, change) => sum + bytesOf(change), OVERHEAD_BYTES);
+
+/** A quiet group keeps its log for days, so a value must not hold the buffer in which it arrived. */
+function kept(slot: Slot): Slot {
+  const { value } = slot;
+  if (value === null) return slot;
+  return {
+    ...slot,
+    value: { ...value, content: { ...value.content, bytes: unshared(value.content.bytes) } },
+  };
+}
 
 /** The log of a new acceptor. */
 export const born = (acceptors: Acceptors): readonly Entry[] => [
@@ -119,7 +130,8 @@ export class AcceptorJournal {
     return !this.#unsynced.has(key) && this.#clearedBy <= this.#persisted;
   }
 
-  put(key: string, slot: Slot): void {
+  put(key: string, given: Slot): void {
+    const slot = kept(given);
     this.#change({ type: "put", key, slot }, slot);
   }
 
