@@ -16,14 +16,15 @@ import { SPACE as SOURCES } from "../scripts/sources.ts";
 import { commandOf, isExempt, makesRoom } from "./eviction/refusal.ts";
 import { numbered, onTrial, perform } from "./transactions/perform.ts";
 
-/** In ascending order. `trial`: only running it shows how much it adds. */
-const NEEDS = ["nothing", "little", "trial", "room"] as const;
+/** In ascending order. `move`: little, but it hands out a job. `trial`: only running it shows how much it adds. */
+const NEEDS = ["nothing", "little", "move", "trial", "room"] as const;
 
 export type SpaceNeed = (typeof NEEDS)[number];
 
 const names = (text: string): ReadonlySet<string> => new Set(text.split(" "));
-/** Workers take their jobs with these. */
+/** Workers take their jobs with these, or with a pop in a script that also notes who has the job. */
 const MOVES = names("lmove rpoplpush blmove brpoplpush");
+const POPS = names("lpop rpop lmpop zpopmin zpopmax zmpop");
 /** Scripts, and commands that write only with some options. */
 const TRIED = names(".script .script-load .script-copy sort georadius georadiusbymember bitfield xgroup");
 /** A size limit lets these pass, but they bring data from elsewhere. */
@@ -32,7 +33,7 @@ const COPIES = names(".restore .restore-hidden .move .swap-shards");
 function needOfCommand(spec: CommandSpec): SpaceNeed {
   if (spec.access === "read" || spec.frees) return "nothing";
   if (TRIED.has(spec.name)) return "trial";
-  if (MOVES.has(spec.name)) return "little";
+  if (MOVES.has(spec.name)) return "move";
   return mayGrow(spec) || spec.housekeeping || COPIES.has(spec.name) ? "room" : "little";
 }
 
@@ -46,9 +47,14 @@ export function spaceNeedOf(calls: readonly CommandCall[]): SpaceNeed {
 
 /**
  * `added`: bytes, less those that it frees. `account`: the command that entitles it to add any (allowance.ts).
- * `onlyFrees`: all its commands read or free space.
+ * `onlyFrees`: all its commands read or free space. `takesJob`: it hands a job to a worker, whose own writes would fail.
  */
-export type Trial = readonly [added: number, account: Uint8Array | null, onlyFrees: boolean];
+export type Trial = readonly [
+  added: number,
+  account: Uint8Array | null,
+  onlyFrees: boolean,
+  takesJob: boolean,
+];
 
 const RECORD_BYTES = 32;
 /** Of a deleted collection, only this much is read and counts as freed. */
@@ -76,7 +82,9 @@ export function* tryOut(
   let onlyFrees = calls.every(
     ({ spec }) => spec.name.startsWith(".script") || needOfCommand(spec) === "nothing",
   );
+  let takes = calls.some(({ spec }) => MOVES.has(spec.name));
   shard.onScriptCommand = (spec) => {
+    takes ||= MOVES.has(spec.name) || POPS.has(spec.name);
     if (spec.access === "write") first ??= spec;
     onlyFrees &&= needOfCommand(spec) === "nothing";
   };
@@ -98,12 +106,17 @@ export function* tryOut(
   // As at a size limit, a script whose first write adds nothing may go on to add.
   const opener = makesRoom(calls)
     ? calls[0]!.spec
-    : first && ["nothing", "little"].includes(needOfCommand(first))
+    : first && ["nothing", "little", "move"].includes(needOfCommand(first))
       ? first
       : null;
   // New sources have an account of their own, which no single script can use up.
   const account = inSources > 0 && (opener !== null || added <= 0) ? SOURCE_ACCOUNT : opener?.name;
-  return [added + inSources, account === undefined ? null : binaryBytes(account), onlyFrees];
+  return [
+    added + inSources,
+    account === undefined ? null : binaryBytes(account),
+    onlyFrees,
+    takes && !onlyFrees,
+  ];
 }
 
 /** By how many bytes the changes grow the data, and the sources of scripts. */

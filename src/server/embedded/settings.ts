@@ -272,6 +272,11 @@ export interface NodeSettings {
      * data. Default: true.
      */
     readonly compressionTables?: boolean;
+    /**
+     * Let the workers of Redis queues take jobs while the disks are full. Jobs that write anything then fail.
+     * Default: false.
+     */
+    readonly takeJobsWhenFull?: boolean;
   };
   readonly raft?: {
     /** Shortest time without a heartbeat after which a follower starts an election. Default: 300. */

@@ -7,11 +7,16 @@ const MIB = 1024 * 1024;
 const NAMES = ["n1", "n2", "n3"];
 const REFUSED = /^DISKFULL .*It was not done/;
 
-function filled(prepare: (story: Story) => void, freeMebibytes = 20, names = NAMES): Story {
-  const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION, disk: { capacity: 100 * MIB } });
+function filled(prepare: (story: Story) => void, freeMebibytes = 20, takeJobsWhenFull = true): Story {
+  const story = new Story({
+    defaultShards: 1,
+    peerVersion: PEER_VERSION,
+    disk: { capacity: 100 * MIB },
+    limits: { takeJobsWhenFull },
+  });
   prepare(story);
   story.pass(3000);
-  for (const { disk } of names.map((name) => story.host(name)))
+  for (const { disk } of NAMES.map((name) => story.host(name)))
     disk.setCapacity(disk.used() + freeMebibytes * MIB);
   story.pass(2500);
   return story;
@@ -71,6 +76,15 @@ test("scripts that delete first and then add are stopped, while a worker still e
     expect(story.do("n3", take)).toBe(`job${i}`);
     expect(story.do("n3", `${finish} job${i}`)).toBe(1);
   }
+});
+
+test("by default, no worker gets a job, since its handler's writes would fail", () => {
+  const story = filled((each) => each.do("n1", "rpush list a b c"), 20, false);
+  expect(story.do("n1", "rpoplpush list other")).toMatch(REFUSED);
+  expect(story.do("n1", script("redis.call('rpoplpush','list','other')"))).toMatch(REFUSED);
+  expect(story.do("n1", script("redis.call('lpop','list') redis.call('incr','n')"))).toMatch(REFUSED);
+  expect(story.do("n1", script("redis.call('lrem','list',1,'a') return redis.call('incr','n')"))).toBe(1);
+  expect(story.do("n1", script("return redis.call('lpop','list')"))).toBe("b");
 });
 
 test("scripts that were sent together are each judged by what the earlier ones leave", () => {

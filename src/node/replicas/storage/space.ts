@@ -9,6 +9,7 @@ import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
 import { spaceNeedOf, type Trial } from "../../../data/shard/space-need.ts";
 import type { NodeContext } from "../../context.ts";
 import { encodeRoomFrame, type RoomReport } from "../../network/peers/frames.ts";
+import { settingAt } from "../../settings.ts";
 import type { Persister } from "../hosting/persister.ts";
 import { NO_OPERATION, Request } from "../request.ts";
 import { shardStateOf } from "../shard-applier.ts";
@@ -76,6 +77,7 @@ export class Space {
       isFlushing: () => state.problem === null && state.overlayBytes() > sizes.flushBytes,
       allowance: this.#allowance,
       isExhausted: () => (this.free ?? Infinity) < sizes.reserveBytes / 2,
+      takesJobs: () => settingAt(node, "storage.takeJobsWhenFull"),
       tryOut: (request, done) => this.#tryOut(request, done),
       submit: (request) => (node.isStopped() ? request.fail("closing") : submit(request)),
     });

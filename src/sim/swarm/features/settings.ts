@@ -12,7 +12,10 @@ import { administer, currentNode } from "../raw-client.ts";
 import { everywhere, until } from "../scene.ts";
 import type { Feature } from "../team.ts";
 
-const VALUES: { readonly [Name in SettingName]: readonly SettingValue[] } = {
+/** The workloads have no worker of a Redis queue. */
+type Changed = Exclude<SettingName, "storage.takeJobsWhenFull">;
+
+const VALUES: { readonly [Name in Changed]: readonly SettingValue[] } = {
   notifyKeyspaceEvents: ["KEA", ""],
   "limits.maxShards": [200, 300],
   "placement.leadersFollowWrites": [true, false],
@@ -22,7 +25,7 @@ const VALUES: { readonly [Name in SettingName]: readonly SettingValue[] } = {
   "integrity.compareEvery": [0, 500, 1000],
   "integrity.compareLoad": [1, 100],
 };
-const NAMES = Object.keys(VALUES) as readonly SettingName[];
+const NAMES = Object.keys(VALUES) as readonly Changed[];
 const HAND_OVER_MS = 15_000;
 
 export const settings: Feature = (team, scene) => {
@@ -31,7 +34,7 @@ export const settings: Feature = (team, scene) => {
   const values = new Map<number | null, HistoryValue>([[null, null]]);
   const refusals: Verdict[] = [];
 
-  async function change(name: SettingName): Promise<void> {
+  async function change(name: Changed): Promise<void> {
     const value = random.pick([...VALUES[name], null]);
     await team.call("configure", everywhere(name), async (id) => {
       values.set(id, value);
