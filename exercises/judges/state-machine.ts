@@ -27,50 +27,85 @@ export const stateMachine: Exercise = {
   crashes: "restart",
   retries: true,
   requests: { max: 200, draw: (_, number) => ({ operation: "execute", value: 100 + number }) },
-  judge(cluster) {
-    const { hosts, random, network } = cluster;
-    const replicas = new Replicas(cluster);
-    let next = LATE_VALUE;
-    const execute = (asked: readonly Host[]): number[] => {
-      const calls = asked.map((host) => cluster.ask(host, "execute", next++));
-      cluster.waitForAnswers(calls, "its node reaches the sequencer");
-      return calls.map(({ value }) => value);
-    };
+  scenarios: 2,
+  judge: (cluster) => new ReplicaJudge(cluster).judge(),
+};
+
+class ReplicaJudge {
+  readonly #cluster: Cluster;
+  readonly #replicas: Replicas;
+  #next = LATE_VALUE;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#replicas = new Replicas(cluster);
+  }
+
+  judge(): void {
+    const cluster = this.#cluster;
+    const { hosts, random, plan } = cluster;
     cluster.runPlan();
     // Clients double their timeouts, and a solution may answer only when it is asked again.
     cluster.waitForAnswers([...cluster.calls.values()], undefined, 10_000 + 8 * cluster.now);
-    replicas.waitUntilEqual();
-
-    cluster.run(1_000);
-    const values = execute(hosts);
-    replicas.waitUntilEqual();
-    for (const host of hosts)
-      if (replicas.countExecuted(host, values) < values.length)
-        throw new Violation(
-          `n${host.node} took a snapshot instead of executing a value, although nothing failed`,
-          ["That is passive replication. Send each value to all replicas, with its sequence number."],
-        );
+    this.#replicas.waitUntilEqual();
+    this.#executeEverywhere(["That is passive replication. Send each value to all replicas, with its sequence number."]);
+    if (plan.scenario === 0) return;
 
     const away = random.pick(hosts.slice(1));
+    this.#miss(away, plan.scenario === 1 || random.chance(0.1) ? MISSED : 1);
+    if (plan.scenario === 1) return this.#continueFromSnapshot(away);
+    this.#execute([away]);
+    this.#replicas.waitUntilEqual();
+  }
+
+  #execute(asked: readonly Host[]): number[] {
+    const calls = asked.map((host) => this.#cluster.ask(host, "execute", this.#next++));
+    this.#cluster.waitForAnswers(calls, "its node reaches the sequencer");
+    return calls.map(({ value }) => value);
+  }
+
+  #executeEverywhere(hints: readonly string[]): void {
+    const { hosts } = this.#cluster;
+    this.#cluster.run(1_000);
+    const values = this.#execute(hosts);
+    this.#replicas.waitUntilEqual();
+    for (const host of hosts)
+      if (this.#replicas.countExecuted(host, values) < values.length)
+        throw new Violation(`n${host.node} took a snapshot instead of executing a value, although nothing failed`, hints);
+  }
+
+  #miss(away: Host, count: number): void {
+    const cluster = this.#cluster;
+    const { hosts, random, network } = cluster;
     const others = hosts.filter((host) => host !== away);
     const heal = network.partition([away.node]);
     if (random.chance(0.5)) away.crash();
-    const missed = execute(
-      Array.from({ length: random.chance(0.1) ? MISSED : 1 }, () => random.pick(others)),
-    );
+    const missed = this.#execute(Array.from({ length: count }, () => random.pick(others)));
     cluster.run(100);
     cluster.endLate(heal);
     away.start();
-    replicas.waitUntilEqual();
-    const replayed = replicas.countExecuted(away, missed);
+    this.#replicas.waitUntilEqual();
+    const replayed = this.#replicas.countExecuted(away, missed);
     if (replayed > MAX_REPLAYED)
       throw new Violation(`n${away.node} executed ${replayed} of the ${MISSED} values that it had missed`, [
         "Send a snapshot to a replica that is far behind.",
       ]);
-    execute([away]);
-    replicas.waitUntilEqual();
-  },
-};
+  }
+
+  /** The task forces a snapshot on the replica, whatever the threshold. It moves past that, and then gets it again. */
+  #continueFromSnapshot(host: Host): void {
+    const cluster = this.#cluster;
+    cluster.hint = [
+      `n${host.node} has restored a snapshot, and does not go on from there. A snapshot must come with the sequence`,
+      "number of its last value, and the replica must continue from that number.",
+    ];
+    this.#executeEverywhere([]);
+    cluster.hint = [];
+    for (const { node } of cluster.hosts) if (node !== host.node) cluster.network.replayAll(node, host.node);
+    this.#execute([host]);
+    this.#replicas.waitUntilEqual();
+  }
+}
 
 class Replicas {
   readonly #cluster: Cluster;

@@ -58,6 +58,8 @@ export class Cluster {
   readonly on: Observers = {};
   readonly calls = new Map<string, Call>();
   readonly history: HistoryEvent[] = [];
+  /** Explains a violation in the situation that the judge has brought about. */
+  hint: readonly string[] = [];
   readonly program: Program;
   readonly plan: Plan;
   readonly network: Network;

@@ -10,9 +10,14 @@ import { CLIENT, type Conditions, type Item, type Plan } from "./plan.ts";
 type Style = "mixed" | "aimed" | "long" | "crowded";
 
 const LENGTHS_MS = { mixed: [100, 300, 1_000, 1_500], aimed: [1_000], long: [60_000], crowded: [5_000] };
+/** Each scenario runs so often, with other random choices. */
+const SCENARIO_RUNS = 8;
 
 export function drawPlan(conditions: Conditions, seed: number): Plan {
   const draw = new Draw(conditions, seed);
+  const { scenarios = 0 } = conditions;
+  if (seed >= 1 && seed <= scenarios * SCENARIO_RUNS)
+    return { seed, nodes: draw.nodes, items: [], scenario: (seed - 1) % scenarios };
   if (conditions.hasExchanges && seed % 5 !== 0)
     return { seed, nodes: draw.nodes, ...drawExchanges(conditions, draw.nodes, seed) };
   const items = [

@@ -124,6 +124,13 @@ export class Network {
       this.#arrive(old, "arrives as a late copy");
   }
 
+  /** Lets a copy of each different message that a link has ever carried or lost arrive now, the oldest last. */
+  replayAll(from: number, to: number): void {
+    const different = new Map(this.#sentOn(from, to).map((packet) => [packet.text(), packet]));
+    this.#timeline.say(() => `late copies of all messages from ${nameOf(from)} reach ${nameOf(to)}`);
+    for (const old of [...different.values()].reverse()) this.#arrive(old, "arrives as a late copy", true);
+  }
+
   #sentOn(from: number, to: number): Packet[] {
     return ((this.#sent[from] ??= [])[to] ??= []);
   }

@@ -96,6 +96,8 @@ export interface Conditions {
   readonly hasTurns?: true;
   /** Most plans choose the order of all messages, and histories list the messages that arrive. */
   readonly hasExchanges?: true;
+  /** The number of the judge's scripted runs. They wait for what the nodes do, so they suit any timeouts and thresholds. */
+  readonly scenarios?: number;
   /** `draw` gets a number that no other request has. A few runs have `max` requests, to overflow what is bounded. */
   readonly requests?: { readonly max: number; draw(random: SimulatedRandom, number: number): Question };
 }
@@ -106,6 +108,8 @@ export interface Plan {
   readonly items: readonly Item[];
   /** Set if the plan is made to expose one mistake. More basic mistakes have lower ranks. */
   readonly target?: { readonly rank: number; readonly mistake: string };
+  /** Set if the judge is to follow one of its scripts. More basic ones come first. */
+  readonly scenario?: number;
 }
 
 /** A number in [0, 1) that depends only on its arguments, so that leaving out one fault does not change the others. */

@@ -71,7 +71,10 @@ function* mostBasicFailuresOf(
   program: Program,
   seeds: readonly number[],
 ): Generator<Run, undefined> {
-  const ranks = seeds.map((seed) => drawPlan(EXERCISES[name]!, seed).target?.rank ?? Infinity);
+  const ranks = seeds.map((seed) => {
+    const { target, scenario } = drawPlan(EXERCISES[name]!, seed);
+    return target?.rank ?? scenario ?? Infinity;
+  });
   for (const rank of [...new Set(ranks)].sort((a, b) => a - b)) {
     const failures = failuresOf(
       name,
@@ -125,7 +128,9 @@ function run(name: string, program: Program, plan: Plan): Run {
   } catch (error) {
     if (!(error instanceof Violation)) throw error;
     cluster.timeline.showCause();
-    return { plan, lines, violation: error };
+    // An error of the program itself has nothing to do with the situation.
+    const explanation = error.cause === undefined ? [...cluster.hint, ...error.explanation] : error.explanation;
+    return { plan, lines, violation: new Violation(error.message, explanation, { cause: error.cause }) };
   }
 }
 
