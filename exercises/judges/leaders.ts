@@ -106,11 +106,18 @@ export class Leaders {
     heals.push(cutOff(second));
     cluster.run(ELECTION_MS);
     for (const heal of heals) heal();
-    for (const away of [first, second]) {
+    for (const [away, leader] of [
+      [first, second],
+      [second, first],
+    ] as const) {
       const heal = cutOff(away);
-      // After a restart it answers heartbeats, and does not yet ask for votes.
-      third.crash(0);
-      cluster.run(120);
+      // It restarts just in time to answer a heartbeat, and so does not yet ask for votes.
+      third.crash();
+      let hasSent = false;
+      cluster.on.send = (host) => (hasSent ||= host === leader);
+      cluster.timeline.runUntil(() => hasSent, cluster.now + ELECTION_MS);
+      third.start();
+      cluster.run(4 * LATENCY_MS);
       heal();
     }
     third.crash();
@@ -158,14 +165,7 @@ export class Leaders {
       for (const { node } of hosts) timeline.after(LATENCY_MS, () => network.replay(node, host.node));
     if (handsBack) this.#reconnect();
     const previous = this.all.at(-2)?.host;
-    const reach = network.disturb({
-      kind: "lose",
-      from: [host.node],
-      to: unreached,
-      share: 1,
-      lasts: Infinity,
-      maxDelay: 0,
-    });
+    const reach = network.cut([host.node], unreached);
     const cutOff = (): void => {
       timeout.cancel();
       this.onCommit = () => {};

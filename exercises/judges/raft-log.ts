@@ -56,6 +56,7 @@ class LogJudge {
       this.#letShorterLogStand();
       this.#repairDivergedLog();
     }
+    if (cluster.plan.seed % 20 === 15 && cluster.hosts.length === 5) this.#letLeaderReturn();
     this.#leaders.checkLiveness((host) => {
       // The value 0 is easily taken for an empty entry.
       const first = this.#proposals.has(0) ? this.#append(host) : cluster.ask(host, "append", 0);
@@ -111,6 +112,28 @@ class LogJudge {
     for (const end of ends) end();
     const reconnect = network.partition([leader.node, ...others]);
     diverged.crash(0);
+    cluster.run(1_000);
+    reconnect();
+    this.#commitOneMore();
+  }
+
+  /** A leader copies entries to one follower, loses them, and leads again. Then it reaches only another follower. */
+  #letLeaderReturn(): void {
+    const cluster = this.#cluster;
+    const { network, timeline } = cluster;
+    const leader = this.#leaders.latest!.host;
+    const [first, second] = cluster.random.shuffle(cluster.hosts.filter((host) => host !== leader));
+    const heal = network.partition([leader.node, first!.node]);
+    for (let count = 0; count < 8; count++) this.#append(leader);
+    this.#commitInNextTerm();
+    heal();
+    this.#commitOneMore();
+    const between = this.#leaders.latest!;
+    between.host.crash(0);
+    leader.jump(ELECTION_MS);
+    timeline.runUntil(() => this.#leaders.latest !== between, cluster.now + ELECTION_MS);
+    const reconnect = network.partition([leader.node, second!.node]);
+    this.#append(leader);
     cluster.run(1_000);
     reconnect();
     this.#commitOneMore();

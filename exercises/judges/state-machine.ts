@@ -48,7 +48,9 @@ class ReplicaJudge {
     // Clients double their timeouts, and a solution may answer only when it is asked again.
     cluster.waitForAnswers([...cluster.calls.values()], undefined, 10_000 + 8 * cluster.now);
     this.#replicas.waitUntilEqual();
-    this.#executeEverywhere(["That is passive replication. Send each value to all replicas, with its sequence number."]);
+    this.#executeEverywhere([
+      "That is passive replication. Send each value to all replicas, with its sequence number.",
+    ]);
     if (plan.scenario === 0) return;
 
     const away = random.pick(hosts.slice(1));
@@ -71,7 +73,10 @@ class ReplicaJudge {
     this.#replicas.waitUntilEqual();
     for (const host of hosts)
       if (this.#replicas.countExecuted(host, values) < values.length)
-        throw new Violation(`n${host.node} took a snapshot instead of executing a value, although nothing failed`, hints);
+        throw new Violation(
+          `n${host.node} took a snapshot instead of executing a value, although nothing failed`,
+          hints,
+        );
   }
 
   #miss(away: Host, count: number): void {

@@ -1,7 +1,7 @@
 /** The nodes and clients of one run, as a judge drives and observes them. */
 import type { HistoryEvent, HistoryValue } from "../../src/sim/history/event.ts";
 import { SimulatedRandom } from "../../src/sim/simulated-random.ts";
-import type { NodeId, Replica, Store } from "./contract.ts";
+import type { NodeId, Provided } from "./contract.ts";
 import { copy } from "./copy.ts";
 import { Host, type Output } from "./host.ts";
 import { LimitError } from "./limits.ts";
@@ -40,7 +40,7 @@ export interface Call extends Question {
 
 interface Observers {
   /** Chooses another node for a request of the plan. */
-  route?: (host: Host) => Host;
+  route?: (host: Host, operation: string) => Host;
   /** A running node is about to handle the request. */
   request?: (call: Call) => void;
   reply?: (call: Call, value: HistoryValue) => void;
@@ -48,9 +48,10 @@ interface Observers {
   deliver?: (host: Host, value: number) => void;
   leader?: (host: Host, term: number) => void;
   decide?: (host: Host, transaction: number, commit: boolean) => void;
+  hold?: (host: Host, token: number, until: number) => void;
   canCommit?: (host: Host, transaction: number) => boolean;
-  /** Provides what a node replicates, each time that it starts. */
-  start?: (host: Host) => Replica | Store;
+  /** Provides what a node replicates, or its view, each time that it starts. */
+  start?: (host: Host) => Provided;
 }
 
 export class Cluster {
@@ -88,6 +89,10 @@ export class Cluster {
     return this.hosts.filter(({ isUp }) => isUp);
   }
 
+  host(node: number): Host {
+    return this.hosts[node - 1]!;
+  }
+
   /** A largest minority, at random, but beginning with `first`. */
   minority(...first: Host[]): Host[] {
     return [...new Set([...first, ...this.random.shuffle(this.hosts)])].slice(
@@ -120,8 +125,8 @@ export class Cluster {
    * Ends a fault. In a few runs, weeks pass on the nodes' clocks first, so that a solution which gives up or forgets
    * after some time or some attempts does so.
    */
-  endLate(end: () => void): void {
-    if (this.plan.seed % 60 !== 20) return end();
+  endLate(end: () => void, isLate = this.plan.seed % 60 === 20): void {
+    if (!isLate) return end();
     const pass = (hours: number): void => {
       for (const host of this.hosts) host.jump(hours * HOUR_MS, true);
       this.run(2 * LATENCY_MS + 1);
@@ -181,7 +186,7 @@ export class Cluster {
     return this.on.canCommit?.(host, transaction) ?? false;
   }
 
-  dataOf(host: Host): Replica | Store | undefined {
+  dataOf(host: Host): Provided | undefined {
     return this.on.start?.(host);
   }
 
@@ -197,6 +202,8 @@ export class Cluster {
         return this.on.deliver?.(host, effect.value);
       case "decide":
         return this.on.decide?.(host, effect.transaction, effect.commit);
+      case "hold":
+        return this.on.hold?.(host, effect.token, effect.until);
       case "leader":
         return effect.leader === host.node ? this.on.leader?.(host, effect.epoch) : undefined;
       default:
@@ -206,15 +213,16 @@ export class Cluster {
 
   #begin(item: Item): void {
     // These follow what the nodes do, so their judges begin them.
-    if (item.kind === "failover" || item.kind === "turn") return;
+    if (item.kind === "failover" || item.kind === "turn" || item.kind === "change") return;
     if (item.kind === "exchange") return this.network.exchange(item);
     if (item.kind === "hold") return void this.timeline.after(item.lasts, this.network.hold());
     if (!("node" in item)) {
       const end = item.kind === "partition" ? this.network.partition(item.nodes) : this.network.disturb(item);
       return void this.timeline.after(item.lasts, end);
     }
-    const host = this.hosts[item.node - 1]!;
-    if (item.kind === "request") this.ask(this.on.route?.(host) ?? host, item.operation, item.value);
+    const host = this.host(item.node);
+    if (item.kind === "request")
+      this.ask(this.on.route?.(host, item.operation) ?? host, item.operation, item.value);
     else if (item.kind === "jump") host.jump(item.by);
     else if (item.when === "now") host.crash(item.lasts);
     else host.comingCrashes.push(item);
@@ -223,7 +231,8 @@ export class Cluster {
   #send(call: Call, timeout: number): void {
     const { id, host, operation, value } = call;
     this.timeline.say(
-      () => `a client asks n${host.node}: ${operation}${operation === "read" ? "" : ` ${value}`} (${id})`,
+      () =>
+        `a client asks n${host.node}: ${operation}${["read", "revoke"].includes(operation) ? "" : ` ${value}`} (${id})`,
     );
     const arrive = (): void => {
       if (!host.isUp) return;
@@ -255,7 +264,8 @@ export class Cluster {
 
   #sendMessage(host: Host, to: number, message: unknown): void {
     const receiver = this.hosts[to - 1];
-    if (receiver?.node !== to) throw new TypeError(`there is no node ${show(to)} to send to`);
+    if (receiver === undefined || receiver.node !== to)
+      throw new TypeError(`there is no node ${show(to)} to send to`);
     const { node: from, heardOf } = host;
     const hops = this.#hops + 1;
     if (hops === ENDLESS_HOPS && ++this.#endless > MAX_ENDLESS)

@@ -33,7 +33,9 @@ export type Effect<Message = never, Stored = never> =
   | { readonly type: "persist"; readonly state: Stored }
   | { readonly type: "reply"; readonly id: string; readonly value?: HistoryValue }
   | { readonly type: "deliver"; readonly value: number }
-  | { readonly type: "decide"; readonly transaction: number; readonly commit: boolean };
+  | { readonly type: "decide"; readonly transaction: number; readonly commit: boolean }
+  /** Says that this node holds a lease while its own clock shows less than `until`. It replaces the node's last `hold`. */
+  | { readonly type: "hold"; readonly token: number; readonly until: Millis };
 
 /** What a machine is made from, at first and after each crash. */
 export interface Setup<Stored = never> {
@@ -65,11 +67,25 @@ export interface Store {
   entries(): [key: number, version: number][];
 }
 
+/** For `primary-backup` and `chain`: the nodes that take part, the primary or head first. Later views have higher numbers. */
+export interface View {
+  readonly number: number;
+  readonly nodes: readonly NodeId[];
+}
+
+/** The input by which a running node hears of a later view. */
+export interface NewView {
+  readonly type: "view";
+  readonly view: View;
+}
+
+/** What the judge provides to a node that starts, in some exercises. */
+export type Provided = Replica | Store | View;
+
 /** `now` is the node's own clock. The effects run in order, and the node can crash between any two. */
-export type Step<Message = never, Stored = never> = (
+export type Step<Message = never, Stored = never, OtherInput = never> = (
   now: Millis,
-  input: Input<Message>,
+  input: Input<Message> | OtherInput,
 ) => Effect<Message, Stored>[];
 
-/** `data` is what the node replicates, in the exercises that provide it. */
-export type CreateMachine = (setup: Setup<unknown>, data?: Replica | Store) => Step<unknown, unknown>;
+export type CreateMachine = (setup: Setup<unknown>, provided?: Provided) => Step<unknown, unknown, NewView>;

@@ -28,6 +28,7 @@ export function drawPlan(conditions: Conditions, seed: number): Plan {
     draw.jumps(),
     draw.turns(),
     draw.failovers(),
+    draw.changes(),
   ];
   return { seed, nodes: draw.nodes, items: items.flat().sort((a, b) => a.at - b.at) };
 }
@@ -134,7 +135,8 @@ class Draw {
     // Clocks that jump together make timers fire together, whatever timeouts a solution has chosen.
     const together = this.#faults(this.#conditions.hasLeaders ? [0, 4, 12] : [0, 0, 3], (): Item[] => {
       const [at, by] = [this.#time(), this.#random.pick([500, 5_000])];
-      return this.#some(1, 3).map((node) => ({ kind, at: at + this.#upTo(4), node, by }));
+      const unsteady = this.nodes.filter((node) => node !== this.#conditions.steadyClock);
+      return this.#some(1, 3, unsteady).map((node) => ({ kind, at: at + this.#upTo(4), node, by }));
     });
     return [...(maxSkew > 0 ? skews : []), ...together.flat()];
   }
@@ -217,12 +219,26 @@ class Draw {
    * so what it has learned in its last term is false in the next.
    */
   #returningLeader(): Item[] {
-    const common = { kind: "failover", at: 0, after: 0, ends: 120, cutOffWith: [], crashes: "none" } as const;
     const replays = this.#random.chance(0.5);
+    // A term has to last some heartbeats, but less than an election timeout, and a solution chooses both.
+    const ends = this.#random.pick([50, 120, 120, 300, 700]);
+    const common = { kind: "failover", at: 0, after: 0, ends, cutOffWith: [], crashes: "none" } as const;
     return [7, 5, 3, 1].flatMap((requests): Item[] => [
       { ...common, requests, unreached: this.#some(4, 4), handsBack: false, replays },
       { ...common, requests: 1, unreached: [], handsBack: true, replays: false },
     ]);
+  }
+
+  changes(): Item[] {
+    const random = this.#random;
+    if (!this.#conditions.hasViews) return [];
+    return this.#repeat([1, 3, 6, 12], () => ({
+      kind: "change",
+      at: this.#time(),
+      node: random.pick(this.nodes),
+      order: random.shuffle(this.nodes),
+      lags: this.nodes.map(() => this.#upTo(random.pick([0, 0, 30, this.#length]))),
+    }));
   }
 
   /** Draws as often as one of `counts` says. */

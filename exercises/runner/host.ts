@@ -1,7 +1,7 @@
 /** One node: runs the learner's machine, with a disk, a clock and timers of its own. */
 import { isDeepStrictEqual } from "node:util";
 import type { ScheduledEvent } from "../../src/sim/scheduler.ts";
-import type { Effect, Input, NodeId, Replica, Step, Store } from "./contract.ts";
+import type { Effect, Input, NewView, NodeId, Provided, Step } from "./contract.ts";
 import { copy } from "./copy.ts";
 import { chanceOf, type Crash, type Plan } from "./plan.ts";
 import type { Program } from "./program.ts";
@@ -17,7 +17,7 @@ interface Surroundings {
   readonly timeline: Timeline;
   output(host: Host, effect: Output): void;
   canCommit(host: Host, transaction: number): boolean;
-  dataOf(host: Host): Replica | Store | undefined;
+  dataOf(host: Host): Provided | undefined;
 }
 
 export class Host {
@@ -30,9 +30,11 @@ export class Host {
   mayHaveStored = 0n;
   /** Crashes that wait for their step. */
   comingCrashes: Crash[] = [];
+  /** The speed of its clock. Set it before the node starts. */
+  rate = 1;
   readonly #around: Surroundings;
   readonly #timers = new Map<string, { readonly due: number; readonly event: ScheduledEvent }>();
-  #machine: Step<unknown, unknown> | null = null;
+  #machine: Step<unknown, unknown, NewView> | null = null;
   #stored: unknown;
   #skew = 0;
   #draws = 0;
@@ -47,7 +49,7 @@ export class Host {
     return this.#machine !== null;
   }
 
-  readonly #clock = (): number => this.#around.timeline.now() + this.#skew;
+  readonly clock = (): number => Math.floor(this.rate * this.#around.timeline.now()) + this.#skew;
   readonly #random = (): number => chanceOf(this.#around.plan.seed, this.node, this.#draws++);
 
   start(): void {
@@ -56,7 +58,7 @@ export class Host {
     if (this.crashes > 0) this.say(() => "starts again");
     const { program, plan } = this.#around;
     this.#guarded(() => {
-      const create = program.load(this.#clock, this.#random, (text) => this.say(() => `logs: ${text}`));
+      const create = program.load(this.clock, this.#random, (text) => this.say(() => `logs: ${text}`));
       this.#machine = create(
         {
           self: this.node as NodeId,
@@ -85,6 +87,11 @@ export class Host {
     if (lasts < Infinity) this.#restart = this.#around.timeline.after(lasts, () => this.start());
   }
 
+  /** Crashes if the node ever acts on a change before it has persisted that. */
+  crashBeforeLateWrite(lasts = 0): void {
+    this.comingCrashes.push({ kind: "crash", node: this.node, lasts, when: "writing late" });
+  }
+
   /** Moves the clock forward, so that timers fire early. */
   jump(by: number, isDetail = false): void {
     this.say(() => `has its clock set ${by} ms ahead`, isDetail);
@@ -93,11 +100,17 @@ export class Host {
       this.#setTimer(timer, due);
   }
 
-  step(input: Input<unknown>): void {
+  /** Moves the clock forward to the next timer. */
+  hurry(): void {
+    const due = Math.min(...[...this.#timers.values()].map((timer) => timer.due));
+    if (due > this.clock() && due < Infinity) this.jump(due - this.clock());
+  }
+
+  step(input: Input<unknown> | NewView): void {
     const machine = this.#machine;
     if (machine === null) return;
     this.#guarded(() => {
-      const effects = machine(this.#clock(), input);
+      const effects = machine(this.clock(), input);
       if (!Array.isArray(effects) || !effects.every(Boolean))
         throw new TypeError("a step must return an array of effects");
       for (const [at, crash] of this.comingCrashes.entries()) {
@@ -142,13 +155,13 @@ export class Host {
     } else if (effect.type === "set-timer") {
       const delay = Math.round(effect.min + this.#random() * (effect.max - effect.min));
       if (Number.isNaN(delay)) throw new TypeError(`a timer needs a min and a max: ${show(effect)}`);
-      this.#setTimer(effect.timer, this.#clock() + Math.max(1, delay));
+      this.#setTimer(effect.timer, this.clock() + Math.max(1, delay));
     } else this.#around.output(this, effect);
   }
 
   #setTimer(timer: string, due: number): void {
     this.#timers.get(timer)?.event.cancel();
-    const event = this.#around.timeline.at(due - this.#skew, () => {
+    const event = this.#around.timeline.at(Math.ceil((due - this.#skew) / this.rate), () => {
       this.#timers.delete(timer);
       this.say(() => `gets its timer "${timer}"`, true);
       this.step({ type: "timer", timer });

@@ -51,6 +51,11 @@ export class Network {
     return () => void this.#faults.delete(active);
   }
 
+  /** Loses all messages from some nodes to others. Returns the function that ends it. */
+  cut(from: readonly number[], to: readonly number[]): () => void {
+    return this.disturb({ kind: "lose", from, to, share: 1, lasts: Infinity, maxDelay: 0 });
+  }
+
   /** Cuts these nodes off from the others, though not from clients. Returns the function that ends it. */
   partition(nodes: readonly number[]): () => void {
     const subject = (): string => `${namesOf(nodes)} ${nodes.length === 1 ? "is" : "are"}`;

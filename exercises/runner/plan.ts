@@ -75,12 +75,23 @@ export interface Exchange {
   readonly isAnswered: boolean;
 }
 
+/** The next view drops the node, or takes it back. */
+export interface Change {
+  readonly kind: "change";
+  readonly node: number;
+  /** All nodes, in the order that the view gives them if its order is free. */
+  readonly order: readonly number[];
+  /** For each node, how long it takes to hear of the view. */
+  readonly lags: readonly number[];
+}
+
 export type Item = { readonly at: number } & (
   | LinkFault
   | Crash
   | Failover
   | Turn
   | Exchange
+  | Change
   | { readonly kind: "hold"; readonly lasts: number }
   | { readonly kind: "partition"; readonly nodes: readonly number[]; readonly lasts: number }
   | { readonly kind: "jump"; readonly node: number; readonly by: number }
@@ -94,6 +105,9 @@ export interface Conditions {
   readonly retries?: true;
   readonly hasLeaders?: true;
   readonly hasTurns?: true;
+  readonly hasViews?: true;
+  /** A node whose clock never jumps. */
+  readonly steadyClock?: number;
   /** Most plans choose the order of all messages, and histories list the messages that arrive. */
   readonly hasExchanges?: true;
   /** The number of the judge's scripted runs. They wait for what the nodes do, so they suit any timeouts and thresholds. */

@@ -29,6 +29,9 @@ function weaker(item: Item): Item[] {
     for (const at of item.replays.keys()) items.push({ ...item, replays: item.replays.toSpliced(at, 1) });
   }
   if (item.kind === "exchange" && item.isAnswered) items.push({ ...item, isAnswered: false });
+  if (item.kind === "change")
+    for (const [at, lag] of item.lags.entries())
+      if (lag > 0) items.push({ ...item, lags: item.lags.with(at, 0) });
   if (item.kind === "failover") {
     if (item.requests > 0) items.push({ ...item, requests: item.requests - 1 });
     if (item.unreached.length > 0) items.push({ ...item, unreached: [] });

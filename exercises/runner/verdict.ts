@@ -1,9 +1,12 @@
 /** Runs a solution seed after seed, and tells a failure with the shortest history found that shows one. */
 import { antiEntropy } from "../judges/anti-entropy.ts";
 import { broadcast } from "../judges/broadcast.ts";
+import { chain } from "../judges/chain.ts";
 import { counter } from "../judges/counter.ts";
 import { election } from "../judges/election.ts";
+import { lease } from "../judges/lease.ts";
 import { paxos } from "../judges/paxos.ts";
+import { primaryBackup } from "../judges/primary-backup.ts";
 import { raftLog } from "../judges/raft-log.ts";
 import { register } from "../judges/register.ts";
 import { set } from "../judges/set.ts";
@@ -19,13 +22,16 @@ import { type Line, Violation } from "./timeline.ts";
 
 const EXERCISES: Readonly<Record<string, Exercise>> = {
   counter,
+  "primary-backup": primaryBackup,
   election,
   "raft-log": raftLog,
   paxos,
+  chain,
   "anti-entropy": antiEntropy,
   set,
   register,
   "two-phase-commit": twoPhaseCommit,
+  lease,
   broadcast,
   "state-machine": stateMachine,
 };
@@ -129,7 +135,8 @@ function run(name: string, program: Program, plan: Plan): Run {
     if (!(error instanceof Violation)) throw error;
     cluster.timeline.showCause();
     // An error of the program itself has nothing to do with the situation.
-    const explanation = error.cause === undefined ? [...cluster.hint, ...error.explanation] : error.explanation;
+    const explanation =
+      error.cause === undefined ? [...cluster.hint, ...error.explanation] : error.explanation;
     return { plan, lines, violation: new Violation(error.message, explanation, { cause: error.cause }) };
   }
 }
@@ -167,6 +174,7 @@ const FAULTS: Readonly<Record<Exclude<Item["kind"], "request">, string>> = {
   turn: "partitions",
   crash: "crashes",
   failover: "leaders cut off",
+  change: "changes of the view",
   jump: "clocks that jump",
 };
 

@@ -4,29 +4,53 @@ import { expect, onTestFinished, test } from "vitest";
 import { extent, seeds } from "../../test/extent.ts";
 import { compile } from "../runner/program.ts";
 import { failuresOf, NAMES, verdictOn } from "../runner/verdict.ts";
-import { fileOf, mistaken, MISTAKES } from "./mistakes.testkit.ts";
+import { EXPLAINED } from "./explained.testkit.ts";
+import { CONSTANTS, fileOf, mistaken, MISTAKES } from "./mistakes.testkit.ts";
+
+type Size = keyof typeof CONSTANTS;
+
+/** The soak tries each case with all constants. Other runs take turns. */
+function withSizes<T extends readonly unknown[]>(cases: readonly T[]): (readonly [Size, ...T])[] {
+  const sizes = Object.keys(CONSTANTS) as Size[];
+  return cases.flatMap((each, at) =>
+    extent({ gate: [sizes[at % sizes.length]!], soak: sizes }).map((size) => [size, ...each] as const),
+  );
+}
 
 const RIGHT = ["solutions", "tests/alternatives"].flatMap((folder) =>
   NAMES.filter((name) => existsSync(fileOf(name, folder))).map((name) => [name, folder] as const),
 );
 
-test.each(RIGHT)("%s accepts the one in %s", async (name, folder) => {
+test.for(withSizes(RIGHT))("with %s constants, %s accepts the one in %s", async ([size, name, folder]) => {
+  const source = CONSTANTS[size](readFileSync(fileOf(name, folder), "utf8"));
   const options = extent({ gate: { seeds: seeds(12) }, soak: {} });
-  const { text } = verdictOn(name, await compile(fileOf(name, folder)), options);
+  const { text } = verdictOn(name, await compile(fileOf(name, folder), source), options);
   expect(text).toMatch(extent({ gate: /^No mistake in 12 of/, soak: /^Right/ }));
 });
 
-test.for(MISTAKES.filter((_, at) => at % extent({ gate: 5, soak: 1 }) === 0))(
-  "%s refuses a solution that %s",
-  async (mistake) => {
+test.for(withSizes(MISTAKES.filter((_, at) => at % extent({ gate: 5, soak: 1 }) === 0)))(
+  "with %s constants, %s refuses a solution that %s",
+  async ([size, ...mistake]) => {
     const [name, , verdict] = mistake;
     // One mistake can break several rules, each in other runs.
     let message: string | undefined;
-    for (const { violation } of failuresOf(name, await compile(fileOf(name), mistaken(mistake)))) {
+    for (const { violation } of failuresOf(
+      name,
+      await compile(fileOf(name), CONSTANTS[size](mistaken(mistake))),
+    )) {
       message = violation!.message;
       if (verdict.test(message)) break;
     }
     expect(message).toMatch(verdict);
+  },
+);
+
+test.for(withSizes(EXPLAINED))(
+  "with %s constants, %s explains a solution that %s",
+  async ([size, ...mistake]) => {
+    const [name, , explanation] = mistake;
+    const program = await compile(fileOf(name), CONSTANTS[size](mistaken(mistake)));
+    expect(verdictOn(name, program).text).toMatch(explanation);
   },
 );
 
@@ -43,9 +67,11 @@ test("the manual shows how figure 8 is told", async () => {
   expect(manual).toContain(text);
 });
 
-async function verdictOnMistake(name: string, words: string): Promise<string> {
+async function verdictOnMistake(name: string, words: string, size: Size = "its"): Promise<string> {
   const mistake = MISTAKES.find((each) => each[0] === name && each[1] === words)!;
-  return verdictOn(name, await compile(fileOf(name), mistaken(mistake)), { seeds: seeds(200) }).text;
+  return verdictOn(name, await compile(fileOf(name), CONSTANTS[size](mistaken(mistake))), {
+    seeds: seeds(200),
+  }).text;
 }
 
 test.each([
@@ -66,32 +92,40 @@ test.each([
   expect(await verdictOnMistake(name, words)).toMatch(history);
 });
 
-test.each([
-  ["sends before it persists", "The sequencer must persist"],
-  ["forgets its numbers in a crash", "The sequencer must persist"],
-  ["executes past a gap", "A replica may execute a value only after"],
-])("state-machine blames the right node in a solution that %s", async (words, hint) => {
-  expect(await verdictOnMistake("state-machine", words)).toContain(hint);
+test.for(
+  withSizes<[string, string]>([
+    ["sends before it persists", "The sequencer must persist"],
+    ["forgets its numbers in a crash", "The sequencer must persist"],
+    ["executes past a gap", "A replica may execute a value only after"],
+    ["restores without the number", "must continue from that number"],
+    ["sends only states", "passive replication"],
+    ["catches up only at its start", "on a timer"],
+    ["replays the whole log", "Send a snapshot"],
+  ]),
+)("with %s constants, state-machine explains a solution that %s", async ([size, words, hint]) => {
+  expect(await verdictOnMistake("state-machine", words, size)).toContain(hint);
 });
 
-test.each([
-  ["ignores an accepted value", "keeps its own value"],
-  ["takes the value of the last promise", "highest ballot"],
-  ["accepts below a promise", "below the one that it has promised"],
-  ["shares its ballots with other proposers", "the same ballot"],
-  ["keeps the first value that it has accepted", "keeps its first value"],
-  ["counts a promise for an earlier ballot", "promise for an earlier ballot"],
-  ["counts an acceptance of an earlier ballot", "acceptance of an earlier ballot"],
-  ["counts a promise twice", "promise twice"],
-  ["counts an acceptance twice", "acceptance is counted twice"],
-  ["changes its value during the second phase", "a late promise"],
-  ["accepts without promising", "without also promising"],
-  ["forgets an accepted value in a restart", "forgets its accepted value"],
-  ["forgets a promise in a restart", "forgets its promise"],
-  ["answers before it persists", "before it persists"],
-  ["reuses a ballot after a restart", "a ballot again"],
-])("paxos names the mistake of a solution that %s", async (words, named) => {
-  const verdict = await verdictOnMistake("paxos", words);
+test.for(
+  withSizes<[string, string]>([
+    ["ignores an accepted value", "keeps its own value"],
+    ["takes the value of the last promise", "highest ballot"],
+    ["accepts below a promise", "below the one that it has promised"],
+    ["shares its ballots with other proposers", "the same ballot"],
+    ["keeps the first value that it has accepted", "keeps its first value"],
+    ["counts a promise for an earlier ballot", "promise for an earlier ballot"],
+    ["counts an acceptance of an earlier ballot", "acceptance of an earlier ballot"],
+    ["counts a promise twice", "promise twice"],
+    ["counts an acceptance twice", "acceptance is counted twice"],
+    ["changes its value during the second phase", "a late promise"],
+    ["accepts without promising", "without also promising"],
+    ["forgets an accepted value in a restart", "forgets its accepted value"],
+    ["forgets a promise in a restart", "forgets its promise"],
+    ["answers before it persists", "before it persists"],
+    ["reuses a ballot after a restart", "a ballot again"],
+  ]),
+)("with %s constants, paxos names the mistake of a solution that %s", async ([size, words, named]) => {
+  const verdict = await verdictOnMistake("paxos", words, size);
   expect(verdict).toMatch(new RegExp(`The likely mistake: .*${named}`));
 });
 
@@ -132,6 +166,7 @@ test.each([
   ],
   ["replies with text", '[{ type: "reply", id: input.id, value: "1" }]', "no number"],
   ["sends to nobody", '[{ type: "send", to: 2 }]', "no node 2"],
+  ["sends past the end of a list", '[{ type: "send", to: undefined }]', "no node undefined"],
   ["sets a timer without a time", '[{ type: "set-timer", timer: "t" }]', "needs a min and a max"],
   ["sets a real timer", "setTimeout(() => {})", '"set-timer"'],
   ["uses the real disk", 'require("node:fs")', "cannot import node:fs"],

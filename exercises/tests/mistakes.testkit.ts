@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 /** The mistake is made in the solution of `alternatives/`. */
-const ALTERNATIVE = "alternative";
+export const ALTERNATIVE = "alternative";
 
 type Edit = readonly [right: string, wrong: string] | typeof ALTERNATIVE;
-type Mistake = readonly [exercise: string, mistake: string, verdict: RegExp, ...edits: Edit[]];
+export type Mistake = readonly [exercise: string, mistake: string, verdict: RegExp, ...edits: Edit[]];
 
 export const fileOf = (name: string, folder = "solutions"): string =>
   fileURLToPath(new URL(`../${folder}/${name}.ts`, import.meta.url));
@@ -23,6 +23,21 @@ export function mistaken([name, , , ...edits]: Mistake): string {
   // Every mistake is compiled in the folder of the solutions.
   return source.replaceAll("../../runner", "../runner");
 }
+
+function withConstants(factor: number, threshold: number): (source: string) => string {
+  return (source) =>
+    source
+      .replace(/\b(min|max): ([\w.* ]+?)(?=,| })/g, `$1: ${factor} * ($2)`)
+      .replace(/(LEASE_MS = )(.*);/, `$1Math.min(4_900, ${factor} * $2);`)
+      .replace(/(BATCH = )\d+/, `$1${threshold}`);
+}
+
+/** A verdict must not depend on the timeouts, thresholds and batch sizes that a solution has chosen. */
+export const CONSTANTS = {
+  its: (source: string) => source,
+  small: withConstants(0.4, 1),
+  large: withConstants(5, 50),
+};
 
 const TWO_VALUES = /two values are chosen/;
 
@@ -720,7 +735,7 @@ export const MISTAKES: readonly Mistake[] = [
     ['"progress", executed', "$&: heldBack.size ? executed : 1e9"],
   ],
   ["state-machine", "sends only states", /instead of executing/, ["peers.map", "[].map"]],
-  ["state-machine", "replays the whole log", /100 of the 100/, ALTERNATIVE, ["< 10", "< Infinity"]],
+  ["state-machine", "replays the whole log", /100 of the 100/, ALTERNATIVE, ["< BATCH", "< Infinity"]],
   ["state-machine", "replies with the sequence number", /not the result/, ["results.get(id)!", "executed"]],
   ["anti-entropy", "takes any version", /the older/, ["version <= store.get(key)", "false"]],
   ["anti-entropy", "hashes only the keys", /never gets/, ["? entriesOf(at)", "$&.map(([key]) => key)"]],

@@ -11,6 +11,8 @@ type Message =
   | { type: "snapshot"; state: string; results: Map<string, number> };
 type Effects = Effect<Message, Request[]>[];
 
+const BATCH = 10;
+
 export default function stateMachine(
   { self, peers, stored: log = [] }: Setup<Request[]>,
   replica: Replica,
@@ -41,7 +43,7 @@ export default function stateMachine(
           if (!results.has(id)) results.set(id, replica.execute(value));
         return [];
       case "fetch":
-        if (results.size - message.after < 10) return send(from, tail(message.after));
+        if (results.size - message.after < BATCH) return send(from, tail(message.after));
         return send(from, { type: "snapshot", state: replica.snapshot(), results });
       case "snapshot":
         if (message.results.size <= results.size) return [];
