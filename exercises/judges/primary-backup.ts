@@ -36,6 +36,7 @@ const SCENARIOS: readonly Scenario[] = [
     ];
     const append = views.offer("append");
     for (const backup of [a, b]) cluster.network.replayAll(backup, 1);
+    cluster.hint = [...cluster.hint, "Reply only when every backup has confirmed, however long that takes."];
     views.healFor([append], heal);
     cluster.hint = [
       "A late or repeated message must neither shorten a backup's log nor add a value to it again.",
