@@ -232,7 +232,8 @@ groups:
         # A node that returns now and then must not begin the five minutes anew.
         expr: >-
           kvorum_gives_way_for_disk == 1 or kvorum_gives_way_for_process == 1 or
-          avg_over_time(kvorum_gives_way_for_disk[10m]) + avg_over_time(kvorum_gives_way_for_process[10m]) > 0.5
+          (avg_over_time(kvorum_gives_way_for_disk[10m]) + avg_over_time(kvorum_gives_way_for_process[10m]) > 0.5
+          and kvorum_gives_way_for_disk and kvorum_gives_way_for_disk offset 10m)
         for: 5m
         labels: { severity: warning }
         annotations:

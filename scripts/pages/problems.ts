@@ -6,7 +6,8 @@ const INTRODUCTION = `# Codes of health problems
 <!-- Written by \`npm run generate\` from src/node/report/problem-codes.ts. -->
 
 \`kvorum status\`, [\`kvorum doctor\`](../operating/recovery.md#doctor), the console and \`GET /v1/cluster/problems\`
-report what is wrong with a cluster. Each finding comes with advice for your case, and has one of the codes below.
+report what is wrong with a cluster, and the commands add notes.
+Each finding comes with advice for your case, and has one of the codes below.
 Use the codes in scripts and in \`kvorum doctor --ignore\`, since the texts can change.
 
 A *critical* problem means that some data cannot be read or written, and makes the health \`unavailable\`. A

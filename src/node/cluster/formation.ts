@@ -150,6 +150,8 @@ export class Formation {
   readonly #done: (identity: EstablishedIdentity) => void;
   #identity: Identity;
   /** Why an address did not answer last, by its text. */
+  /** The member whose answer to a join is shown as the reason for waiting. */
+  #refusedBy: string | null = null;
   readonly #failures = new Map<string, string>();
   #founderIdleSince: number | null = null;
   readonly #startedAt: number;
@@ -521,9 +523,13 @@ export class Formation {
     }
     const { name, instance } = this.#identity;
     const tryNext = (answer: Refused | null): void => {
-      this.#context.waitingFor(
-        `${text(target)} to let this node join: ${answer?.reason ?? withJoinAdvice(this.#failures.get(text(target)) ?? "no answer")}`,
-      );
+      // A member's answer says more than the silence of another.
+      if (answer !== null) this.#refusedBy = text(target);
+      else if (this.#refusedBy === text(target)) this.#refusedBy = null;
+      if (answer !== null || this.#refusedBy === null)
+        this.#context.waitingFor(
+          `${text(target)} to let this node join: ${answer?.reason ?? withJoinAdvice(this.#failures.get(text(target)) ?? "no answer")}`,
+        );
       this.#tryJoin(rest, again);
     };
     this.#call<KnownMembers | Refused>(target, { type: "members" }, (known) => {

@@ -8,8 +8,13 @@ import { untilNextPeriod } from "../../../core/algorithms/periods.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { KvorumNode } from "../../../node/api.ts";
-import { findBehind } from "../../../node/report/caught-up.ts";
-import { assembleView, type NodeView, unjoined } from "../../../node/report/cluster-view.ts";
+import { type Behind, findBehind } from "../../../node/report/caught-up.ts";
+import {
+  assembleView,
+  type ClusterView,
+  type NodeView,
+  unjoined,
+} from "../../../node/report/cluster-view.ts";
 import { EventJournal, latestEvents, type Observation } from "../../../node/report/journal.ts";
 import { type ClusterEvent, timelineOf } from "../../../node/report/timeline.ts";
 import type { Reports } from "./overview.ts";
@@ -36,6 +41,8 @@ export class ClusterObserver {
   #reports: Promise<Reports> | null = null;
   #reportsUntil: Millis = 0;
   #hasNews = false;
+  #behind: Behind = new Map();
+  #judging: Promise<void> | null = null;
   #events: Promise<readonly ClusterEvent[]> | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isIdle = false;
@@ -133,15 +140,23 @@ export class ClusterObserver {
     this.#liveEvents = null;
     const [nodes, waiting] = await Promise.all([this.#askAll(own), this.#surveyWaiting()]);
     Object.assign(own, waiting);
-    const look = async (status = this.#node.status(), all?: readonly NodeView[]) =>
-      assembleView({ url: "", status }, all ?? (await this.#askAll(status)));
-    const isAnySlow = nodes.some(({ status }) => status?.slow !== undefined);
-    const behind = isAnySlow ? await findBehind(await look(own, nodes), look, sleep) : new Map();
+    if (nodes.every(({ status }) => status?.slow === undefined)) this.#behind = new Map();
+    else this.#judging ??= this.#judge(assembleView({ url: "", status: own }, nodes));
     const replicas = nodes.reduce((sum, { status }) => sum + (status?.replicas.length ?? 0), 0);
     this.#reportsUntil = performance.now() + REUSE_MS_PER_REPLICA * replicas;
     const areIdle = nodes.every(({ status }) => status !== null && isAtRest(status));
     this.#idleUntil = areIdle ? performance.now() + IDLE_REUSE_MS : 0;
-    return { own, nodes: nodes.length === 0 ? [unjoined(own, "")] : nodes, behind };
+    return { own, nodes: nodes.length === 0 ? [unjoined(own, "")] : nodes, behind: this.#behind };
+  }
+
+  /** It takes seconds, and waits for the slow node. So readers get the last verdict instead of waiting too. */
+  async #judge(first: ClusterView): Promise<void> {
+    const look = async (): Promise<ClusterView> => {
+      const status = this.#node.status();
+      return assembleView({ url: "", status }, await this.#askAll(status));
+    };
+    this.#behind = await findBehind(first, look, (time) => sleep(time, undefined, { ref: false }));
+    this.#judging = null;
   }
 
   #askAll(own: NodeStatus): Promise<NodeView[]> {
