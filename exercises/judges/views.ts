@@ -121,7 +121,7 @@ export class Views {
       if (calls.length === 0 || cluster.now > calls.at(-1)!.askedAt + 250 * calls.length)
         calls.push(this.ask(operation, node));
       return `no ${operation} at n${node} is answered in view ${this.#all.length}, although all its nodes are up and connected`;
-    }, this.#patience);
+    }, this.#answerTimeout);
   }
 
   /** Ends a fault, at times after weeks, and expects the answers that it has held up. */
@@ -129,7 +129,7 @@ export class Views {
     const cluster = this.#cluster;
     const open = (): Call | undefined => calls.find(({ answer }) => answer === undefined);
     cluster.endLate(heal, cluster.random.chance(0.25));
-    if (cluster.timeline.runUntil(() => open() === undefined, cluster.now + this.#patience)) return;
+    if (cluster.timeline.runUntil(() => open() === undefined, cluster.now + this.#answerTimeout)) return;
     cluster.hint = ["Messages are lost. Repeat each on a timer until it is confirmed, and never give up."];
     throw new Violation(
       `the ${open()!.operation} ${open()!.id} is never answered, although the network works again`,
@@ -137,7 +137,7 @@ export class Views {
   }
 
   /** A solution may have doubled its timeouts for as long as the run has lasted. */
-  get #patience(): number {
+  get #answerTimeout(): number {
     return ANSWER_MS + 4 * this.#cluster.now;
   }
 

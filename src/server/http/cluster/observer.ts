@@ -42,7 +42,7 @@ export class ClusterObserver {
   #reportsUntil: Millis = 0;
   #hasNews = false;
   #behind: Behind = new Map();
-  #judging: Promise<void> | null = null;
+  #isJudging = false;
   #events: Promise<readonly ClusterEvent[]> | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isIdle = false;
@@ -141,7 +141,7 @@ export class ClusterObserver {
     const [nodes, waiting] = await Promise.all([this.#askAll(own), this.#surveyWaiting()]);
     Object.assign(own, waiting);
     if (nodes.every(({ status }) => status?.slow === undefined)) this.#behind = new Map();
-    else this.#judging ??= this.#judge(assembleView({ url: "", status: own }, nodes));
+    else if (!this.#isJudging) void this.#judge(assembleView({ url: "", status: own }, nodes));
     const replicas = nodes.reduce((sum, { status }) => sum + (status?.replicas.length ?? 0), 0);
     this.#reportsUntil = performance.now() + REUSE_MS_PER_REPLICA * replicas;
     const areIdle = nodes.every(({ status }) => status !== null && isAtRest(status));
@@ -155,8 +155,9 @@ export class ClusterObserver {
       const status = this.#node.status();
       return assembleView({ url: "", status }, await this.#askAll(status));
     };
+    this.#isJudging = true;
     this.#behind = await findBehind(first, look, (time) => sleep(time, undefined, { ref: false }));
-    this.#judging = null;
+    this.#isJudging = false;
   }
 
   #askAll(own: NodeStatus): Promise<NodeView[]> {
