@@ -1,7 +1,7 @@
 /**
  * A lease with a fencing token (docs/course/leases-and-routing.md). Node 1 is the grantor, node 2 is the store, and nodes
- * 3 to 5 are workers, which all want the lease all the time. Messages take 5 ms, but are lost, delayed and duplicated,
- * and nodes crash and start again with what they have persisted.
+ * 3 to 5 are workers, which all want the lease all the time. Messages take 1 to 5 ms, but are lost, delayed and
+ * duplicated, and nodes crash and start again with what they have persisted.
  *
  * `now` is a node's own clock, which goes on through a crash. Clocks show different times, and one can run up to 10%
  * slower than another. All but the grantor's can also jump ahead.

@@ -143,6 +143,26 @@ const SCENARIOS: readonly Scenario[] = [
     for (let delay = 0; delay < 300; delay += 10) cluster.timeline.after(delay, () => views.ask("read", 4));
     serveAll(views);
   },
+  function formerTailIsAsked(cluster, views) {
+    fail(cluster, views, 4);
+    serveAll(views);
+    // The read finds n1 dirty, and its query stays on its way until n3 has a value that the next tail lacks.
+    const healOldTail = cluster.network.cut([1, 2], [3]);
+    views.offer("append");
+    offerReads(views, [1]);
+    const healNewTail = cluster.network.cut([1, 2, 3], [4]);
+    rejoin(cluster, views, 4);
+    healOldTail();
+    cluster.run(ANSWER_MS);
+    views.offer("append");
+    cluster.hint = [
+      "n3 is not the tail any more, so its log may have uncommitted values. It must ignore a query from an earlier view.",
+    ];
+    cluster.network.replayAll(1, 3);
+    cluster.run(ANSWER_MS);
+    healNewTail();
+    serveAll(views);
+  },
 ];
 
 export const chain: Exercise = {

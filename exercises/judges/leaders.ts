@@ -165,7 +165,15 @@ export class Leaders {
       for (const { node } of hosts) timeline.after(LATENCY_MS, () => network.replay(node, host.node));
     if (handsBack) this.#reconnect();
     const previous = this.all.at(-2)?.host;
-    const reach = network.cut([host.node], unreached);
+    // Unlike a cut, this adds to the history only the messages that it loses, and most often there are none.
+    const reach = network.disturb({
+      kind: "lose",
+      from: [host.node],
+      to: unreached,
+      share: 1,
+      lasts: Infinity,
+      maxDelay: 0,
+    });
     const cutOff = (): void => {
       timeout.cancel();
       this.onCommit = () => {};

@@ -41,6 +41,9 @@ const SCENARIOS: readonly Scenario[] = [
     leases.replace(leases.start());
   },
   function slowHolder(cluster, leases) {
+    // The delay of messages would be margin enough for a short lease. With none, a busy exchange would stop the time.
+    cluster.network.latency = 1;
+    cluster.timeline.sayFault(() => "messages take only 1 ms");
     const holder = leases.start(leases.workers);
     cluster.hint = [
       "The holder's clock is slow. It must stop early, by a margin for drift that grows with the lease.",
@@ -86,7 +89,7 @@ const SCENARIOS: readonly Scenario[] = [
     const heal = cluster.network.partition([GRANTOR, holder.node]);
     cluster.run(2 * MAX_LEASE_MS);
     heal();
-    leases.awaitHolder(holder);
+    leases.awaitHolder(holder, "its lease was revoked and all nodes are connected again");
   },
   function pausedHolder(cluster, leases) {
     const paused = leases.pauseInWrite();
@@ -168,18 +171,18 @@ class Leases {
   start(slow: readonly Host[] = []): Host {
     for (const host of slow) {
       host.rate = SLOW_RATE;
-      host.say(() => `has a clock that runs at ${SLOW_RATE} times the right speed`);
+      host.sayFault(() => `has a clock that runs at ${SLOW_RATE} times the right speed`);
     }
     this.#cluster.runPlan();
     return this.awaitHolder();
   }
 
-  awaitHolder(other?: Host): Host {
+  awaitHolder(other?: Host, although = "the grantor can be reached"): Host {
     const cluster = this.#cluster;
     const isHeld = (): boolean => this.holder !== undefined && this.holder !== other;
     if (cluster.timeline.runUntil(isHeld, 3 * cluster.now + 4 * MAX_LEASE_MS)) return this.holder!;
     throw new Violation(
-      `no worker ${other ? `takes over from n${other.node}` : "gets the lease"}, although the grantor can be reached`,
+      `no worker ${other ? `takes over from n${other.node}` : "gets the lease"}, although ${although}`,
     );
   }
 
@@ -194,13 +197,12 @@ class Leases {
     const { network, timeline } = this.#cluster;
     network.cut([holder.node], [GRANTOR]);
     network.cut([GRANTOR], [holder.node]);
-    holder.say(() => "is cut off from the grantor");
     const hurry = (): void => {
       for (const worker of this.workers) if (worker !== holder) worker.hurry();
     };
     // A renewal may still be on its way, and move that moment.
     const aim = (): void => {
-      const wait = this.#leftOf(holder) - 2 * LATENCY_MS - 2;
+      const wait = this.#leftOf(holder) - 2 * network.latency - 2;
       if (wait > 0) timeline.after(wait, aim);
       else hurry();
     };

@@ -54,10 +54,14 @@ export class Views {
       this.#arrivals.set(call, { view, committed: this.#committed.size });
       if (call.operation === "append") this.#appends.set(call.value, call);
     };
-    cluster.on.reply = (call, value) => {
-      if (call.operation === "read") return this.#checkRead(call, value);
-      this.#commit(call, `${call.value} was acknowledged`);
-      if (this.#arrivals.get(call)!.view === this.#all.length) this.complete = this.nodes;
+    cluster.on.reply = (call, value, host) => {
+      try {
+        this.#checkReply(call, value);
+      } catch (error) {
+        // The history tells a reply when it reaches the client, which this one never does.
+        host.say(() => `replies to ${call.id}${call.operation === "read" ? `: ${show(value)}` : ""}`);
+        throw error;
+      }
     };
   }
 
@@ -76,7 +80,7 @@ export class Views {
     const view = { number: this.#all.length + 1, nodes: nodes as NodeId[] };
     this.#all.push(view);
     this.complete = this.complete.filter((node) => nodes.includes(node));
-    timeline.say(() => `view ${view.number} is ${nodes.map(nameOf).join(", ")}`);
+    timeline.sayFault(() => `view ${view.number} is ${nodes.map(nameOf).join(", ")}`);
     for (const host of hosts) {
       const lag = lagOf(host.node);
       if (lag > 0) host.say(() => `does not hear of view ${view.number} yet`, !host.isUp);
@@ -146,6 +150,12 @@ export class Views {
     this.#told.set(host, view);
     host.say(() => `hears of view ${view.number}`, isDetail || !host.isUp);
     host.step({ type: "view", view: structuredClone(view) });
+  }
+
+  #checkReply(call: Call, value: HistoryValue): void {
+    if (call.operation === "read") return this.#checkRead(call, value);
+    this.#commit(call, `${call.value} was acknowledged`);
+    if (this.#arrivals.get(call)!.view === this.#all.length) this.complete = this.nodes;
   }
 
   #commit(append: Call, evidence: string): void {

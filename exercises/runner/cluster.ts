@@ -43,7 +43,7 @@ interface Observers {
   route?: (host: Host, operation: string) => Host;
   /** A running node is about to handle the request. */
   request?: (call: Call) => void;
-  reply?: (call: Call, value: HistoryValue) => void;
+  reply?: (call: Call, value: HistoryValue, host: Host) => void;
   send?: (host: Host, message: unknown) => void;
   deliver?: (host: Host, value: number) => void;
   leader?: (host: Host, term: number) => void;
@@ -131,7 +131,7 @@ export class Cluster {
       for (const host of this.hosts) host.jump(hours * HOUR_MS, true);
       this.run(2 * LATENCY_MS + 1);
     };
-    this.timeline.say(() => `${OUTAGE_HOURS / 24} days pass on all clocks, an hour at a time`);
+    this.timeline.sayFault(() => `${OUTAGE_HOURS / 24} days pass on all clocks, an hour at a time`);
     for (let hour = 0; hour < OUTAGE_HOURS; hour++) pass(1);
     end();
     // A solution may have multiplied its timeouts meanwhile, and need several of them.
@@ -257,7 +257,7 @@ export class Cluster {
       this.#record(call, "ok", value);
     };
     if (call.answer === undefined) this.timeline.showCause();
-    this.on.reply?.(call, value);
+    this.on.reply?.(call, value, host);
     if (call.answer === undefined)
       this.network.send({ from: host.node, to: CLIENT, text: () => `the reply to ${id}`, arrive });
   }

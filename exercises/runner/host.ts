@@ -55,7 +55,7 @@ export class Host {
   start(): void {
     if (this.isUp) return;
     this.#restart?.cancel();
-    if (this.crashes > 0) this.say(() => "starts again");
+    if (this.crashes > 0) this.sayFault(() => "starts again");
     const { program, plan } = this.#around;
     this.#guarded(() => {
       const create = program.load(this.clock, this.#random, (text) => this.say(() => `logs: ${text}`));
@@ -75,7 +75,7 @@ export class Host {
   crash(lasts = Infinity, before?: AnyEffect): void {
     if (lasts === Infinity) this.#restart?.cancel();
     if (!this.isUp) return;
-    this.say(() => {
+    this.sayFault(() => {
       if (before === undefined) return "crashes";
       return `crashes before its effect "${before.type}"${before.type === "send" ? ` to n${before.to}` : ""}`;
     });
@@ -94,7 +94,9 @@ export class Host {
 
   /** Moves the clock forward, so that timers fire early. */
   jump(by: number, isDetail = false): void {
-    this.say(() => `has its clock set ${by} ms ahead`, isDetail);
+    const text = (): string => `has its clock set ${by} ms ahead`;
+    if (isDetail) this.say(text, true);
+    else this.sayFault(text);
     this.#skew += by;
     for (const [timer, { due }] of [...this.#timers].sort(([, a], [, b]) => a.due - b.due))
       this.#setTimer(timer, due);
@@ -128,6 +130,11 @@ export class Host {
   say(text: () => string, isDetail = false): void {
     if (!isDetail) this.#around.timeline.showCause();
     this.#around.timeline.say(() => `n${this.node} ${text()}`, isDetail);
+  }
+
+  sayFault(text: () => string): void {
+    this.#around.timeline.showCause();
+    this.#around.timeline.sayFault(() => `n${this.node} ${text()}`);
   }
 
   /** How many of the effects run before the crash, or -1 if it waits for another step. */

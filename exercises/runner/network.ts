@@ -28,6 +28,8 @@ const isMessage = ({ from, to }: Packet): boolean => from !== CLIENT && to !== C
 export class Network {
   /** When the last message that a fault has held back arrives. */
   lateUntil = 0;
+  /** Of a message that meets no fault. At most `LATENCY_MS`. */
+  latency = LATENCY_MS;
   readonly #timeline: Timeline;
   readonly #seed: number;
   readonly #faults = new Set<{ readonly fault: LinkFault; copies: number }>();
@@ -53,26 +55,33 @@ export class Network {
 
   /** Loses all messages from some nodes to others. Returns the function that ends it. */
   cut(from: readonly number[], to: readonly number[]): () => void {
-    return this.disturb({ kind: "lose", from, to, share: 1, lasts: Infinity, maxDelay: 0 });
+    const end = this.disturb({ kind: "lose", from, to, share: 1, lasts: Infinity, maxDelay: 0 });
+    const tell = (what: string): void =>
+      this.#timeline.sayFault(() => `messages from ${namesOf(from)} to ${namesOf(to)} ${what}`);
+    tell("are lost from here on");
+    return () => {
+      end();
+      tell("get through again");
+    };
   }
 
   /** Cuts these nodes off from the others, though not from clients. Returns the function that ends it. */
   partition(nodes: readonly number[]): () => void {
     const subject = (): string => `${namesOf(nodes)} ${nodes.length === 1 ? "is" : "are"}`;
     this.#partitions.add(nodes);
-    this.#timeline.say(() => `${subject()} cut off${nodes.length > 1 ? " from the others" : ""}`);
+    this.#timeline.sayFault(() => `${subject()} cut off${nodes.length > 1 ? " from the others" : ""}`);
     return () => {
-      if (this.#partitions.delete(nodes)) this.#timeline.say(() => `${subject()} connected again`);
+      if (this.#partitions.delete(nodes)) this.#timeline.sayFault(() => `${subject()} connected again`);
     };
   }
 
   /** Holds back the messages between nodes. Returns the function that ends it, and loses those that are left. */
   hold(): () => void {
     this.#held = [];
-    this.#timeline.say(() => "messages between nodes are held back, except those listed");
+    this.#timeline.sayFault(() => "messages between nodes are held back, except those listed");
     return () => {
       this.#held = undefined;
-      this.#timeline.say(() => "messages flow again, and those held back are lost");
+      this.#timeline.sayFault(() => "messages flow again, and those held back are lost");
     };
   }
 
@@ -100,7 +109,7 @@ export class Network {
     if (this.#held !== undefined && isMessage(packet) && from !== to)
       return void this.#held.push({ packet, since: this.#timeline.now(), hasArrived: false });
     if (this.#held !== undefined && from === to) return this.#carry(packet, 1);
-    let latency = LATENCY_MS;
+    let { latency } = this;
     for (const active of this.#faults) {
       const { fault } = active;
       if (from === to || !fault.from.includes(from) || !fault.to.includes(to)) continue;
@@ -132,7 +141,7 @@ export class Network {
   /** Lets a copy of each different message that a link has ever carried or lost arrive now, the oldest last. */
   replayAll(from: number, to: number): void {
     const different = new Map(this.#sentOn(from, to).map((packet) => [packet.text(), packet]));
-    this.#timeline.say(() => `late copies of all messages from ${nameOf(from)} reach ${nameOf(to)}`);
+    this.#timeline.sayFault(() => `late copies of all messages from ${nameOf(from)} reach ${nameOf(to)}`);
     for (const old of [...different.values()].reverse()) this.#arrive(old, "arrives as a late copy", true);
   }
 

@@ -20,6 +20,8 @@ export interface Line {
   isDetail: boolean;
   /** The arrival of a message that made its receiver act. It is shown even if an equal one came before. */
   isCause?: true;
+  /** A fault or its end. It is shown however long the history is. */
+  readonly isFault?: true;
 }
 
 export class Timeline extends Scheduler {
@@ -29,6 +31,10 @@ export class Timeline extends Scheduler {
 
   say(text: () => string, isDetail = false): void {
     this.lines.push({ time: this.now(), text, isDetail });
+  }
+
+  sayFault(text: () => string): void {
+    this.lines.push({ time: this.now(), text, isDetail: false, isFault: true });
   }
 
   showCause(): void {

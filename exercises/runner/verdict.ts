@@ -198,7 +198,7 @@ function acceptance(exercise: Exercise, seeds: readonly number[]): string {
 
 const format = ({ time, text }: Line): string => `${String(time).padStart(7)} ms  ${text()}`;
 
-/** Leaves out what went as it should, and what repeats an earlier line. */
+/** Leaves out what went as it should, what repeats an earlier line, and the middle of a long history but its faults. */
 function abridge(all: readonly Line[]): string[] {
   const seen = new Set<string>();
   const isRepeated = (text: string): boolean => {
@@ -207,13 +207,14 @@ function abridge(all: readonly Line[]): string[] {
     const message = text.replace(/\d+ ms/, "");
     return text.includes("→") && seen.size === seen.add(message).size;
   };
-  const lines = all
-    .filter(({ text, isDetail, isCause }) => !isDetail && (!isRepeated(text()) || isCause))
-    .map((line) => format(line).replace(line.isCause ? /^(.{199}).{2,}$/ : /^(.{119}).{2,}$/, "$1…"));
-  if (lines.length <= MAX_LINES) return lines;
-  return [
-    ...lines.slice(0, MAX_LINES / 2),
-    `            … ${lines.length - MAX_LINES} more …`,
-    ...lines.slice(-MAX_LINES / 2),
-  ];
+  const lines = all.filter(({ text, isDetail, isCause }) => !isDetail && (!isRepeated(text()) || isCause));
+  const isShown = (at: number): boolean =>
+    at < MAX_LINES / 2 || at >= lines.length - MAX_LINES / 2 || lines[at]!.isFault === true;
+  let omitted = 0;
+  return lines.flatMap((line, at) => {
+    omitted = isShown(at) ? 0 : omitted + 1;
+    if (omitted === 0)
+      return [format(line).replace(line.isCause ? /^(.{199}).{2,}$/ : /^(.{119}).{2,}$/, "$1…")];
+    return isShown(at + 1) ? [`            … ${omitted} more …`] : [];
+  });
 }

@@ -36,7 +36,7 @@ const BY_EXERCISE: Readonly<Record<string, readonly Case[]>> = {
     ],
     [
       "waits for a majority",
-      /every backup has confirmed/,
+      /n1 replies to r\d+\n\n.*every backup has confirmed/s,
       ["request.unconfirmed.size > 0", "request.unconfirmed.size > (id === START ? 0 : 1)"],
     ],
     [
@@ -164,7 +164,7 @@ const BY_EXERCISE: Readonly<Record<string, readonly Case[]>> = {
     ],
     [
       "shows its committed values while dirty",
-      /cannot show its older list/,
+      /n3 replies to r\d+: \[900\]\n\n.*cannot show its older list/,
       [" && committed === log.length", ""],
     ],
     ["sends once", /Repeat each on a timer/, ["[AGAIN, ...passOn()", "[...passOn()"]],
@@ -195,6 +195,11 @@ const BY_EXERCISE: Readonly<Record<string, readonly Case[]>> = {
       ["view.nodes.at(-1) === self", "self === 4"],
     ],
     ["listens to a failed head", /Ignore the messages of other views/, ANY_VIEW],
+    [
+      "answers a query as a former tail",
+      /n1 replies to r\d+: \[.*ignore a query from an earlier view/s,
+      ["message.view !== view.number", '$& && message.kind !== "ask"'],
+    ],
     ["serves as soon as it returns", /returns empty/, ["view.number === 1", "true"]],
     [
       "answers the dirty reads of others as soon as it returns",
@@ -228,6 +233,13 @@ const BY_EXERCISE: Readonly<Record<string, readonly Case[]>> = {
       ["const { askedAt } = input.message", "const askedAt = now"],
     ],
     ["has no margin", /margin for drift/, [" - MARGIN_MS", ""]],
+    [
+      "has no margin on a short lease",
+      /margin for drift/,
+      [" - MARGIN_MS", ""],
+      ["LEASE_MS = 500", "LEASE_MS = 10 * 10"],
+      ["min: 100, max: 150", "min: 2 * 10, max: 2 * 10"],
+    ],
     ["has half the margin", /margin for drift/, ALTERNATIVE, ["0, now + 1.12", "0, now + 1.05"]],
     ["counts from the grant", /very request/, ["input.message.askedAt + LEASE_MS", "now - 10 + LEASE_MS"]],
     [
@@ -261,6 +273,13 @@ const BY_EXERCISE: Readonly<Record<string, readonly Case[]>> = {
     ],
     ["grants before it persists", /before sending it/, ["token: state.token })]", "$&.reverse()"]],
     ["goes on renewing a revoked lease", /stop renewing/, [" || input.from === revoked", ""]],
+    [
+      "grants a revoked lease to its holder again",
+      /was revoked.* more …\n.* are connected again\n.* more …/s,
+      ["input.from === revoked", "($& && now < state.until)"],
+      ["state.until = now + LEASE_MS;", "$& revoked = undefined;"],
+      ["min: 100, max: 150", "min: 40, max: 40"],
+    ],
     [
       "ends a revoked lease at once",
       /wait until it has ended/,
