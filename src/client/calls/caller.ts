@@ -37,7 +37,7 @@ interface OfTrace {
   readonly traceparent?: string | undefined;
 }
 
-type OfClosed = Pick<CallSpec, "failsIfClosed" | "failsIfFull">;
+type OfClosed = Pick<CallSpec, "failsIfClosed">;
 
 export class Caller {
   readonly driver: ClientDriver;
@@ -178,7 +178,6 @@ export class Caller {
         idempotency,
         hedgeAfter: null,
         failsIfClosed: options.failsIfClosed,
-        failsIfFull: options.failsIfFull,
       },
       merging ? null : (timeout) => this.write(target, operation, kind, { ...options, timeout }),
     );

@@ -46,8 +46,6 @@ export interface CallSpec {
   readonly traceparent?: string | undefined;
   /** It fails instead of waiting for keys that a restore has closed. */
   readonly failsIfClosed?: boolean | undefined;
-  /** It fails instead of waiting for disk space. */
-  readonly failsIfFull?: boolean | undefined;
   /** On the clock of `step`. */
   readonly deadline: Millis;
   /** Milliseconds after which a read that has no answer is also sent to another node; null: never. */

@@ -437,8 +437,6 @@ export class ClientMachine {
     }
     call.lastError = verdict.error;
     if (isClosedKey(verdict.error) && !call.unresolved) return this.#onClosedKey(call, verdict.error);
-    if (verdict.error.code === "disk-full" && call.spec.failsIfFull === true && !call.unresolved)
-      return this.#settle(call, { ok: false, error: verdict.error });
     if (verdict.renew !== "nothing") this.#leaveSession(call);
     if (verdict.renew === "route") {
       this.#reroute(call, verdict.error);

@@ -13,7 +13,7 @@ import { decodeShardState } from "../engine/state/shard-state.ts";
 import { TrialRecords } from "../engine/transactions/trial-records.ts";
 import type { Task } from "../engine/work.ts";
 import { SPACE as SOURCES } from "../scripts/sources.ts";
-import { commandOf, isExempt, makesRoom } from "./eviction/refusal.ts";
+import { commandOf, isExempt } from "./eviction/refusal.ts";
 import { numbered, onTrial, perform } from "./transactions/perform.ts";
 
 /** In ascending order. `move`: little, but it hands out a job. `trial`: only running it shows how much it adds. */
@@ -22,9 +22,11 @@ const NEEDS = ["nothing", "little", "move", "trial", "room"] as const;
 export type SpaceNeed = (typeof NEEDS)[number];
 
 const names = (text: string): ReadonlySet<string> => new Set(text.split(" "));
-/** Workers take their jobs with these, or with a pop in a script that also notes who has the job. */
-const MOVES = names("lmove rpoplpush blmove brpoplpush");
-const POPS = names("lpop rpop lmpop zpopmin zpopmax zmpop");
+/** Workers take their jobs with these, or with a script that removes them from a collection. */
+const MOVES = names("lmove rpoplpush blmove brpoplpush smove");
+const REMOVALS = names(
+  "lpop rpop lmpop lrem ltrim zpopmin zpopmax zmpop zrem zremrangebyscore zremrangebyrank zremrangebylex spop srem",
+);
 /** Scripts, and commands that write only with some options. */
 const TRIED = names(".script .script-load .script-copy sort georadius georadiusbymember bitfield xgroup");
 /** A size limit lets these pass, but they bring data from elsewhere. */
@@ -38,7 +40,6 @@ function needOfCommand(spec: CommandSpec): SpaceNeed {
 }
 
 export function spaceNeedOf(calls: readonly CommandCall[]): SpaceNeed {
-  if (makesRoom(calls)) return "trial";
   let most = 0;
   for (const call of calls)
     most = Math.max(most, NEEDS.indexOf(isExempt(call, true) ? "little" : needOfCommand(commandOf(call))));
@@ -84,7 +85,7 @@ export function* tryOut(
   );
   let takes = calls.some(({ spec }) => MOVES.has(spec.name));
   shard.onScriptCommand = (spec) => {
-    takes ||= MOVES.has(spec.name) || POPS.has(spec.name);
+    takes ||= MOVES.has(spec.name) || REMOVALS.has(spec.name);
     if (spec.access === "write") first ??= spec;
     onlyFrees &&= needOfCommand(spec) === "nothing";
   };
@@ -104,19 +105,10 @@ export function* tryOut(
   const excess = Math.max(0, passed.reduce((sum, { length }) => sum + length, 0) - FREE_ARGUMENT_BYTES);
   const added = onlyFrees ? Math.min(0, inData) : inData + excess;
   // As at a size limit, a script whose first write adds nothing may go on to add.
-  const opener = makesRoom(calls)
-    ? calls[0]!.spec
-    : first && ["nothing", "little", "move"].includes(needOfCommand(first))
-      ? first
-      : null;
+  const opener = first && ["nothing", "little", "move"].includes(needOfCommand(first)) ? first : null;
   // New sources have an account of their own, which no single script can use up.
   const account = inSources > 0 && (opener !== null || added <= 0) ? SOURCE_ACCOUNT : opener?.name;
-  return [
-    added + inSources,
-    account === undefined ? null : binaryBytes(account),
-    onlyFrees,
-    takes && !onlyFrees,
-  ];
+  return [added + inSources, account === undefined ? null : binaryBytes(account), onlyFrees, takes];
 }
 
 /** By how many bytes the changes grow the data, and the sources of scripts. */

@@ -42,7 +42,7 @@ const writesServed = ({ spec, args }: CommandCall): boolean =>
   /^(?:[^:]*:)?served\/\{/.test(binaryString(args[0]!));
 
 /** Only a copy or a server can tell that a call does not grow its object, since only it has the class. */
-export const makesRoom = (calls: readonly CommandCall[]): boolean =>
+const makesRoom = (calls: readonly CommandCall[]): boolean =>
   calls[0]?.spec.name === ".making-room" &&
   calls.filter(grows).every((call) => writesReplicated(call) || writesServed(call) || writesHint(call));
 

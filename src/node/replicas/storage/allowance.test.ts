@@ -83,8 +83,8 @@ test("by default, no worker gets a job, since its handler's writes would fail", 
   expect(story.do("n1", "rpoplpush list other")).toMatch(REFUSED);
   expect(story.do("n1", script("redis.call('rpoplpush','list','other')"))).toMatch(REFUSED);
   expect(story.do("n1", script("redis.call('lpop','list') redis.call('incr','n')"))).toMatch(REFUSED);
-  expect(story.do("n1", script("redis.call('lrem','list',1,'a') return redis.call('incr','n')"))).toBe(1);
-  expect(story.do("n1", script("return redis.call('lpop','list')"))).toBe("b");
+  expect(story.do("n1", script("return redis.call('lrem','list',1,'a')"))).toMatch(REFUSED);
+  expect(story.do("n1", script("redis.call('del','list') return redis.call('incr','n')"))).toBe(1);
 });
 
 test("scripts that were sent together are each judged by what the earlier ones leave", () => {

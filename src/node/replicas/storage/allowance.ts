@@ -1,5 +1,5 @@
 /**
- * Bounds what is added to a full disk by scripts and objects that also free space or take a job: a worker has to note
+ * Bounds what is added to a full disk by scripts that also free space or take a job: a worker has to note
  * that it has a job before it can delete it. What they free pays that back.
  */
 export class Allowance {

@@ -55,10 +55,7 @@ export class CrashRecord {
     const call = kept.length === 0 ? keyCalls.remove() : stringCalls.set(bytesOfText(text), { px });
     try {
       // Otherwise a delayed copy of this write could undo the next, and bring a mark back.
-      await host.caller.write(...addressed(host, this.#name, call), "plain", {
-        delivery: "exactly-once",
-        failsIfFull: true,
-      });
+      await host.caller.write(...addressed(host, this.#name, call), "plain", { delivery: "exactly-once" });
     } catch (error) {
       // The work runs all the same: an outage or a full keyspace must not stop it for this.
       const isFull = error instanceof KvorumError && error.code === "too-large";

@@ -437,8 +437,6 @@ export class Deploys {
 
   #write(name: "hset" | "hdel", rest: readonly string[]): Promise<unknown> {
     const args = [...this.#target.keys, ...rest.map(bytesOfText)];
-    return this.#backend.caller.write(this.#target, { kind: "command", name, args }, "harmless", {
-      failsIfFull: true,
-    });
+    return this.#backend.caller.write(this.#target, { kind: "command", name, args }, "harmless");
   }
 }

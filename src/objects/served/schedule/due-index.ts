@@ -15,9 +15,7 @@ import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
 import { type Batcher, writeBatcher } from "../../../client/calls/batcher.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import type { Names } from "../../../client/keyspaces/names.ts";
-import { isDiskFull } from "../../../client/machine/outcome.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import type { Reply } from "../../../core/reply.ts";
 import { canMakeRoom } from "../../compat/served/old-nodes.ts";
 
 export const PAGE: number = BATCH;
@@ -87,16 +85,9 @@ export class DueIndex {
     this.#caller = caller;
     this.key = names.inside(ALARMS_KEY);
     this.#target = { kind: "keys", keyspace: names.keyspace, keys: [this.key] };
-    this.#add = writeBatcher(caller.driver, PAGE, (entries) =>
-      this.#write(sortedSetCalls.add(entries), true),
-    );
-    this.#remove = writeBatcher(caller.driver, PAGE, (members) =>
-      this.#write(sortedSetCalls.remove(members)),
-    );
-  }
-
-  #write(call: Call<unknown>, failsIfFull = false): Promise<Reply> {
-    return this.#caller.write(this.#target, this.#command(call), "harmless", { failsIfFull });
+    const write = (call: Call<unknown>) => caller.write(this.#target, this.#command(call), "harmless");
+    this.#add = writeBatcher(caller.driver, PAGE, (entries) => write(sortedSetCalls.add(entries)));
+    this.#remove = writeBatcher(caller.driver, PAGE, (members) => write(sortedSetCalls.remove(members)));
   }
 
   /** For the transaction that has the commits of these changes. */
@@ -112,8 +103,7 @@ export class DueIndex {
   /** Before a commit. `frees`: as for that. */
   add(added: DueChange["added"], frees: boolean): Promise<unknown> {
     return Promise.all(added.map((entry) => this.#add.ask(entry))).catch((error: unknown) => {
-      if (isDiskFull(error) && !frees) return this.#write(sortedSetCalls.add(added));
-      const isFull = isDiskFull(error) || (error instanceof KvorumError && error.code === "too-large");
+      const isFull = error instanceof KvorumError && error.code === "too-large";
       if (!isFull || !frees || !canMakeRoom(this.#caller.driver)) throw error;
       const calls = [
         { name: ".making-room", args: this.#target.keys } as const,

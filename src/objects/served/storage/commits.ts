@@ -11,7 +11,7 @@ import { arrayOf, countOf } from "../../../api/types/replies.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import { commandsOf, type Operation, word } from "../../../client/calls/operation.ts";
 import type { PlacedKey } from "../../../client/machine/call.ts";
-import { isClosedKey, isDiskFull, refusalError } from "../../../client/machine/outcome.ts";
+import { isClosedKey, refusalError } from "../../../client/machine/outcome.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
@@ -148,8 +148,7 @@ export class Commits {
       for (const commit of commits) {
         const { due } = commit.change;
         if (commits.length > 1 && isClosedKey(error)) void this.#send([commit]);
-        else if ((isTransient(error) && !isDiskFull(error)) || (commits.length === 1 && due === null))
-          commit.done(error as Error);
+        else if (isTransient(error) || (commits.length === 1 && due === null)) commit.done(error as Error);
         else if (due === null) void this.#send([commit]);
         else this.#indexApart(commit, due);
       }
@@ -175,26 +174,22 @@ export class Commits {
     const traceparent = commits.map(({ change }) => change.extras.traceparent).reduce(sharedTrace);
     const options =
       commits.length > 1
-        ? { traceparent, failsIfClosed: true, failsIfFull: true }
-        : optionsOf(this.#caller, commits[0]!.change, traceparent, changesIndex(commits[0]!));
+        ? { traceparent, failsIfClosed: true }
+        : optionsOf(this.#caller, commits[0]!.change, traceparent);
     return this.#caller.write(target, operation, "conditional", options).then(arrayOf);
   }
 
   async #sendAlone(commit: Commit): Promise<void> {
     const { freed, extras } = commit.change;
-    const mayExceed = freed >= 0 && extras.writes.length === 0 && canMakeRoom(this.#caller.driver);
-    const outcome = await this.#writeAlone(commit, [], mayExceed);
-    const isFull = isDiskFull(outcome) || (outcome instanceof KvorumError && outcome.code === "too-large");
-    if (isFull && mayExceed && this.#reserve.take(extras.kept, freed, this.#caller.driver.clock.now()))
-      commit.done(await this.#writeAlone(commit, [{ name: ".making-room", args: [commit.key] }], false));
+    const outcome = await this.#writeAlone(commit, []);
+    const isFull = outcome instanceof KvorumError && outcome.code === "too-large";
+    const mayExceed = isFull && freed >= 0 && extras.writes.length === 0 && canMakeRoom(this.#caller.driver);
+    if (mayExceed && this.#reserve.take(extras.kept, freed, this.#caller.driver.clock.now()))
+      commit.done(await this.#writeAlone(commit, [{ name: ".making-room", args: [commit.key] }]));
     else commit.done(outcome);
   }
 
-  async #writeAlone(
-    commit: Commit,
-    first: readonly ClientCommand[],
-    failsIfFull: boolean,
-  ): Promise<number | Error> {
+  async #writeAlone(commit: Commit, first: readonly ClientCommand[]): Promise<number | Error> {
     const writes = [...commit.change.extras.kept, ...commit.change.extras.writes];
     const keys: PlacedKey[] = [commit, ...writes].map(({ key }) => ({ keyspace: null, key }));
     // As in other transactions, a queue's shard decides, since the deciding shard's keys are not locked.
@@ -210,7 +205,7 @@ export class Commits {
           calls,
         },
         "conditional",
-        optionsOf(this.#caller, commit.change, commit.change.extras.traceparent, failsIfFull),
+        optionsOf(this.#caller, commit.change, commit.change.extras.traceparent),
       );
       return countOf(arrayOf(reply).at(-1)!);
     } catch (error) {
@@ -229,16 +224,14 @@ const optionsOf = (
   { defaultTimeout }: Caller,
   { isLarge, extras }: Change,
   traceparent: string | undefined,
-  failsIfFull: boolean,
 ) =>
   isLarge && extras.writes.length === 0
     ? ({
         traceparent,
-        failsIfFull,
         delivery: "at-most-once",
         timeout: Math.min(defaultTimeout, MAX_UNREPEATED_MS),
       } as const)
-    : { traceparent, failsIfFull };
+    : { traceparent };
 
 const USUAL_NAMES = /* @__PURE__ */ new Map(
   /* @__PURE__ */ USUAL_FIELDS.map((field) => [field, bytesOfText(field)]),
