@@ -123,18 +123,19 @@ async function startCluster(): Promise<Shell> {
   for (const stream of [cluster.stdout, cluster.stderr]) stream.on("data", (text) => (printed += text));
   await expect.poll(() => printed).toContain("redis-cli -p");
   const urls = [1, 11, 21].map((offset) => `http://127.0.0.1:${base + offset}`);
-  const env = { ...process.env, KVORUM_URL: urls.join() };
+  const env: NodeJS.ProcessEnv = { ...process.env, KVORUM_URL: urls.join() };
   const scriptOf = (line: string): string =>
     withPorts(line, base)
       .replaceAll("npx kvorum", `"${process.execPath}" "${MAIN}"`)
-      .replaceAll("redis-cli", "redis-cli --no-raw");
+      // redis-cli formats its replies for a terminal, but not for a pipe or a variable.
+      .replaceAll(/(?<!\$\()redis-cli(?![^;&]* \| )/g, "redis-cli --no-raw");
   const type = (line: string): string => {
-    const { status, stdout, stderr } = spawnSync("sh", ["-c", scriptOf(line)], {
-      cwd,
-      env,
-      encoding: "utf8",
-    });
+    // Each line gets a new shell, so variables are kept in the environment.
+    const variable = /^(\w+)=\$\(.*\)$/.exec(line)?.[1];
+    const script = scriptOf(variable === undefined ? line : `${line} && echo "$${variable}"`);
+    const { status, stdout, stderr } = spawnSync("sh", ["-c", script], { cwd, env, encoding: "utf8" });
     if (status !== 0) throw new Error(`${line}: ${stdout}${stderr}`);
+    if (variable !== undefined) env[variable] = stdout.trim();
     // redis-cli adds the duration of a slow command.
     return stdout.replaceAll(/^\([\d.]+s\)\n/gm, "").trim();
   };
