@@ -29,7 +29,7 @@ export interface Faults {
 }
 
 const NO_FAULTS: Faults = { cluster: 0, browser: 0 };
-const NAME = /^[\p{L}\p{N}][\p{L}\p{N} ._-]{0,39}$/u;
+const NAME = /^[\p{L}\p{N}][\p{L}\p{M}\p{N} ._-]{0,39}$/u;
 const CLICK_ID = /^[\w-]{8,64}$/;
 
 export class FrontEnd {

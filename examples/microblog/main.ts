@@ -9,7 +9,15 @@ import { listen, pageOf, Refusal } from "../web/site.ts";
 import { homeOf, keyspaces, publish, setFollowing } from "./blog.ts";
 import { replicaReader, verdictOn } from "./replicas.ts";
 
-const NAME = z.string().regex(/^[\p{L}\p{N}_]{1,20}$/u, "A name has 1 to 20 letters, digits or underscores.");
+/** Names are part of keys, so each gets one spelling. Many scripts write their vowels as marks (`\p{M}`). */
+const NAME = z
+  .string()
+  .trim()
+  .normalize()
+  .regex(
+    /^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_ -]{0,39}$/u,
+    "A name has 1 to 40 letters, digits, spaces, hyphens or underscores.",
+  );
 const USER = z.object({ user: NAME });
 const POST = USER.extend({ text: z.string().trim().min(1, "A post needs some text.").max(280) });
 const FOLLOW = USER.extend({ other: NAME, follows: z.boolean() });

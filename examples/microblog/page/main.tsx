@@ -9,12 +9,12 @@ const CLOCK = new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle
 const NEWEST_POSTS = 8;
 
 async function ask<T>(path: string, body?: object): Promise<T> {
-  const post = {
+  const request = {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify(body),
   };
-  const answer = await (await fetch(`/api/${path}`, body && post)).json();
+  const answer = await (await fetch(`/api/${path}`, body && request)).json();
   if (answer.error === undefined) return answer;
   throw new Error(
     answer.error.message + (body && !answer.error.definite ? " It may still take effect." : ""),
@@ -56,31 +56,75 @@ const Posts = ({ posts, limit }: { posts: readonly Post[]; limit?: number }) => 
   </ol>
 );
 
+/** After a click, it waits until `act` fails, or until a new `key` replaces the button. */
+function FaultButton({ isDown, act }: { isDown: boolean; act: () => Promise<boolean> }) {
+  const [isBusy, setBusy] = useState(false);
+  const [label, busyLabel] = isDown ? ["Revive", "reviving…"] : ["Kill", "killing…"];
+  const click = async (): Promise<void> => {
+    setBusy(true);
+    if (!(await act())) setBusy(false);
+  };
+  return (
+    <button disabled={isBusy} onClick={() => void click()}>
+      {isBusy ? busyLabel : label}
+    </button>
+  );
+}
+
 function Microblog() {
   const [user, setUser] = useState("ada");
+  const [draft, setDraft] = useState("");
+  const [isPosting, setPosting] = useState(false);
   const [refusal, setRefusal] = useState("");
   const { value: home, problem } = usePolled<Home>(`home?${new URLSearchParams({ user })}`);
   const { value: cluster } = usePolled<{ replicas: Replica[]; verdict: string; canKill: boolean }>(
     "replicas",
   );
-  const send = (path: string, body: object): void => {
+  /** Returns whether the request succeeded, and shows the reason if it did not. */
+  const send = async (path: string, body: object): Promise<boolean> => {
     setRefusal("");
-    ask(path, body).catch(({ message }: Error) => setRefusal(message));
+    try {
+      await ask(path, body);
+      return true;
+    } catch (error) {
+      setRefusal((error as Error).message);
+      return false;
+    }
+  };
+  const post = async (): Promise<void> => {
+    setPosting(true);
+    // The user may have begun the next post in the meantime.
+    if (await send("posts", { user, text: draft })) setDraft((typed) => (typed === draft ? "" : typed));
+    setPosting(false);
   };
   const postAtOnce = (): void =>
-    CROWD.forEach((name) => send("posts", { user: name, text: `Hello from ${name}!` }));
+    CROWD.forEach((name) => void send("posts", { user: name, text: `Hello from ${name}!` }));
   return (
     <main>
       <h1>Microblog</h1>
       <p>
         Three replicas execute every post, in one order. Post, kill a replica, post again, and then revive it.
       </p>
-      <form action={(form) => send("posts", { user, text: form.get("text") })}>
+      <form
+        onChange={() => setRefusal("")}
+        onSubmit={(event) => {
+          event.preventDefault();
+          void post();
+        }}
+      >
         <label>
-          You are <input value={user} size={8} onChange={({ target }) => setUser(target.value)} />
+          You are <input value={user} size={12} onChange={({ target }) => setUser(target.value)} />
         </label>
-        <input name="text" placeholder="What is new?" autoComplete="off" maxLength={280} required />
-        <button>Post</button>
+        <input
+          name="text"
+          value={draft}
+          onChange={({ target }) => setDraft(target.value)}
+          placeholder="What is new?"
+          autoComplete="off"
+          maxLength={280}
+          required
+        />
+        <button disabled={isPosting}>Post</button>
         <button type="button" onClick={postAtOnce}>
           Five users post at once
         </button>
@@ -100,7 +144,7 @@ function Microblog() {
               <input
                 type="checkbox"
                 checked={home.following.includes(other)}
-                onChange={({ target }) => send("follows", { user, other, follows: target.checked })}
+                onChange={({ target }) => void send("follows", { user, other, follows: target.checked })}
               />{" "}
               {other}
             </label>
@@ -126,11 +170,11 @@ function Microblog() {
               {why !== undefined ? "Posts when last read" : "Posts"}: {posts.length}
             </small>
             {cluster.canKill && (
-              <button
-                onClick={() => send("faults", { node: name, action: role === "down" ? "restart" : "kill" })}
-              >
-                {role === "down" ? "Revive" : "Kill"}
-              </button>
+              <FaultButton
+                key={String(role === "down")}
+                isDown={role === "down"}
+                act={() => send("faults", { node: name, action: role === "down" ? "restart" : "kill" })}
+              />
             )}
             {role === "waiting" && <small>{why}</small>}
             <Posts posts={posts} limit={NEWEST_POSTS} />

@@ -105,6 +105,11 @@ describe("the like button", () => {
     await text.cancel();
   });
 
+  test("accepts a name whose vowels are combining marks", async () => {
+    await ask("POST", `${addresses()[0]}/api/pages/marks/likes`, { user: "राहुल" }, "marked-like");
+    expect(await state("marks", "राहुल")).toMatchObject({ liked: true, counts: { users: 1 } });
+  });
+
   test("refuses an invalid click, and says why", async () => {
     const url = `${addresses()[0]}/api/pages/home/likes`;
     const bad = [

@@ -49,6 +49,7 @@ test.skipIf(lacks("chromium"))("all replicas show the same posts, through a kill
 
   const victim = (await page.locator(".sequencer").getAttribute("aria-label"))!;
   await region(victim).getByRole("button", { name: "Kill" }).click();
+  await region(victim).getByRole("button", { name: "killing…", disabled: true }).waitFor();
   const others = nodes.filter((name) => name !== victim);
   await page
     .getByText(`${others.join(" and ")} have the same posts in the same order.`, { exact: true })
@@ -59,6 +60,7 @@ test.skipIf(lacks("chromium"))("all replicas show the same posts, through a kill
   await region("Timeline").getByText(markup).waitFor();
 
   await region(victim).getByRole("button", { name: "Revive" }).click();
+  await region(victim).getByRole("button", { name: "reviving…", disabled: true }).waitFor();
   await page.getByText("n1, n2 and n3 have the same posts in the same order.").waitFor();
   const posts = await postsIn(victim);
   expect(posts).toHaveLength(6);
@@ -88,6 +90,20 @@ test.skipIf(lacks("chromium"))("all replicas show the same posts, through a kill
   for (const name of others) await region(name).getByRole("button", { name: "Revive" }).click();
   await page.getByText("n1, n2 and n3 have the same posts in the same order.").waitFor();
   for (const name of nodes) expect(await postsIn(name)).toEqual(posts);
+
+  // A refused post stays in its box, and its error goes when the name is corrected.
+  const box = page.getByPlaceholder("What is new?");
+  await page.getByLabel("You are").fill("ada?");
+  await post("Good morning");
+  await page.getByText(/^A name has/).waitFor();
+  expect(await box.inputValue()).toBe("Good morning");
+  for (const name of ["Ada Lovelace", "ada ", "Anne-Marie", "राहुल", "สมศักดิ์"]) {
+    await page.getByLabel("You are").fill(name);
+    await expect.poll(() => page.getByRole("alert").textContent()).toBe("");
+    await post("Good morning");
+    await region("Timeline").getByText(name.trim(), { exact: true }).waitFor();
+    await expect.poll(() => box.inputValue()).toBe("");
+  }
   expect(faults).toEqual([]);
 });
 
