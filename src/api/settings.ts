@@ -10,7 +10,7 @@
 export interface Settings {
   readonly notifyKeyspaceEvents: string;
   readonly "limits.maxShards": number;
-  readonly "storage.takeJobsWhenFull": boolean;
+  readonly "storage.drainWhenFull": boolean;
   readonly "placement.leadersFollowWrites": boolean;
   readonly "placement.movesPerNode": number;
   readonly "placement.snapshotRateBytes": number;

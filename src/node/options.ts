@@ -111,7 +111,7 @@ export interface NodeLimits {
   /** Values from this size on are stored in files of their own. */
   readonly valueFileBytes: number;
   readonly compressionTables: boolean;
-  readonly takeJobsWhenFull: boolean;
+  readonly drainWhenFull: boolean;
   readonly snapshotChunkBytes: number;
   /** Memory of one shard's changes that watchers can go back to. */
   readonly watchHistoryBytes: number;
@@ -267,7 +267,7 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   logSegmentBytes: 16 * MIB,
   valueFileBytes: 64 * 1024,
   compressionTables: true,
-  takeJobsWhenFull: false,
+  drainWhenFull: false,
   snapshotChunkBytes: MIB / 4,
   watchHistoryBytes: 4 * MIB,
   watchHistoryChanges: 10_000,

@@ -4,8 +4,7 @@ import { spaceNeedOf } from "./space-need.ts";
 
 test.each([
   ["nothing", "get del unlink hdel srem expire .flush .expire"],
-  ["little", "del getex"],
-  ["move", "del rpoplpush getex"],
+  ["little", "del rpoplpush getex"],
   ["trial", "del sort"],
   ["room", "del set"],
   ["room", "sort .restore"],

@@ -1,7 +1,8 @@
 /**
- * What an operation needs of a full disk. Whatever only reads or frees space is accepted there, and so is what a keyspace
- * at its size limit accepts, within bounds (node/replicas/storage/allowance.ts). The node that admits a write decides
- * this before the log, so no replica's result depends on it.
+ * What an operation needs of a full disk. Reads, deletions and scripts that write nothing are always accepted there. Any
+ * other write may hand work to a program whose next write fails, so it takes the setting `storage.drainWhenFull`, and
+ * has bounds (node/replicas/storage/allowance.ts). The node that admits a write decides this before the log, so no
+ * replica's result depends on it.
  */
 import { binaryBytes } from "../../core/bytes.ts";
 import type { RecordReader } from "../../core/records.ts";
@@ -13,20 +14,17 @@ import { decodeShardState } from "../engine/state/shard-state.ts";
 import { TrialRecords } from "../engine/transactions/trial-records.ts";
 import type { Task } from "../engine/work.ts";
 import { SPACE as SOURCES } from "../scripts/sources.ts";
-import { commandOf, isExempt } from "./eviction/refusal.ts";
+import { commandOf } from "./eviction/refusal.ts";
 import { numbered, onTrial, perform } from "./transactions/perform.ts";
 
-/** In ascending order. `move`: little, but it hands out a job. `trial`: only running it shows how much it adds. */
-const NEEDS = ["nothing", "little", "move", "trial", "room"] as const;
+/** In ascending order. `trial`: only running it shows how much it adds. */
+const NEEDS = ["nothing", "little", "trial", "room"] as const;
 
 export type SpaceNeed = (typeof NEEDS)[number];
 
 const names = (text: string): ReadonlySet<string> => new Set(text.split(" "));
-/** Workers take their jobs with these, or with a script that removes them from a collection. */
-const MOVES = names("lmove rpoplpush blmove brpoplpush smove");
-const REMOVALS = names(
-  "lpop rpop lmpop lrem ltrim zpopmin zpopmax zmpop zrem zremrangebyscore zremrangebyrank zremrangebylex spop srem",
-);
+/** Workers take their jobs with these. */
+const MOVES = names("lmove rpoplpush blmove brpoplpush");
 /** Scripts, and commands that write only with some options. */
 const TRIED = names(".script .script-load .script-copy sort georadius georadiusbymember bitfield xgroup");
 /** A size limit lets these pass, but they bring data from elsewhere. */
@@ -35,27 +33,21 @@ const COPIES = names(".restore .restore-hidden .move .swap-shards");
 function needOfCommand(spec: CommandSpec): SpaceNeed {
   if (spec.access === "read" || spec.frees) return "nothing";
   if (TRIED.has(spec.name)) return "trial";
-  if (MOVES.has(spec.name)) return "move";
+  if (MOVES.has(spec.name)) return "little";
   return mayGrow(spec) || spec.housekeeping || COPIES.has(spec.name) ? "room" : "little";
 }
 
 export function spaceNeedOf(calls: readonly CommandCall[]): SpaceNeed {
   let most = 0;
-  for (const call of calls)
-    most = Math.max(most, NEEDS.indexOf(isExempt(call, true) ? "little" : needOfCommand(commandOf(call))));
+  for (const call of calls) most = Math.max(most, NEEDS.indexOf(needOfCommand(commandOf(call))));
   return NEEDS[most]!;
 }
 
 /**
  * `added`: bytes, less those that it frees. `account`: the command that entitles it to add any (allowance.ts).
- * `onlyFrees`: all its commands read or free space. `takesJob`: it hands a job to a worker, whose own writes would fail.
+ * `onlyFrees`: all its commands read or free space. `writes`: it changes data, or is a script that tries to.
  */
-export type Trial = readonly [
-  added: number,
-  account: Uint8Array | null,
-  onlyFrees: boolean,
-  takesJob: boolean,
-];
+export type Trial = readonly [added: number, account: Uint8Array | null, onlyFrees: boolean, writes: boolean];
 
 const RECORD_BYTES = 32;
 /** Of a deleted collection, only this much is read and counts as freed. */
@@ -83,9 +75,7 @@ export function* tryOut(
   let onlyFrees = calls.every(
     ({ spec }) => spec.name.startsWith(".script") || needOfCommand(spec) === "nothing",
   );
-  let takes = calls.some(({ spec }) => MOVES.has(spec.name));
   shard.onScriptCommand = (spec) => {
-    takes ||= MOVES.has(spec.name) || REMOVALS.has(spec.name);
     if (spec.access === "write") first ??= spec;
     onlyFrees &&= needOfCommand(spec) === "nothing";
   };
@@ -100,25 +90,32 @@ export function* tryOut(
   };
   yield* onTrial(perform(site, numbered(site, calls), { keeps: true, stops: false }), records);
 
-  const [inData, inSources] = yield* growthOf(records, stored);
+  const [inData, inSources, changesData] = yield* growthOf(records, stored);
   const passed = calls.flatMap(({ spec, args }) => (spec.name === ".script" ? args.slice(FIRST_KEY) : []));
   const excess = Math.max(0, passed.reduce((sum, { length }) => sum + length, 0) - FREE_ARGUMENT_BYTES);
   const added = onlyFrees ? Math.min(0, inData) : inData + excess;
   // As at a size limit, a script whose first write adds nothing may go on to add.
-  const opener = first && ["nothing", "little", "move"].includes(needOfCommand(first)) ? first : null;
+  const opener = first && ["nothing", "little"].includes(needOfCommand(first)) ? first : null;
   // New sources have an account of their own, which no single script can use up.
   const account = inSources > 0 && (opener !== null || added <= 0) ? SOURCE_ACCOUNT : opener?.name;
-  return [added + inSources, account === undefined ? null : binaryBytes(account), onlyFrees, takes];
+  return [
+    added + inSources,
+    account === undefined ? null : binaryBytes(account),
+    onlyFrees,
+    first !== undefined || changesData,
+  ];
 }
 
-/** By how many bytes the changes grow the data, and the sources of scripts. */
-function* growthOf(changes: TrialRecords, stored: RecordReader): Task<readonly [number, number]> {
-  const grown: [number, number] = [0, 0];
+/** By how many bytes the changes grow the data, and the sources of scripts, and whether they touch data at all. */
+function* growthOf(changes: TrialRecords, stored: RecordReader): Task<readonly [number, number, boolean]> {
+  const grown: [number, number, boolean] = [0, 0, false];
   const dropped: string[] = [];
   const count = (space: string, id: string, value?: Uint8Array): void => {
     grown[space === SOURCES ? 1 : 0] += sizeOf(id, value) - sizeOf(id, stored.get(space, id));
+    grown[2] ||= space !== SOURCES;
   };
   yield* changes.writeTo({ put: count, delete: count, drop: (space) => void dropped.push(space) });
+  grown[2] ||= dropped.length > 0;
   for (const space of dropped) {
     if (grown[0] < -SAMPLE.bytes) break;
     const [range] = (yield { type: "load", requests: [{ space, ...SAMPLE }] })!;

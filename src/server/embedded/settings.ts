@@ -273,10 +273,10 @@ export interface NodeSettings {
      */
     readonly compressionTables?: boolean;
     /**
-     * Let the workers of Redis queues take jobs while the disks are full. Jobs that write anything then fail.
-     * Default: false.
+     * On full disks, accept scripts and moves that free space or take jobs. Jobs that write anything then
+     * fail. Default: false.
      */
-    readonly takeJobsWhenFull?: boolean;
+    readonly drainWhenFull?: boolean;
   };
   readonly raft?: {
     /** Shortest time without a heartbeat after which a follower starts an election. Default: 300. */

@@ -164,8 +164,8 @@ export const storage = z.strictObject({
     DEFAULT_NODE_LIMITS.compressionTables,
     "Learn frequent fragments of strings, and compress new strings with them. The fragments outlive deleted data.",
   ),
-  takeJobsWhenFull: toggle(
-    DEFAULT_NODE_LIMITS.takeJobsWhenFull,
-    "Let the workers of Redis queues take jobs while the disks are full. Jobs that write anything then fail.",
+  drainWhenFull: toggle(
+    DEFAULT_NODE_LIMITS.drainWhenFull,
+    "On full disks, accept scripts and moves that free space or take jobs. Jobs that write anything then fail.",
   ),
 });

@@ -23,7 +23,7 @@ const PLACING: ReadonlySet<string> = new Set([
 const placesObject = ({ spec, args }: CommandCall): boolean =>
   PLACING.has(spec.name) && /^(?:[^:]*:)?servers$/.test(binaryString(args[0]!));
 
-export const isExempt = (call: CommandCall, knowsObjects: boolean): boolean =>
+const isExempt = (call: CommandCall, knowsObjects: boolean): boolean =>
   call.spec.name === ".hcommit" ? commitFrees(call.args) : knowsObjects && placesObject(call);
 
 const MAKING_ROOM: ReadonlySet<string> = new Set([".making-room", ".xadd-after", "hset"]);

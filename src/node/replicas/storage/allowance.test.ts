@@ -7,12 +7,12 @@ const MIB = 1024 * 1024;
 const NAMES = ["n1", "n2", "n3"];
 const REFUSED = /^DISKFULL .*It was not done/;
 
-function filled(prepare: (story: Story) => void, freeMebibytes = 20, takeJobsWhenFull = true): Story {
+function filled(prepare: (story: Story) => void, freeMebibytes = 20, drainWhenFull = true): Story {
   const story = new Story({
     defaultShards: 1,
     peerVersion: PEER_VERSION,
     disk: { capacity: 100 * MIB },
-    limits: { takeJobsWhenFull },
+    limits: { drainWhenFull },
   });
   prepare(story);
   story.pass(3000);
@@ -78,13 +78,17 @@ test("scripts that delete first and then add are stopped, while a worker still e
   }
 });
 
-test("by default, no worker gets a job, since its handler's writes would fail", () => {
+test("by default, only scripts that write nothing run, since any write may hand out a job", () => {
   const story = filled((each) => each.do("n1", "rpush list a b c"), 20, false);
-  expect(story.do("n1", "rpoplpush list other")).toMatch(REFUSED);
-  expect(story.do("n1", script("redis.call('rpoplpush','list','other')"))).toMatch(REFUSED);
-  expect(story.do("n1", script("redis.call('lpop','list') redis.call('incr','n')"))).toMatch(REFUSED);
-  expect(story.do("n1", script("return redis.call('lrem','list',1,'a')"))).toMatch(REFUSED);
-  expect(story.do("n1", script("redis.call('del','list') return redis.call('incr','n')"))).toBe(1);
+  for (const command of [
+    "rpoplpush list other",
+    "rename list other",
+    script("return redis.call('del','list')"),
+  ])
+    expect(story.do("n1", command)).toMatch(REFUSED);
+  expect(story.do("n1", script("return redis.call('llen','list')"))).toBe(3);
+  expect(story.do("n1", "sort list alpha limit 0 1")).toEqual(["a"]);
+  expect(story.do("n1", "del list")).toBe(1);
 });
 
 test("scripts that were sent together are each judged by what the earlier ones leave", () => {

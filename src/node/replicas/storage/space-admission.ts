@@ -39,8 +39,8 @@ export interface SpaceAdmissionHost {
   readonly allowance: Allowance;
   /** So little is free that only deletions may use it. */
   isExhausted(): boolean;
-  /** The setting `storage.takeJobsWhenFull`. */
-  takesJobs(): boolean;
+  /** The setting `storage.drainWhenFull`. */
+  drains(): boolean;
   /** Null: it could not be tried. */
   tryOut(request: Request, done: (trial: Trial | null) => void): void;
   /** Routes a write that has waited. */
@@ -104,7 +104,7 @@ export class SpaceAdmission {
     const isSmall = known < SMALL_BYTES && !amplifies;
     if ((isSmall && room >= 0) || freesSpace(operation)) return true;
     const need = room < COPIES * known ? spaceNeedOf(callsOf(operation)) : null;
-    const needsLittle = need === "little" || (need === "move" && this.#host.takesJobs());
+    const needsLittle = need === "little" && this.#host.drains();
     if (need === "nothing" || (needsLittle && !this.#host.isExhausted())) return true;
     const bytes = this.#reservationFor(operation, known);
     const waits =
@@ -134,8 +134,8 @@ export class SpaceAdmission {
     const trial = this.#trials.get(request) as Trial | null;
     this.#trials.delete(request);
     if (trial === null) return false;
-    const [added, account, onlyFrees, takesJob] = trial;
-    if (takesJob && !this.#host.takesJobs()) return false;
+    const [added, account, onlyFrees, writes] = trial;
+    if (writes && !this.#host.drains()) return false;
     if (!onlyFrees && this.#host.isExhausted()) return false;
     if (added > 0) return account !== null && this.#host.allowance.take(binaryString(account), added);
     this.#host.allowance.repay(-added);

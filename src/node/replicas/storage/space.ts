@@ -77,7 +77,7 @@ export class Space {
       isFlushing: () => state.problem === null && state.overlayBytes() > sizes.flushBytes,
       allowance: this.#allowance,
       isExhausted: () => (this.free ?? Infinity) < sizes.reserveBytes / 2,
-      takesJobs: () => settingAt(node, "storage.takeJobsWhenFull"),
+      drains: () => this.#drains,
       tryOut: (request, done) => this.#tryOut(request, done),
       submit: (request) => (node.isStopped() ? request.fail("closing") : submit(request)),
     });
@@ -113,6 +113,10 @@ export class Space {
     return this.#persister.full || this.#own.isLow;
   }
 
+  get #drains(): boolean {
+    return settingAt(this.#node, "storage.drainWhenFull");
+  }
+
   /** As `isFull`, for any node, as far as is known here. */
   isFullAt(node: NodeId): boolean {
     return node === this.#node.self ? this.isFull : this.#peers.isFull(node);
@@ -146,7 +150,8 @@ export class Space {
   refusesWrite(operation: Operation): { error: ErrorCode; detail: string } | null {
     const persister = this.#persister;
     const { isLow } = this.#own;
-    if (persister.full || (isLow && spaceNeedOf(callsOf(operation)) === "room"))
+    const need = isLow ? spaceNeedOf(callsOf(operation)) : "nothing";
+    if (persister.full || need === "room" || (need === "little" && !this.#drains))
       return { error: "disk-full", detail: "" };
     // What does not fit on the disk stays in memory, and only deletions make it less.
     if (this.#state.overloaded && !isLow) {

@@ -13,7 +13,7 @@ import { everywhere, until } from "../scene.ts";
 import type { Feature } from "../team.ts";
 
 /** The workloads have no worker of a Redis queue. */
-type Changed = Exclude<SettingName, "storage.takeJobsWhenFull">;
+type Changed = Exclude<SettingName, "storage.drainWhenFull">;
 
 const VALUES: { readonly [Name in Changed]: readonly SettingValue[] } = {
   notifyKeyspaceEvents: ["KEA", ""],
