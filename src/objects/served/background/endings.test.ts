@@ -151,6 +151,17 @@ test("work that an ending holds up is reported once, with that ending", () =>
     ]);
   }));
 
+test("the next owner reports no hold by an ending that runs there", () =>
+  play(async ({ call, serve, errors, logAfter }) => {
+    const first = await serve({ onError: () => undefined });
+    await call.setBroken(true);
+    await call.start("a", 10, 2);
+    await Promise.all([serve(), sleep(1500)]);
+    await call.setBroken(false);
+    first.kill();
+    expect([await logAfter(6000), errors]).toEqual(["a cancelled, a begins, a writes, a returned", []]);
+  }));
+
 test("independent runs wait for no ending that fails, and for no cancelled run", () =>
   play(
     async ({ call, serve, logAfter, errors }) => {

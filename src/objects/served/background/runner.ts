@@ -46,8 +46,8 @@ export class BackgroundRunner {
   readonly #entries = new Map<string, Entry>();
   /** The attempts whose triggers have failed a commit. Their work is removed once the object is loaded again. */
   readonly #failed = new Set<string>();
-  /** The generators whose work is held up, once that has been reported. */
-  readonly #reported = new Set<string>();
+  /** The generators of which an ending has failed at this owner, and whether work that it holds up was reported. */
+  readonly #holds = new Map<string, boolean>();
   #unpin: (() => void) | null = null;
   #overlap: Overlap | null = null;
 
@@ -93,20 +93,20 @@ export class BackgroundRunner {
     return schedule?.timers.pendingEndings.filter((timer) => !independent.includes(generatorOf(timer))) ?? [];
   }
 
-  /** Reports each generator once whose work waits for an ending that is listed as waiting itself. */
+  /** Reports each generator once whose work waits for an ending that has failed here. A deploy may have mended others. */
   #reportHolds(endings: readonly Timer[], { schedule }: LoadedState): void {
     const notes = new Map<string, Note>();
     for (const ending of endings) {
       const note = schedule!.waiting.get("timer", ending.name);
       if (note !== undefined) notes.set(generatorOf(ending), note);
     }
-    for (const method of this.#reported) if (!notes.has(method)) this.#reported.delete(method);
+    for (const method of this.#holds.keys()) if (!notes.has(method)) this.#holds.delete(method);
     for (const [method, note] of notes) {
       const work = [...schedule!.work.all.values()].find(
         (each) => each.method === method && !this.#entries.get(each.id)?.attempt,
       );
-      if (work === undefined || this.#reported.has(method)) continue;
-      this.#reported.add(method);
+      if (work === undefined || this.#holds.get(method) !== false) continue;
+      this.#holds.set(method, true);
       const problem = `waits for the ending ${note.method}() of an earlier run, which cannot commit: ${note.reason}`;
       this.#report(work, problem, HOLD_HINT);
     }
@@ -169,6 +169,10 @@ export class BackgroundRunner {
   /** The ending of this work begins. A cancelled attempt that has not returned yet changes nothing more (BG9). */
   abandon(id: string): void {
     this.#entries.get(id)?.attempt?.abandon("it was cancelled");
+  }
+
+  onEndingFailed(ending: Timer): void {
+    if (!this.#holds.has(generatorOf(ending))) this.#holds.set(generatorOf(ending), false);
   }
 
   /** Has the next `reconcile` try the work without a pause. */
