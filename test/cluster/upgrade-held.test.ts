@@ -19,7 +19,10 @@ const REWRITES = ["incr c", "del c", "incr c", "expire c 9000", "expire c 8000",
 /** It builds a release, and restarts nodes nine times under load. On a slow machine that takes 40 s, and 10 s each. */
 const LIMIT = { timeout: 600_000 };
 
-for (const [version, commit] of releasesFrom("0.3.0").slice(extent({ gate: -1, soak: 0 })))
+/** 1.3.0 has today's cluster version, so an upgrade from it has nothing to hold. */
+const EARLIER = releasesFrom("0.3.0").filter(([version]) => version !== "1.3.0" || PEER_VERSION > 12);
+
+for (const [version, commit] of EARLIER.slice(extent({ gate: -1, soak: 0 })))
   test(
     `a held upgrade of ${version} goes back from all nodes, and is finished the second time`,
     LIMIT,
@@ -63,7 +66,8 @@ for (const [version, commit] of releasesFrom("0.3.0").slice(extent({ gate: -1, s
       await succeeds(n2, "keyspace", "drop", "held", "--yes");
       expect((await n3.status())?.upgrade).toMatchObject({ state: "held", waitsFor: [], committed: [] });
       expect(await (await fetch(`${urlOf(n2)}/metrics`)).text()).toMatch(/upgrade_state\{state="held".*\} 1/);
-      expect(readdirSync(n2.directory)).toEqual(files);
+      // Earlier releases ignore the list of recent starts.
+      expect(readdirSync(n2.directory).filter((file) => file !== "starts.json")).toEqual(files);
 
       await switchTo(older, n3);
       await switchTo(older, n2, "SIGKILL");
