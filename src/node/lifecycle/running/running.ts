@@ -222,7 +222,7 @@ export class Running {
       ownDelay: () => this.slow.delay,
       givesWay: (id, group) => this.withdrawal.givesWay(id, group),
     });
-    this.#compaction = new LogCompaction(this.storage, this.replicas);
+    this.#compaction = new LogCompaction(node, this.storage);
     this.router = new Router(node, {
       loop,
       quarantine,

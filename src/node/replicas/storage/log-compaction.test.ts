@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { PEER_VERSION } from "../../../core/versions.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 
 const RETAINED = 128 * 1024;
@@ -34,4 +35,38 @@ test("the log keeps its size while a replica of many shards is down, and that on
   story.ready();
   story.pass(2000);
   expect(story.do("n3", "strlen k599", { consistency: "stale" })).toBe(1000);
+});
+
+const MINUTE = 60_000;
+
+/** Writes once a minute, and returns the bytes that the keyspace's log then takes in the memory of n1 and n2. */
+function writeQuietly(story: Story, minutes: number): number[] {
+  for (let i = 0; i < minutes; i++) {
+    expect(story.do("n1", `set quiet:k ${"x".repeat(100)}`)).toBe("OK");
+    story.pass(MINUTE);
+  }
+  const { group } = story.statusOf("n1").replicas.find(({ keyspace }) => keyspace === "quiet")!;
+  return ["n1", "n2"].map((name) => story.host(name).node!.running!.replicas.get(group)!.machine.logBytes);
+}
+
+test.each(["raft", "chain", "paxos", "quorum"] as const)(
+  "the log of a quiet %s shard levels off",
+  (replication) => {
+    const story = new Story({
+      defaultShards: 1,
+      peerVersion: PEER_VERSION,
+      limits: { compactAtBytes: 2 ** 22 },
+    });
+    story.pass(5000);
+    story.createKeyspace({ name: "quiet", shards: 1, replication });
+    const ofFourMinutes = Math.max(...writeQuietly(story, 4));
+    expect(Math.max(...writeQuietly(story, 16))).toBeLessThan(3 * ofFourMinutes);
+  },
+);
+
+test("a quiet shard keeps its old entries while a node is down, for whichever replica leads next", () => {
+  const story = new Story({ defaultShards: 1, limits: { compactAtBytes: 2 ** 22 } });
+  story.createKeyspace({ name: "quiet", shards: 1 });
+  story.host("n3").crash();
+  expect(Math.min(...writeQuietly(story, 16))).toBeGreaterThan(16 * 130);
 });

@@ -4,30 +4,47 @@
  * there may be many groups, and entries that overwrite each other cause no flush.
  */
 import type { GroupId } from "../../../core/ids.ts";
-import type { LogIndex } from "../../../core/replication/machine.ts";
+import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
+import type { NodeContext } from "../../context.ts";
 import type { OrderedReplica } from "../log/ordered-replica.ts";
-import type { ReplicaSet } from "../replica-set.ts";
 import type { Replica } from "../replica.ts";
 import type { OpenStorage } from "./open-storage.ts";
 
+/** A log is kept in memory, and that of a quiet group would grow for days before it reached its size. */
+const KEEP_ENTRIES_MS: Millis = 5 * 60_000;
+
 export class LogCompaction {
+  readonly #node: NodeContext;
   readonly #storage: OpenStorage;
-  readonly #replicas: ReplicaSet;
+  /** How much of each log was stored at some time, to tell which entries are old. */
+  readonly #storedAt = new WeakMap<Replica, { readonly at: Millis; readonly stored: LogIndex }>();
   #isFlushing = false;
 
-  constructor(storage: OpenStorage, replicas: ReplicaSet) {
+  constructor(node: NodeContext, storage: OpenStorage) {
+    this.#node = node;
     this.#storage = storage;
-    this.#replicas = replicas;
   }
 
-  /** The group's state is durable up to `stored`. False: its log is too short to be compacted. */
+  /** The group's state is durable up to `stored`. False: its log is too short and too new to be compacted. */
   onFlushed(group: GroupId, stored: LogIndex): boolean {
-    const replica = this.#replicas.get(group);
+    const replica = this.#node.replicas.get(group);
     const { compactAtBytes, compactForcedAtBytes } = this.#storage.sizes;
-    if (replica === undefined || replica.machine.logBytes < compactAtBytes) return false;
+    if (replica === undefined) return false;
+    if (replica.machine.logBytes < compactAtBytes) return this.#dropOldEntries(replica, stored);
     const isForced = replica.machine.logBytes >= compactForcedAtBytes;
     if (replica.kind === "ordered") this.#compactToTail(replica, stored, isForced);
     else replica.compact(stored);
+    return true;
+  }
+
+  #dropOldEntries(replica: Replica, stored: LogIndex): boolean {
+    const { clock, table, isUp } = this.#node;
+    const [at, earlier] = [clock.now(), this.#storedAt.get(replica)];
+    if (earlier !== undefined && at - earlier.at < KEEP_ENTRIES_MS) return false;
+    this.#storedAt.set(replica, { at, stored });
+    // Only a leader knows what its peers lack, and a node that is down may lack old entries too.
+    if (earlier === undefined || !table().catalog.nodes.every(({ id }) => isUp(id))) return false;
+    this.#compact(replica, Math.min(stored, earlier.stored), false);
     return true;
   }
 
@@ -63,14 +80,14 @@ export class LogCompaction {
 
   #excess(): number {
     let bytes = 0;
-    for (const { machine } of this.#replicas.all()) bytes += machine.logBytes;
+    for (const { machine } of this.#node.replicas.all()) bytes += machine.logBytes;
     return bytes - this.#storage.sizes.logRetainBytes / 2;
   }
 
   /** Drops what no replica needs, and then, from the longest logs, what lagging replicas do. */
   #shrink(): void {
     const { state } = this.#storage;
-    const replicas = [...this.#replicas.all()];
+    const replicas = [...this.#node.replicas.all()];
     for (const replica of replicas) this.#compact(replica, state.storedIndex(replica.group), false);
     for (const replica of replicas.sort((a, b) => b.machine.logBytes - a.machine.logBytes)) {
       if (this.#excess() <= 0) return;
