@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PEER_VERSION } from "../../../core/versions.ts";
+import { PEER_VERSION } from "../../../core/world.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 
 const RETAINED = 128 * 1024;
