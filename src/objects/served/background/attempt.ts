@@ -149,11 +149,6 @@ export class WorkAttempt extends WritingSource {
     };
   }
 
-  /** Before the generator sees the error, which it would take for a failure of its own (BG12). */
-  protected override onNoServer(): void {
-    if (this.object.host.isFinishing) this.abandon("it has called an object whose last server is draining");
-  }
-
   #onProgress(): void {
     this.#steppedAt = this.object.host.caller.driver.clock.now();
     if (!this.hasEnded) this.#listener.onProgress();

@@ -17,6 +17,11 @@ class Kitchen {
 }
 
 class Order {
+  failures = 0;
+
+  read(): number {
+    return this.failures;
+  }
   pay(duration: number): void {
     servedContext().start("_charge", duration);
   }
@@ -26,7 +31,7 @@ class Order {
     try {
       await db.kitchens.get("kitchen", { timeout: 5000 }).call.print(`${name} ${attempt}`);
     } catch {
-      // Work that saw the error would end here, without a ticket.
+      this.failures++;
     }
   }
 }
@@ -58,19 +63,20 @@ async function drain(servers: readonly ObjectServer[], timeout = 20_000): Promis
 }
 
 test.each([
-  { timeout: 3000, seconds: 3 },
-  { timeout: 20_000, seconds: 6 },
-])(
-  "work whose call the last server cannot answer begins again, with the timeout $timeout",
-  ({ timeout, seconds }) =>
-    play(async ({ db, serve, tickets }) => {
-      const only = await serve();
-      await db.orders.get("a").call.pay(1000);
-      await sleep(100);
-      expect(await drain(only, timeout)).toBe(seconds);
-      await Promise.all([serve(), sleep(8000)]);
-      expect(await tickets()).toContain("a 2");
-    })(),
+  { outcome: "begins again if the drain", timeout: 3000, seconds: 3, printed: ["a 2"], failures: 0 },
+  { outcome: "gets the error if the call", timeout: 20_000, seconds: 6, printed: [], failures: 1 },
+])("work whose call finds no server $outcome times out first", ({ timeout, seconds, printed, failures }) =>
+  play(async ({ db, serve, tickets }) => {
+    const only = await serve();
+    const { call } = db.orders.get("a");
+    await call.pay(1000);
+    await sleep(100);
+    expect(await drain(only, timeout)).toBe(seconds);
+    await Promise.all([serve(), sleep(8000)]);
+    // The first attempt's call may still arrive.
+    expect((await tickets()).filter((ticket) => ticket !== "a 1")).toEqual(printed);
+    expect(await call.read()).toBe(failures);
+  })(),
 );
 
 test(

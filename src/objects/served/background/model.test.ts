@@ -68,7 +68,7 @@ class Restaurant {
   async *_charge({ id, duration, isDeclined }: Order): AsyncGenerator<void> {
     const { db, attempt } = here();
     yield sleep(duration);
-    await db.providers.get("bank", { timeout: 8000 }).call.charge(id, attempt);
+    await db.providers.get("bank").call.charge(id, attempt);
     if (isDeclined) throw new Error("declined");
     this.receipts.push(id);
   }
@@ -154,11 +154,10 @@ test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, in
     async function replaceAll(release: string, timeout?: number): Promise<void> {
       for (const old of up.splice(0)) {
         const began = Date.now();
+        // The last server drains the restaurants before the providers that they call.
+        if (timeout !== undefined && count === 1) await old.value![0]!.drain({ timeout });
         if (timeout !== undefined) await Promise.all(old.value!.map((server) => server.drain({ timeout })));
-        // On the last server, the work waits for the timeout of its call.
-        expect(Date.now() - began, "the length of a drain").toBeLessThan(
-          DRAIN_TIMEOUT_MS / Math.min(2, count),
-        );
+        expect(Date.now() - began, "the length of a drain").toBeLessThan(DRAIN_TIMEOUT_MS / 2);
         old.kill();
         await sleep(below(1000));
         await start(release);
@@ -201,7 +200,7 @@ test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, in
         const books = await read();
         expect([...books.charges, ...books.endings].filter(({ id }) => id < 0)).toEqual([]);
         try {
-          return orders.forEach((order) => check(order, books, fault !== "drain" || count === 1));
+          return orders.forEach((order) => check(order, books, fault !== "drain"));
         } catch (error) {
           if (Date.now() > deadline) throw error;
         }

@@ -17,8 +17,6 @@ export interface Maker {
   readonly stamp: number;
   readonly onBehalfOf: string | undefined;
   waiters(): readonly string[];
-  /** Told before one of its calls times out while no server is up. */
-  readonly onNoServer?: (() => void) | undefined;
 }
 
 export interface Outgoing extends Pick<

@@ -386,7 +386,6 @@ export class RequestSender {
     const { timeout } = call.outgoing;
     const { lastError } = call.line;
     const late = `${this.#describe(call.outgoing)} was not answered within ${Math.round(timeout)} ms.`;
-    if (lastError?.code === "no-server") call.outgoing.madeBy?.maker.onNoServer?.();
     if (call.unanswered > 0)
       this.#settle(
         call,

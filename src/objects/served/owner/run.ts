@@ -107,8 +107,6 @@ export class Run implements ServedContext, Maker, CallMaker, TableContext, Compu
   readonly #schedule: Schedule | null;
   #time: "unread" | "read" | "kept";
   #cancellation: AbortController | null = null;
-  /** Set for a generator. */
-  declare onNoServer?: () => void;
   #origin: string | null = null;
   #random: (() => number) | null = null;
   /** The number of calls that it has made, by their target. */

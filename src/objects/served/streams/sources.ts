@@ -141,9 +141,6 @@ export class WritingSource implements Source, Writer {
     this.#leaveStep();
   }
 
-  /** One of its calls is about to fail, since no server is up for the called object. */
-  protected onNoServer(): void {}
-
   async #step(loaded: LoadedState, cancels: boolean): Promise<Step> {
     const { run, generator } = (this.started ??= this.#start(loaded));
     this.#generators.stepping.add(this);
@@ -186,7 +183,6 @@ export class WritingSource implements Source, Writer {
         );
       this.hasEffects = true;
     };
-    run.onNoServer = () => this.onNoServer();
     const beforeWrite = (): void => void this.begin();
     this.#generators.all.add(this);
     return {
