@@ -1,4 +1,4 @@
-/** Each error that `onError` gets from an object says where it has occurred. */
+/** Each error that a server reports of an object says where it has occurred. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type ObjectServerOptions, served, servedContext } from "../../entries/client.ts";
 import { simulate } from "../../entries/testing.ts";
@@ -48,7 +48,7 @@ test.each([
   ["erased", "erased"],
 ] as const)("an error of %s comes with its object and method", async (call, method) => {
   const onError = vi.fn<(error: unknown, source: unknown) => void>();
-  await play(call, { onError });
+  await play(call, { onErrorWithSource: onError });
   expect(onError.mock.calls.map(([, source]) => source)).toEqual([
     { keyspace: "orders", object: "4711", method },
   ]);
@@ -62,8 +62,15 @@ test("the default log line names them", async () => {
   expect(log.mock.calls).toEqual([["kvorum: objects of %s:", "orders", '_throwing() of "4711":', failure]]);
 });
 
-test("a listener of one parameter gets only the error", async () => {
-  const errors: unknown[] = [];
-  await play("work", { onError: errors.push.bind(errors) });
-  expect(errors).toEqual([failure]);
+test("onError gets only the error, as it was thrown", async () => {
+  const calls: unknown[][] = [];
+  await play("work", { onError: (...all) => void calls.push(all) });
+  expect(calls).toStrictEqual([[new Error(failure.message)]]);
+  expect(calls[0]![0]).toBe(failure);
 });
+
+test("a server takes only one of the two listeners", () =>
+  simulate({ keyspaces, nodes: 1, seed: 1, faults: [] }, async ({ db }) => {
+    const both = { onError: () => undefined, onErrorWithSource: () => undefined };
+    await expect(db.orders.serve(both)).rejects.toThrow("either onError or onErrorWithSource");
+  }));

@@ -49,10 +49,11 @@ export interface ObjectServerOptions<Dependencies extends unknown[] = never> {
   readonly streamTimeout?: Millis;
   /**
    * Gets the errors that have no caller: of alarms, sockets, loading and leases. Default: `console.error`.
-   * A load that keeps failing is reported once a minute. The second argument is an `ErrorSource`.
+   * A load that keeps failing is reported once a minute.
    */
-  // oxlint-disable-next-line typescript/no-explicit-any -- Programs pass functions whose second parameter has another type.
-  readonly onError?: (error: unknown, source?: any) => void;
+  readonly onError?: (error: unknown) => void;
+  /** Takes the place of `onError`, and also gets the object and the method. */
+  readonly onErrorWithSource?: (error: unknown, source: ErrorSource) => void;
   readonly onStatus?: (status: ServingStatus) => void;
   /**
    * Wraps each run of a method in a span. It calls `run` at once, which resolves after the commit and never
@@ -74,6 +75,7 @@ const SERVER_OPTIONS: OptionNames<ObjectServerOptions> = {
   methodTimeout: "timeout callTimeout",
   streamTimeout: "",
   onError: "error",
+  onErrorWithSource: "",
   onStatus: "status",
   trace: "tracer tracing span",
   namesInMetrics: "",
@@ -102,7 +104,14 @@ export type ServerTerms = ObjectServerOptions<AnyDependencies> &
   Required<
     Pick<
       ObjectServerOptions,
-      "name" | "suspectAfter" | "ttl" | "idle" | "methodTimeout" | "streamTimeout" | "onError" | "onStatus"
+      | "name"
+      | "suspectAfter"
+      | "ttl"
+      | "idle"
+      | "methodTimeout"
+      | "streamTimeout"
+      | "onErrorWithSource"
+      | "onStatus"
     >
   >;
 
@@ -111,9 +120,14 @@ function logServerError(error: unknown, { keyspace, object, method }: ErrorSourc
   console.error("kvorum: objects of %s:", keyspace, ...place, error);
 }
 
-/** A listener of one parameter gets only the error, since it may take further arguments for its own, as loggers do. */
-export const tell = (terms: ServerTerms, error: unknown, source: ErrorSource): void =>
-  terms.onError.length === 1 ? terms.onError(error) : terms.onError(error, source);
+function errorListenerOf(options: ObjectServerOptions<AnyDependencies>): ServerTerms["onErrorWithSource"] {
+  const { onError, onErrorWithSource } = options;
+  if (onError === undefined) return onErrorWithSource ?? logServerError;
+  if (onErrorWithSource !== undefined)
+    throw new KvorumError("bad-request", "Give either onError or onErrorWithSource.");
+  // It may take a further argument for its own, as loggers do.
+  return (error) => onError(error);
+}
 
 /** Checks what the directory does not, and fills in the defaults. */
 export function termsOf(options: ObjectServerOptions<AnyDependencies>): ServerTerms {
@@ -121,10 +135,13 @@ export function termsOf(options: ObjectServerOptions<AnyDependencies>): ServerTe
   const { name = "server", ttl = DEFAULT_TTL_MS, idle = DEFAULT_IDLE_MS } = options;
   const { methodTimeout = DEFAULT_METHOD_TIMEOUT_MS, onStatus = () => undefined } = options;
   const { onError = logServerError } = options;
+  const onErrorWithSource = errorListenerOf(options);
   if (typeof name !== "string" || !/^[\w.:@-]{1,64}$/.test(name))
     throw new KvorumError("bad-request", "A server's name has 1 to 64 letters, digits and any of . : @ _ -");
   if (typeof onError !== "function" || typeof onStatus !== "function")
     throw new KvorumError("bad-request", "onError and onStatus are functions.");
+  if (typeof onErrorWithSource !== "function")
+    throw new KvorumError("bad-request", "onErrorWithSource is a function.");
   if (options.trace !== undefined && typeof options.trace !== "function")
     throw new KvorumError("bad-request", "trace is a function.");
   checkedDuration("methodTimeout", methodTimeout);
@@ -132,7 +149,17 @@ export function termsOf(options: ObjectServerOptions<AnyDependencies>): ServerTe
   const suspectAfter = checkedDuration("suspectAfter", options.suspectAfter ?? DEFAULT_SUSPECT_AFTER_MS);
   if (suspectAfter < 100 || ttl < 100)
     throw new KvorumError("bad-request", "suspectAfter and ttl are at least 100 ms.");
-  return { ...options, name, suspectAfter, ttl, idle, methodTimeout, streamTimeout, onError, onStatus };
+  return {
+    ...options,
+    name,
+    suspectAfter,
+    ttl,
+    idle,
+    methodTimeout,
+    streamTimeout,
+    onErrorWithSource,
+    onStatus,
+  };
 }
 
 export function checkedName(given: string): string {

@@ -137,29 +137,15 @@ test("an ending that throws is retried, also by the next owner, and later work w
     expect(await logAfter(6000)).toBe("a cancelled, a begins, a writes, a returned");
   }));
 
-test("work that an ending holds up is reported once, with that ending", () =>
+test("onError hears of an ending that fails, and not of the work that it holds up", () =>
   play(async ({ call, serve, errors }) => {
     await serve();
     await call.setBroken(true);
     await call.add("a", 10);
     await sleep(500);
-    expect(errors).toEqual(["broken"]);
-    await Promise.all([call.add("b", 10), call.add("c", 10)]);
+    await call.add("b", 10);
     await sleep(10_000);
-    expect(errors.filter((message) => message !== "broken")).toEqual([
-      expect.stringMatching(/_work\(\) of "job" in "jobs" waits for the ending _onEnded\(\) .*: broken/),
-    ]);
-  }));
-
-test("the next owner reports no hold by an ending that runs there", () =>
-  play(async ({ call, serve, errors, logAfter }) => {
-    const first = await serve({ onError: () => undefined });
-    await call.setBroken(true);
-    await call.start("a", 10, 2);
-    await Promise.all([serve(), sleep(1500)]);
-    await call.setBroken(false);
-    first.kill();
-    expect([await logAfter(6000), errors]).toEqual(["a cancelled, a begins, a writes, a returned", []]);
+    expect(new Set(errors)).toEqual(new Set(["broken"]));
   }));
 
 test("independent runs wait for no ending that fails, and for no cancelled run", () =>

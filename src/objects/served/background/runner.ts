@@ -14,16 +14,12 @@ import { event, stepTask, type TimerTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
 import { WorkAttempt, CAUSE_PREFIX, causeOf, type AttemptEnd } from "./attempt.ts";
 import { endWork, type Outcome } from "../schedule/endings.ts";
-import type { Note } from "../schedule/waiting-list.ts";
-import type { Timer } from "../timers/table.ts";
 import type { Work } from "../schedule/work-table.ts";
 
 /** From one try at this owner to the next, from the third on. */
 const PAUSES: Backoff = { base: 500, cap: 60_000 };
 /** Not at its first `yield`, which work that then ends its server would reach in each attempt. */
 const HARMLESS_AFTER_MS = 5_000;
-const HOLD_HINT =
-  "See `kvorum object waiting`. If the runs do not depend on each other, list the generator in the option independent.";
 const UNCHANGED: Committed = { patch: null, undo: () => undefined };
 
 /** Work that this owner has taken up. It outlasts a reload of the object. */
@@ -37,8 +33,6 @@ interface Entry {
   triedAt: Millis;
 }
 
-const generatorOf = ({ ending }: Timer): string => ending!.ended.method;
-
 export class BackgroundRunner {
   /** Whether work waits for the ending of earlier work, so that each commit has to reconcile. */
   awaitsEnding = false;
@@ -46,8 +40,6 @@ export class BackgroundRunner {
   readonly #entries = new Map<string, Entry>();
   /** The attempts whose triggers have failed a commit. Their work is removed once the object is loaded again. */
   readonly #failed = new Set<string>();
-  /** The generators of which an ending has failed at this owner, and whether work that it holds up was reported. */
-  readonly #holds = new Map<string, boolean>();
   #unpin: (() => void) | null = null;
   #overlap: Overlap | null = null;
 
@@ -70,8 +62,7 @@ export class BackgroundRunner {
     const { host, name } = this.#object;
     const stored = schedule?.work.all ?? new Map<string, Work>();
     if (schedule !== null) schedule.work.hasChanged = false;
-    const endings = this.#holdingEndings(loaded);
-    const stopping = new Set(endings.map(generatorOf));
+    const stopping = this.#awaitingEnding(loaded);
     this.awaitsEnding = stopping.size > 0;
     for (const [id, { timer, attempt, method }] of this.#entries) {
       if (stored.has(id)) continue;
@@ -84,32 +75,13 @@ export class BackgroundRunner {
     for (const work of stored.values()) if (!stopping.has(work.method)) this.#plan(work);
     if (this.#entries.size > 0) this.#unpin ??= host.pin(name);
     else this.#release();
-    this.#reportHolds(endings, loaded);
   }
 
-  /** The endings that have yet to run, and before which no run of their generator begins (BG9). */
-  #holdingEndings({ schedule }: LoadedState): Timer[] {
+  /** The generators of which no run begins, since the ending of an earlier one has yet to run (BG9). */
+  #awaitingEnding({ schedule }: LoadedState): Set<string> {
     const { independent } = this.#object.host.definition;
-    return schedule?.timers.pendingEndings.filter((timer) => !independent.includes(generatorOf(timer))) ?? [];
-  }
-
-  /** Reports each generator once whose work waits for an ending that has failed here. A deploy may have mended others. */
-  #reportHolds(endings: readonly Timer[], { schedule }: LoadedState): void {
-    const notes = new Map<string, Note>();
-    for (const ending of endings) {
-      const note = schedule!.waiting.get("timer", ending.name);
-      if (note !== undefined) notes.set(generatorOf(ending), note);
-    }
-    for (const method of this.#holds.keys()) if (!notes.has(method)) this.#holds.delete(method);
-    for (const [method, note] of notes) {
-      const work = [...schedule!.work.all.values()].find(
-        (each) => each.method === method && !this.#entries.get(each.id)?.attempt,
-      );
-      if (work === undefined || this.#holds.get(method) !== false) continue;
-      this.#holds.set(method, true);
-      const problem = `waits for the ending ${note.method}() of an earlier run, which cannot commit: ${note.reason}`;
-      this.#report(work, problem, HOLD_HINT);
-    }
+    const ended = schedule?.timers.pendingEndings.map(({ ending }) => ending!.ended.method);
+    return new Set(ended?.filter((method) => !independent.includes(method)));
   }
 
   onUnloaded(why: string): void {
@@ -129,7 +101,7 @@ export class BackgroundRunner {
     const stored = table.all.get(task.timer.id)!;
     const entry = this.#entryOf(stored);
     // Either may have come about while the task waited.
-    if (host.isFinishing || this.#holdingEndings(loaded).map(generatorOf).includes(stored.method)) {
+    if (host.isFinishing || this.#awaitingEnding(loaded).has(stored.method)) {
       entry.timer?.cancel();
       entry.timer = null;
       return queue.settle(task, AGAIN);
@@ -169,10 +141,6 @@ export class BackgroundRunner {
   /** The ending of this work begins. A cancelled attempt that has not returned yet changes nothing more (BG9). */
   abandon(id: string): void {
     this.#entries.get(id)?.attempt?.abandon("it was cancelled");
-  }
-
-  onEndingFailed(ending: Timer): void {
-    if (!this.#holds.has(generatorOf(ending))) this.#holds.set(generatorOf(ending), false);
   }
 
   /** Has the next `reconcile` try the work without a pause. */
@@ -292,10 +260,10 @@ export class BackgroundRunner {
     });
   }
 
-  #report({ method }: Work, problem: string, hint?: string): void {
+  #report({ method }: Work, problem: string): void {
     const { host, name, keyspace } = this.#object;
     const subject = `The background work ${method}() of ${JSON.stringify(name)} in "${keyspace}"`;
-    host.report(new KvorumError("aborted", `${subject} ${problem}`.trimEnd(), hint), name, method);
+    host.report(new KvorumError("aborted", `${subject} ${problem}`.trimEnd()), name, method);
   }
 
   #release(): void {

@@ -38,7 +38,7 @@ import { directoryOf } from "../caller/requests.ts";
 import { Liveness, WATCHED_LEASE_MS } from "../network/liveness.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { HEARTBEAT_MS } from "../network/relay-link.ts";
-import { checkedName, MAX_QUEUED_BYTES, type ServerTerms, tell } from "../options.ts";
+import { checkedName, MAX_QUEUED_BYTES, type ServerTerms } from "../options.ts";
 import { DueIndex } from "../schedule/due-index.ts";
 import { ALARM } from "../timers/table.ts";
 import { DEFAULT_LIMITS, LIMITS, type Limits } from "../capacity/limits.ts";
@@ -539,7 +539,7 @@ export class ServerHost implements HostServices {
   report(error: unknown, object?: string, method?: string): void {
     if (this.caller.driver.closed) return;
     const source = { keyspace: this.names.keyspace, ...(object && { object }), ...(method && { method }) };
-    notifyLater(() => contained("onError", logFailure, () => tell(this.#terms, error, source)));
+    notifyLater(() => contained("onError", logFailure, () => this.#terms.onErrorWithSource(error, source)));
   }
 
   /** For errors that come back with every tick. */

@@ -282,8 +282,6 @@ export class TaskRunner {
       const receipt = scheduleRunner.onEnded(task, run, loaded, error);
       if (!outcome.ok && task.kind !== "call" && task.kind !== "step")
         host.report(outcome.thrown, run.name, methodOf(task));
-      if (!outcome.ok && task.kind === "timer" && task.timer.ending)
-        this.background?.onEndingFailed(task.timer);
       if (!outcome.ok) connections.onThrew(task);
       let answer = receipt ?? AGAIN;
       let kept: Operation<unknown> | undefined;
