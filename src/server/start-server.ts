@@ -450,10 +450,11 @@ function openHttp(
 }
 
 const respOptions = (
-  { limits, sentinelName }: ServerOptions,
+  { limits, sentinelName, sentinelAvoidsSlowNodes }: ServerOptions,
   budget: ConnectionBudget,
 ): Partial<RespOptions> => ({
   sentinelName,
+  sentinelAvoidsSlowNodes,
   maxConnections: Math.min(limits.maxConnections, budget.maxOfOneKind),
   // Keyspaces limit value sizes. The endpoint rejects only what no keyspace allows.
   maxBulkBytes: MAX_OPERATION_BYTES,

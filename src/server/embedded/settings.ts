@@ -51,6 +51,11 @@ export interface NodeSettings {
    */
   readonly sentinelName?: string;
   /**
+   * Tell Sentinel clients to leave a slow master. They may then repeat writes. Use the same value on all
+   * nodes. Default: false.
+   */
+  readonly sentinelAvoidsSlowNodes?: boolean;
+  /**
    * Failure domain of the node, such as a rack or a data centre. The replicas of a shard are placed in
    * different zones where possible, and clients read from their own. Default: null.
    */

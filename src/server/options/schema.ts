@@ -82,6 +82,10 @@ export const schema = z.strictObject({
     expects: "a name",
     placeholder: "name",
   }),
+  sentinelAvoidsSlowNodes: toggle(
+    false,
+    "Tell Sentinel clients to leave a slow master. They may then repeat writes. Use the same value on all nodes.",
+  ),
   zone: identifier.nullable().default(null).register(info, {
     description:
       "Failure domain of the node, such as a rack or a data centre. The replicas of a shard are placed in different zones where possible, and clients read from their own.",

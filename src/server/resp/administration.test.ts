@@ -7,6 +7,7 @@ import { ADMIN, makeUser, quickPasswords } from "../security/security.testkit.ts
 import { Security } from "../security/security.ts";
 import { memoryLog, type RunningServer, startServer, type TestClient } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
+import type { RespOptions } from "./options.ts";
 
 let node: FakeNode;
 let running: RunningServer;
@@ -18,15 +19,20 @@ async function logIn(name: string): Promise<TestClient> {
   return client;
 }
 
-beforeEach(async () => {
-  node = new FakeNode({ shards: 1 });
+async function start(options: Partial<RespOptions> = {}): Promise<void> {
   const { passwords } = quickPasswords();
   node.userList = [
     await makeUser(passwords, "root", "secret", ADMIN),
     await makeUser(passwords, "reader", "secret", [{ keyspace: "other", role: "read" }]),
   ];
-  running = await startServer({ node, security: new Security({ node, log: memoryLog().log, passwords }) });
+  const security = new Security({ node, log: memoryLog().log, passwords });
+  running = await startServer({ node, security, options });
   root = await logIn("root");
+}
+
+beforeEach(() => {
+  node = new FakeNode({ shards: 1 });
+  return start();
 });
 
 afterEach(() => running.close());
@@ -90,14 +96,26 @@ describe("SENTINEL", () => {
     for (const client of [listener, spy]) expect(await client.call("PING")).toEqual(["pong", ""]);
   });
 
-  test("announces once that a master gives way, and names no slow node while a faster one is up", async () => {
+  const setSlow = (slow: number, ...faster: number[]): void => {
+    Object.assign(node, { fasterNodes: { [slow]: faster } });
+    follow();
+    follow();
+  };
+
+  test("by default, keeps clients at a master that gives way", async () => {
     const listener = await logIn("reader");
     await listener.call("SUBSCRIBE", "+switch-master");
-    const setSlow = (slow: number, ...faster: number[]): void => {
-      Object.assign(node, { fasterNodes: { [slow]: faster } });
-      follow();
-      follow();
-    };
+    follow();
+    setSlow(2, 1, 3);
+    expect(await listener.call("PING")).toEqual(["pong", ""]);
+    expect(await address()).toEqual(["n2.example", "7410"]);
+  });
+
+  test("on request, announces once that a master gives way, and names no slow node while a faster one is up", async () => {
+    await running.close();
+    await start({ sentinelAvoidsSlowNodes: true });
+    const listener = await logIn("reader");
+    await listener.call("SUBSCRIBE", "+switch-master");
     setSlow(3, 1, 2);
     expect(await listener.call("PING")).toEqual(["pong", ""]);
     setSlow(2, 1, 3);

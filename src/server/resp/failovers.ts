@@ -1,8 +1,9 @@
 /**
- * Chooses the node that Sentinel clients are sent to, and tells them when it has failed or gives way.
+ * Chooses the node that Sentinel clients are sent to, and tells them when it has failed.
  *
  * Any node takes any command, so the choice only saves a hop, and nodes need not agree on it. For the same
  * reason a mere change of leader is not announced: clients would drop working connections and resend writes.
+ * So they are told to leave a master that gives way only on request.
  */
 import { binaryString } from "../../core/bytes.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
@@ -13,6 +14,7 @@ import type { KvorumNode } from "../../node/api.ts";
 import { isBetterLeft } from "../../node/report/gives-way.ts";
 import { clusterNodes } from "./cluster/nodes.ts";
 import type { ClusterNode } from "./cluster/slot-map.ts";
+import type { RespOptions } from "./options.ts";
 import type { Recipient } from "./recipient.ts";
 import { bulk, bulks } from "./values.ts";
 import { Pushes } from "./writer.ts";
@@ -45,13 +47,13 @@ export function sentinelSubscriptions({ subscriber }: Recipient): number {
 
 export class Failovers {
   readonly #node: KvorumNode;
-  readonly #name: string;
+  readonly #options: RespOptions;
   /** The nodes that have been the master, and may still have clients. */
   readonly #masters = new Map<NodeId, ClusterNode>();
 
-  constructor(node: KvorumNode, name: string) {
+  constructor(node: KvorumNode, options: RespOptions) {
     this.#node = node;
-    this.#name = name;
+    this.#options = options;
   }
 
   /** Null until the catalog has this node's address. */
@@ -63,8 +65,9 @@ export class Failovers {
     if (self === undefined || group === null) return null;
     const hasQuorum = reachesMajority(node, group);
     const leader = node.leaderOf(group);
-    const fit = nodes.filter((each) => this.#isFit(each));
-    const master = fit.find(({ id }) => id === leader) ?? (fit.includes(self) ? self : (fit[0] ?? self));
+    const fit = nodes.filter(({ id, up }) => up && !this.#isAvoided(id));
+    const master =
+      fit.find(({ id }) => id === leader) ?? (this.#isAvoided(self.id) ? (fit[0] ?? self) : self);
     if (hasQuorum) this.#masters.set(master.id, master);
     else this.#masters.clear();
     return { nodes, self, master, hasQuorum };
@@ -78,16 +81,18 @@ export class Failovers {
     const topology = this.topology();
     if (topology === null) return;
     const { master, nodes } = topology;
+    const name = this.#options.sentinelName;
     for (const [id, { host, port }] of this.#masters) {
-      if (id === master.id || nodes.some((node) => node.id === id && this.#isFit(node))) continue;
+      if (id === master.id || nodes.some((node) => node.id === id && node.up && !this.#isAvoided(id)))
+        continue;
       this.#masters.delete(id);
-      announce(listeners, "+sdown", `master ${this.#name} ${host} ${port}`);
-      announce(listeners, "+switch-master", `${this.#name} ${host} ${port} ${master.host} ${master.port}`);
+      announce(listeners, "+sdown", `master ${name} ${host} ${port}`);
+      announce(listeners, "+switch-master", `${name} ${host} ${port} ${master.host} ${master.port}`);
     }
   }
 
-  #isFit({ id, up }: ClusterNode): boolean {
-    return up && !isBetterLeft(this.#node, id);
+  #isAvoided(id: NodeId): boolean {
+    return this.#options.sentinelAvoidsSlowNodes && isBetterLeft(this.#node, id);
   }
 }
 

@@ -37,6 +37,7 @@ export interface RespOptions {
   readonly maxListedKeys: number;
   /** The master's name in SENTINEL MASTERS and in Sentinel's events. */
   readonly sentinelName: string;
+  readonly sentinelAvoidsSlowNodes: boolean;
 }
 
 export const DEFAULT_OPTIONS: RespOptions = {
@@ -57,6 +58,7 @@ export const DEFAULT_OPTIONS: RespOptions = {
   maxCursors: 10_000,
   maxListedKeys: 1_000_000,
   sentinelName: "mymaster",
+  sentinelAvoidsSlowNodes: false,
 };
 
 /** Counters since the start, except for those that say "now". */

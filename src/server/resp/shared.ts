@@ -44,7 +44,7 @@ export class Shared {
     this.options = { ...DEFAULT_OPTIONS, ...options };
     this.cursors = new CursorTable(node, this.options.maxCursors);
     this.hashSnapshots = new HashSnapshots(node);
-    this.failovers = new Failovers(node, this.options.sentinelName);
+    this.failovers = new Failovers(node, this.options);
     this.stranded = new StrandedClients(node);
     this.load = { underWay: 0, limit: this.options.maxCommandsUnderWay };
     this.tracking = new TrackingTable(node, this.options, maxTrackingBytes);
