@@ -10,7 +10,7 @@
  *   npm run soak -- --part 3/8    the third of eight parts; --share N is one of 48, counted in a circle from 0
  *   npm run soak -- --resume      leaves out the files that have passed on the same sources; --release takes it too
  *   npm run soak -- --since main  the slow tests of what has changed since a commit; --ci takes it too
- *   npm test -- --record          also writes down how long its files took; --ci and the soak take it too
+ *   npm test -- --record          records the times of new files, or of those that match; the longer runs take it too
  *
  * @typedef {import("./test-summary.mjs").Step} Step
  * @typedef {[name: string, tool: string, ...args: string[]]} Check
@@ -24,6 +24,7 @@ import { delimiter, dirname, join } from "node:path";
 import { ensure, fail, ROOT } from "./ensure.mjs";
 import { NODE_24, toolCommand } from "./programs.mjs";
 import { summarize } from "./test-summary.mjs";
+import { referenceSeconds, sampleMachine } from "./test-times.mjs";
 
 /**
  * The longest first. Each checker of tsc repeats much of the others' work, so the checks get one each and run side by
@@ -84,8 +85,8 @@ if (!isSoak && part !== undefined)
   fail("--part and --share are options of the soak", "Run npm run soak -- --part 3/8.");
 if (resumes && !isSoak && !isRelease)
   fail("--resume is an option of the soak and of the release check", "Run .ci/run --release --resume.");
-if (isRelease && (isSoak || records || since !== undefined))
-  fail("--release takes no option but --resume", "Run .ci/run --release.");
+if (isRelease && (isSoak || since !== undefined))
+  fail("--release takes no options but --resume and --record", "Run .ci/run --release.");
 if (isCi && args.length > 0)
   fail("--ci and --release take no further arguments", "Leave them out to run some of the tests.");
 if (onlyChecks && process.argv.length > 3)
@@ -97,13 +98,15 @@ if (isCi && !existsSync(NODE_24))
 const steps = [];
 await step("install and build", async () => (ensure(), { ok: true }));
 mkdirSync(RESULTS, { recursive: true });
+const samples = records && !isSoak ? sampleMachine() : [];
 if (isSoak) await soak();
+else if (records && !isCi)
+  recordCiSeconds([await tests("tests", args.length > 0 ? {} : { TEST_FILES: "untimed" })]);
 else {
   const checked = checks();
   if (isRelease) await releaseCheck();
   else if (isCi) await ci();
-  else if (!onlyChecks)
-    recordSeconds([await tests("tests", args.length > 0 ? {} : { TEST_FILES: "gate" })], CI_SECONDS);
+  else if (!onlyChecks) await tests("tests", args.length > 0 ? {} : { TEST_FILES: "gate" });
   await checked;
 }
 
@@ -254,14 +257,14 @@ async function ci() {
   // A file that was over the budget is measured again, so that it can come back.
   const env = { TEST_FILES: records ? "ci-candidates" : "ci" };
   const others = await tests("the other tests, on Node.js 24", env, { node: NODE_24 });
-  recordSeconds([gate, others], CI_SECONDS);
+  recordCiSeconds([gate, others]);
   if (since !== undefined) await soak();
 }
 
 async function releaseCheck() {
   const env = { TEST_RELEASE: "1", ...journalEnv("release") };
   // The gate is never resumed, since some of its tests read the other test files.
-  await tests("the gate", { TEST_RELEASE: "1", TEST_FILES: "gate" });
+  const gate = await tests("the gate", { TEST_RELEASE: "1", TEST_FILES: "gate" });
   for (const [name, script, ...args] of [
     ["the site", "scripts/site.mjs", "--build"],
     ["the site's search", "site/check-search.mjs"],
@@ -271,7 +274,18 @@ async function releaseCheck() {
       const [code] = await once(child, "close");
       return { ok: code === 0 };
     });
-  await tests("all other tests, on Node.js 24", { ...env, TEST_FILES: "all-but-gate" }, { node: NODE_24 });
+  const others = await tests(
+    "all other tests, on Node.js 24",
+    { ...env, TEST_FILES: "all-but-gate" },
+    { node: NODE_24 },
+  );
+  if (!records) return;
+  const shorter = await tests(
+    "the files that have fewer cases in CI, for their times",
+    { TEST_FILES: "shorter-in-ci" },
+    { node: NODE_24 },
+  );
+  recordCiSeconds([gate, others, shorter]);
 }
 
 async function soak() {
@@ -285,18 +299,33 @@ async function soak() {
     { TEST_SOAK: "1", TEST_PART: part, TEST_SINCE: since, ...journalEnv("soak") },
     { node: SOAK_NODE, ...(choice !== "" && { repeat: `npm run soak -- ${choice}` }) },
   );
-  recordSeconds([done], SOAK_SECONDS, MIN_SOAK_SECONDS);
+  recordSeconds(done.files ?? [], SOAK_SECONDS, MIN_SOAK_SECONDS);
+}
+
+/**
+ * Comes after all steps, since new times move files from one step to another. A file's last run counts.
+ *
+ * @type {(done: readonly Step[]) => void}
+ */
+function recordCiSeconds(done) {
+  if (!records) return;
+  const all = done.flatMap(({ files = [] }) => files);
+  const last = [...new Map(all.map((each) => [each.file, each])).values()];
+  recordSeconds(
+    last.map((file) => ({ ...file, seconds: referenceSeconds(file, all, samples) })),
+    CI_SECONDS,
+  );
 }
 
 /**
  * With --record, updates a table of times. Files that did not run, or not whole, keep theirs.
  *
- * @type {(done: readonly Step[], table: string, minSeconds?: number) => void}
+ * @type {(files: NonNullable<Step["files"]>, table: string, minSeconds?: number) => void}
  */
-function recordSeconds(done, table, minSeconds = 0) {
+function recordSeconds(files, table, minSeconds = 0) {
   if (!records) return;
   const recorded = JSON.parse(readFileSync(join(ROOT, table), "utf8"));
-  for (const { file, seconds, skipped, failures } of done.flatMap(({ files = [] }) => files))
+  for (const { file, seconds, skipped, failures } of files)
     if (skipped === 0 && failures.length === 0) recorded[file] = Number(seconds.toFixed(seconds < 5 ? 1 : 0));
   const kept = Object.entries(recorded)
     .filter(([file, seconds]) => seconds >= minSeconds && existsSync(join(ROOT, file)))

@@ -10,6 +10,10 @@ export interface FileResult {
   readonly kind: string;
   /** With its imports and hooks. */
   readonly seconds: number;
+  /** Without its imports, for which only the first file that needs them pays. */
+  readonly ownSeconds: number;
+  /** In milliseconds since 1970. */
+  readonly endedAt: number;
   readonly passed: number;
   readonly skipped: number;
   /** Of tests, of hooks, and of a file that could not be loaded. */
@@ -31,6 +35,7 @@ export default class ResultsReporter implements Reporter {
   #done = 0;
   #shownAt = 0;
   #vitest!: Vitest;
+  readonly #endedAt = new Map<string, number>();
 
   onInit(vitest: Vitest): void {
     this.#vitest = vitest;
@@ -41,6 +46,7 @@ export default class ResultsReporter implements Reporter {
   }
 
   onTestModuleEnd(module: TestModule): void {
+    this.#endedAt.set(module.id, Date.now());
     const { file, kind, skipped, failures } = resultOf(module);
     // An error outside of all tests may come from any file, so none counts as passed after it.
     const problems = skipped + failures.length + this.#vitest.state.getUnhandledErrors().length;
@@ -60,14 +66,14 @@ export default class ResultsReporter implements Reporter {
 
   onTestRunEnd(modules: readonly TestModule[], errors: readonly SerializedError[]): void {
     const results: Results = {
-      files: modules.map(resultOf),
+      files: modules.map((module) => resultOf(module, this.#endedAt.get(module.id))),
       errors: errors.map((error) => messageOf([error])),
     };
     writeFileSync(process.env["TEST_RESULTS"]!, JSON.stringify(results));
   }
 }
 
-function resultOf(module: TestModule): FileResult {
+function resultOf(module: TestModule, endedAt = Date.now()): FileResult {
   const { collectDuration, duration } = module.diagnostic();
   const testsThat = (state: TestState): TestCase[] => [...module.children.allTests(state)];
   const brokenSuites = [module, ...module.children.allSuites()].filter((suite) => suite.errors().length > 0);
@@ -75,6 +81,8 @@ function resultOf(module: TestModule): FileResult {
     file: relative(ROOT, module.moduleId),
     kind: module.project.name,
     seconds: Math.round(collectDuration + duration) / 1000,
+    ownSeconds: Math.round(duration) / 1000,
+    endedAt,
     passed: testsThat("passed").length,
     skipped: testsThat("skipped").length,
     failures: [

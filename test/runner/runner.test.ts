@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { ROOT, testFiles } from "./imports.ts";
 import { noteOutcome, unfinished } from "./journal.ts";
 import { kindOf } from "./kinds.ts";
+import type { FileResult } from "./reporter.ts";
 import { ciCandidates, FILES_OF, isInGate, overCiBudget, subjectOf } from "./runs.ts";
 import { ALWAYS_IN_CI, ALWAYS_IN_GATE, SAMPLE, SLOW_TESTS } from "./sample.ts";
 import { partOf, slowTestsOf } from "./soak.ts";
@@ -43,12 +44,12 @@ describe("the gate", () => {
 
   test("has a unit test that is new or quick, and leaves a long one to CI", () => {
     const file = "src/core/bytes.test.ts";
-    expect([{}, { [file]: 1 }, { [file]: 2 }].map((seconds) => isInGate(file, seconds))).toEqual([
+    expect([{}, { [file]: 4 }, { [file]: 5 }].map((seconds) => isInGate(file, seconds))).toEqual([
       true,
       true,
       false,
     ]);
-    expect(ciCandidates([file], { [file]: 2 })).toEqual([file]);
+    expect(ciCandidates([file], { [file]: 5 })).toEqual([file]);
   });
 });
 
@@ -68,6 +69,47 @@ describe("CI's budget", () => {
 
 test("the release check runs every file once", () => {
   expect(["gate", "all-but-gate"].flatMap((step) => FILES_OF[step]!(FILES)).sort()).toEqual(FILES);
+});
+
+test("a recording beside the release check times again the files that CI runs with fewer cases", () => {
+  const shorter = [
+    "test/cluster/released-clients.test.ts",
+    "test/cluster/upgrade.test.ts",
+    "test/correctness/planted/planted.test.ts",
+  ];
+  const others = ["test/release/package/next.test.ts", "src/core/bytes.test.ts"];
+  expect(FILES_OF["shorter-in-ci"]!([...shorter, ...others])).toEqual(shorter);
+});
+
+describe("a file's time on the reference machine", async () => {
+  type Timed = Pick<FileResult, "endedAt" | "seconds" | "ownSeconds">;
+  const script = new URL("../../scripts/test-times.mjs", import.meta.url).href;
+  const { referenceSeconds } = (await import(script)) as {
+    referenceSeconds: (
+      file: Timed,
+      all: readonly Timed[],
+      samples: readonly object[],
+      cores: number,
+    ) => number;
+  };
+  const file: Timed = { endedAt: 12_000, seconds: 12, ownSeconds: 10 };
+
+  test.each([
+    ["computes on a machine that is twice as fast", [2, 2], 1, 1, 20],
+    ["computes on one that is half as fast", [0.5, 0.5], 1, 1, 5],
+    ["only waits", [2, 2], 0, 1, 10],
+    ["waits half of the time, like the file beside it", [2, 2], 1, 2, 15],
+    ["shares two busy cores with two other files", [2, 2], 2, 3, 20],
+    ["computes while the machine slows down", [3, 1], 1, 1, 20],
+  ])("if it %s", (_, speeds, busy, files, expected) => {
+    const samples = Array.from({ length: 20 }, (_, i) => ({
+      from: 1000 * i,
+      to: 1000 * (i + 1),
+      speed: speeds[i < 7 ? 0 : 1],
+      busy,
+    }));
+    expect(referenceSeconds(file, Array<Timed>(files).fill(file), samples, 2)).toBe(expected);
+  });
 });
 
 describe("the slow tests of a change", () => {

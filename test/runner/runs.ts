@@ -1,12 +1,14 @@
 /**
- * Divides the test files among the gate, CI and the release check by their recorded times. A file without a time
- * counts as quick, so a new test runs as early as its kind allows, and pushes no other out.
+ * Divides the test files among the gate, CI and the release check by their times on the reference machine
+ * (scripts/test-times.mjs). Until a new file has a time, it counts as quick.
  */
+import { readFileSync } from "node:fs";
+import { ROOT } from "./imports.ts";
 import { kindOf, workersOf } from "./kinds.ts";
 import { ALWAYS_IN_CI, ALWAYS_IN_GATE, SAMPLE, SLOW_TESTS } from "./sample.ts";
 import { CI_SECONDS, type Seconds } from "./seconds.ts";
 
-const MAX_GATE_FILE_SECONDS = 1;
+const MAX_GATE_FILE_SECONDS = 4;
 /** For the files after the gate. Installing, the build, the checks and the gate come on top. */
 const CI_BUDGET_SECONDS = 20 * 60;
 /** The budget is for this many cores on every machine, so that all run the same files. */
@@ -51,6 +53,9 @@ export function overCiBudget(files: readonly string[], seconds: Seconds = CI_SEC
   return over;
 }
 
+const hasReleaseCases = (file: string): boolean =>
+  /\breleaseTest\b|\bextent[<(][^;]*\brelease: /.test(readFileSync(ROOT + file, "utf8"));
+
 /** The files of each step that scripts/test.mjs names in `TEST_FILES`. */
 export const FILES_OF: Readonly<Record<string, (files: readonly string[]) => string[]>> = {
   gate: (files) => files.filter((file) => isInGate(file)),
@@ -59,5 +64,7 @@ export const FILES_OF: Readonly<Record<string, (files: readonly string[]) => str
     return ciCandidates(files).filter((file) => !over.includes(file));
   },
   "ci-candidates": ciCandidates,
+  "shorter-in-ci": (files) => files.filter((file) => !(file in SLOW_TESTS) && hasReleaseCases(file)),
+  untimed: (files) => files.filter((file) => !(file in CI_SECONDS)),
   "all-but-gate": (files) => files.filter((file) => !isInGate(file)),
 };

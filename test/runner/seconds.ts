@@ -1,4 +1,4 @@
-/** How long each test file took when it was last run with `--record`. A new file has no entry. */
+/** How long each test file took when it was last run with `--record`. */
 import { readFileSync } from "node:fs";
 import { ROOT } from "./imports.ts";
 
@@ -7,7 +7,7 @@ export type Seconds = Readonly<Record<string, number>>;
 const read = (name: string): Seconds =>
   JSON.parse(readFileSync(`${ROOT}test/runner/${name}`, "utf8")) as Seconds;
 
-/** With the few cases of the gate and CI. */
+/** On the reference machine, without imports, and with the cases of the first run that has the file. */
 export const CI_SECONDS: Seconds = read("ci-seconds.json");
 const SOAK_SECONDS: Seconds = read("soak-seconds.json");
 

@@ -22,6 +22,8 @@ const file = (name: string, changes: Partial<FileResult> = {}): FileResult => ({
   file: name,
   kind: "unit",
   seconds: 1,
+  ownSeconds: 1,
+  endedAt: 0,
   passed: 2,
   skipped: 0,
   failures: [],
