@@ -468,7 +468,8 @@ function* storageProblems({ name, obstacle, storage }: NodeStatus): Iterable<Pro
     yield warning(
       "disk-full",
       `The disk of ${name} is full`,
-      "Enlarge the volume or delete data. The node accepts writes again as soon as there is room. To let scripts or workers empty a Redis queue, see the setting storage.drainWhenFull.",
+      "Enlarge the volume or delete data. The node accepts writes again as soon as there is room. " +
+        "To let scripts or workers empty a Redis queue, see the setting storage.drainWhenFull.",
     );
   else if (storage.problem !== null)
     yield warning(

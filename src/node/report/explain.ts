@@ -212,7 +212,10 @@ const NO_CONFLICTS: Explanation["conflicts"] = {
 /** Describes the acknowledgement of writes that wait for all members of the view. */
 function byAllText(spec: KeyspaceSpec): string {
   const least = promisedDisks(spec, spec.replicas);
-  return `A write is acknowledged once all replicas that are in sync have it on disk: ${spec.replicas}, as long as none is missing or gives way for being slow, and never fewer than ${least}.`;
+  return (
+    `A write is acknowledged once all replicas that are in sync have it on disk: ${spec.replicas}, ` +
+    `as long as none is missing or gives way for being slow, and never fewer than ${least}.`
+  );
 }
 
 /** Describes the acknowledgement of writes that wait for a majority. */

@@ -104,7 +104,7 @@ export function defineDev(dev: Command, context: CliContext): void {
     [
       "cut",
       "<nodes...>",
-      "Cut nodes off from the other nodes, a region from the other regions, or one link, such as 1-3. Clients still reach all nodes.",
+      "Cut nodes or a region off from the others, or one link, such as 1-3. Clients still reach all nodes.",
     ],
     ["heal", "<nodes...>", "Reconnect nodes, regions or links that were cut."],
   ];

@@ -87,7 +87,8 @@ export const METRIC_HELP: Readonly<Record<string, string>> = {
   // The node itself
   ready: "1 while the node can serve requests; GET /health/ready gives the reason when it is 0.",
   cpu_throttled_ratio:
-    "The share of the kernel's periods in the last 30 s in which a CPU limit stopped this process. Lasting values above 0.25: raise the limit.",
+    "The share of the kernel's periods in the last 30 s in which a CPU limit stopped this process. " +
+    "Lasting values above 0.25: raise the limit.",
   clock_skew_seconds:
     "How far this machine's clock is ahead of the cluster's time; negative: behind. Beyond one second the node does not go by it.",
   log_time_ahead_seconds:
