@@ -108,7 +108,8 @@ describe("a file's time on the reference machine", async () => {
       speed: speeds[i < 7 ? 0 : 1],
       busy,
     }));
-    expect(referenceSeconds(file, Array<Timed>(files).fill(file), samples, 2)).toBe(expected);
+    const running = Array.from({ length: files }, () => file);
+    expect(referenceSeconds(file, running, samples, 2)).toBe(expected);
   });
 });
 
