@@ -349,6 +349,22 @@ describe.each(TRANSPORTS)("over %s", (transport) => {
       expect(await room.call.say("moved")).toBe(3);
     }));
 
+  test("a page of a gateway that drains is soon at another, although the balancer chooses the first five more times", () =>
+    on(transport, async ({ apps, network, page }) => {
+      const offline = new Promise((resolve) =>
+        page.subscribe(({ status }) => status === "live" || resolve(0)),
+      );
+      network.gateways.splice(1);
+      const drained = apps[0]!.drain();
+      await offline;
+      const [began, links] = [Date.now(), network.links.length];
+      while (network.links.length < links + 5) await sleep(1);
+      network.gateways[0] = apps[1]!;
+      while (page.status !== "live") await sleep(1);
+      expect(Date.now() - began).toBeLessThan(transport === "buffered http" ? 1500 : 500);
+      await drained;
+    }));
+
   test("a page that goes silent leaves, and the gateway keeps nothing of it", () =>
     on(transport, async ({ sim, network, apps }) => {
       for (const app of apps) network.silent.add(app);

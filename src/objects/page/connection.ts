@@ -49,6 +49,13 @@ const DOUBTFUL_CHECKS = 4;
 const MAX_SILENCE_FACTOR = 8;
 /** A refusal as `outdated` counts as this much of a failure, since the balancer's next gateway may suit the page. */
 const REFUSAL_WEIGHT = 0.2;
+/**
+ * After a drain's goodbye another gateway is probably ready, but the balancer may choose the leaving one until its next
+ * health check. These attempts do not count as failures. They are few, since the last gateway may have left.
+ */
+const QUICK_ATTEMPTS = 10;
+/** As so many failures, which makes a pause of up to 25 ms. */
+const QUICK_FAILURES = -3;
 const LAST_PAUSE_MS = 3000;
 const PACE_MS = 50;
 
@@ -73,6 +80,7 @@ export class GatewayLink {
   #pace: Timer | undefined;
   #isFlushDue = false;
   #failures = 0;
+  #quickAttempts = 0;
   /** When it stops looking for a gateway of its release. 0 unless one has refused it since the last `welcome`. */
   #searchEndsAt = 0;
   #heardAt = 0;
@@ -229,7 +237,7 @@ export class GatewayLink {
       this.frames = new Frames(this.#socket!, message, this.#clock);
       this.status = "live";
       this.error = null;
-      this.#mark = this.#searchEndsAt = 0;
+      this.#mark = this.#searchEndsAt = this.#quickAttempts = 0;
       this.#runtime.onRelease("");
       this.#checkLater();
       // Over HTTP, this shows the gateway that no proxy holds its responses back.
@@ -242,6 +250,9 @@ export class GatewayLink {
     else if (type === "renew") this.#logIn({ type: "token" });
     else if (type === "bye") {
       const error = new PageError(message.error);
+      // Any other refusal has cost a gateway some work.
+      if (error.code !== "closing") this.#quickAttempts = 0;
+      else if (this.frames) this.#quickAttempts = QUICK_ATTEMPTS;
       if (message.retry) this.#retry(error);
       else this.stop(error);
       if (!message.release) return;
@@ -286,8 +297,9 @@ export class GatewayLink {
 
   #retry(error: PageError): void {
     this.#hangUp();
-    this.#failures += isOutdated(error) ? REFUSAL_WEIGHT : 1;
-    this.#timer = this.#runtime.retryLater(this.#failures, () => this.#dial());
+    const failures =
+      this.#quickAttempts-- > 0 ? QUICK_FAILURES : (this.#failures += isOutdated(error) ? REFUSAL_WEIGHT : 1);
+    this.#timer = this.#runtime.retryLater(failures, () => this.#dial());
     this.#become("offline", error.message === this.error?.message ? this.error : error);
   }
 

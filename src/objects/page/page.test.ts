@@ -153,6 +153,29 @@ test("the pause before connecting again is random, and doubles up to a limit", a
   expect(sockets.map(({ at }) => at % 4000)).toEqual([0, 200, 400, 800, 1600, 2000, 2000]);
 });
 
+test("after a drain's goodbye, ten attempts are quick, unless a gateway refuses for another reason or takes the page", async () => {
+  const { page, sockets, welcome, say, pass } = scene();
+  const bye = (code: string) => say({ type: "bye", error: { ...REFUSAL, code }, retry: true });
+  async function pauseAfter(end: () => unknown): Promise<number> {
+    await end();
+    let pause = 0;
+    for (const count = sockets.length; sockets.length === count; pause += 12.5) await pass(12.5);
+    return pause;
+  }
+  page.subscribe(() => undefined);
+  await welcome();
+  const pauses = [];
+  // The same goodbye refuses the attempts, and must not renew them.
+  while (pauses.length < 12) pauses.push(await pauseAfter(() => bye("closing")));
+  expect(pauses).toEqual([...Array<number>(10).fill(12.5), 200, 400]);
+
+  for (const end of [() => bye("overloaded"), () => welcome().then(() => sockets.at(-1)!.events.onClose())]) {
+    await welcome();
+    await pass(2000);
+    expect([await pauseAfter(() => bye("closing")), await pauseAfter(end)]).toEqual([12.5, 200]);
+  }
+});
+
 test.each(["view", "result"])(
   "a predicted effect is shown exactly once if a new connection brings the %s first",
   async (first) => {
