@@ -12,6 +12,7 @@ import {
 import { gateway, paged } from "../../entries/gateway.ts";
 import type { ViewOf } from "../../entries/page.ts";
 import { ObjectState } from "../classes/object-state.ts";
+import { RequestSender } from "../served/caller/requests.ts";
 import { sitesOf, TRANSPORTS } from "./views.testkit.ts";
 
 interface User {
@@ -203,6 +204,16 @@ describe.each(TRANSPORTS)("over %s", (transport) => {
       expect(copies).not.toHaveBeenCalled();
     }, transport));
 });
+
+test("the first update of a feed brings its view, also if another gateway has the object open", () =>
+  site(async ({ visit, opened, apps }) => {
+    await opened(visit("ada").page.rooms.get("a", "all"));
+    const send = vi.spyOn(RequestSender.prototype, "send");
+    onTestFinished(() => send.mockRestore());
+    await opened(visit("bob", [apps[1]!]).page.rooms.get("a", "all"));
+    // The second waits for the next change.
+    expect(send.mock.calls.map(([{ kind }]) => kind)).toEqual(["views", "views"]);
+  }));
 
 test("a view is computed again only when a commit has changed what it read", () =>
   site(async ({ db, visit, opened }) => {

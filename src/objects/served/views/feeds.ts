@@ -290,7 +290,9 @@ export class Feeds {
     }
     const isDue = feed.isDue || position !== feed.position;
     const changes = changesOf(feed.watches);
-    if (changes.length === 0 && !isDue) return;
+    // A first update without results would only cost the gateway a round trip.
+    const isEarly = feed.updates === 0 && [...feed.watches.values()].some(({ current }) => !current);
+    if (changes.length === 0 && (!isDue || isEarly)) return;
     const calls = this.#loaded.replies.lastCalls(feed.position, position, MAX_CALLERS);
     feed.updates++;
     const answer = answerOf({ after, mark: feed.mark, position, calls, changes });
