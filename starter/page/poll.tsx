@@ -1,9 +1,20 @@
 import { useView } from "kvorum-client/react";
-import { useState } from "react";
+import { useEffect, useState } from "react";
 import { app } from "./app.ts";
+
+/** A move to another server, as in a deploy, is over at once. So "offline" shows only after a second. */
+function useShownStatus(status: string): string {
+  const [earlier, setEarlier] = useState(status);
+  useEffect(() => {
+    const timer = setTimeout(() => setEarlier(status), status === "offline" ? 1000 : 0);
+    return () => clearTimeout(timer);
+  }, [status]);
+  return status === "offline" ? earlier : status;
+}
 
 export function Poll({ name }: { name: string }) {
   const { view, call, optimistic, status, error, present, pending } = useView(app.polls, name, "results");
+  const shown = useShownStatus(status);
   const [problem, setProblem] = useState("");
   if (view === undefined || status === "closed")
     return <p role="status">{error?.message ?? "Connecting…"}</p>;
@@ -19,8 +30,8 @@ export function Poll({ name }: { name: string }) {
   return (
     <>
       <h1>What's for {name}?</h1>
-      <p role="status" className={status}>
-        {status === "live" ? `${present.length} here now` : `Offline, with ${pending} waiting`}
+      <p role="status" className={shown}>
+        {shown === "live" ? `${present.length} here now` : `Offline, with ${pending} waiting`}
         {error?.code === "unauthenticated" && `. ${error.message}`}
       </p>
       {view.options.map(({ name, votes }) => (

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import express from "express";
 import { startServer } from "./server.ts";
 
-const { KVORUM_URL, HOST, PORT = "3000" } = process.env;
+const { KVORUM_URL, HOST, PORT = "3000", STOP_DELAY_MS = "0" } = process.env;
 
 async function ownNode() {
   const { createNode } = await import("kvorum").catch((cause: unknown) => {
@@ -19,6 +19,6 @@ http.listen(Number(PORT), HOST, () => console.log(`page: http://${HOST ?? "local
 
 // npm passes Ctrl-C on, so the signal comes twice.
 await new Promise((resolve) => process.on("SIGINT", resolve).on("SIGTERM", resolve));
-await stop();
+await stop(20_000, Number(STOP_DELAY_MS));
 if (typeof store !== "string") await store.close();
 process.exit();

@@ -1,5 +1,6 @@
 /** A server: it runs objects, and has the gateway and your own routes. Any number can share a cluster. */
 import { createServer } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
 import express, { type Handler } from "express";
 import type { EmbeddedNode } from "kvorum";
 import { createApp, keyspaces } from "./app.ts";
@@ -13,9 +14,10 @@ export async function startServer(store: string | EmbeddedNode, pages: Handler) 
   try {
     const app = createApp(db);
     const routes = express();
+    let isLeaving = false;
     // For the load balancer. An outdated gateway still serves all objects that its code can load.
     routes.get("/health", (_request, response) => {
-      const { state } = app.status;
+      const state = isLeaving ? "draining" : app.status.state;
       if (state === "serving" || state === "outdated") response.send("ok");
       else response.status(503).type("text").send(state);
     });
@@ -38,8 +40,13 @@ export async function startServer(store: string | EmbeddedNode, pages: Handler) 
     const polls = await db.polls.serve({ name: serverName, namesInMetrics: true });
     const servers = [polls];
 
-    /** Hands pages and objects over to the other servers. Streams and background work get `timeout` ms to end. */
-    const stop = async (timeout = 20_000): Promise<void> => {
+    /**
+     * Fails /health and goes on serving for `delay` ms, so that the load balancer notices. Then it hands pages and
+     * objects over to the other servers. Streams and background work get `timeout` ms to end.
+     */
+    const stop = async (timeout = 20_000, delay = 0): Promise<void> => {
+      isLeaving = true;
+      await sleep(delay);
       const deadline = Date.now() + timeout;
       http.close();
       await app.drain({ timeout });

@@ -1,7 +1,7 @@
 "use client";
 import { connectPage, keepCalls, type ViewOf } from "kvorum-client/page";
 import { useView } from "kvorum-client/react";
-import { useState } from "react";
+import { useEffect, useState } from "react";
 import { RELEASE } from "../release.ts";
 // Only the type: none of the server's code reaches the browser.
 import type { App } from "../server/app.ts";
@@ -15,10 +15,21 @@ const app = connectPage<App>("/kvorum", {
   persist: keepCalls(),
 });
 
+/** A move to another server, as in a deploy, is over at once. So "offline" shows only after a second. */
+function useShownStatus(status: string): string {
+  const [earlier, setEarlier] = useState(status);
+  useEffect(() => {
+    const timer = setTimeout(() => setEarlier(status), status === "offline" ? 1000 : 0);
+    return () => clearTimeout(timer);
+  }, [status]);
+  return status === "offline" ? earlier : status;
+}
+
 export function Poll({ name, initial }: { name: string; initial: ViewOf<typeof app.polls, "results"> }) {
   const { view, call, optimistic, status, error, present, pending } = useView(app.polls, name, "results", {
     initial,
   });
+  const shown = useShownStatus(status);
   const [problem, setProblem] = useState("");
   if (view === undefined || status === "closed")
     return <p role="status">{error?.message ?? "Connecting…"}</p>;
@@ -34,8 +45,8 @@ export function Poll({ name, initial }: { name: string; initial: ViewOf<typeof a
   return (
     <>
       <h1>What's for {name}?</h1>
-      <p role="status" className={status}>
-        {status === "live" ? `${present.length} here now` : `${status}, with ${pending} waiting`}
+      <p role="status" className={shown}>
+        {shown === "live" ? `${present.length} here now` : `${shown}, with ${pending} waiting`}
         {error?.code === "unauthenticated" && `. ${error.message}`}
       </p>
       {view.options.map(({ name, votes }) => (
