@@ -1,14 +1,15 @@
 /**
  * Gateways on three nodes, with pages on real WebSockets. A run fails if a call is lost or done twice.
  *
- *   node bench/gateway.mjs [--only idle,rooms,field,kills] [--peers colyseus,rivet]
+ *   node bench/gateway.mjs [--only idle,rooms,field,kills,deploys] [--peers colyseus,rivet]
  *     [--visitors 10000] [--rooms 100x10@50,1x1000@4] [--seconds 20] [--kind served] [--port 24600]
- *     [--profile FOLDER]
+ *     [--rounds 5] [--profile FOLDER]
  *
  *   idle    the memory of a gateway with --visitors in rooms of 10, and their return to another after kill -9
  *   rooms   the time from a call until the last visitor of its room has seen it, and the server's processor time
  *   field   the bytes and the gateway's processor time for one changed field of a 1 MiB view
  *   kills   the longest such time around kill -9 of a gateway, an owner and the leading node
+ *   deploys the longest such time while the oldest of three servers, each gateway and owner, leaves 100 visitors
  *
  * 100x10@50 are 100 rooms of 10 visitors, with 50 calls a second in all. The default rates leave two cores mostly
  * idle: on a busy machine, the times are those of its queues. In `rooms`, one process is gateway and
@@ -25,7 +26,7 @@ import { untilQuiet, watchUtilization } from "./lib/machine.mjs";
 import { now, Remote } from "./lib/objects/remote.mjs";
 import { unlessSmoke } from "./lib/smoke.mjs";
 import { median } from "./lib/statistics.mjs";
-import { whole } from "./lib/table.mjs";
+import { markdown, spread, whole } from "./lib/table.mjs";
 
 /**
  * @import { NodeStatus } from "../dist/api/status.js"
@@ -35,17 +36,18 @@ import { whole } from "./lib/table.mjs";
  */
 
 const flags = readFlags({
-  only: "idle,rooms,field,kills",
+  only: "idle,rooms,field,kills,deploys",
   peers: undefined,
   visitors: 10_000,
   rooms: "100x10@50,1x1000@4",
   seconds: 20,
+  rounds: 5,
   kind: "served",
   port: 24600,
   profile: undefined,
 });
 /** @type {Record<string, () => Promise<void>>} */
-const PARTS = { idle, rooms, field, kills };
+const PARTS = { idle, rooms, field, kills, deploys };
 /** @type {Record<string, { product: "colyseus" | "rivet", name: string, atOnce?: boolean }>} */
 const PEERS = {
   colyseus: { product: "colyseus", name: "@colyseus/core" },
@@ -222,6 +224,40 @@ async function kills() {
   await owner.kill();
   cluster.startNode(leader);
   await cluster.untilReady(leader);
+}
+
+async function deploys() {
+  /** @param {number} port */
+  const start = async (port) => ({ port, remote: await startServer({ serves: true, port }) });
+  const servers = [await start(FIRST_PORT), await start(SECOND_PORT)];
+  let freePort = SECOND_PORT + 1;
+  const visitors = await startVisitors("kvorum", FIRST_PORT, "deploys", unlessSmoke(100, 2), 1);
+  await visitors.ask("play", unlessSmoke(5, 0.1), WARM_UP_FACTOR);
+  /** @type {{ title: string, leave?: "drain" | "kill", isLate?: boolean, waits: number[] }[]} */
+  const events = [
+    { title: "no server leaves", waits: [] },
+    { title: "a server drains", leave: "drain", waits: [] },
+    { title: "it drains, and the balancer still chooses it", leave: "drain", isLate: true, waits: [] },
+    { title: "`kill -9`", leave: "kill", waits: [] },
+  ];
+  for (let round = 0; round < flags.rounds; round++)
+    for (const { leave, isLate, waits } of events) {
+      if (leave) servers.push(await start(freePort));
+      // Its start would otherwise compete for the cores.
+      await sleep(unlessSmoke(500, 0));
+      await visitors.ask("route", ...servers.slice(isLate ? 0 : -2).map(({ port }) => port));
+      const played = visitors.ask("play", unlessSmoke(2, 0.3), 2);
+      await sleep(unlessSmoke(500, 50));
+      for (const { remote, port } of servers.splice(0, leave ? 1 : 0)) {
+        if (leave === "drain") await remote.ask("drain");
+        await remote.kill();
+        freePort = port;
+      }
+      waits.push(Math.max(...(await played)) / 1000);
+    }
+  const rows = events.map(({ title, waits }) => [title, spread(waits)]);
+  console.log(markdown(["event", "longest wait of a call, ms"], rows));
+  await stop(visitors, ...servers.map(({ remote }) => remote));
 }
 
 async function leadingNode() {

@@ -32,6 +32,7 @@ const SECTIONS = {
   failover: { command: "failover.mjs", minutes: 1, smoke: "1 2" },
   slow: { command: "failover.mjs --slow", minutes: 4, smoke: "--only SIGTERM", peers: ["etcd"] },
   owners: { command: "objects.mjs --only failover --objects 1000 --rounds 5", minutes: 1, smoke: SHORT },
+  deploys: { command: "gateway.mjs --only deploys", minutes: 1, smoke: "--rounds 1" },
   protocols: { command: "protocols.mjs", minutes: 7, smoke: SHORT },
   regions: { command: "wide-area.mjs", minutes: 2, smoke: "--rounds 1 --seconds 1 --delay 15" },
   bulk: { command: "bulk.mjs", minutes: 6, smoke: "--keys 1000" },

@@ -19,12 +19,10 @@ class Room {
   add() {
     return ++this.count;
   }
-  /** @param {number} rows */
-  fill(rows) {
+  fill(rows = 0) {
     for (let id = 0; id < rows; id++) this.rows.push({ id, votes: 0, text: `row ${id}`.padEnd(80, ".") });
   }
-  /** @param {number} row */
-  vote(row) {
+  vote(row = 0) {
     this.rows[row].votes++;
   }
   view() {
@@ -34,6 +32,8 @@ class Room {
 
 /** @type {() => Promise<unknown>} */
 let write;
+/** @type {() => Promise<unknown>} */
+let drain;
 
 /**
  * Kvorum is loaded only where it is measured.
@@ -63,12 +63,19 @@ const orders = {
   async kvorum({ url, kind, port, serves }) {
     const db = await connect(url, kind);
     write = () => db.plain.increment("key");
-    if (serves && "serve" in db.rooms) await db.rooms.serve();
+    const owner = serves && "serve" in db.rooms ? await db.rooms.serve() : undefined;
     if (port === undefined) return;
     const server = createServer();
-    (await gatewayOf(db)).attach(server);
+    const app = (await gatewayOf(db)).attach(server);
+    drain = async () => {
+      server.close();
+      await app.drain();
+      await owner?.drain({ timeout: 20_000 });
+    };
     await once(server.listen({ port, host: HOST, backlog: 4096 }), "listening");
   },
+
+  drain: () => drain(),
 
   /** The microseconds of one plain write. */
   async write() {

@@ -19,10 +19,11 @@ const JOINING_AT_ONCE = 50;
 const TIMEOUT_US = 60e6;
 
 /**
- * Where the load balancer sends new connections.
- * @type {number}
+ * Where the load balancer sends new connections, in turn.
+ * @type {number[]}
  */
-let port;
+let ports;
+let connections = 0;
 let visitors = 0;
 /** @type {(frame: Buffer) => void} */
 let onFrame = () => undefined;
@@ -31,7 +32,9 @@ const rooms = [];
 
 /** @type {NonNullable<import("../../../dist/entries/page.js").PageOptions["socket"]>} */
 function socket(_url, listener) {
-  return new WebSocket(`ws://127.0.0.1:${port}/kvorum`, { perMessageDeflate: false })
+  return new WebSocket(`ws://127.0.0.1:${ports[connections++ % ports.length]}/kvorum`, {
+    perMessageDeflate: false,
+  })
     .on("open", listener.onOpen)
     .on("message", (data) => (onFrame(/** @type {Buffer} */ (data)), listener.onMessage(String(data))))
     .on("error", listener.onClose)
@@ -50,7 +53,7 @@ const JOIN = {
     /** @type {Visitor} */
     const visitor = { object, add: object.call.add, livePort: null };
     object.subscribe(({ view, status }) => {
-      visitor.livePort = status === "live" ? (visitor.livePort ?? port) : null;
+      visitor.livePort = status === "live" ? (visitor.livePort ?? ports[0]) : null;
       if (view !== undefined) onCount(view.count);
     });
     const giveUp = () =>
@@ -62,14 +65,14 @@ const JOIN = {
   },
   async colyseus(title, onCount) {
     const { Client } = requirePeer("@colyseus/sdk");
-    const room = await new Client(`http://127.0.0.1:${port}`).joinOrCreate("room", { title });
+    const room = await new Client(`http://127.0.0.1:${ports[0]}`).joinOrCreate("room", { title });
     room.onStateChange((/** @type {{ count: number }} */ { count }) => onCount(count));
     return { add: () => room.send("add") };
   },
   async rivet(name, onCount) {
     process.env["RIVET_LOG_LEVEL"] = "silent";
     const client = requirePeer("rivetkit/client").createClient({
-      endpoint: `http://127.0.0.1:${port}`,
+      endpoint: `http://127.0.0.1:${ports[0]}`,
       devtools: false,
     });
     const connection = client.room.getOrCreate([name]).connect();
@@ -106,9 +109,9 @@ function fail(problem) {
 }
 
 const orders = {
-  /** @param {number} to */
-  route(to) {
-    port = to;
+  /** @param {number[]} to */
+  route(...to) {
+    ports = to;
   },
 
   /** @type {(product: string, prefix: string, count: number, size: number) => Promise<void>} */
@@ -125,7 +128,7 @@ const orders = {
 
   untilAllAreBack: () =>
     until("all are back", () =>
-      rooms.every((room) => room.visitors.every(({ livePort }) => livePort === port)),
+      rooms.every((room) => room.visitors.every(({ livePort }) => livePort === ports[0])),
     ),
 
   /**

@@ -72,6 +72,10 @@ export const RUNS = {
         "gateway.mjs --smoke --only idle,rooms,field --visitors 20 --rooms 2x3@20 --seconds 0.1 --port PORT",
       prints: /20 idle visitors: \d+ MiB[^]*2x3@20 kvorum: median .*% busy[^]*at most \d+ bytes/,
     },
+    {
+      command: "gateway.mjs --smoke --only deploys --rounds 1 --port PORT",
+      prints: /still chooses it \| \d[^]*`kill -9` \| \d/,
+    },
     // The rows of BullMQ would install it from the registry.
     {
       command: "queues.mjs --smoke --only 1 --commit --rounds 1 --seconds 0.05 --depth 2000 --port PORT",
