@@ -541,34 +541,3 @@ test.each([
   }
   expect(errors).toMatchObject(reported);
 });
-
-test("listeners that answer a view with a call run within themselves once, and the others hear of every call", async () => {
-  const { list, welcome, say, sent } = scene();
-  const heard = [false, true, true, true, false].map((isCalling) => {
-    const counts: number[] = [];
-    list.subscribe(({ view: items, pending }) => {
-      if (items === undefined) return;
-      counts.push(pending);
-      if (isCalling) void list.call.add("seen");
-    });
-    return counts;
-  });
-  await welcome();
-  await say(view(1, []));
-  expect(heard).toEqual([[0, 1, 2, 3, 4, 5, 6], [0, 1], [2, 3], [4, 5], [6]]);
-  expect(sent("call")).toHaveLength(6);
-});
-
-test("a listener sees each of its own calls as pending, also after it has thrown", async () => {
-  const errors: unknown[] = [];
-  const { list, welcome, say } = scene({ onError: (error) => errors.push(error) });
-  const counts: number[] = [];
-  list.subscribe(({ view: items, pending }) => {
-    if (items === undefined) return;
-    if (counts.push(pending) > 1) throw new Error("on purpose");
-    for (const item of "abc") void list.call.add(item);
-  });
-  await welcome();
-  await say(view(1, []));
-  expect([counts, errors.length]).toEqual([[0, 1, 2, 3], 3]);
-});

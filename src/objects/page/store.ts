@@ -15,8 +15,6 @@ export class Store<T extends object> {
   declare value: T;
   readonly listeners = new Set<(value: T) => void>();
   readonly #report: (error: unknown) => void;
-  /** The listeners on the stack. */
-  readonly #running: unknown[] = [];
 
   constructor(value: T, report: (error: unknown) => void) {
     this.value = value;
@@ -27,16 +25,7 @@ export class Store<T extends object> {
     if ((Object.keys(next) as (keyof T)[]).every((field) => Object.is(next[field], this.value[field])))
       return;
     this.value = next;
-    const running = this.#running;
-    for (const listener of Array.from(this.listeners)) {
-      // A listener has made a call, and the others have got the newer value.
-      if (this.value !== next) return;
-      // A listener runs within itself once, to see its own call as `pending`. More could recurse without end.
-      if (!this.listeners.has(listener) || running.indexOf(listener) !== running.lastIndexOf(listener))
-        continue;
-      running.push(listener);
-      notify(() => listener(next), this.#report);
-      running.pop();
-    }
+    // A listener may make a call, after which the others must get the newer value.
+    tell(this.listeners, this.#report, (): [T] => [this.value]);
   }
 }
