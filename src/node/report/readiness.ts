@@ -5,8 +5,7 @@
  *
  * - lag that arises later, unless the node has not been ready, or was cut off from all others, in between;
  * - replicas that move here from another node, and on the oldest running member all new copies;
- * - shards that have too few replicas to be served;
- * - a full disk, if those of most running nodes are full.
+ * - shards that have too few replicas to be served.
  */
 import type { Obstacle } from "../../api/status.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";

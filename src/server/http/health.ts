@@ -14,6 +14,7 @@ interface ReadyQuery {
   readonly keyspace?: string;
   readonly caughtUp?: string;
   readonly fast?: string;
+  readonly despiteFullDisks?: string;
 }
 
 interface Health {
@@ -42,7 +43,7 @@ export function serveHealth(app: FastifyInstance, node: KvorumNode, fatalError: 
   });
   const catchUp = new CatchUpTracker(node);
   app.get<{ Querystring: ReadyQuery }>("/health/ready", async ({ query }, reply) => {
-    const status = query.caughtUp === "true" ? despiteFullDisks(node) : node.status();
+    const status = query.despiteFullDisks === "true" ? despiteFullDisks(node) : node.status();
     const reason = query.caughtUp === "true" ? await catchUp.waitsFor(status) : null;
     const health: Health =
       reason !== null && status.ready

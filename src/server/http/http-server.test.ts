@@ -119,11 +119,12 @@ describe("health", () => {
   }
 
   it("passes the chart's probe on a full disk only while most disks are full", async () => {
-    expect(await problemAt("caughtUp=true", [1, 2, 3])).toBeUndefined();
-    expect(await problemAt("caughtUp=true", [1, 2])).toBeUndefined();
-    expect(await problemAt("caughtUp=true", [1])).toBe("disk-full");
-    expect(await problemAt("caughtUp=true", [1, 2, 3], { isCutOff: () => true })).toBe("disk-full");
-    expect(await problemAt("", [1, 2, 3])).toBe("disk-full");
+    const probe = "caughtUp=true&despiteFullDisks=true";
+    expect(await problemAt(probe, [1, 2, 3])).toBeUndefined();
+    expect(await problemAt(probe, [1, 2])).toBeUndefined();
+    expect(await problemAt(probe, [1])).toBe("disk-full");
+    expect(await problemAt(probe, [1, 2, 3], { isCutOff: () => true })).toBe("disk-full");
+    expect(await problemAt("caughtUp=true", [1, 2, 3])).toBe("disk-full");
   });
 
   it("fails at a node that gives way only on request, and while a faster one has room", async () => {

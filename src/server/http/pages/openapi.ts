@@ -261,9 +261,12 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     query: z.strictObject({
       keyspace: z.string().optional().meta({ description: "Asks about this keyspace alone." }),
       caughtUp: z.enum(["true", "false"]).optional().meta({
-        description:
-          "Also 503 until its replicas have caught up after an absence, but 200 on a full disk if most are full.",
+        description: "Also 503 until its replicas have caught up after an absence.",
       }),
+      despiteFullDisks: z
+        .enum(["true", "false"])
+        .optional()
+        .meta({ description: "Ignores a full disk while most nodes have one." }),
       fast: z
         .enum(["true", "false"])
         .optional()
