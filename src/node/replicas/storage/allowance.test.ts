@@ -113,3 +113,15 @@ test("the last of the reserve is for commands and scripts that only read and del
   expect(story.do("n1", script("redis.call('lpop','list') redis.call('incr','n')"))).toMatch(REFUSED);
   expect(story.do("n1", script("return redis.call('lpop','list')"))).toBe("a");
 });
+
+test("moves of a list's elements are answered while they wait behind scripts", () => {
+  const story = filled((before) => before.do("n1", "rpush jobs a b c"), 20, false);
+  const { name } = story.leaderOf("jobs");
+  const asked = Array.from({ length: 20 }, () => {
+    story.pass(1);
+    return ["eval return(redis.call('llen',KEYS[1])) 1 jobs", "lmove jobs jobs left right"].map((command) =>
+      story.ask(name, command),
+    );
+  });
+  for (const pair of asked) expect(story.answers(pair)).toEqual([3, expect.stringMatching(REFUSED)]);
+});

@@ -96,25 +96,42 @@ export class SpaceAdmission {
 
   /** False: it was refused, or waits and will be submitted again. */
   admits(request: Request): boolean {
+    const { operation } = request;
+    const verdict = this.#judge(request);
+    if (verdict === "passes") return true;
+    const known = argumentBytes(operation);
+    if (verdict === "waits") this.#enqueue(request);
+    else if (verdict === "fits") {
+      this.#reserve(request, this.#reservationFor(operation, known), isAmplifying(operation));
+      return true;
+    } else if (verdict === "tried" && this.#passesTrial(request)) {
+      this.#reserve(request, COPIES * known, false);
+      return true;
+    } else {
+      const isOwn = this.#host.ownRoom() <= this.#host.othersRoom(request.group, isAmplifying(operation));
+      request.fail("disk-full", isOwn ? "" : OTHERS_FULL);
+    }
+    return false;
+  }
+
+  /** For new and waiting writes alike: one that left its queue only to enter it again would do so without end. */
+  #judge(request: Request): "passes" | "waits" | "fits" | "tried" | "refused" {
     const { operation, group } = request;
     const known = argumentBytes(operation);
     const amplifies = isAmplifying(operation);
-    const own = this.#host.ownRoom();
-    const room = Math.min(own, this.#host.othersRoom(group, amplifies));
+    const room = Math.min(this.#host.ownRoom(), this.#host.othersRoom(group, amplifies));
     const isSmall = known < SMALL_BYTES && !amplifies;
-    if ((isSmall && room >= 0) || freesSpace(operation)) return true;
+    if ((isSmall && room >= 0) || freesSpace(operation)) return "passes";
     const need = room < COPIES * known ? spaceNeedOf(callsOf(operation)) : null;
-    const needsLittle = need === "little" && this.#host.drains();
-    if (need === "nothing" || (needsLittle && !this.#host.isExhausted())) return true;
-    const bytes = this.#reservationFor(operation, known);
-    const waits =
-      need === "trial" ? this.#awaitsTrial(request) : !isSmall && this.#mustWait(operation, bytes, room);
-    if (waits) this.#enqueue(request);
-    else if (need === null || (need === "trial" && this.#passesTrial(request))) {
-      this.#reserve(request, need === null ? bytes : COPIES * known, need === null && amplifies);
-      return true;
-    } else request.fail("disk-full", room === own ? "" : OTHERS_FULL);
-    return false;
+    if (need === "nothing" || (need === "little" && this.#host.drains() && !this.#host.isExhausted()))
+      return "passes";
+    if (need === "trial") {
+      if (this.#awaitsTrial(request)) return "waits";
+      const [, , , writes = true] = (this.#trials.get(request) as Trial | null) ?? [];
+      if (!writes || this.#host.drains()) return "tried";
+    }
+    if (!isSmall && this.#mustWait(operation, this.#reservationFor(operation, known), room)) return "waits";
+    return need === null ? "fits" : "refused";
   }
 
   /** Starts the trial once it is the write's turn. */
@@ -134,8 +151,7 @@ export class SpaceAdmission {
     const trial = this.#trials.get(request) as Trial | null;
     this.#trials.delete(request);
     if (trial === null) return false;
-    const [added, account, onlyFrees, writes] = trial;
-    if (writes && !this.#host.drains()) return false;
+    const [added, account, onlyFrees] = trial;
     if (!onlyFrees && this.#host.isExhausted()) return false;
     if (added > 0) return account !== null && this.#host.allowance.take(binaryString(account), added);
     this.#host.allowance.repay(-added);
@@ -218,7 +234,7 @@ export class SpaceAdmission {
       const step = this.#heldBytes() === 0 ? -1 : queue.findIndex((each) => this.#isStepThatFits(each));
       const at = Math.max(0, step);
       const request = queue[at]!;
-      const waits = !request.settled && this.#stillWaits(request);
+      const waits = !request.settled && this.#judge(request) === "waits";
       if (waits && request.deadline - this.#host.clock.now() > DEADLINE_MARGIN_MS) continue;
       queue.splice(at, 1);
       this.#queues.delete(group);
@@ -231,18 +247,7 @@ export class SpaceAdmission {
   }
 
   #isStepThatFits(request: Request): boolean {
-    return stepOf(request.operation) !== undefined && !this.#stillWaits(request);
-  }
-
-  #stillWaits(request: Request): boolean {
-    const { operation, group } = request;
-    const known = argumentBytes(operation);
-    const amplifies = isAmplifying(operation);
-    const room = Math.min(this.#host.ownRoom(), this.#host.othersRoom(group, amplifies));
-    const need = room < COPIES * known ? spaceNeedOf(callsOf(operation)) : "room";
-    if (need === "trial") return this.#awaitsTrial(request);
-    if ((known < SMALL_BYTES && !amplifies) || need !== "room" || freesSpace(operation)) return false;
-    return this.#mustWait(operation, this.#reservationFor(operation, known), room);
+    return stepOf(request.operation) !== undefined && this.#judge(request) !== "waits";
   }
 }
 
