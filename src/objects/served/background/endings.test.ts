@@ -8,6 +8,7 @@ import {
   type ObjectServerOptions,
   served,
   servedContext,
+  table,
 } from "../../../entries/client.ts";
 import { simulate, type SimulatedProcess, type Simulation } from "../../../entries/testing.ts";
 import { ACCESS } from "../../classes/access.ts";
@@ -247,6 +248,43 @@ test("endings that return a promise take turns with calls", () =>
     },
     { jobs: served(Busy, { shards: 1, endings: { _work: "_onEndedSlowly" } }) },
   ));
+
+class Batch {
+  readonly jobs = table<boolean>({ onChange: "_onJob" });
+  ended = 0;
+
+  begin(count: number): void {
+    for (let id = 0; id < count; id++) servedContext().start("_work", `${id}`);
+  }
+  stop(): void {
+    servedContext().cancel("_work");
+  }
+  count(): number {
+    return this.ended;
+  }
+  async *_work(_id: string): AsyncGenerator<void> {
+    yield sleep(60_000);
+  }
+  _onEnded(id: string): void {
+    this.jobs.set(id, true);
+  }
+  /** Each step reads a row, which is how a synchronous method takes virtual time. */
+  _onJob(id: string): void {
+    if (id.length < 10) this.jobs.set(`${id}.`, true);
+    else this.ended++;
+  }
+}
+
+test("synchronous endings keep a call waiting for a second at most", () =>
+  simulate({ keyspaces: { batches: served(Batch, options) }, nodes: 1, seed: 1, faults: [] }, async (sim) => {
+    await sim.spawn("server", (db) => db.batches.serve()).ready();
+    const { call } = sim.db.batches.get("batch");
+    await call.begin(100);
+    const start = Date.now();
+    const [, ended] = await Promise.all([call.stop(), call.count()]);
+    expect(ended).toBeGreaterThan(0);
+    expect(Date.now() - start).toBeLessThan(1500);
+  }));
 
 test("an erasure removes endings too", () =>
   play(async ({ db, call, serve, logAfter }) => {

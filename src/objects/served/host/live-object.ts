@@ -411,7 +411,7 @@ export class LiveObject implements OwnedObject, CommitListener, Resident {
     const { waiting } = this.queue;
     const timer = waiting.length > 1 ? this.#scheduleRunner?.takeDueTimer() : null;
     if (timer) this.queue.add(timer);
-    const ending = this.#scheduleRunner?.urgentEnding();
+    const ending = this.#scheduleRunner?.urgentEnding(waiting);
     if (this.#isObsolete(ending && this.queue.putFirst(ending) ? ending : this.queue.next(), loaded)) {
       this.queue.settle(waiting.shift()!, null);
       return null;

@@ -23,7 +23,7 @@ const STOPPING_SHARE = 0.8;
 /** Where calls expire anyway, one with less than this share of its timeout left would be answered too late. */
 const SPARE_SHARE = 0.1;
 /** A time and not a number of timers, since each may await a slow service. */
-const MAX_TIMERS_MS = 1000;
+export const MAX_TIMERS_MS = 1000;
 
 type Group = "pages" | "program";
 

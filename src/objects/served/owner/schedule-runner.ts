@@ -10,6 +10,7 @@ import { ChannelSender, describe, type SendingObject } from "../messaging/channe
 import type { Pool } from "../capacity/pool.ts";
 import type { Channel, Refused, Unsent } from "../messaging/sent.ts";
 import { answerOf, bodyOf, streamAsMessage } from "../messaging/wire.ts";
+import { MAX_TIMERS_MS } from "./fair-order.ts";
 import { Run, type RunHost } from "./run.ts";
 import { type CallTask, event, isAsync, type ObjectHost, type Task } from "./tasks.ts";
 import type { Fields } from "../base/fields.ts";
@@ -54,6 +55,8 @@ export class ScheduleRunner implements SendingObject {
   #windows: Map<string, Pool> | null = null;
   /** The timers that are due, but wait for the crash guard or an index. */
   #paused: readonly Timer[] = NONE;
+  /** Since when endings have followed each other ahead of the queue. */
+  #urgentSince: number | null = null;
   #surveyAt = 0;
   #loadedAt = 0;
 
@@ -94,12 +97,16 @@ export class ScheduleRunner implements SendingObject {
 
   /**
    * The task of the next ending, if that has to run before all calls (../background/SPEC.md, BG11). One that awaits or
-   * fails takes its turn like any timer, since a hundred of them would make calls time out.
+   * fails takes its turn like any timer, and so do all once they have delayed a call, which might otherwise time out.
    */
-  urgentEnding(): Task | null {
+  urgentEnding(waiting: readonly Task[]): Task | null {
     const timers = this.#schedule?.timers;
     const ending = timers?.nextEnding((timer) => this.#canRun(timer));
-    if (!ending || isAsync(this.host, ending.method)) return null;
+    if (!ending || isAsync(this.host, ending.method)) return (this.#urgentSince = null);
+    const now = this.host.caller.driver.clock.now();
+    const since = (this.#urgentSince ??= now);
+    const call = waiting.find((task) => task.kind === "call");
+    if (call !== undefined && now - Math.max(since, call.receivedAt) > MAX_TIMERS_MS) return null;
     // Timers keep their order, and the earlier one must not pass a call that may cancel it.
     const first = timers!.next!;
     return first.at < ending.at && this.#canRun(first) ? null : this.#timerTask(ending);
