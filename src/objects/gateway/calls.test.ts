@@ -206,22 +206,6 @@ test("draining refuses new pages, disconnects idle ones, and waits for streams u
       expect(page.bye).toMatchObject({ error: { code: "closing" }, retry: true });
   }));
 
-test.each([
-  { timeout: 20_000, sentAway: [2, 4, 6, 8, 10, 12, 14, 16, 18, 20] },
-  { timeout: 200, sentAway: [10, 20] },
-])("a drain of $timeout ms sends pages away in steps, within half of that time", ({ timeout, sentAway }) =>
-  scene({}, async ({ sim, app, logIn }) => {
-    const pages = await Promise.all(Array.from({ length: 20 }, (_, at) => logIn(`visitor ${at}`)));
-    const drained = app.drain({ timeout });
-    await sim.sleep(25);
-    for (const count of sentAway) {
-      expect(pages.filter(({ isClosed }) => isClosed)).toHaveLength(count);
-      await sim.sleep(50);
-    }
-    await drained;
-  }),
-);
-
 test("a gateway whose class is outdated disconnects the page, which repeats its calls at one with the new class", () =>
   scene({}, async ({ sim, process }) => {
     const keyspaces = { replicated: replicated(Board, { version: 2, schemas, previous: replicated(Board) }) };

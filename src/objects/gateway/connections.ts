@@ -17,8 +17,6 @@ const TICK_MS = 1_000;
 const MAX_REPORTED_ORIGINS = 10;
 const DRAIN_STEP_MS = 50;
 const DRAINED_PER_STEP = 100;
-/** Pages come back at once, and would queue at the next gateway, which is often new and slow. Here they are served. */
-const DRAIN_STEPS = 10;
 
 const CLOSING = failure("closing", "The gateway is shutting down.");
 
@@ -108,14 +106,11 @@ export class PageConnections implements Acceptor {
   async drain(timeout: Millis, endsLocal: boolean): Promise<void> {
     if (this.#state === "serving") this.#state = "draining";
     const deadline = this.core.clock.now() + timeout;
-    const { size } = this.#connections;
-    const usual = Math.min(DRAINED_PER_STEP, size / DRAIN_STEPS);
-    const perStep = Math.max(usual, (2 * size * DRAIN_STEP_MS) / timeout);
+    const perStep = Math.max(DRAINED_PER_STEP, (2 * this.#connections.size * DRAIN_STEP_MS) / timeout);
     const left = (): Connection[] => [...this.#connections].filter(({ isLocal }) => endsLocal || !isLocal);
     while ((left().length > 0 || this.httpSockets.hasUnwrittenFrames) && this.core.clock.now() < deadline) {
-      let room = perStep;
-      for (const connection of left())
-        if (!connection.isBusy && (connection.isLocal || room-- > 0)) connection.end(CLOSING, true);
+      const idle = left().filter(({ isBusy }) => !isBusy);
+      for (const connection of idle.slice(0, Math.ceil(perStep))) connection.end(CLOSING, true);
       await this.core.driver.sleep(DRAIN_STEP_MS);
     }
     for (const connection of left()) connection.end(CLOSING, true);
