@@ -1,7 +1,7 @@
 /**
- * What an operation needs of a full disk. Reads, deletions and scripts that write nothing are always accepted there. Any
- * other write may hand work to a program whose next write fails, so it takes the setting `storage.drainWhenFull`, and
- * has bounds (node/replicas/storage/allowance.ts). The node that admits a write decides this before the log, so no
+ * What an operation needs of a full disk. Reads and deletions are always accepted there. Any other write may hand work
+ * to a program whose next write fails, and trials delay deletions. So those take the setting `storage.drainWhenFull`,
+ * and have bounds (node/replicas/storage/allowance.ts). The node that admits a write decides this before the log, so no
  * replica's result depends on it.
  */
 import { binaryBytes } from "../../core/bytes.ts";
@@ -37,17 +37,17 @@ function needOfCommand(spec: CommandSpec): SpaceNeed {
   return mayGrow(spec) || spec.housekeeping || COPIES.has(spec.name) ? "room" : "little";
 }
 
-export function spaceNeedOf(calls: readonly CommandCall[]): SpaceNeed {
+export function spaceNeedOf(calls: readonly CommandCall[], drains: boolean): SpaceNeed {
   let most = 0;
   for (const call of calls) most = Math.max(most, NEEDS.indexOf(needOfCommand(commandOf(call))));
-  return NEEDS[most]!;
+  return most > 0 && !drains ? "room" : NEEDS[most]!;
 }
 
 /**
  * `added`: bytes, less those that it frees. `account`: the command that entitles it to add any (allowance.ts).
- * `onlyFrees`: all its commands read or free space. `writes`: it changes data, or is a script that tries to.
+ * `onlyFrees`: all its commands read or free space.
  */
-export type Trial = readonly [added: number, account: Uint8Array | null, onlyFrees: boolean, writes: boolean];
+export type Trial = readonly [added: number, account: Uint8Array | null, onlyFrees: boolean];
 
 const RECORD_BYTES = 32;
 /** Of a deleted collection, only this much is read and counts as freed. */
@@ -90,32 +90,25 @@ export function* tryOut(
   };
   yield* onTrial(perform(site, numbered(site, calls), { keeps: true, stops: false }), records);
 
-  const [inData, inSources, changesData] = yield* growthOf(records, stored);
+  const [inData, inSources] = yield* growthOf(records, stored);
   const passed = calls.flatMap(({ spec, args }) => (spec.name === ".script" ? args.slice(FIRST_KEY) : []));
   const excess = Math.max(0, passed.reduce((sum, { length }) => sum + length, 0) - FREE_ARGUMENT_BYTES);
-  const added = onlyFrees ? Math.min(0, inData) : inData + excess;
+  const added = (onlyFrees ? Math.min(0, inData) : inData) + excess;
   // As at a size limit, a script whose first write adds nothing may go on to add.
   const opener = first && ["nothing", "little"].includes(needOfCommand(first)) ? first : null;
   // New sources have an account of their own, which no single script can use up.
   const account = inSources > 0 && (opener !== null || added <= 0) ? SOURCE_ACCOUNT : opener?.name;
-  return [
-    added + inSources,
-    account === undefined ? null : binaryBytes(account),
-    onlyFrees,
-    first !== undefined || changesData,
-  ];
+  return [added + inSources, account === undefined ? null : binaryBytes(account), onlyFrees];
 }
 
-/** By how many bytes the changes grow the data, and the sources of scripts, and whether they touch data at all. */
-function* growthOf(changes: TrialRecords, stored: RecordReader): Task<readonly [number, number, boolean]> {
-  const grown: [number, number, boolean] = [0, 0, false];
+/** By how many bytes the changes grow the data, and the sources of scripts. */
+function* growthOf(changes: TrialRecords, stored: RecordReader): Task<readonly [number, number]> {
+  const grown: [number, number] = [0, 0];
   const dropped: string[] = [];
   const count = (space: string, id: string, value?: Uint8Array): void => {
     grown[space === SOURCES ? 1 : 0] += sizeOf(id, value) - sizeOf(id, stored.get(space, id));
-    grown[2] ||= space !== SOURCES;
   };
   yield* changes.writeTo({ put: count, delete: count, drop: (space) => void dropped.push(space) });
-  grown[2] ||= dropped.length > 0;
   for (const space of dropped) {
     if (grown[0] < -SAMPLE.bytes) break;
     const [range] = (yield { type: "load", requests: [{ space, ...SAMPLE }] })!;

@@ -78,16 +78,15 @@ test("scripts that delete first and then add are stopped, while a worker still e
   }
 });
 
-test("by default, only scripts that write nothing run, since any write may hand out a job", () => {
+test("by default, scripts are refused at once, and so is any other write that may hand out a job", () => {
   const story = filled((each) => each.do("n1", "rpush list a b c"), 20, false);
   for (const command of [
     "rpoplpush list other",
     "rename list other",
     script("return redis.call('del','list')"),
+    script("return redis.call('llen','list')"),
   ])
     expect(story.do("n1", command)).toMatch(REFUSED);
-  expect(story.do("n1", script("return redis.call('llen','list')"))).toBe(3);
-  expect(story.do("n1", "sort list alpha limit 0 1")).toEqual(["a"]);
   expect(story.do("n1", "del list")).toBe(1);
 });
 
@@ -107,6 +106,11 @@ test("a script cannot keep replacing a large value, which fills the log", () => 
   expect(Array.from({ length: 20 }, () => story.do("n1", replace)).at(-1)).toMatch(REFUSED);
 });
 
+test("a script that only reads cannot fill the log with its arguments", () => {
+  const story = filled(() => undefined);
+  expect(story.do("n1", script("return 1", "y".repeat(100_000)))).toMatch(REFUSED);
+});
+
 test("the last of the reserve is for commands and scripts that only read and delete", () => {
   const story = filled((each) => each.do("n1", "rpush list a b c"), 9);
   expect(story.do("n1", "rpoplpush list other")).toMatch(REFUSED);
@@ -115,7 +119,7 @@ test("the last of the reserve is for commands and scripts that only read and del
 });
 
 test("moves of a list's elements are answered while they wait behind scripts", () => {
-  const story = filled((before) => before.do("n1", "rpush jobs a b c"), 20, false);
+  const story = filled((before) => before.do("n1", "rpush jobs a b c"), 9);
   const { name } = story.leaderOf("jobs");
   const asked = Array.from({ length: 20 }, () => {
     story.pass(1);

@@ -122,14 +122,9 @@ export class SpaceAdmission {
     const room = Math.min(this.#host.ownRoom(), this.#host.othersRoom(group, amplifies));
     const isSmall = known < SMALL_BYTES && !amplifies;
     if ((isSmall && room >= 0) || freesSpace(operation)) return "passes";
-    const need = room < COPIES * known ? spaceNeedOf(callsOf(operation)) : null;
-    if (need === "nothing" || (need === "little" && this.#host.drains() && !this.#host.isExhausted()))
-      return "passes";
-    if (need === "trial") {
-      if (this.#awaitsTrial(request)) return "waits";
-      const [, , , writes = true] = (this.#trials.get(request) as Trial | null) ?? [];
-      if (!writes || this.#host.drains()) return "tried";
-    }
+    const need = room < COPIES * known ? spaceNeedOf(callsOf(operation), this.#host.drains()) : null;
+    if (need === "nothing" || (need === "little" && !this.#host.isExhausted())) return "passes";
+    if (need === "trial") return this.#awaitsTrial(request) ? "waits" : "tried";
     if (!isSmall && this.#mustWait(operation, this.#reservationFor(operation, known), room)) return "waits";
     return need === null ? "fits" : "refused";
   }

@@ -150,9 +150,8 @@ export class Space {
   refusesWrite(operation: Operation): { error: ErrorCode; detail: string } | null {
     const persister = this.#persister;
     const { isLow } = this.#own;
-    const need = isLow ? spaceNeedOf(callsOf(operation)) : "nothing";
-    if (persister.full || need === "room" || (need === "little" && !this.#drains))
-      return { error: "disk-full", detail: "" };
+    const need = isLow ? spaceNeedOf(callsOf(operation), this.#drains) : "nothing";
+    if (persister.full || need === "room") return { error: "disk-full", detail: "" };
     // What does not fit on the disk stays in memory, and only deletions make it less.
     if (this.#state.overloaded && !isLow) {
       return { error: "overloaded", detail: "Applied state waits to be stored (maxOverlayBytes)." };
