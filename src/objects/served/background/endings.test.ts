@@ -189,6 +189,15 @@ test("a synchronous ending runs before the calls that were waiting when its work
     { jobs: served(Busy, options) },
   ));
 
+test("calls that were sent together with a cancellation run before its ending", () =>
+  play(async ({ call, serve, logAfter }) => {
+    await serve();
+    await call.add("a", 1000);
+    await sleep(100);
+    const [, log] = await Promise.all([call.stop(), call.read()]);
+    expect([log, await logAfter(100)]).toEqual(["a begins", "a begins, a cancelled"]);
+  }));
+
 class Late extends Busy {
   deadline(after: number): void {
     servedContext().timers.set("_expire", { after });
@@ -256,14 +265,11 @@ class Batch {
   begin(count: number): void {
     for (let id = 0; id < count; id++) servedContext().start("_work", `${id}`);
   }
-  stop(): void {
-    servedContext().cancel("_work");
-  }
   count(): number {
     return this.ended;
   }
   async *_work(_id: string): AsyncGenerator<void> {
-    yield sleep(60_000);
+    yield sleep(5000 - (Date.now() % 5000));
   }
   _onEnded(id: string): void {
     this.jobs.set(id, true);
@@ -280,9 +286,9 @@ test("synchronous endings keep a call waiting for a second at most", () =>
     await sim.spawn("server", (db) => db.batches.serve()).ready();
     const { call } = sim.db.batches.get("batch");
     await call.begin(100);
+    await sleep(5050 - (Date.now() % 5000));
     const start = Date.now();
-    const [, ended] = await Promise.all([call.stop(), call.count()]);
-    expect(ended).toBeGreaterThan(0);
+    expect(await call.count()).toBeGreaterThan(20);
     expect(Date.now() - start).toBeLessThan(1500);
   }));
 
