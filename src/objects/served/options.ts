@@ -126,7 +126,7 @@ function errorListenerOf(options: ObjectServerOptions<AnyDependencies>): ServerT
   if (onErrorWithSource !== undefined)
     throw new KvorumError("bad-request", "Give either onError or onErrorWithSource.");
   // It may take a further argument for its own, as loggers do.
-  return (error) => onError(error);
+  return (error) => onError.call(options, error);
 }
 
 /** Checks what the directory does not, and fills in the defaults. */
