@@ -10,5 +10,10 @@ test.each([
   ["room", "sort .restore"],
   ["room", ".prefix-import"],
 ])("a transaction needs %s of a full disk if it has the commands %s", (need, names) => {
-  expect(spaceNeedOf(names.split(" ").map((name) => call(name)))).toBe(need);
+  expect(
+    spaceNeedOf(
+      names.split(" ").map((name) => call(name)),
+      true,
+    ),
+  ).toBe(need);
 });

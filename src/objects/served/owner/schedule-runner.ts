@@ -101,10 +101,11 @@ export class ScheduleRunner implements SendingObject {
    */
   urgentEnding(waiting: readonly Task[]): Task | null {
     const timers = this.#schedule?.timers;
-    const ending = timers?.nextEnding((timer) => this.#canRun(timer));
-    // Calls that were sent together with a cancellation keep their place before its ending.
-    if (!ending || ending.ending!.ended.outcome === "cancelled" || isAsync(this.host, ending.method))
-      return (this.#urgentSince = null);
+    // Calls that were sent together with a cancellation keep their place, unless its ending holds up another.
+    const isUrgent = (timer: Timer): boolean =>
+      this.#canRun(timer) && timer.ending!.ended.outcome !== "cancelled";
+    const ending = timers?.nextEnding(isUrgent) && timers.nextEnding((timer) => this.#canRun(timer));
+    if (!ending || isAsync(this.host, ending.method)) return (this.#urgentSince = null);
     const now = this.host.caller.driver.clock.now();
     const since = (this.#urgentSince ??= now);
     const call = waiting.find((task) => task.kind === "call");
