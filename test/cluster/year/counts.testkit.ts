@@ -27,7 +27,8 @@ const ALLOWANCES: readonly (readonly [RegExp, (atHalfTime: number, rounds: numbe
   [/ state\/(LOG|MANIFEST)/, (_, rounds) => 256 * rounds],
   // Logs and tables fill up, and are then freed at once. The largest is LevelDB's log, with 16 MiB.
   [/^n1 bytes in (log|state|values)\//, () => 20 * MiB],
-  // The follower has one more backup until it prunes.
+  // The follower goes by real time. It may have one backup at half time, and has three until it prunes.
+  [/^followed files/, (before) => 20 + 2 * before],
   [/^followed bytes/, (before) => MiB + before],
   [/ bytes in /, (before) => 16 * KiB + before / 2],
   [/ files$/, (before) => 20 + before / 2],
