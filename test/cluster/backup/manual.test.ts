@@ -20,7 +20,19 @@ import * as catalogState from "../../../src/node/catalog/state.ts";
 import { Restores } from "../../../src/server/backup/cluster/restores.ts";
 import { emptyTally } from "../../../src/server/backup/endpoint.ts";
 import { BackupError } from "../../../src/server/backup/errors.ts";
-import { examplesOf, root, MEMBERS, wordsOf, start, KEYSPACES, STORIES, filesOf } from "./manual.testkit.ts";
+import {
+  examplesOf,
+  root,
+  MEMBERS,
+  wordsOf,
+  start,
+  KEYSPACES,
+  STORIES,
+  filesOf,
+  useRoot,
+} from "./manual.testkit.ts";
+
+useRoot();
 
 const [taking, scheduling] = examplesOf("backups.md");
 const [restoring, inUse, rollingBack, ofTenant] = examplesOf("restoring.md");

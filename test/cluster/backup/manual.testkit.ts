@@ -1,9 +1,9 @@
 /** Single nodes in this process, on which the manual's backup commands run. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { afterAll } from "vitest";
+import { afterAll, beforeAll } from "vitest";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { createNode } from "../../../src/entries/embedded/create-node.ts";
 
@@ -91,10 +91,14 @@ export const STORIES = [
   ["incr flags:b", "get flags:b"],
 ] as const;
 
-afterAll(async () => {
-  for (const close of closers) await close();
-  rmSync(root, { recursive: true });
-});
+/** Each test file calls this, since those that share a process load this module only once. */
+export function useRoot(): void {
+  beforeAll(() => void mkdirSync(root, { recursive: true }));
+  afterAll(async () => {
+    for (const close of closers.splice(0)) await close();
+    rmSync(root, { recursive: true });
+  });
+}
 
 export const filesOf = (name: string): string[] =>
   readdirSync(join(root, name), { recursive: true, encoding: "utf8" }).map((file) => join(root, name, file));

@@ -14,7 +14,9 @@ import { withPoint } from "../../../src/server/backup/point.ts";
 import type { Manifest } from "../../../src/server/backup/repository/manifest.ts";
 import { Repository } from "../../../src/server/backup/repository/repository.ts";
 import { Folder } from "../../../src/server/backup/storage/folder.ts";
-import { examplesOf, root, wordsOf, start, KEYSPACES, STORIES, filesOf } from "./manual.testkit.ts";
+import { examplesOf, root, wordsOf, start, KEYSPACES, STORIES, filesOf, useRoot } from "./manual.testkit.ts";
+
+useRoot();
 
 const following = examplesOf("backups.md").at(-1);
 
