@@ -16,7 +16,7 @@ const ALLOWANCES: readonly (readonly [RegExp, (atHalfTime: number, rounds: numbe
   // V8 goes on compiling, and a node's caches of log entries and of changes are still filling.
   [/^n\d (heap|buffers)$/, (_, rounds) => 3 * MiB + 32 * KiB * rounds],
   [/ (heap|buffers)$/, () => 1.5 * MiB],
-  [/ (descriptors|lines of metrics)$/, () => 20],
+  [/ (descriptors|labelled series)$/, () => 20],
   // Tombstones wait for a minute without a new node, which may come only a few leaps later.
   [/ records of seen/, (_, rounds) => 30 + rounds / 4],
   [/ records of /, (before) => 30 + before / 4],

@@ -120,11 +120,12 @@ export class Deployment {
   }
 
   async count(): Promise<Counts> {
-    const metrics = (await this.#get("n1", "/metrics"))!;
+    // Only a shard's leader reports its lags and queues, so one node's series come and go with its leaderships.
+    const metrics = await Promise.all(NODES.map((name) => this.#get(name, "/metrics")));
     const ofProcess = async (name: string) => [name, await this.ask<Counts>(name, "count")] as const;
     const parts: (readonly [string, Counts])[] = [
       ...(await Promise.all(LONG_LIVED.map(ofProcess))),
-      ["n1", { "lines of metrics": metrics.split("\n").length }],
+      ["nodes", { "labelled series": metrics.flatMap((page) => page!.match(/^\w+\{/gm)!).length }],
       ["n1", await recordsIn(this.#path("n1"), (await this.#status("n1"))!)],
       ...["n1", "backups", "followed"].map((name) => [name, filesIn(this.#path(name))] as const),
     ];
