@@ -120,6 +120,7 @@ export class Deployment {
   }
 
   async count(): Promise<Counts> {
+    await this.#untilFlushed();
     // Only a shard's leader reports its lags and queues, so one node's series come and go with its leaderships.
     const metrics = await Promise.all(NODES.map((name) => this.#get(name, "/metrics")));
     const ofProcess = async (name: string) => [name, await this.ask<Counts>(name, "count")] as const;
@@ -198,6 +199,16 @@ export class Deployment {
 
   async #status(node: string): Promise<NodeStatus | null> {
     return JSON.parse((await this.#get(node, "/v1/status")) ?? "null") as NodeStatus | null;
+  }
+
+  /** Records are counted in n1's files, which lag by up to two seconds. A fast machine makes all deploys in that time. */
+  #untilFlushed(): Promise<void> {
+    let most = 0;
+    return until(async () => {
+      const { overlayBytes } = (await this.#status("n1"))!.storage;
+      most = Math.max(most, overlayBytes);
+      return overlayBytes <= most / 2;
+    }, "n1 to flush");
   }
 
   #untilWhole(): Promise<void> {
