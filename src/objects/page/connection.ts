@@ -81,7 +81,6 @@ export class GatewayLink {
   #isFlushDue = false;
   #failures = 0;
   #quickAttempts = 0;
-  #tokensAwaited = 0;
   /** When it stops looking for a gateway of its release. 0 unless one has refused it since the last `welcome`. */
   #searchEndsAt = 0;
   #heardAt = 0;
@@ -200,10 +199,8 @@ export class GatewayLink {
 
   #logIn(message: PageMessage): void {
     const socket = this.#socket!;
-    this.#tokensAwaited++;
     this.#runtime.logins
       .token()
-      .finally(() => this.#tokensAwaited--)
       .then((token) => socket === this.#socket && socket.send(JSON.stringify([{ ...message, token }])))
       .catch((cause: unknown) => {
         let reason = "No token could be had";
@@ -253,8 +250,8 @@ export class GatewayLink {
     else if (type === "renew") this.#logIn({ type: "token" });
     else if (type === "bye") {
       const error = new PageError(message.error);
-      // Any other refusal has cost a gateway some work.
-      if (error.code !== "closing") this.#quickAttempts = 0;
+      // Any other refusal has cost a gateway some work. Each call of `token` may count towards a login service's limit.
+      if (error.code !== "closing" || typeof this.#runtime.token === "function") this.#quickAttempts = 0;
       else if (this.frames) this.#quickAttempts = QUICK_ATTEMPTS;
       if (message.retry) this.#retry(error);
       else this.stop(error);
@@ -300,8 +297,6 @@ export class GatewayLink {
 
   #retry(error: PageError): void {
     this.#hangUp();
-    // Overlapping calls of the option `token` could use up the same refresh token.
-    if (this.#tokensAwaited > 0) this.#quickAttempts = 0;
     const failures =
       this.#quickAttempts-- > 0 ? QUICK_FAILURES : (this.#failures += isOutdated(error) ? REFUSAL_WEIGHT : 1);
     this.#timer = this.#runtime.retryLater(failures, () => this.#dial());

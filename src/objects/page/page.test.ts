@@ -176,20 +176,13 @@ test("after a drain's goodbye, ten attempts are quick, unless a gateway refuses 
   }
 });
 
-test("an attempt is not quick while the token of the previous one is under way", async () => {
-  let isSlow = false;
-  const { page, sockets, welcome, say, pass } = scene({
-    token: () => (isSlow ? new Promise<string>(() => undefined) : "first"),
-  });
+test("a page whose token is a function makes no quick attempts, since each would call it", async () => {
+  const { page, sockets, welcome, say, pass } = scene({ token: () => "fetched" });
   page.subscribe(() => undefined);
   await welcome();
-  isSlow = true;
-  for (const pause of [25, 300]) {
-    await say({ type: "bye", error: { ...REFUSAL, code: "closing" }, retry: true });
-    await pass(pause);
-    sockets.at(-1)!.events.onOpen();
-  }
-  expect(sockets.map(({ at }) => at)).toEqual([0, 12.5, 225]);
+  await say({ type: "bye", error: { ...REFUSAL, code: "closing" }, retry: true });
+  await pass(300);
+  expect(sockets.map(({ at }) => at)).toEqual([0, 200]);
 });
 
 test.each(["view", "result"])(
