@@ -105,6 +105,8 @@ export interface NodeLimits {
    * snapshot.
    */
   readonly compactForcedAtBytes: number;
+  /** Age at which entries are dropped from a shorter log too, while all nodes are up. 0: never. */
+  readonly compactAfter: Millis;
   /** Size of the node's whole log at which the oldest segments are freed. */
   readonly logRetainBytes: number;
   readonly logSegmentBytes: number;
@@ -263,6 +265,7 @@ export const DEFAULT_NODE_LIMITS: NodeLimits = {
   maxUnsyncedBytes: 128 * MIB,
   compactAtBytes: 4 * MIB,
   compactForcedAtBytes: 64 * MIB,
+  compactAfter: 0,
   logRetainBytes: 256 * MIB,
   logSegmentBytes: 16 * MIB,
   valueFileBytes: 64 * 1024,

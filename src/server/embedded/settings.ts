@@ -268,6 +268,11 @@ export interface NodeSettings {
      * Default: 67108864.
      */
     readonly compactForcedAtBytes?: Size;
+    /**
+     * Age from which new writes displace the entries of a shorter log too, while all nodes are up. 0: only
+     * size counts. Default: 0.
+     */
+    readonly compactAfter?: Duration;
     /** Part of a snapshot that is sent in one message. Default: 262144. */
     readonly snapshotChunkBytes?: Size;
     /** Larger values get uncompressed files; some strings, from 1/32 of it. Default: 65536. */

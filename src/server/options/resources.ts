@@ -150,6 +150,12 @@ export const storage = z.strictObject({
     "Size of a shard's log at which entries are compacted even if a replica still lacks them; it then gets a snapshot. " +
       "Meanwhile the log may grow up to four times as large, so that one snapshot is enough.",
   ),
+  compactAfter: duration(
+    DEFAULT_NODE_LIMITS.compactAfter,
+    0,
+    86_400_000,
+    "Age from which new writes displace the entries of a shorter log too, while all nodes are up. 0: only size counts.",
+  ),
   snapshotChunkBytes: byteCount(
     DEFAULT_NODE_LIMITS.snapshotChunkBytes,
     4 * KIB,

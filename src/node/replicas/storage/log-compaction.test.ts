@@ -38,6 +38,7 @@ test("the log keeps its size while a replica of many shards is down, and that on
 });
 
 const MINUTE = 60_000;
+const BY_AGE = { compactAtBytes: 2 ** 22, compactAfter: 5 * MINUTE };
 
 /** Writes once a minute, and returns the bytes that the keyspace's log then takes in the memory of n1 and n2. */
 function writeQuietly(story: Story, minutes: number): number[] {
@@ -50,13 +51,9 @@ function writeQuietly(story: Story, minutes: number): number[] {
 }
 
 test.each(["raft", "chain", "paxos", "quorum"] as const)(
-  "the log of a quiet %s shard levels off",
+  "with compactAfter, the log of a quiet %s shard levels off",
   (replication) => {
-    const story = new Story({
-      defaultShards: 1,
-      peerVersion: PEER_VERSION,
-      limits: { compactAtBytes: 2 ** 22 },
-    });
+    const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION, limits: BY_AGE });
     story.pass(5000);
     story.createKeyspace({ name: "quiet", shards: 1, replication });
     const ofFourMinutes = Math.max(...writeQuietly(story, 4));
@@ -65,8 +62,14 @@ test.each(["raft", "chain", "paxos", "quorum"] as const)(
 );
 
 test("a quiet shard keeps its old entries while a node is down, for whichever replica leads next", () => {
-  const story = new Story({ defaultShards: 1, limits: { compactAtBytes: 2 ** 22 } });
+  const story = new Story({ defaultShards: 1, limits: BY_AGE });
   story.createKeyspace({ name: "quiet", shards: 1 });
   story.host("n3").crash();
+  expect(Math.min(...writeQuietly(story, 16))).toBeGreaterThan(16 * 130);
+});
+
+test("by default a short log keeps its old entries, from which a new replica also gets the history for watches", () => {
+  const story = new Story({ defaultShards: 1, limits: { compactAtBytes: 2 ** 22 } });
+  story.createKeyspace({ name: "quiet", shards: 1 });
   expect(Math.min(...writeQuietly(story, 16))).toBeGreaterThan(16 * 130);
 });

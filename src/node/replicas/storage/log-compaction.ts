@@ -10,9 +10,6 @@ import type { OrderedReplica } from "../log/ordered-replica.ts";
 import type { Replica } from "../replica.ts";
 import type { OpenStorage } from "./open-storage.ts";
 
-/** A log is kept in memory, and that of a quiet group would grow for days before it reached its size. */
-const KEEP_ENTRIES_MS: Millis = 5 * 60_000;
-
 export class LogCompaction {
   readonly #node: NodeContext;
   readonly #storage: OpenStorage;
@@ -37,10 +34,13 @@ export class LogCompaction {
     return true;
   }
 
+  /** A log is kept in memory, and that of a quiet group would grow for days before it reached its size. */
   #dropOldEntries(replica: Replica, stored: LogIndex): boolean {
-    const { clock, table, isUp } = this.#node;
+    const { clock, table, isUp, options } = this.#node;
+    const { compactAfter } = options.limits;
+    if (compactAfter === 0) return false;
     const [at, earlier] = [clock.now(), this.#storedAt.get(replica)];
-    if (earlier !== undefined && at - earlier.at < KEEP_ENTRIES_MS) return false;
+    if (earlier !== undefined && at - earlier.at < compactAfter) return false;
     this.#storedAt.set(replica, { at, stored });
     // Only a leader knows what its peers lack, and a node that is down may lack old entries too.
     if (earlier === undefined || !table().catalog.nodes.every(({ id }) => isUp(id))) return false;
