@@ -177,26 +177,41 @@ class Busy extends Job {
   }
 }
 
-test("a synchronous ending runs before the calls that were waiting when its work ended", () =>
+const urgent = { ...options, endingsFirst: true };
+
+test.each([
+  [false, "a begins, a writes"],
+  [true, "a begins, a writes, a returned"],
+])("with endingsFirst %s, a call that was waiting when the work ended finds %j", (endingsFirst, expected) =>
   play(
     async ({ call, serve }) => {
       await serve();
       await call.add("a", 100);
       const busy = call as unknown as { block(duration: number): Promise<void> };
       const [, , log] = await Promise.all([busy.block(300), busy.block(10), call.read()]);
-      expect(log).toBe("a begins, a writes, a returned");
+      expect(log).toBe(expected);
     },
-    { jobs: served(Busy, options) },
-  ));
+    { jobs: served(Busy, { ...options, endingsFirst }) },
+  ),
+);
 
-test("calls that were sent together with a cancellation run before its ending", () =>
-  play(async ({ call, serve, logAfter }) => {
-    await serve();
-    await call.add("a", 1000);
-    await sleep(100);
-    const [, log] = await Promise.all([call.stop(), call.read()]);
-    expect([log, await logAfter(100)]).toEqual(["a begins", "a begins, a cancelled"]);
-  }));
+test.each([
+  [false, "a begins"],
+  [true, "a begins, a cancelled"],
+])(
+  "with endingsFirst %s, a call that was sent together with a cancellation finds %j",
+  (endingsFirst, expected) =>
+    play(
+      async ({ call, serve, logAfter }) => {
+        await serve();
+        await call.add("a", 1000);
+        await sleep(100);
+        const [, log] = await Promise.all([call.stop(), call.read()]);
+        expect([log, await logAfter(100)]).toEqual([expected, "a begins, a cancelled"]);
+      },
+      { jobs: served(Job, { ...options, endingsFirst }) },
+    ),
+);
 
 class Late extends Busy {
   deadline(after: number): void {
@@ -217,7 +232,7 @@ test("an ending passes no timer that was due before it", () =>
       await Promise.all([late.block(500), call.read()]);
       expect(await logAfter(100)).toBe("a begins, a writes, expired, a returned");
     },
-    { jobs: served(Late, options) },
+    { jobs: served(Late, urgent) },
   ));
 
 class Session extends Job {
@@ -243,7 +258,7 @@ test("a synchronous ending passes no earlier one that awaits", () =>
       await Promise.all([(call as unknown as { both(): Promise<void> }).both(), call.read()]);
       expect(await logAfter(500)).toBe("first, second cancelled");
     },
-    { jobs: served(Session, { shards: 1, endings: { _save: "_onSaved", _work: "_onEnded" } }) },
+    { jobs: served(Session, { ...urgent, endings: { _save: "_onSaved", _work: "_onEnded" } }) },
   ));
 
 test("endings that return a promise take turns with calls", () =>
@@ -255,7 +270,7 @@ test("endings that return a promise take turns with calls", () =>
       await Promise.all([call.stop(), call.read()]);
       expect(Date.now() - start).toBeLessThan(2000);
     },
-    { jobs: served(Busy, { shards: 1, endings: { _work: "_onEndedSlowly" } }) },
+    { jobs: served(Busy, { ...urgent, endings: { _work: "_onEndedSlowly" } }) },
   ));
 
 class Batch {
@@ -282,7 +297,7 @@ class Batch {
 }
 
 test("synchronous endings keep a call waiting for a second at most", () =>
-  simulate({ keyspaces: { batches: served(Batch, options) }, nodes: 1, seed: 1, faults: [] }, async (sim) => {
+  simulate({ keyspaces: { batches: served(Batch, urgent) }, nodes: 1, seed: 1, faults: [] }, async (sim) => {
     await sim.spawn("server", (db) => db.batches.serve()).ready();
     const { call } = sim.db.batches.get("batch");
     await call.begin(100);

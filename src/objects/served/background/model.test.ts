@@ -127,7 +127,13 @@ const CASES = seeds(extent({ gate: 8, soak: 160 })).map((seed) => ({
 test.each(CASES)("seed $seed: $fault, with $count up", ({ seed, fault, count, independent }) => {
   const keyspacesOf = (release: string) => ({
     providers: served(Provider, { shards: 1 }),
-    restaurants: served(Restaurant, { shards: 1, release, endings: { _charge: "_onCharged" }, independent }),
+    restaurants: served(Restaurant, {
+      shards: 1,
+      release,
+      endings: { _charge: "_onCharged" },
+      endingsFirst: true,
+      independent,
+    }),
   });
   return simulate({ keyspaces: keyspacesOf("1"), nodes: 1, seed, faults: [] }, async ({ db, spawn }) => {
     const { call } = db.restaurants.get("corner");

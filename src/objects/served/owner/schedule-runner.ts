@@ -100,11 +100,9 @@ export class ScheduleRunner implements SendingObject {
    * fails takes its turn like any timer, and so do all once they have delayed a call, which might otherwise time out.
    */
   urgentEnding(waiting: readonly Task[]): Task | null {
+    if (!this.host.definition.endingsFirst) return null;
     const timers = this.#schedule?.timers;
-    // Calls that were sent together with a cancellation keep their place, unless its ending holds up another.
-    const isUrgent = (timer: Timer): boolean =>
-      this.#canRun(timer) && timer.ending!.ended.outcome !== "cancelled";
-    const ending = timers?.nextEnding(isUrgent) && timers.nextEnding((timer) => this.#canRun(timer));
+    const ending = timers?.nextEnding((timer) => this.#canRun(timer));
     if (!ending || isAsync(this.host, ending.method)) return (this.#urgentSince = null);
     const now = this.host.caller.driver.clock.now();
     const since = (this.#urgentSince ??= now);
