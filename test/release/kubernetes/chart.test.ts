@@ -70,6 +70,11 @@ describe.skipIf(lacks("helm"))("the chart", () => {
     expect(helm("lint", "--strict", CHART, ...EVERYTHING)).toContain("0 chart(s) failed");
   });
 
+  test("keeps full nodes in the Service only if asked to, since another node may still take writes", () => {
+    expect(render()).toContain('"/health/ready?caughtUp=true"');
+    expect(render("--set=readyDespiteFullDisks=true")).toContain("caughtUp=true&despiteFullDisks=true");
+  });
+
   test("replaces no pod when only replicas changes", () => {
     const [three, five] = [3, 5].map((count) => find(render(`--set=replicas=${count}`), "StatefulSet").spec);
     expect(five).toEqual({ ...three, replicas: 5 });
