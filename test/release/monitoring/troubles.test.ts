@@ -120,7 +120,12 @@ const TROUBLES: Readonly<Record<string, Trouble>> = {
     cause: withFault("delay=200&every=10"),
   },
   "a disk hangs": { needs: "Linux", text: /disk of n1 hangs/, cause: withFault("delay=3600000") },
-  "a replica lags": { needs: "Linux", text: /n1 is up to .* behind/, cause: withFault("delay=3600000") },
+  "a replica lags": {
+    needs: "Linux",
+    // The alert counts from 1,000 entries, while `doctor` names the replica of a slow node after two seconds.
+    text: /n1 is up to [\d,]{4,} log entries behind/,
+    cause: withFault("delay=3600000"),
+  },
   "one disk is full": {
     needs: "the right to mount a volume",
     text: /disk of n1 is full/,
