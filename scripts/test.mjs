@@ -224,7 +224,22 @@ async function checks() {
       await step(name, async () => ({ ok: await run(tool, toolArgs, { GOGC: "400" }, "background") }));
     }
   }
+  if ((isCi || onlyChecks) && !records) await step("recorded times", async () => ({ ok: allHaveTimes() }));
   await Promise.all(Array.from({ length: availableParallelism() }, work));
+}
+
+/** A file without a time counts as quick, so it could take CI past its limit. */
+function allHaveTimes() {
+  const { status, stdout, stderr } = spawnSync(...toolCommand(ROOT, "vitest", ["list", "--filesOnly"]), {
+    cwd: ROOT,
+    env: { ...process.env, TEST_FILES: "untimed" },
+    encoding: "utf8",
+  });
+  if (status !== 0) console.log(stderr);
+  else if (stdout.includes(".test.ts"))
+    console.log(`${stdout}These files have no time. Run npm test -- --record, and commit ${CI_SECONDS}.`);
+  else return true;
+  return false;
 }
 
 /**
