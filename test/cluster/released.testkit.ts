@@ -30,6 +30,7 @@ export const RELEASES = {
   "1.1.0": "e485120",
   "1.2.0": "416b724",
   "1.3.0": "628073a",
+  "1.4.0": "314cc56",
 } as const;
 
 export const LAST_RELEASE = Object.values(RELEASES).at(-1)!;
