@@ -54,7 +54,7 @@ export interface WatchOptions {
   readonly crossings?: boolean;
   /**
    * For a watcher of a whole keyspace: how many shards it follows, or 0 if it knows of no resharding. The
-   * watch ends with `RESHARDED` (core/compat/reasons.ts) once it would miss changes in others.
+   * watch ends with `RESHARDED` (core/reasons.ts) once it would miss changes in others.
    */
   readonly shards?: number;
   /**

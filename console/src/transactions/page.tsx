@@ -1,6 +1,6 @@
 /** The Transactions page. */
 import type { ReactNode } from "react";
-import { reasonOfAdminDetail } from "../../../src/core/compat/reasons.ts";
+import { reasonOfAdminDetail } from "../../../src/core/reasons.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import {
   counted,

@@ -17,7 +17,7 @@ import {
   verifyConsistency,
 } from "../../api/types/ledger/verify.ts";
 import { sameBytes } from "../../core/bytes.ts";
-import { damagedEntryOf, reasonOfRefusal } from "../../core/compat/reasons.ts";
+import { damagedEntryOf, reasonOfRefusal } from "../../core/reasons.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Caller } from "../calls/caller.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";

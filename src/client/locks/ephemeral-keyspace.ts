@@ -1,7 +1,7 @@
 /** Keys that live as long as the client that set them: presence, service discovery. */
 import type { LockFields } from "../../api/types/lock/replies.ts";
 import { binaryString } from "../../core/bytes.ts";
-import { reasonOfWatchEnd } from "../../core/compat/reasons.ts";
+import { reasonOfWatchEnd } from "../../core/reasons.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { SOON } from "../../core/keys/key-waits.ts";
 import type { Millis } from "../../core/replication/machine.ts";

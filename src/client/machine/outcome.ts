@@ -31,7 +31,7 @@
  * "May pass" (transient): not-leader, no-leader, overwritten, overloaded, disk-full, closing, unreachable,
  * contended. A read changes nothing, so its failure is definite whatever became of its attempts.
  */
-import { reasonOfRefusal } from "../../core/compat/reasons.ts";
+import { reasonOfRefusal } from "../../core/reasons.ts";
 import { type ErrorCode, ERRORS, KvorumError, mayPass } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 

@@ -12,7 +12,7 @@ import {
 } from "../../api/wire/messages.ts";
 import { PendingMap } from "../../core/algorithms/pending-map.ts";
 import { CodecError } from "../../core/bytes.ts";
-import { RESHARDED } from "../../core/compat/reasons.ts";
+import { RESHARDED } from "../../core/reasons.ts";
 import { ERRORS } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { MERGED_REVISIONS } from "../../core/replication/crossings.ts";

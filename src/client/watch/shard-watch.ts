@@ -12,7 +12,7 @@
  */
 import type { WatchEvent, WatchHandle, WatchOptions } from "../../api/watch.ts";
 import { pauseAfter, RECONNECT } from "../../core/algorithms/backoff.ts";
-import { reasonOfWatchEnd } from "../../core/compat/reasons.ts";
+import { reasonOfWatchEnd } from "../../core/reasons.ts";
 import { type ErrorCode, isWorthRetrying, KvorumError } from "../../core/errors.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { CROSSING_RETRY_MS, deliverableUpTo } from "../../core/replication/crossings.ts";

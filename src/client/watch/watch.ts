@@ -1,7 +1,7 @@
 /** The changes of a keyspace as a resumable async iterator with a bounded buffer. */
 import type { ShardInfo } from "../../api/keyspaces.ts";
 import type { WatchedChange, WatchEvent } from "../../api/watch.ts";
-import { reasonOfWatchEnd } from "../../core/compat/reasons.ts";
+import { reasonOfWatchEnd } from "../../core/reasons.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { following, type Layout } from "../../core/placement/layout.ts";
 import { MERGED_REVISIONS } from "../../core/replication/crossings.ts";

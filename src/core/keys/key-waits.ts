@@ -13,7 +13,7 @@
  */
 import { PendingMap } from "../algorithms/pending-map.ts";
 import { binaryBytes, binaryString } from "../bytes.ts";
-import { reasonOfWatchEnd } from "../compat/reasons.ts";
+import { reasonOfWatchEnd } from "../reasons.ts";
 import type { ErrorCode } from "../errors.ts";
 import type { GroupId } from "../ids.ts";
 import type { Millis } from "../replication/machine.ts";

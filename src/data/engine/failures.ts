@@ -1,6 +1,6 @@
 /** Error replies, with Redis 7.0's texts or from Kvorum's error table. Constant replies are shared. */
 import { CodecError } from "../../core/bytes.ts";
-import { tooLarge } from "../../core/compat/reasons.ts";
+import { tooLarge } from "../../core/reasons.ts";
 import { type ErrorCode, ERRORS, hintFor, MAY_BE_DONE, NOT_DONE } from "../../core/errors.ts";
 import { Failure } from "../../core/reply.ts";
 

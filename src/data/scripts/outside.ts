@@ -13,7 +13,7 @@
  *   at first run after the commands that were pipelined behind it.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { needsFacts } from "../../core/compat/reasons.ts";
+import { needsFacts } from "../../core/reasons.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import {
   compileChannelPattern,

@@ -1,6 +1,6 @@
 /** All that a key holds as one value, for the types that Redis has too. DUMP, RESTORE and SORT use it. */
 import { binaryString } from "../../core/bytes.ts";
-import { tooLarge } from "../../core/compat/reasons.ts";
+import { tooLarge } from "../../core/reasons.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
 import { VALUE_TOO_LARGE } from "../engine/failures.ts";

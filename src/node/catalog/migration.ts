@@ -3,7 +3,7 @@
  * (../moving/migration/SPEC.md).
  */
 import type { MigrationTarget, MigrationRequest } from "../../api/admin.ts";
-import { migratesText } from "../../core/compat/reasons.ts";
+import { migratesText } from "../../core/reasons.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import { isUnderWay, type Migration } from "../../core/replication/migration.ts";

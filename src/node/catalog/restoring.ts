@@ -10,7 +10,7 @@
  */
 import type { NodeStatus } from "../../api/status.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { closedKeysText } from "../../core/compat/reasons.ts";
+import { closedKeysText } from "../../core/reasons.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
 import { keyArg } from "../../data/engine/arguments/arguments.ts";

@@ -11,7 +11,7 @@
  * So the cluster's version never falls, holds for members that are down, and an outdated catalog only errs
  * towards refusing.
  */
-import { NEEDS_UPGRADE } from "../../core/compat/reasons.ts";
+import { NEEDS_UPGRADE } from "../../core/reasons.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";

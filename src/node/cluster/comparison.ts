@@ -29,7 +29,7 @@
  * Older nodes drop these frames, and count as silent.
  */
 import type { RepairOrder, Verification } from "../../api/admin.ts";
-import { LEADER_CHANGED } from "../../core/compat/reasons.ts";
+import { LEADER_CHANGED } from "../../core/reasons.ts";
 import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import { SINCE } from "../../core/versions.ts";

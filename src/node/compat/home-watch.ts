@@ -23,7 +23,7 @@
  *   fails once with `compacted`.
  */
 import type { WatchedChange, WatchEvent, WatchHandle, WatchListener, WatchOptions } from "../../api/watch.ts";
-import { reasonOfWatchEnd, RESHARDED } from "../../core/compat/reasons.ts";
+import { reasonOfWatchEnd, RESHARDED } from "../../core/reasons.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { homeOfKey, homeOfShard, keyOrderOf } from "../../core/placement/layout.ts";

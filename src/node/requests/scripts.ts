@@ -8,7 +8,7 @@
  * also writes the first 100 lines of `redis.log`.
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { reportedNeeds } from "../../core/compat/reasons.ts";
+import { reportedNeeds } from "../../core/reasons.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
 import { KEY_GROUPS, keyGroupOf } from "../../core/placement/hash-slot.ts";

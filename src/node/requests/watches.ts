@@ -11,7 +11,7 @@
  */
 import type { WatchEvent, WatchHandle, WatchListener, WatchOptions, WatchRefusal } from "../../api/watch.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { cutOffDetail, RESHARDED } from "../../core/compat/reasons.ts";
+import { cutOffDetail, RESHARDED } from "../../core/reasons.ts";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { WaiterCall } from "../../core/keys/key-waits.ts";

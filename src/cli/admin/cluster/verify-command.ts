@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import type { KeyFinding, RepairOrder, Verification } from "../../../api/admin.ts";
-import { reasonOfAdminDetail } from "../../../core/compat/reasons.ts";
+import { reasonOfAdminDetail } from "../../../core/reasons.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { isExternal } from "../../../core/replication/replications.ts";
 import type { CliContext } from "../../shared/context.ts";

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { MigrationTarget } from "../../../api/admin.ts";
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import type { Amount } from "../../../core/amount.ts";
-import { reasonOfAdminDetail } from "../../../core/compat/reasons.ts";
+import { reasonOfAdminDetail } from "../../../core/reasons.ts";
 import { isUnderWay } from "../../../core/replication/migration.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError } from "../../shared/failure.ts";

@@ -1,5 +1,5 @@
 /** Reads a value of any size with ordinary commands, none of which holds up the server for long. */
-import { reasonOfReply } from "../../../core/compat/reasons.ts";
+import { reasonOfReply } from "../../../core/reasons.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { type ExpiringField, hashOf } from "../../../data/commands/rdb/expiring-hashes.ts";
 import { nearestDouble } from "../../../data/types/sorted-set/scores.ts";

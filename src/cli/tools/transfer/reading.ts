@@ -1,7 +1,7 @@
 /** Reads keys from a server: short strings and dumps in pipelines, everything else page by page. */
 import { typeNamed } from "../../../api/types/table.ts";
 import { ByteReader, CodecError } from "../../../core/bytes.ts";
-import { reasonOfReply } from "../../../core/compat/reasons.ts";
+import { reasonOfReply } from "../../../core/reasons.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
 import { UnsupportedValue } from "../../../data/commands/rdb/input.ts";

@@ -1,6 +1,6 @@
 /** Commands used only by transactions: versioned reads, and moving a key between shards. */
 import { binaryString, ByteReader, ByteWriter } from "../../../core/bytes.ts";
-import { tooLarge } from "../../../core/compat/reasons.ts";
+import { tooLarge } from "../../../core/reasons.ts";
 import { readList } from "../../../core/encoding/fields.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";

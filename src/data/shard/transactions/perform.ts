@@ -3,7 +3,7 @@
  * the same replies.
  */
 import { binaryString } from "../../../core/bytes.ts";
-import { changedKeyText } from "../../../core/compat/reasons.ts";
+import { changedKeyText } from "../../../core/reasons.ts";
 import { firstSlotsOf } from "../../../core/placement/slots.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../../core/records.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";

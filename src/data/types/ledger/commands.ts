@@ -9,7 +9,7 @@ import {
 } from "../../../api/types/ledger/limits.ts";
 import { consistencyProof, inclusionProof } from "../../../api/types/ledger/merkle.ts";
 import { sameBytes } from "../../../core/bytes.ts";
-import { damagedEntryText, shortLedger } from "../../../core/compat/reasons.ts";
+import { damagedEntryText, shortLedger } from "../../../core/reasons.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import {

@@ -3,7 +3,7 @@
  * command fails.
  */
 import { MAX_JOBS_PER_COMMAND } from "../../../api/types/queue/limits.ts";
-import { tooLarge } from "../../../core/compat/reasons.ts";
+import { tooLarge } from "../../../core/reasons.ts";
 import type { RecordReader } from "../../../core/records.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { parsed, parsedCommand, type ParsedDefinition } from "../../engine/arguments/argument-reader.ts";

@@ -9,7 +9,7 @@
  */
 import type { WatchedKey } from "../../../api/operation.ts";
 import { binaryString } from "../../../core/bytes.ts";
-import { reasonOfReply } from "../../../core/compat/reasons.ts";
+import { reasonOfReply } from "../../../core/reasons.ts";
 import { isDefinite } from "../../../core/errors.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Ack, Millis } from "../../../core/replication/machine.ts";

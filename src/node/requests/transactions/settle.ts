@@ -4,7 +4,7 @@
  */
 import type { AdminResult } from "../../../api/admin.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
-import { NOT_IN_DOUBT } from "../../../core/compat/reasons.ts";
+import { NOT_IN_DOUBT } from "../../../core/reasons.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure } from "../../../core/reply.ts";
 import { type AttemptId, VERDICT } from "../../../data/engine/transactions/transaction-steps.ts";

@@ -19,7 +19,7 @@ import { ShardWatch } from "../../../client/watch/shard-watch.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import { ByteReader, ByteWriter, CodecError, sameBytes } from "../../../core/bytes.ts";
-import { reasonOfWatchEnd } from "../../../core/compat/reasons.ts";
+import { reasonOfWatchEnd } from "../../../core/reasons.ts";
 import type { KvorumError } from "../../../core/errors.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { following, rangedKeyspace } from "../../../core/placement/layout.ts";

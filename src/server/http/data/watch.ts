@@ -7,7 +7,7 @@ import { z } from "zod";
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import type { WatchEvent, WatchHandle } from "../../../api/watch.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
-import { reasonOfWatchEnd } from "../../../core/compat/reasons.ts";
+import { reasonOfWatchEnd } from "../../../core/reasons.ts";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
 import { clusterTag, type GroupId, groupId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { following } from "../../../core/placement/layout.ts";

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { cutOffDetail } from "../../../core/compat/reasons.ts";
+import { cutOffDetail } from "../../../core/reasons.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { type Argument, type RunningServer, startServer, type TestClient } from "../client.testkit.ts";

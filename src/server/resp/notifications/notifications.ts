@@ -4,7 +4,7 @@
  * node, each once and in order per shard. While disabled, nothing is watched.
  */
 import type { WatchedChange, WatchHandle } from "../../../api/watch.ts";
-import { reasonOfWatchEnd } from "../../../core/compat/reasons.ts";
+import { reasonOfWatchEnd } from "../../../core/reasons.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";

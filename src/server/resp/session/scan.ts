@@ -3,7 +3,7 @@
  * scanned one after another, each in key order. Any node continues a scan (`cursors.ts`).
  */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import { unknownCursor } from "../../../core/compat/reasons.ts";
+import { unknownCursor } from "../../../core/reasons.ts";
 import { Failure, type Reply, Status } from "../../../core/reply.ts";
 import { parseScanOptions } from "../../../data/engine/arguments/scan-options.ts";
 import type { Args } from "../../../data/engine/contract.ts";

@@ -1,6 +1,6 @@
 /** Reports the changed keys of all ordered shards, or that some changes may have been missed. */
 import type { WatchHandle } from "../../../api/watch.ts";
-import { reasonOfWatchEnd } from "../../../core/compat/reasons.ts";
+import { reasonOfWatchEnd } from "../../../core/reasons.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";

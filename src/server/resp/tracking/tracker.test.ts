@@ -1,7 +1,7 @@
 /** What real clients make of invalidations that come at the worst moment. */
 import { createClient } from "redis";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { cutOffDetail } from "../../../core/compat/reasons.ts";
+import { cutOffDetail } from "../../../core/reasons.ts";
 import { nodeId } from "../../../core/ids.ts";
 import { memoryLog, startServer } from "../client.testkit.ts";
 import { FakeNode } from "../fake-node.testkit.ts";

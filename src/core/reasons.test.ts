@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Failure, OK } from "../reply.ts";
+import { Failure, OK } from "./reply.ts";
 import * as reasons from "./reasons.ts";
 
 test.each([

@@ -1,10 +1,10 @@
 /**
- * Typed reasons for the outcomes that releases up to 0.3.0 send and store without a code of their own. Released
- * programs read their words, and replicas of all versions must store the same bytes. So the words are a format,
- * which only this file writes and reads. A new error gets a code in errors.ts instead.
+ * Typed reasons for the outcomes that are sent and stored without a code of their own. Clients read their words, and
+ * all replicas must store the same bytes. So the words are a format, which only this file writes and reads. A new
+ * error gets a code in errors.ts instead.
  */
-import type { ErrorCode } from "../errors.ts";
-import { Failure, type Reply } from "../reply.ts";
+import type { ErrorCode } from "./errors.ts";
+import { Failure, type Reply } from "./reply.ts";
 
 // Refusals of commands
 
