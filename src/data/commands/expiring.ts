@@ -1,6 +1,6 @@
 /** Times to live: EXPIRE and its family. A time that has passed already removes the key. */
 import { Failure } from "../../core/reply.ts";
-import { wouldLoseMessages } from "../compat/kept-objects.ts";
+import { wouldLoseMessages } from "./old-data/kept-objects.ts";
 import { failureOrNull, keyArg, optionName } from "../engine/arguments/arguments.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/arguments/expiry-time.ts";
 import type { BinaryArgs, CommandSpec } from "../engine/contract.ts";

@@ -2,7 +2,7 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { Failure, Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
-import { clearAtOnce } from "../compat/merging.ts";
+import { clearAtOnce } from "./old-data/commands.ts";
 import { keyArg } from "../engine/arguments/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { inPieces, PIECE } from "../engine/work.ts";

@@ -6,7 +6,7 @@ import { isMonotonic } from "../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { NO_KEY, parseConditions, permits, ttlReply } from "../commands/expiring.ts";
 import { postponed } from "../commands/postponing.ts";
-import { rewriteExpiry } from "../compat/merging.ts";
+import { rewriteExpiry } from "./old-data/commands.ts";
 import { keyArg } from "../engine/arguments/arguments.ts";
 import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/arguments/expiry-time.ts";
 import type { Args } from "../engine/contract.ts";

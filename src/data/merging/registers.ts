@@ -6,7 +6,7 @@
 import { binaryBytes } from "../../core/bytes.ts";
 import { isMonotonic } from "../../core/replication/replications.ts";
 import { Failure } from "../../core/reply.ts";
-import { rewritingBest } from "../compat/merging.ts";
+import { rewritingBest } from "./old-data/commands.ts";
 import { parseInteger } from "../engine/arguments/numbers.ts";
 import { parseDouble } from "../types/sorted-set/scores.ts";
 import type { MergingReader, MergingWriter } from "./access.ts";

@@ -4,7 +4,7 @@
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { LoadedRange, RangeRequest } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { flushAtOnce } from "../compat/merging.ts";
+import { flushAtOnce } from "./old-data/commands.ts";
 import { keyArg } from "../engine/arguments/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { COUNT_TOO_LARGE } from "../engine/failures.ts";

@@ -9,7 +9,7 @@ import type { StateQuery, Summary } from "../../core/replication/merging.ts";
 import type { Conflicts } from "../../core/replication/replications.ts";
 import type { Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
-import { asLoadedThen } from "../compat/merging.ts";
+import { asLoadedThen } from "./old-data/commands.ts";
 import type { CommandCall } from "../engine/contract.ts";
 import type { Batch, BatchObserver, Operation } from "../engine/state/batch.ts";
 import { isWork, type Work } from "../engine/work.ts";

@@ -7,7 +7,7 @@ import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import { OperationContext } from "../commands/operation-context.ts";
-import { refuseNewFlags } from "../compat/scripts.ts";
+import { refuseNewFlags } from "./old-data/rules.ts";
 import { failureOrNull } from "../engine/arguments/arguments.ts";
 import { keepingLast } from "../engine/arguments/last-result.ts";
 import { parseInteger } from "../engine/arguments/numbers.ts";

@@ -9,7 +9,7 @@ import { SINCE } from "../../core/versions.ts";
 import { coversChannel } from "../commands/channel-grants.ts";
 import { copyWithin } from "../commands/copy.ts";
 import { OTHER_DATABASE } from "../commands/databases.ts";
-import { OLD_LIMITS, refuseBlock } from "../compat/scripts.ts";
+import { OLD_LIMITS, refuseBlock } from "./old-data/rules.ts";
 import { admitsArguments, optionName } from "../engine/arguments/arguments.ts";
 import type { Args, BinaryArgs, CommandSpec, FindCommand } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE, WRONG_ARITY_IN_SCRIPT as WRONG_ARITY } from "../engine/failures.ts";

@@ -3,7 +3,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader } from "../../core/records.ts";
 import { Failure, OK, type Reply, SetReply, Status } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
-import { refuseNewFlags } from "../compat/scripts.ts";
+import { refuseNewFlags } from "./old-data/rules.ts";
 import { keyArg, optionName } from "../engine/arguments/arguments.ts";
 import { compileGlob, refuseGlobs } from "../engine/arguments/glob.ts";
 import type { Args, CommandContext, CommandSpec } from "../engine/contract.ts";

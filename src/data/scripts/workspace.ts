@@ -4,7 +4,7 @@
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import { OperationContext } from "../commands/operation-context.ts";
-import { OLD_LIMITS } from "../compat/scripts.ts";
+import { OLD_LIMITS } from "./old-data/rules.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { newElementSpace } from "../engine/keys/header.ts";
 import { countRead } from "../engine/keys/key-counts.ts";

@@ -6,7 +6,7 @@ import { readFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { DiskError } from "../../core/world.ts";
-import { isOpenElsewhere } from "../compat/store-in-use.ts";
+import { isOpenElsewhere } from "./old-data/store-in-use.ts";
 import { tryLockFolder } from "../world/platform/folder-lock.ts";
 import { diskError } from "./disk/disk-errors.ts";
 import { restrictDirectory, PRIVATE_FILE, PRIVATE_FOLDER } from "./private.ts";

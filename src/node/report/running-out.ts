@@ -6,7 +6,7 @@ import type { NodeStatus, NumbersUsed } from "../../api/status.ts";
 import { NODES_IN_REPLICA_IDS } from "../../core/ids.ts";
 import { bytes } from "../../core/text/byte-size.ts";
 import { SINCE } from "../../core/versions.ts";
-import { maxCommandNumberAt } from "../../data/compat/serials.ts";
+import { maxCommandNumberAt } from "../../data/types/directory/old-data/sparse-serials.ts";
 import { type Catalog, clusterVersion } from "../catalog/state.ts";
 import { MARKS_GROUP } from "../replicas/rollback/marks.ts";
 import type { Finding } from "./in-sync.ts";

@@ -1,5 +1,5 @@
 /** The floor of a restore into a cluster before `SINCE.denseSerials`, which has room for some forty skips. */
-import { MAX_SPARSE_COMMAND_NUMBER } from "../../data/compat/serials.ts";
+import { MAX_SPARSE_COMMAND_NUMBER } from "../../data/types/directory/old-data/sparse-serials.ts";
 import { SERIALS_PER_COMMAND } from "../../data/types/directory/serials.ts";
 import { BackupError } from "../backup/errors.ts";
 

@@ -7,7 +7,7 @@ import type { RecordWriter } from "../../../core/records.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure, NULL_ARRAY, OK } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { putBackCommand } from "../../compat/put-back.ts";
+import { putBackCommand } from "./old-data/put-back.ts";
 import { admitsArguments, failureOrNull, keyArg } from "../../engine/arguments/arguments.ts";
 import { keepingLast } from "../../engine/arguments/last-result.ts";
 import { because } from "../../engine/cannot-merge.ts";

@@ -17,7 +17,7 @@ import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../.
 import type { Reply } from "../../../core/reply.ts";
 import { MAX_OPERATION_BYTES } from "../../../core/sizes.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { hasTooManyKeys, hasTooManySessions } from "../../compat/session-limits.ts";
+import { hasTooManyKeys, hasTooManySessions } from "./old-data/session-limits.ts";
 import { optionName } from "../arguments/arguments.ts";
 import type { CommandCall } from "../contract.ts";
 import { failureReply } from "../failures.ts";

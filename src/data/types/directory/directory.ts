@@ -6,7 +6,7 @@ import type { RecordReader, RecordWriter } from "../../../core/records.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { firstSerialAt, maxCommandNumberAt } from "../../compat/serials.ts";
+import { firstSerialAt, maxCommandNumberAt } from "./old-data/sparse-serials.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
 import { draftOf, findCollection } from "../../engine/keys/elements.ts";
 import { type Header, withCount } from "../../engine/keys/header.ts";

@@ -7,7 +7,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { isHeldBack } from "../../compat/held-calls.ts";
+import { isHeldBack } from "./old-data/held-calls.ts";
 import { failureOrNull } from "../../engine/arguments/arguments.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";

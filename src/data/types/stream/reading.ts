@@ -6,7 +6,7 @@
 import { binaryString } from "../../../core/bytes.ts";
 import { Failure, NestedMap, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
-import { groupOfBlocked } from "../../compat/blocked-consumers.ts";
+import { groupOfBlocked } from "./old-data/blocked-consumers.ts";
 import type { Args, Blocking, CommandSpec, Plan, Words } from "../../engine/contract.ts";
 import { answering } from "../../engine/plans.ts";
 import { orFailure, refuse } from "../../engine/refusal.ts";

@@ -18,7 +18,7 @@ import { PRIVATE_FOLDER, restrictFolder } from "../private.ts";
 import { diskError, errorOf, type FileDamage } from "./errors.ts";
 import { fileNumber, Manifest } from "./manifest.ts";
 import { ALL_KEYS, type Level, LevelViews } from "./reads.ts";
-import { appendWrite, findMisplaced, isChecked, markChecked } from "./split-keys.ts";
+import { appendWrite, findMisplaced, isChecked, markChecked } from "./old-data/split-keys.ts";
 import type { TableWatch } from "./table-watch.ts";
 import { damageOfManifest, filesOfUnfinishedStore, findDamage, nullIfMissing, verifyLogs } from "./verify.ts";
 
@@ -30,7 +30,7 @@ export type Settings = DatabaseOptions<Uint8Array, Uint8Array> & {
 export interface OpeningReports {
   /** Called with what a long opening waits for, which may be the same as before. */
   readonly onProgress: (waitingFor: string) => void;
-  /** Called when so many records were saved from returning to an older value (`split-keys.ts`). */
+  /** Called when so many records were saved from returning to an older value (`old-data/split-keys.ts`). */
   readonly onRewritten: (records: number) => void;
 }
 

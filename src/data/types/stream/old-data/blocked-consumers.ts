@@ -1,8 +1,8 @@
 /** Before version 6, a blocked XREADGROUP whose stream or group is gone gets the errors of Redis 7.0. */
-import { Failure } from "../../core/reply.ts";
-import { refuse } from "../engine/refusal.ts";
-import { Group } from "../types/stream/group.ts";
-import type { Streams } from "../types/stream/stream.ts";
+import { Failure } from "../../../../core/reply.ts";
+import { refuse } from "../../../engine/refusal.ts";
+import { Group } from "../group.ts";
+import type { Streams } from "../stream.ts";
 
 export function groupOfBlocked(streams: Streams, key: Uint8Array, name: Uint8Array): Group {
   const stream = streams.find(key);

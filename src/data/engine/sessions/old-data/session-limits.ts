@@ -1,6 +1,6 @@
 /** Before version 6, a shard limits the numbers of its sessions and idempotency keys. */
-import { SINCE } from "../../core/versions.ts";
-import type { ShardContext, ShardState } from "../engine/state/shard-state.ts";
+import { SINCE } from "../../../../core/versions.ts";
+import type { ShardContext, ShardState } from "../../state/shard-state.ts";
 
 /** Opening another evicts the one that would expire first. */
 const MAX_SESSIONS = 10_000;

@@ -1,9 +1,9 @@
 /** The command that returned the elements of a waiting pop before version 7. */
-import { binaryString } from "../../core/bytes.ts";
-import { SINCE } from "../../core/versions.ts";
-import { NO_POP, PUSHES } from "../commands/pops/pop.ts";
-import type { CommandSpec } from "../engine/contract.ts";
-import { secondKey, writeCommand } from "../engine/define.ts";
+import { binaryString } from "../../../../core/bytes.ts";
+import { SINCE } from "../../../../core/versions.ts";
+import { NO_POP, PUSHES } from "../pop.ts";
+import type { CommandSpec } from "../../../engine/contract.ts";
+import { secondKey, writeCommand } from "../../../engine/define.ts";
 
 /** `.put-back push key argument ...` is like `.undeliver`, whatever became of the key. */
 export const putBackCommand = (named: (name: string) => CommandSpec): CommandSpec =>

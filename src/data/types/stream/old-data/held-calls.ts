@@ -1,9 +1,9 @@
-/** Holds back the calls of copies of release 0.3.0 (src/objects/compat/README.md). */
-import { keepsHold } from "../../api/compat/object-entries.ts";
-import { decodeEntry } from "../../api/objects/entry.ts";
-import { SINCE } from "../../core/versions.ts";
-import { decodeId, firstIdAt } from "../types/stream/ids.ts";
-import type { Stream } from "../types/stream/stream.ts";
+/** Holds back the calls of copies of release 0.3.0 (src/data/OLD-DATA.md). */
+import { keepsHold } from "../../../../api/compat/object-entries.ts";
+import { decodeEntry } from "../../../../api/objects/entry.ts";
+import { SINCE } from "../../../../core/versions.ts";
+import { decodeId, firstIdAt } from "../ids.ts";
+import type { Stream } from "../stream.ts";
 
 /** These bounds are part of the log format. A hold ends after so much time, or so many entries or bytes. */
 const MAX_HOLD_MS = 1500;

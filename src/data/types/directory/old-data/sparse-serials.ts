@@ -1,6 +1,6 @@
 /** Before `SINCE.denseSerials`, every command has 4,096 serial numbers of directories, so they end early. */
-import { SINCE } from "../../core/versions.ts";
-import { firstSerialOf, MAX_COMMAND_NUMBER, SERIALS_PER_COMMAND } from "../types/directory/serials.ts";
+import { SINCE } from "../../../../core/versions.ts";
+import { firstSerialOf, MAX_COMMAND_NUMBER, SERIALS_PER_COMMAND } from "../serials.ts";
 
 export const MAX_SPARSE_COMMAND_NUMBER = 2 ** 40;
 

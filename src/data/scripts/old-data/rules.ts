@@ -1,10 +1,10 @@
 /** How scripts run in log entries from before version 5. */
-import { Failure } from "../../core/reply.ts";
-import { optionName } from "../engine/arguments/arguments.ts";
-import { parseInteger } from "../engine/arguments/numbers.ts";
-import type { Args } from "../engine/contract.ts";
-import type { Limits } from "../scripts/limits.ts";
-import { KEY_LOCKING, type Program, unexpectedFlag } from "../scripts/programs.ts";
+import { Failure } from "../../../core/reply.ts";
+import { optionName } from "../../engine/arguments/arguments.ts";
+import { parseInteger } from "../../engine/arguments/numbers.ts";
+import type { Args } from "../../engine/contract.ts";
+import type { Limits } from "../limits.ts";
+import { KEY_LOCKING, type Program, unexpectedFlag } from "../programs.ts";
 
 /** Their Lua code cannot pause. No script within these limits reaches `MAX_BUFFERED_BYTES`. */
 export const OLD_LIMITS: Limits = {

@@ -1,21 +1,21 @@
 /** How merging shards apply log entries of earlier cluster versions. */
-import type { RangeRequest } from "../../core/records.ts";
-import { Failure, OK } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
-import { inPieces } from "../engine/work.ts";
+import type { RangeRequest } from "../../../core/records.ts";
+import { Failure, OK } from "../../../core/reply.ts";
+import { SINCE } from "../../../core/versions.ts";
+import { inPieces } from "../../engine/work.ts";
 import {
   MAX_ELEMENTS,
   type MergingCommand,
   type MergingWriter,
   TOO_LARGE,
   TOO_MANY_BYTES,
-} from "../merging/access.ts";
-import { kindOf, spanOfKey, spanOfKind, STAMPED, STRING } from "../merging/address.ts";
-import { type Cell, COUNTER_EXPIRY, outlasts, shown, writing, ZERO } from "../merging/cells.ts";
-import { totalOf } from "../merging/headers.ts";
-import { ITEMS, PRESENT } from "../merging/items.ts";
-import { compareStamps, type Mutation, type Stamp } from "../merging/lattices/index.ts";
-import type { Steps } from "../merging/steps.ts";
+} from "../access.ts";
+import { kindOf, spanOfKey, spanOfKind, STAMPED, STRING } from "../address.ts";
+import { type Cell, COUNTER_EXPIRY, outlasts, shown, writing, ZERO } from "../cells.ts";
+import { totalOf } from "../headers.ts";
+import { ITEMS, PRESENT } from "../items.ts";
+import { compareStamps, type Mutation, type Stamp } from "../lattices/index.ts";
+import type { Steps } from "../steps.ts";
 
 /** Refused unless all items can be loaded together. */
 export function* clearAtOnce(writer: MergingWriter, keys: readonly string[]): Steps<Failure | null> {

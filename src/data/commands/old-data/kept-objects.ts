@@ -1,9 +1,9 @@
-/** Protects the messages of served objects from servers of 0.3.0 (src/objects/compat/README.md). */
-import { KEPT_FIELD } from "../../api/objects/served.ts";
-import { TYPES } from "../../api/types/table.ts";
-import type { RecordReader } from "../../core/records.ts";
-import { elementSpace, type Header, headerType } from "../engine/keys/header.ts";
-import type { ShardContext } from "../engine/state/shard-state.ts";
+/** Protects the messages of served objects from servers of 0.3.0 (src/data/OLD-DATA.md). */
+import { KEPT_FIELD } from "../../../api/objects/served.ts";
+import { TYPES } from "../../../api/types/table.ts";
+import type { RecordReader } from "../../../core/records.ts";
+import { elementSpace, type Header, headerType } from "../../engine/keys/header.ts";
+import type { ShardContext } from "../../engine/state/shard-state.ts";
 
 /** What such a server gives the hash of an object that it has erased. */
 const ERASED_LIFETIME_MS = 1_200_000;

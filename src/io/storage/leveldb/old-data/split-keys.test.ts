@@ -3,8 +3,8 @@ import { appendFileSync, cpSync, readdirSync, rmSync, writeFileSync } from "node
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { afterEach, expect, test, vi } from "vitest";
-import * as volume from "../../world/platform/volume.ts";
-import { keyOf, TABLE_BYTES, TestStore, valueOf } from "./level.testkit.ts";
+import * as volume from "../../../world/platform/volume.ts";
+import { keyOf, TABLE_BYTES, TestStore, valueOf } from "../level.testkit.ts";
 
 type Engine = ClassicLevel<Buffer, Buffer>;
 

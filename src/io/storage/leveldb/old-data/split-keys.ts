@@ -9,15 +9,15 @@
 import { open, readdir, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { ByteWriter } from "../../../core/bytes.ts";
-import { syncFolder } from "../../world/platform/files.ts";
-import { PRIVATE_FILE } from "../private.ts";
-import { diskError } from "./errors.ts";
-import { fileNumber, type Manifest, TEMPORARY_FILE } from "./manifest.ts";
-import { LevelReader } from "./reader.ts";
-import { fileOfRecord, readRecords } from "./records.ts";
-import { type Version, versionsIn } from "./table.ts";
-import { nullIfMissing } from "./verify.ts";
+import { ByteWriter } from "../../../../core/bytes.ts";
+import { syncFolder } from "../../../world/platform/files.ts";
+import { PRIVATE_FILE } from "../../private.ts";
+import { diskError } from "../errors.ts";
+import { fileNumber, type Manifest, TEMPORARY_FILE } from "../manifest.ts";
+import { LevelReader } from "../reader.ts";
+import { fileOfRecord, readRecords } from "../records.ts";
+import { type Version, versionsIn } from "../table.ts";
+import { nullIfMissing } from "../verify.ts";
 
 /** A copy of `CURRENT`. Each opening begins a new manifest, so it is outdated once an older release has run. */
 const CHECKED = "CHECKED";
