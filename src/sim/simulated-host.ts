@@ -1,7 +1,7 @@
 /** A simulated machine: a disk that outlives processes, and at most one process that runs a node. */
 import { type GroupId, SYSTEM_GROUP } from "../core/ids.ts";
 import type { Site } from "../core/replication/mesh.ts";
-import type { Address, Logger, World } from "../core/world.ts";
+import { type Address, type Logger, PEER_VERSION, type World } from "../core/world.ts";
 import type { NodeAddresses } from "../node/catalog/state.ts";
 import { loadIdentity } from "../node/cluster/identity.ts";
 import { Node } from "../node/node.ts";
@@ -53,7 +53,7 @@ interface HostSetup {
 }
 
 export interface HostOptions {
-  /** The peer version that all hosts commit to. Default: they take no part in upgrades. */
+  /** The peer version that all hosts commit to. Default: the current one. */
   readonly peerVersion?: number;
   readonly siteOf?: (host: string) => Site;
   readonly disk?: Partial<DiskFaults>;
@@ -67,7 +67,7 @@ export interface HostOptions {
   readonly membership?: Partial<MembershipOptions>;
   readonly placement?: Partial<PlacementOptions>;
   readonly integrity?: Partial<IntegrityOptions>;
-  /** Default: off, so that an exception in a command fails the simulation. It needs `peerVersion`. */
+  /** Default: off, so that an exception in a command fails the simulation. */
   readonly quarantine?: Partial<QuarantineOptions>;
   readonly killer?: Killer;
   /** Runs the real peer transport over simulated sockets. Default: a model of it. */
@@ -141,8 +141,8 @@ export class SimulatedHost {
   isCatalogLagging = false;
   /** Otherwise it hears nothing from this group. */
   laggingShard: GroupId | null = null;
-  /** The version that it announces from its next start on; null: none, like versions before 4. */
-  peerVersion: number | null;
+  /** The version that it announces from its next start on. */
+  peerVersion: number;
   /** From its next start on a write to the log and its sync are one operation. */
   writesDurably: boolean;
   /** Its zone and mesh from its next start on. */
@@ -162,7 +162,7 @@ export class SimulatedHost {
     this.name = setup.name;
     this.#setup = setup;
     this.#options = options;
-    this.peerVersion = options.peerVersion ?? null;
+    this.peerVersion = options.peerVersion ?? PEER_VERSION;
     this.writesDurably = options.writesDurably ?? false;
     this.site = options.siteOf?.(setup.name) ?? {};
     this.#store = this.#makeStore();
@@ -379,7 +379,7 @@ export class SimulatedHost {
       resp: `${this.name}:${RESP_PORT + this.#moves * STRIDE}`,
       http: `${this.name}:${HTTP_PORT + this.#moves * STRIDE}`,
       ...this.site,
-      ...(this.peerVersion === null ? {} : { peerVersion: this.peerVersion }),
+      peerVersion: this.peerVersion,
     };
     return {
       name: this.name,

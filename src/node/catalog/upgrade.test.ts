@@ -13,10 +13,11 @@ const LOCK = "lock.acquire report me 1000";
  */
 function oldCluster(): { story: Story; upgrade: (name: string) => void } {
   const versions = { min: 1, max: 3 };
-  const story = new Story({ tcp: { versions } });
+  const story = new Story({ peerVersion: 1, tcp: { versions } });
   const upgrade = (name: string): void => {
     story.host(name).peerVersion = PEER_VERSION;
-    if (story.cluster.hosts.every(({ peerVersion }) => peerVersion !== null)) versions.max = PEER_VERSION;
+    if (story.cluster.hosts.every(({ peerVersion }) => peerVersion === PEER_VERSION))
+      versions.max = PEER_VERSION;
     restart(story, name);
   };
   return { story, upgrade };

@@ -83,9 +83,7 @@ class RedisClient {
 
   #beginWrite(key: string): (reply: Reply) => void {
     const { scheduler, hosts } = this.#context.cluster;
-    const isNumbered = hosts.every(
-      ({ peerVersion }) => peerVersion !== null && peerVersion >= SINCE.numberedWrites,
-    );
+    const isNumbered = hosts.every(({ peerVersion }) => peerVersion >= SINCE.numberedWrites);
     const end = this.#context.invoke("increment", key, 1, this.#session);
     const dueAt = scheduler.now() + TIMEOUT_MS - DEADLINE_MARGIN_MS;
     this.open++;
