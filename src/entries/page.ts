@@ -1,5 +1,5 @@
 /** `kvorum-client/page`: the client with which a web page reaches objects through a gateway. */
-export type { Present } from "../objects/gateway/protocol/messages.ts";
+export type { Present } from "../objects/protocol/messages.ts";
 export type { LiveStatus } from "../client/watch/status.ts";
 export { connectPage } from "../objects/page/connect.ts";
 export { PageError } from "../objects/page/errors.ts";

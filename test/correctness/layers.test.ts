@@ -72,7 +72,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "src/objects": [
     ["state"],
-    ["classes", "gateway/protocol"],
+    ["classes", "protocol"],
     ["views"],
     ["replicated", "served", "page"],
     ["gateway", "react"],
@@ -93,6 +93,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["declare.ts"],
   ],
   "src/objects/state": [
+    ["error-names.ts"],
     ["errors.ts", "slices.ts"],
     ["values"],
     ["parts", "step-result.ts"],
@@ -101,6 +102,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["patches"],
     ["originals"],
     ["graph.ts"],
+    ["missing-arguments.ts"],
     ["construct.ts", "loading.ts", "stale-reads.ts"],
     ["migration.ts", "view-run.ts"],
   ],

@@ -4,7 +4,7 @@
  */
 import { captureContext } from "../../client/process/contexts.ts";
 import { inTime } from "../../client/user-code.ts";
-import { ownCopy } from "../compat/gateway/read-view.ts";
+import { ownCopy } from "./read-view.ts";
 import { connectPage } from "../page/connect.ts";
 import { definite } from "../page/errors.ts";
 import type { OpenSocket } from "../page/options.ts";
@@ -12,7 +12,7 @@ import type { NamedView, Needing, Page, PageObject, PageView, ViewNames } from "
 import type { Visitor } from "../views/identity.ts";
 import type { PageConnections } from "./connections.ts";
 import { LocalArrival } from "./login.ts";
-import type { AppType, ObjectShape } from "./protocol/app.ts";
+import type { AppType, ObjectShape } from "../protocol/app.ts";
 import { checkNames, refuseOption } from "./settings.ts";
 
 /** An object, as the server uses it for a visitor. Both reject with the `PageError` that a page would get. */

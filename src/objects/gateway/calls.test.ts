@@ -4,7 +4,7 @@ import { z } from "zod";
 import { extent } from "../../../test/extent.ts";
 import { replicated, served } from "../../entries/client.ts";
 import { gateway } from "../../entries/gateway.ts";
-import { STREAM_WINDOW } from "./protocol/messages.ts";
+import { STREAM_WINDOW } from "../protocol/messages.ts";
 import { Board, KINDS, progress, scene, schemas } from "./scene.testkit.ts";
 
 test.each(KINDS)(

@@ -9,14 +9,14 @@ import type { Millis } from "../../core/replication/machine.ts";
 import { type AccessCall, type CallOutcome, DETACHED, RefusedCopy } from "../classes/access.ts";
 import { decodeValue, encodeArguments } from "../classes/encoding.ts";
 import { retrying } from "../classes/owned-set.ts";
-import { signatureOfCall, withRelease } from "../compat/classes/signature.ts";
+import { signatureOfCall, withRelease } from "../classes/releases/signature.ts";
 import { errorOf } from "../state/errors.ts";
 import { type Visitor, VisitorIdentity } from "../views/identity.ts";
 import type { Creation, Exposed } from "./exposed.ts";
 import { hasCode, hiddenFailure, markedIfStored, outdated, Refusal, shownFailure } from "./failures.ts";
 import { describeObject, objectKey, viewKey } from "./object-name.ts";
 import { parseValue } from "./parse.ts";
-import { type Call, type GatewayMessage, STREAM_WINDOW } from "./protocol/messages.ts";
+import { type Call, type GatewayMessage, STREAM_WINDOW } from "../protocol/messages.ts";
 import type { Session } from "./session.ts";
 
 /** An object refuses stamps up to the newest that it has forgotten, so one from the future would block it. */

@@ -25,8 +25,8 @@ import {
   type Hello,
   type PageMessage,
   PROTOCOL,
-} from "./protocol/messages.ts";
-import { Parts } from "./protocol/parts.ts";
+} from "../protocol/messages.ts";
+import { Parts } from "../protocol/parts.ts";
 import { openRateOf, type Quotas } from "./quota.ts";
 import { Sender } from "./sender.ts";
 import { Session } from "./session.ts";

@@ -9,7 +9,7 @@ import { failure, UNREACHABLE } from "./failures.ts";
 import { HttpSockets } from "./http/http-sockets.ts";
 import { type LocalArrival, REVOKED } from "./login.ts";
 import { isAllowedOrigin, originProblem } from "./origins.ts";
-import type { Failure } from "./protocol/messages.ts";
+import type { Failure } from "../protocol/messages.ts";
 import type { AnyOptions } from "./settings.ts";
 import type { Acceptor, Handshake, PageSocket, SocketListener } from "./socket.ts";
 

@@ -6,8 +6,8 @@ import { IncomingCalls } from "./calls.ts";
 import { hasCode, Refusal } from "./failures.ts";
 import { checkInput } from "./named-views.ts";
 import { viewKey } from "./object-name.ts";
-import type { Open, PageMessage } from "./protocol/messages.ts";
-import type { Wire } from "./protocol/values.ts";
+import type { Open, PageMessage } from "../protocol/messages.ts";
+import type { Wire } from "../protocol/values.ts";
 import type { Session } from "./session.ts";
 import { ViewSubscription } from "./subscription.ts";
 

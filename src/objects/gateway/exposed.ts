@@ -20,7 +20,7 @@ import { invalidArguments, Refusal } from "./failures.ts";
 import { type NamedView, namedViewsOf } from "./named-views.ts";
 import type { Exposure, Visitor } from "./options.ts";
 import type { PresenceOptions } from "./presence/contract.ts";
-import { toWire, type Wire, wireWithGetters } from "./protocol/values.ts";
+import { toWire, type Wire, wireWithGetters } from "../protocol/values.ts";
 import { Releases } from "./releases.ts";
 import { checkNames, checkRange, refuseOption } from "./settings.ts";
 import { SlidingWindow } from "./sliding-window.ts";

@@ -4,7 +4,7 @@ import { readable } from "../../client/user-code.ts";
 import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
 import { NOT_ALLOWED } from "../classes/allow.ts";
 import { MethodError, recordOf, STORED_NOTE } from "../state/errors.ts";
-import type { Failure } from "./protocol/messages.ts";
+import type { Failure } from "../protocol/messages.ts";
 
 const MAX_ISSUES = 10;
 const MAX_ISSUE_LENGTH = 500;

@@ -6,7 +6,7 @@ import { type GatewayStatus, PageConnections } from "./connections.ts";
 import { respond } from "./mounts/fetch.ts";
 import { mount } from "./mounts/node.ts";
 import type { Checked, Exposures, GatewayOptions, Shapes, Visitor } from "./options.ts";
-import type { AppType } from "./protocol/app.ts";
+import type { AppType } from "../protocol/app.ts";
 import { checkNames, checkRange, refuseOption } from "./settings.ts";
 import type { Handshake, PageSocket, SocketListener } from "./socket.ts";
 

@@ -1,7 +1,7 @@
 /** Tells a page where its list ends, and passes its requests for further rows on. */
 import { failure } from "./failures.ts";
 import type { OpenView } from "./open-view.ts";
-import type { GatewayMessage } from "./protocol/messages.ts";
+import type { GatewayMessage } from "../protocol/messages.ts";
 
 export class ListEnds {
   /** The ends at which the page has asked for more. True: the previous one. */

@@ -5,7 +5,7 @@ import { type Visitor, VisitorIdentity } from "../views/identity.ts";
 import type { GatewayCore } from "./core.ts";
 import { failure, shownFailure } from "./failures.ts";
 import type { LoginRequest } from "./options.ts";
-import type { Failure } from "./protocol/messages.ts";
+import type { Failure } from "../protocol/messages.ts";
 import type { PageLink } from "./session.ts";
 import type { Handshake } from "./socket.ts";
 

@@ -10,7 +10,7 @@ import { kindOfMethod } from "../state/values/inspect.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import { invalid, Refusal } from "./failures.ts";
 import type { Paged, ViewDeclaration } from "./options.ts";
-import type { Wire } from "./protocol/values.ts";
+import type { Wire } from "../protocol/values.ts";
 import { refuseOption } from "./settings.ts";
 
 /** Gateway and owner keep the arguments for as long as the view is open. */

@@ -1,5 +1,5 @@
 /** How pages name an object, and its views. */
-import type { ViewName } from "./protocol/messages.ts";
+import type { ViewName } from "../protocol/messages.ts";
 
 export interface ObjectName {
   readonly keyspace: string;

@@ -11,8 +11,8 @@ import { Views } from "../views/views.ts";
 import type { Exposed } from "./exposed.ts";
 import { forbidden } from "./failures.ts";
 import type { Presence, Room } from "./presence/contract.ts";
-import type { Present } from "./protocol/messages.ts";
-import { toWire } from "./protocol/values.ts";
+import type { Present } from "../protocol/messages.ts";
+import { toWire } from "../protocol/values.ts";
 import type { Settings } from "./settings.ts";
 
 /** A change is pushed at once, and the next ones gather for this long, which bounds the work of a busy room. */

@@ -7,7 +7,7 @@ import type { ReplicatedKeyspace } from "../replicated/keyspace.ts";
 import type { ServedKeyspace } from "../served/keyspace.ts";
 import type { Visitor } from "../views/identity.ts";
 import type { PresenceOptions } from "./presence/contract.ts";
-import type { Received } from "./protocol/app.ts";
+import type { Received } from "../protocol/app.ts";
 
 export type { Visitor };
 

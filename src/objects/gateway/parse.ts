@@ -1,9 +1,9 @@
 /** Reads the frames of pages, none of which is trusted. */
 import { MAX_RELEASE_LENGTH } from "../classes/releases/release.ts";
 import { Refusal } from "./failures.ts";
-import type { RequestHead } from "./protocol/http.ts";
-import type { PageMessage } from "./protocol/messages.ts";
-import { fromWire, type Wire } from "./protocol/values.ts";
+import type { RequestHead } from "../protocol/http.ts";
+import type { PageMessage } from "../protocol/messages.ts";
+import { fromWire, type Wire } from "../protocol/values.ts";
 
 type Check = (value: unknown) => boolean;
 

@@ -22,8 +22,8 @@ import {
   Publisher,
 } from "../classes/releases/published.ts";
 import { isNamed } from "../classes/releases/release.ts";
-import { entriesOf, hasMethod } from "../compat/classes/dropped-inputs.ts";
-import { ArgumentCheck } from "../compat/gateway/argument-check.ts";
+import { entriesOf, hasMethod } from "../classes/releases/dropped-inputs.ts";
+import { ArgumentCheck } from "./argument-check.ts";
 import { forbidden, outdated, Refusal } from "./failures.ts";
 import { sharedRead } from "../views/shared-read.ts";
 

@@ -11,9 +11,9 @@ import {
   type Visitor,
 } from "../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../entries/testing.ts";
-import { applyDelta } from "./protocol/delta.ts";
-import { type Call, type GatewayMessage, PROTOCOL } from "./protocol/messages.ts";
-import type { Wire } from "./protocol/values.ts";
+import { applyDelta } from "../protocol/delta.ts";
+import { type Call, type GatewayMessage, PROTOCOL } from "../protocol/messages.ts";
+import type { Wire } from "../protocol/values.ts";
 
 export class Board {
   lines: string[] = [];

@@ -4,7 +4,7 @@
  */
 import { RecentMap } from "../../core/algorithms/bounded-maps.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { SEARCH_MS } from "./protocol/messages.ts";
+import { SEARCH_MS } from "../protocol/messages.ts";
 
 const KNOWN_PAGES = 16_384;
 /** By then the page has called `onOutdated`. Afterwards, it keeps each connection for as long. */

@@ -2,8 +2,8 @@
  * Gathers the messages for one page into frames, and knows when the page is behind. Kernels and proxies
  * buffer megabytes, so the measure is what the page has confirmed by `pong`.
  */
-import type { GatewayMessage } from "./protocol/messages.ts";
-import { sendInParts } from "./protocol/parts.ts";
+import type { GatewayMessage } from "../protocol/messages.ts";
+import { sendInParts } from "../protocol/parts.ts";
 import type { PageSocket } from "./socket.ts";
 
 const WINDOW_BYTES = 256 * 1024;

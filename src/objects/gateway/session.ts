@@ -10,7 +10,7 @@ import type { VisitorIdentity } from "../views/identity.ts";
 import type { GatewayCore } from "./core.ts";
 import type { Creation, Exposed } from "./exposed.ts";
 import { forbidden, hiddenFailure, outdated, Refusal, shownFailure, UNREACHABLE } from "./failures.ts";
-import type { Failure, GatewayMessage, Hello } from "./protocol/messages.ts";
+import type { Failure, GatewayMessage, Hello } from "../protocol/messages.ts";
 import type { Quota, Quotas } from "./quota.ts";
 
 /** What may wait for one object besides open calls: presence, and calls whose time has passed. */

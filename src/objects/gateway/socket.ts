@@ -1,5 +1,5 @@
 /** A page's connection as the gateway sees it: a WebSocket, a series of HTTP requests, or a simulated line. */
-import type { Failure } from "./protocol/messages.ts";
+import type { Failure } from "../protocol/messages.ts";
 
 export interface PageSocket {
   send(frame: string): void;

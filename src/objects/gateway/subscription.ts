@@ -31,8 +31,8 @@ import type { OpenObject, Viewer } from "./open-object.ts";
 import { OpenView } from "./open-view.ts";
 import { parseValue } from "./parse.ts";
 import type { Member } from "./presence/contract.ts";
-import type { Open } from "./protocol/messages.ts";
-import type { Wire } from "./protocol/values.ts";
+import type { Open } from "../protocol/messages.ts";
+import type { Wire } from "../protocol/values.ts";
 import type { Session } from "./session.ts";
 
 /** How long a first view waits for the outcomes of repeated calls, whose predictions the page still shows. */

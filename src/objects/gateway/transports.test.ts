@@ -8,7 +8,7 @@ import { connectPage, type PageOptions } from "../../entries/page.ts";
 import { simulate, type Simulation } from "../../entries/testing.ts";
 import { ACCESS, type Accessible, type ObjectAccess } from "../classes/access.ts";
 import { Network } from "./network.testkit.ts";
-import type { RequestHead } from "./protocol/http.ts";
+import type { RequestHead } from "../protocol/http.ts";
 
 const sleep = (duration: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, duration));
 

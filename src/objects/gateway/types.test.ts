@@ -3,7 +3,7 @@ import { expect, expectTypeOf, onTestFinished, test, vi } from "vitest";
 import { replicated, served, table } from "../../entries/client.ts";
 import { type Exposure, gateway, type LoginRequest, type Visitor } from "../../entries/gateway.ts";
 import { simulate } from "../../entries/testing.ts";
-import type { Received } from "./protocol/app.ts";
+import type { Received } from "../protocol/app.ts";
 import { KINDS, scene } from "./scene.testkit.ts";
 
 class Numbered {

@@ -1,7 +1,7 @@
 /** The unanswered calls of a page. Each is sent, in order, on one connection after another until it settles. */
 import { MAX_UNREAD_ITEMS } from "../compat/page/request-socket.ts";
-import { type Call, type GatewayMessage, STREAM_WINDOW } from "../gateway/protocol/messages.ts";
-import { fromWire, toWire, type Wire } from "../gateway/protocol/values.ts";
+import { type Call, type GatewayMessage, STREAM_WINDOW } from "../protocol/messages.ts";
+import { fromWire, toWire, type Wire } from "../protocol/values.ts";
 import type { GatewayLink } from "./connection.ts";
 import { definite, isOutdated, PageError } from "./errors.ts";
 import type { Frames } from "./frames.ts";

@@ -1,6 +1,6 @@
 /** `connectPage`. A page has only the types of keyspaces and methods, so proxies supply their names. */
-import type { AppType } from "../gateway/protocol/app.ts";
-import { toWire } from "../gateway/protocol/values.ts";
+import type { AppType } from "../protocol/app.ts";
+import { toWire } from "../protocol/values.ts";
 import { runtimeOf } from "./defaults.ts";
 import type { Address } from "./frames.ts";
 import { copyOfOriginal } from "./originals.ts";

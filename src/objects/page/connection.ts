@@ -14,8 +14,8 @@ import {
   REVISION,
   type Welcome,
   SEARCH_MS,
-} from "../gateway/protocol/messages.ts";
-import { PART_LENGTH, Parts } from "../gateway/protocol/parts.ts";
+} from "../protocol/messages.ts";
+import { PART_LENGTH, Parts } from "../protocol/parts.ts";
 import { definite, isOutdated, PageError } from "./errors.ts";
 import { Frames } from "./frames.ts";
 import type { PageClock, Socket, Timer } from "./options.ts";

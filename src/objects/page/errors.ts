@@ -1,6 +1,6 @@
 /** The one error that pages see. `KvorumError` would bring the table of all errors into their bundles. */
 import type { ErrorCode } from "../../core/errors.ts";
-import type { Failure } from "../gateway/protocol/messages.ts";
+import type { Failure } from "../protocol/messages.ts";
 
 /** As in the table of all errors, for the codes that do not just ask for another try. */
 const STATUSES: Partial<Record<string, number>> = {

@@ -1,6 +1,6 @@
 /** Packs a connection's messages into frames, and keeps count of how many the gateway's rate allows. */
-import type { PageMessage, ViewName, Welcome } from "../gateway/protocol/messages.ts";
-import { sendInParts } from "../gateway/protocol/parts.ts";
+import type { PageMessage, ViewName, Welcome } from "../protocol/messages.ts";
+import { sendInParts } from "../protocol/parts.ts";
 import type { PageClock, Socket } from "./options.ts";
 
 export interface Address extends ViewName {

@@ -7,8 +7,8 @@
  * localhost, all of them ask.
  */
 import { REFUSALS, requestSocket } from "../compat/page/request-socket.ts";
-import { MAX_UPLOAD_LENGTH, NDJSON, type ResponseHead, type RequestHead } from "../gateway/protocol/http.ts";
-import { PART_LENGTH } from "../gateway/protocol/parts.ts";
+import { MAX_UPLOAD_LENGTH, NDJSON, type ResponseHead, type RequestHead } from "../protocol/http.ts";
+import { PART_LENGTH } from "../protocol/parts.ts";
 import type { Socket, SocketEvents } from "./options.ts";
 import { endedEarly, linesOf, post } from "./post.ts";
 import type { Runtime } from "./runtime.ts";

@@ -1,6 +1,6 @@
 /** Keeps the identity of the unchanged parts of immutable trees, by which memoized components skip them. */
-import { INSTANCES } from "../compat/page/instances.ts";
-import { join } from "../gateway/protocol/values.ts";
+import { INSTANCES } from "../protocol/instances.ts";
+import { join } from "../protocol/values.ts";
 import { originalOf } from "./originals.ts";
 
 const isPart = (value: unknown): value is object => typeof value === "object" && value !== null;

@@ -1,6 +1,6 @@
 /** Decides which visitor a call or an announcement belongs to. */
 import type { LiveStatus } from "../../client/watch/status.ts";
-import type { Welcome } from "../gateway/protocol/messages.ts";
+import type { Welcome } from "../protocol/messages.ts";
 import { definite, type PageError } from "./errors.ts";
 import type { PageOptions } from "./options.ts";
 

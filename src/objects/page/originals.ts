@@ -3,7 +3,7 @@
  * each part that is handed out has an original, and the next view is made from those.
  */
 import { sameBytes } from "../../core/bytes.ts";
-import { join, split } from "../gateway/protocol/values.ts";
+import { join, split } from "../protocol/values.ts";
 
 /** Shallow copies, which the application never gets. */
 const ORIGINALS = new WeakMap<object, object>();

@@ -4,9 +4,9 @@ import { renderToString } from "react-dom/server";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { expectOutput } from "../../../test/output.ts";
 import { useConnection, useView } from "../../entries/react.ts";
-import type { AppType } from "../gateway/protocol/app.ts";
-import type { GatewayMessage, PageMessage } from "../gateway/protocol/messages.ts";
-import { toWire, type Wire } from "../gateway/protocol/values.ts";
+import type { AppType } from "../protocol/app.ts";
+import type { GatewayMessage, PageMessage } from "../protocol/messages.ts";
+import { toWire, type Wire } from "../protocol/values.ts";
 import { connectPage } from "./connect.ts";
 import type { PageOptions, SocketEvents } from "./options.ts";
 

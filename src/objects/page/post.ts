@@ -1,5 +1,5 @@
 /** What every request of the HTTP transport shares. */
-import { NDJSON } from "../gateway/protocol/http.ts";
+import { NDJSON } from "../protocol/http.ts";
 import { definite } from "./errors.ts";
 import type { Runtime } from "./runtime.ts";
 

@@ -3,15 +3,15 @@
  * calls.
  */
 import type { LiveStatus } from "../../client/watch/status.ts";
-import { applyDelta } from "../gateway/protocol/delta.ts";
+import { applyDelta } from "../protocol/delta.ts";
 import {
   type GatewayMessage,
   type ListState,
   type Open,
   type Present,
   SEARCH_MS,
-} from "../gateway/protocol/messages.ts";
-import { fromWire, type Wire } from "../gateway/protocol/values.ts";
+} from "../protocol/messages.ts";
+import { fromWire, type Wire } from "../protocol/values.ts";
 import type { GatewayLink } from "./connection.ts";
 import { definite, isOutdated, PageError } from "./errors.ts";
 import { type Address, BURST_MS, type Frames, keyOf } from "./frames.ts";

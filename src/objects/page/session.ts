@@ -1,5 +1,5 @@
 /** Joins a page's connection, calls and objects, and keeps the connection for as long as they need it. */
-import type { GatewayMessage } from "../gateway/protocol/messages.ts";
+import type { GatewayMessage } from "../protocol/messages.ts";
 import { OutgoingCalls, type Keeper, type MadeCall } from "./calls.ts";
 import { GatewayLink, type ConnectionListener } from "./connection.ts";
 import { definite, type PageError } from "./errors.ts";

@@ -1,7 +1,7 @@
 /** The public types of a page's client, which follow from the type of the gateway. */
 import type { LiveStatus } from "../../client/watch/status.ts";
-import type { AppType, ObjectShape, Received, ShapesOf, ViewShape } from "../gateway/protocol/app.ts";
-import type { Present } from "../gateway/protocol/messages.ts";
+import type { AppType, ObjectShape, Received, ShapesOf, ViewShape } from "../protocol/app.ts";
+import type { Present } from "../protocol/messages.ts";
 import type { PageError } from "./errors.ts";
 
 /** The items of an async generator method. Leaving the loop, or `return()`, cancels the method. */

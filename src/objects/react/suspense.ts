@@ -1,6 +1,6 @@
 /** `useSuspenseView`, which a bundler leaves out of the pages that do not use it. */
 import { useMemo, useSyncExternalStore } from "react";
-import type { ObjectShape } from "../gateway/protocol/app.ts";
+import type { ObjectShape } from "../protocol/app.ts";
 import type { NamedView, PageKeyspace, PageObject, ViewNames } from "../page/types.ts";
 import {
   type NamedViewOptions,

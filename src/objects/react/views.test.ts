@@ -7,8 +7,8 @@ import { renderToString } from "react-dom/server";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connectPage } from "../../entries/page.ts";
 import { useSuspenseView, useView, useViews } from "../../entries/react.ts";
-import type { AppType } from "../gateway/protocol/app.ts";
-import type { GatewayMessage, PageMessage } from "../gateway/protocol/messages.ts";
+import type { AppType } from "../protocol/app.ts";
+import type { GatewayMessage, PageMessage } from "../protocol/messages.ts";
 import type { SocketEvents } from "../page/options.ts";
 
 type App = AppType<{

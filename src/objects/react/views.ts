@@ -1,7 +1,7 @@
 /** Hooks on a page's client. On a server and during hydration they render as `connecting`. */
 import { useEffect, useMemo, useRef, useSyncExternalStore } from "react";
-import type { ObjectShape } from "../gateway/protocol/app.ts";
-import { toWire } from "../gateway/protocol/values.ts";
+import type { ObjectShape } from "../protocol/app.ts";
+import { toWire } from "../protocol/values.ts";
 import {
   type EventListener,
   type NamedView,

@@ -17,8 +17,8 @@ import {
 import type { Definition } from "../classes/definition.ts";
 import type { ChannelIdentity, Delivery, Encoded, Receipt, Receiver } from "../classes/receiver.ts";
 import { tooEarly } from "../classes/releases/release.ts";
-import { droppedInputs } from "../compat/classes/dropped-inputs.ts";
-import { releaseIn } from "../compat/classes/signature.ts";
+import { droppedInputs } from "../classes/releases/dropped-inputs.ts";
+import { releaseIn } from "../classes/releases/signature.ts";
 import { errorOf, recordOf } from "../state/errors.ts";
 import { withFrames } from "../state/calls/frames.ts";
 import type { Outcome } from "./errors.ts";

@@ -25,7 +25,7 @@ import type { Definition } from "../classes/definition.ts";
 import { decodeValue, encodeArguments } from "../classes/encoding.ts";
 import { RECEIVER, type Receiver } from "../classes/receiver.ts";
 import { callerOfServer } from "../compat/served/old-clients.ts";
-import { signatureOfCall } from "../compat/classes/signature.ts";
+import { signatureOfCall } from "../classes/releases/signature.ts";
 import { wellFormed } from "../classes/telemetry/traceparent.ts";
 import type { AnyDependencies, Calls } from "../classes/types.ts";
 import { upgradeAll, type UpgradeReport } from "../classes/upgrade.ts";

@@ -2,7 +2,7 @@
 import { isPlain } from "../../client/schema/canonical-json.ts";
 import { readable } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { missingArgument } from "../compat/state/missing-arguments.ts";
+import { missingArgument } from "./missing-arguments.ts";
 import { BuiltInsWatch } from "./calls/built-ins.ts";
 import { type CallContext, timelessContext } from "./calls/call-context.ts";
 import { contained, logFailure } from "./calls/floating.ts";

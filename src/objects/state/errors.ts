@@ -1,7 +1,7 @@
 /** How the failure of a call is stored, and raised again at its caller. */
 import { InvalidValueError, type ValueIssue } from "../../client/errors.ts";
 import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
-import { undeclaredNameOf } from "../compat/state/error-names.ts";
+import { undeclaredNameOf } from "./error-names.ts";
 
 /** A failure as JSON. This format is stored. */
 export interface ErrorRecord {

@@ -1,7 +1,7 @@
 /** The parts of one state, with the log of the running call. SPEC.md has the invariants. */
 import type { KvorumError } from "../../core/errors.ts";
-import { oldRules, withoutBufferMarks } from "../compat/state/old-calls.ts";
-import { commitOldCall } from "../compat/state/old-writes.ts";
+import { oldRules, withoutBufferMarks } from "./values/old-data/old-calls.ts";
+import { commitOldCall } from "./parts/old-data/old-writes.ts";
 import { admitsWrite, type WrittenState } from "./calls/outside-writes.ts";
 import { timelessContext } from "./calls/call-context.ts";
 import { refuseLaterState } from "./calls/later-state.ts";

@@ -6,7 +6,7 @@ import { describe, expect, test } from "vitest";
 import { Definition } from "../classes/definition.ts";
 import { type Applied, ObjectState } from "../classes/object-state.ts";
 import { plainCopy } from "../classes/plain-copy.ts";
-import { withOldRules } from "../compat/state/old-calls.ts";
+import { withOldRules } from "./values/old-data/old-calls.ts";
 import { callContext } from "./calls/call-context.ts";
 
 type User = { score: number };

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tries } from "../../../test/extent.ts";
-import { applyDelta, type Delta } from "../gateway/protocol/delta.ts";
-import { fromWire, toWire, type Wire } from "../gateway/protocol/values.ts";
+import { applyDelta, type Delta } from "../protocol/delta.ts";
+import { fromWire, toWire, type Wire } from "../protocol/values.ts";
 import { Deltas } from "./diff.ts";
 import { Copier } from "./tree.ts";
 

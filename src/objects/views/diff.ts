@@ -4,8 +4,8 @@
  */
 import { pushAt } from "../../core/algorithms/maps.ts";
 import { appendedText } from "../state/values/storable.ts";
-import type { Delta, Piece } from "../gateway/protocol/delta.ts";
-import { type Wire, wireOf } from "../gateway/protocol/values.ts";
+import type { Delta, Piece } from "../protocol/delta.ts";
+import { type Wire, wireOf } from "../protocol/values.ts";
 import { align, type Step } from "./align.ts";
 import { type Branch, hashOf, isBranch, isEqual, type Tree } from "./tree.ts";
 

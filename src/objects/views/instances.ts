@@ -4,8 +4,8 @@
  */
 import { dropPromises } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { withUndeclaredGetters } from "../compat/views/getters.ts";
-import { isScalar, join, split } from "../gateway/protocol/values.ts";
+import { withUndeclaredGetters } from "./getters.ts";
+import { isScalar, join, split } from "../protocol/values.ts";
 import type { CallContext } from "../state/calls/call-context.ts";
 import { within } from "../state/calls/scope.ts";
 import { undeclaredClassOf } from "../state/parts/part.ts";

@@ -1,7 +1,7 @@
 /** Immutable copies of views. Copies of one state share the trees of its unchanged parts. */
 import { dropPromises } from "../../client/user-code.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { isScalar, type Kind, type Scalar, split } from "../gateway/protocol/values.ts";
+import { isScalar, type Kind, type Scalar, split } from "../protocol/values.ts";
 import { type Part, partOf, type Revision } from "../state/parts/part.ts";
 import { revisionOf } from "../state/parts/revisions.ts";
 import type { Instances } from "./instances.ts";

@@ -3,7 +3,7 @@
  * or after some time if that is sooner: by time alone, nearly all would miss a test that is busy for 100 ms.
  */
 import type { Millis } from "../../core/replication/machine.ts";
-import type { AppType } from "../../objects/gateway/protocol/app.ts";
+import type { AppType } from "../../objects/protocol/app.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
 import { FAULTS } from "../faults/table.ts";
 import type { ScheduledEvent } from "../scheduler.ts";

@@ -1,12 +1,12 @@
 /** A browser with one page at a time, and the load balancer through which it reaches the gateways. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Gateway } from "../../objects/gateway/gateway.ts";
-import type { AppType } from "../../objects/gateway/protocol/app.ts";
-import { applyDelta } from "../../objects/gateway/protocol/delta.ts";
-import type { RequestHead } from "../../objects/gateway/protocol/http.ts";
-import type { GatewayMessage, PageMessage } from "../../objects/gateway/protocol/messages.ts";
-import { Parts } from "../../objects/gateway/protocol/parts.ts";
-import { fromWire } from "../../objects/gateway/protocol/values.ts";
+import type { AppType } from "../../objects/protocol/app.ts";
+import { applyDelta } from "../../objects/protocol/delta.ts";
+import type { RequestHead } from "../../objects/protocol/http.ts";
+import type { GatewayMessage, PageMessage } from "../../objects/protocol/messages.ts";
+import { Parts } from "../../objects/protocol/parts.ts";
+import { fromWire } from "../../objects/protocol/values.ts";
 import { connectPage } from "../../objects/page/connect.ts";
 import type { Socket, SocketEvents } from "../../objects/page/options.ts";
 import type { Page } from "../../objects/page/types.ts";

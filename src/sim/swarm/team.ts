@@ -1,7 +1,7 @@
 /** The processes that use one feature, and the history of their calls. */
 import type { ClientOptions, Database, Keyspaces } from "../../client/connect.ts";
 import { KvorumError } from "../../core/errors.ts";
-import type { AppType } from "../../objects/gateway/protocol/app.ts";
+import type { AppType } from "../../objects/protocol/app.ts";
 import type { ApplicationFaults } from "../application/faults.ts";
 import { Incarnation } from "../application/incarnation.ts";
 import { ApplicationProcess } from "../application/process.ts";

@@ -2,7 +2,7 @@
 import { checkOptions, type OptionNames } from "../../client/calls/check-options.ts";
 import type { ClientOptions, Database, Keyspaces } from "../../client/connect.ts";
 import { KvorumError } from "../../core/errors.ts";
-import type { AppType } from "../../objects/gateway/protocol/app.ts";
+import type { AppType } from "../../objects/protocol/app.ts";
 import { Application } from "../application/application.ts";
 import type { FaultKind } from "../application/fault-kinds.ts";
 import { ApplicationFaults } from "../application/faults.ts";

@@ -1,6 +1,6 @@
 /** The public types of `kvorum/testing`. Times are milliseconds of virtual time. */
 import type { ClientOptions, Database, Keyspaces } from "../../client/connect.ts";
-import type { AppType } from "../../objects/gateway/protocol/app.ts";
+import type { AppType } from "../../objects/protocol/app.ts";
 import type { PageOptions } from "../../objects/page/options.ts";
 import type { Page } from "../../objects/page/types.ts";
 import type { FaultKind } from "../application/fault-kinds.ts";

@@ -1,6 +1,6 @@
 /** Which published entries have to stay for programs of earlier releases, and for signatures (../README.md). */
 import type { Published } from "../../../api/objects/published.ts";
-import { parseSignature } from "./signature.ts";
+import { parseSignature } from "../../classes/releases/signature.ts";
 
 /** For so long after it has last run, a program may come back in a rollback. */
 const ROLLBACK_MS = 30 * 86_400_000;

@@ -1,5 +1,5 @@
 /** Serves the pages of 0.4.0 (../README.md). */
-import { REVISION } from "../../gateway/protocol/messages.ts";
+import { REVISION } from "../../protocol/messages.ts";
 import type { Acceptor, Handshake, PageSocket, ResponseListener } from "../../gateway/socket.ts";
 import { Branch, isBranch, sizeOf, type Tree } from "../../views/tree.ts";
 

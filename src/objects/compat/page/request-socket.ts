@@ -2,7 +2,7 @@
  * HTTP at a gateway of 0.4.0, which takes each request for a connection of its own. One request follows all open
  * objects, and each call has one. When any of them breaks, the socket closes.
  */
-import type { GatewayMessage, Hello, Open, PageMessage } from "../../gateway/protocol/messages.ts";
+import type { GatewayMessage, Hello, Open, PageMessage } from "../../protocol/messages.ts";
 import type { Socket, SocketEvents } from "../../page/options.ts";
 import { endedEarly, linesOf, post } from "../../page/post.ts";
 import type { Runtime } from "../../page/runtime.ts";

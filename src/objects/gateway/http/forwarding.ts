@@ -15,7 +15,7 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { uniqueId } from "../../served/unique-id.ts";
 import type { GatewayCore } from "../core.ts";
-import type { ResponseHead, RequestHead } from "../protocol/http.ts";
+import type { ResponseHead, RequestHead } from "../../protocol/http.ts";
 import type { PageSocket, ResponseListener } from "../socket.ts";
 import { ConnectionCipher, type Encrypted } from "./cipher.ts";
 

@@ -1,7 +1,7 @@
 /** One connection over HTTP, at the gateway that has it. To the rest of the gateway it is a socket (SPEC.md). */
 import type { TimerHandle } from "../../../core/world.ts";
 import type { GatewayCore } from "../core.ts";
-import { MAX_REQUEST_BYTES, type RequestHead } from "../protocol/http.ts";
+import { MAX_REQUEST_BYTES, type RequestHead } from "../../protocol/http.ts";
 import { TokenBucket } from "../quota.ts";
 import type { PageSocket, ResponseListener, SocketListener } from "../socket.ts";
 

@@ -1,6 +1,6 @@
 /** The connections over HTTP that this gateway has, and the way of each request to its connection (SPEC.md). */
 import type { GatewayCore } from "../core.ts";
-import type { ResponseHead, RequestHead } from "../protocol/http.ts";
+import type { ResponseHead, RequestHead } from "../../protocol/http.ts";
 import type { Acceptor, Handshake, PageSocket, ResponseListener } from "../socket.ts";
 import { ConnectionCipher } from "./cipher.ts";
 import { answerGone, Forwarding } from "./forwarding.ts";

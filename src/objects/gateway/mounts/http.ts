@@ -3,8 +3,8 @@ import { serveOneWay } from "../../compat/gateway/old-pages.ts";
 import type { PageConnections } from "../connections.ts";
 import { failure } from "../failures.ts";
 import { parseRequestHead } from "../parse.ts";
-import { MAX_REQUEST_BYTES, NDJSON } from "../protocol/http.ts";
-import type { Failure, GatewayMessage } from "../protocol/messages.ts";
+import { MAX_REQUEST_BYTES, NDJSON } from "../../protocol/http.ts";
+import type { Failure, GatewayMessage } from "../../protocol/messages.ts";
 import type { Handshake, PageSocket, ResponseListener } from "../socket.ts";
 
 export interface HttpAnswer {

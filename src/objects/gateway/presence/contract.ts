@@ -2,7 +2,7 @@
 import type { StandardSchema } from "../../../client/schema/standard-schema.ts";
 import type { ObjectAccess } from "../../classes/access.ts";
 import type { MethodName } from "../../classes/types.ts";
-import type { Present } from "../protocol/messages.ts";
+import type { Present } from "../../protocol/messages.ts";
 import type { OpenPage } from "./open-pages.ts";
 
 export interface PresenceOptions<T = Record<string, () => void>, V = { readonly id: string }> {

@@ -1,5 +1,5 @@
 /** Who is present in one room, as each gateway that has it open has told. */
-import type { Present } from "../protocol/messages.ts";
+import type { Present } from "../../protocol/messages.ts";
 
 export interface Entry {
   readonly present: Present;

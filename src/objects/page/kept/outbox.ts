@@ -1,7 +1,7 @@
 /** Keeps a page's calls in the browser, and takes over those of pages that have ended (../SPEC.md, "Kept calls"). */
 import { inTime, notify } from "../../../client/user-code.ts";
-import type { Call, GatewayMessage } from "../../gateway/protocol/messages.ts";
-import { fromWire } from "../../gateway/protocol/values.ts";
+import type { Call, GatewayMessage } from "../../protocol/messages.ts";
+import { fromWire } from "../../protocol/values.ts";
 import { DEFAULT_MAX_PENDING, type Keeper, type OpenCall } from "../calls.ts";
 import type { GatewayLink } from "../connection.ts";
 import { definite, PageError } from "../errors.ts";

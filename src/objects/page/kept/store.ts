@@ -1,7 +1,7 @@
 /** Where a browser keeps calls and views, and how its tabs know of each other. */
 import { sha256 } from "../../../api/types/ledger/sha256.ts";
-import type { ListState } from "../../gateway/protocol/messages.ts";
-import type { Wire } from "../../gateway/protocol/values.ts";
+import type { ListState } from "../../protocol/messages.ts";
+import type { Wire } from "../../protocol/values.ts";
 import type { Address } from "../frames.ts";
 
 export interface StoredCall {

@@ -2,8 +2,8 @@
  * Keeps the views of one login in the browser, for pages that are offline (../SPEC.md, PK7 and PK8). A prediction is a
  * function, which ends with its page, so a view is stored as it was shown.
  */
-import type { ListState } from "../../gateway/protocol/messages.ts";
-import { fromWire, type Wire, wireWithGetters } from "../../gateway/protocol/values.ts";
+import type { ListState } from "../../protocol/messages.ts";
+import { fromWire, type Wire, wireWithGetters } from "../../protocol/values.ts";
 import type { GatewayLink } from "../connection.ts";
 import { definite } from "../errors.ts";
 import { type Address, keyOf } from "../frames.ts";

@@ -4,7 +4,7 @@ import type { Effects } from "../../../api/objects/effects.ts";
 import { encodeEntry, type Entry } from "../../../api/objects/entry.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { isNamed } from "../../classes/releases/release.ts";
-import { ignoredIn } from "../../compat/classes/dropped-inputs.ts";
+import { ignoredIn } from "../../classes/releases/dropped-inputs.ts";
 import { type CallContext, callContext } from "../../state/calls/call-context.ts";
 import { currentScope } from "../../state/calls/scope.ts";
 import { effectsOf, removesKey, type Run } from "../replica/run.ts";

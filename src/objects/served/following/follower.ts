@@ -8,7 +8,7 @@ import type { TimerHandle } from "../../../core/world.ts";
 import type { ObjectFollower } from "../../classes/access.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { ObjectState } from "../../classes/object-state.ts";
-import { signatureOfVersion } from "../../compat/classes/signature.ts";
+import { signatureOfVersion } from "../../classes/releases/signature.ts";
 import { followUsage } from "../../state/view-run.ts";
 import { EMPTY_WEIGHT } from "../capacity/heap-estimate.ts";
 import { ObjectMemory, type Resident } from "../capacity/memory.ts";

@@ -13,7 +13,7 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import type { Delivery, Encoded, Receipt, Receiver } from "../../classes/receiver.ts";
 import { firstServed, published } from "../../classes/releases/published.ts";
 import { isNamed } from "../../classes/releases/release.ts";
-import { releaseIn, withRelease } from "../../compat/classes/signature.ts";
+import { releaseIn, withRelease } from "../../classes/releases/signature.ts";
 import { type ErrorRecord, recordOf } from "../../state/errors.ts";
 import type { Backend } from "../base/backend.ts";
 import { receiverOf } from "./draft.ts";

@@ -5,7 +5,7 @@ import { type ErrorCode, KvorumError } from "../../../core/errors.ts";
 import type { Definition } from "../../classes/definition.ts";
 import { encodeArguments } from "../../classes/encoding.ts";
 import type { ChannelIdentity, Delivery, Receipt, Receiver } from "../../classes/receiver.ts";
-import { signatureOfCall } from "../../compat/classes/signature.ts";
+import { signatureOfCall } from "../../classes/releases/signature.ts";
 import { errorOf, type ErrorRecord } from "../../state/errors.ts";
 import type { Outgoing, Settle } from "../caller/outgoing.ts";
 import { checkedName, DEFAULT_CALL_TIMEOUT_MS } from "../options.ts";

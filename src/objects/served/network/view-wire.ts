@@ -1,7 +1,7 @@
 /** What a gateway and an owner exchange about named views, as JSON (../views/SPEC.md). */
 import { textOf } from "../../../api/objects/messages.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
-import type { Delta } from "../../gateway/protocol/delta.ts";
+import type { Delta } from "../../protocol/delta.ts";
 import type { ErrorRecord } from "../../state/errors.ts";
 import type { Update } from "./follow-wire.ts";
 

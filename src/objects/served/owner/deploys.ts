@@ -30,8 +30,8 @@ import {
 } from "../../classes/releases/release.ts";
 import { setStoredVersion, storedVersion } from "../../classes/releases/stored-version.ts";
 import { isVisit } from "../../classes/visit-calls.ts";
-import { droppedInputs, entriesOf, hasMethod, ignoredIn } from "../../compat/classes/dropped-inputs.ts";
-import { releaseIn } from "../../compat/classes/signature.ts";
+import { droppedInputs, entriesOf, hasMethod, ignoredIn } from "../../classes/releases/dropped-inputs.ts";
+import { releaseIn } from "../../classes/releases/signature.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
 import { recordOf, refusal } from "../../state/errors.ts";
 import { sharedRead } from "../../views/shared-read.ts";

@@ -7,7 +7,7 @@ import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { covers } from "../../classes/releases/published.ts";
 import type { Release } from "../../classes/releases/release.ts";
-import { releaseIn } from "../../compat/classes/signature.ts";
+import { releaseIn } from "../../classes/releases/signature.ts";
 import type { Backend } from "../base/backend.ts";
 import type { Task } from "./tasks.ts";
 

@@ -7,7 +7,7 @@ import { RETRY_MS } from "../../../client/directory/remote.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { decodeValue, encodeValue } from "../../classes/encoding.ts";
-import { releaseIn } from "../../compat/classes/signature.ts";
+import { releaseIn } from "../../classes/releases/signature.ts";
 import { recordOf, refusal } from "../../state/errors.ts";
 import type { Graph } from "../../state/graph.ts";
 import { Slots } from "../../state/parts/slots.ts";

@@ -3,7 +3,7 @@
  * the program has kept, such as a constant that all objects start with, cannot change the state later.
  */
 import { InvalidValueError } from "../../../client/errors.ts";
-import { slotOf } from "../../compat/state/old-writes.ts";
+import { slotOf } from "../parts/old-data/old-writes.ts";
 import { elementsOf, HOLE, type Members, type Part, partOf, type Tracker } from "../parts/part.ts";
 import { newPart } from "../proxies/proxies.ts";
 import { atOnce, VALUES_PER_STEP, type Work } from "../slices.ts";

@@ -2,7 +2,7 @@
  * The methods of an array in a state. Through the proxy, `shift` would log a change for every element, and a
  * loop would pay for two traps with each.
  */
-import { shown, slotOf } from "../../compat/state/old-writes.ts";
+import { shown, slotOf } from "../parts/old-data/old-writes.ts";
 import { asStored } from "../calls/scope.ts";
 import { Change, elementsOf, HOLE, type Part, partOf } from "../parts/part.ts";
 import { checkLength, unstorable } from "../values/storable.ts";

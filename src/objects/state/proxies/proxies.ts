@@ -5,7 +5,7 @@
  * properties, so that they read at native speed and compare equal to others. Writes that go past those, and
  * all to typed arrays, are found by mirrors.ts.
  */
-import { shown, slotOf } from "../../compat/state/old-writes.ts";
+import { shown, slotOf } from "../parts/old-data/old-writes.ts";
 import { ALL_KEYS } from "../calls/overlap.ts";
 import { asStored } from "../calls/scope.ts";
 import { Change, HOLE, type Members, Part, partOf, type Tracker } from "../parts/part.ts";

@@ -1,6 +1,6 @@
 /** Typed arrays and `Buffer`, which are all stored as their bytes and the name of their type. */
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
-import { storedType } from "../../compat/state/old-calls.ts";
+import { storedType } from "./old-data/old-calls.ts";
 
 const TYPED_ARRAY = /^((Int|Uint)(8|16|32)|Uint8Clamped|Float(32|64)|Big(Int|Uint)64)Array$/;
 

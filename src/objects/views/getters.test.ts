@@ -1,13 +1,13 @@
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { featuresOf, treeFor } from "../gateway/old-pages.ts";
+import { featuresOf, treeFor } from "../compat/gateway/old-pages.ts";
 import { ownCopy } from "../gateway/read-view.ts";
-import { withOriginals } from "../../page/originals.ts";
-import { applyDelta } from "../../gateway/protocol/delta.ts";
-import { toWire } from "../../gateway/protocol/values.ts";
-import { keepIdentity } from "../../page/identity.ts";
-import { diff } from "../../views/diff.ts";
-import { Instances } from "../../views/instances.ts";
-import { Copier, type Tree } from "../../views/tree.ts";
+import { withOriginals } from "../page/originals.ts";
+import { applyDelta } from "../protocol/delta.ts";
+import { toWire } from "../protocol/values.ts";
+import { keepIdentity } from "../page/identity.ts";
+import { diff } from "./diff.ts";
+import { Instances } from "./instances.ts";
+import { Copier, type Tree } from "./tree.ts";
 
 const KEY = "hunter2";
 const warnings: string[] = [];

@@ -6,7 +6,7 @@ import { context, replicated, served, servedContext } from "../../../entries/cli
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
 import { SimulatedCluster } from "../../../sim/simulated-cluster.ts";
-import * as compat from "../served/signatures.ts";
+import * as compat from "../../compat/served/signatures.ts";
 import { ReplicatedAccess } from "../../replicated/access.ts";
 import { GRACE_MS } from "../../../api/objects/published.ts";
 

@@ -1,9 +1,9 @@
 /**
  * Values between pages and gateways. Each is a JSON scalar, or has a kind and a list of slots. Arrays and
  * objects travel as in JSON, and other kinds as `{"$":[kind, …slots]}`. A page has no classes, so an instance
- * travels as the object of its fields. The kind "instance" is for `../../compat/views/getters.ts`.
+ * travels as the object of its fields. The kind "instance" is for `../views/getters.ts`.
  */
-import { INSTANCES, joinInstance } from "../../compat/page/instances.ts";
+import { INSTANCES, joinInstance } from "./instances.ts";
 
 export type Scalar = string | number | boolean | null;
 export type Wire = Scalar | readonly Wire[] | { readonly [name: string]: Wire };

@@ -1,7 +1,7 @@
 /** What a call that release 0.3 has logged sees of a state, and how its writes are committed. */
-import { recordMirror, resetMirror } from "../../state/parts/mirrors.ts";
-import { type Part, partOf } from "../../state/parts/part.ts";
-import { oldRules } from "./old-calls.ts";
+import { recordMirror, resetMirror } from "../mirrors.ts";
+import { type Part, partOf } from "../part.ts";
+import { oldRules } from "../../values/old-data/old-calls.ts";
 
 const plainViews = new WeakMap<object, Uint8Array>();
 const viewedProxies = new WeakMap<object, object>();

@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { z } from "zod";
 import { z as z3 } from "zod/v3";
 import type { Method } from "../../state/values/inspect.ts";
-import { encodeArguments } from "../../classes/encoding.ts";
-import { signatureOf } from "./inspect.ts";
+import { encodeArguments } from "../encoding.ts";
+import { signatureOf } from "./method-signature.ts";
 import { ignoredBy, parseSignature, takes } from "./signature.ts";
 
 // From text, since the compiler of the tests would rewrite them.

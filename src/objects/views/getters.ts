@@ -1,12 +1,12 @@
 /**
- * Sends getters that no `toJSON` declares, as 0.5.0 did (../README.md). Nothing at run time tells a private getter
+ * Sends getters that no `toJSON` declares, as 0.5.0 did (../compat/README.md). Nothing at run time tells a private getter
  * from a public one, so a getter may use only what the page gets anyway: it is compiled again without the variables
  * around it, and runs on a stand-in that has only the fields which are sent. One that needs more is left out.
  */
-import { isScalar, join, split } from "../../gateway/protocol/values.ts";
-import { guarded } from "../../state/determinism/guard.ts";
-import { recordOf } from "../../state/errors.ts";
-import { gettersOf } from "../../state/values/inspect.ts";
+import { isScalar, join, split } from "../protocol/values.ts";
+import { guarded } from "../state/determinism/guard.ts";
+import { recordOf } from "../state/errors.ts";
+import { gettersOf } from "../state/values/inspect.ts";
 
 /** The nesting of getters in the values of getters. One that returns its own instance would never end. */
 const MAX_DEPTH = 3;

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { MethodError, recordOf } from "../../state/errors.ts";
+import { MethodError, recordOf } from "./errors.ts";
 
 test("an error without a name or a code is named after its class, with one warning", () => {
   const warn = vi.spyOn(console, "warn").mockReturnValue();

@@ -1,10 +1,10 @@
 /**
  * A gateway runs the calls of a replicated class itself, so it checks their signatures as an owner does
- * (../README.md).
+ * (../compat/README.md).
  */
-import { isRecent, type Published } from "../../../api/objects/published.ts";
-import type { Definition } from "../../classes/definition.ts";
-import { droppedInputs, ignoredIn } from "../classes/dropped-inputs.ts";
+import { isRecent, type Published } from "../../api/objects/published.ts";
+import type { Definition } from "../classes/definition.ts";
+import { droppedInputs, ignoredIn } from "../classes/releases/dropped-inputs.ts";
 
 /** For so long, calls with the same ignored inputs pass without another look. */
 const HARMLESS_MS = 1_000;

@@ -1,8 +1,8 @@
-/** Whether a call loses an input on code that ignores it, for programs without the option `release` (../README.md). */
+/** Whether a call loses an input on code that ignores it, for programs without the option `release` (../../compat/README.md). */
 import { isRecent, type Published } from "../../../api/objects/published.ts";
 import type { KvorumError } from "../../../core/errors.ts";
-import type { Definition } from "../../classes/definition.ts";
-import { incompatible, isNamed, type Release } from "../../classes/releases/release.ts";
+import type { Definition } from "../definition.ts";
+import { incompatible, isNamed, type Release } from "./release.ts";
 import { ignoredBy, type Input, parseSignature, type Signature, takes } from "./signature.ts";
 
 /** Signatures that first ran closer together than this have no known order. */

@@ -1,6 +1,6 @@
 /** What `app.as` makes of a view that it has read. */
-import { isScalar, join, split } from "../../gateway/protocol/values.ts";
-import { INSTANCES } from "../page/instances.ts";
+import { isScalar, join, split } from "../protocol/values.ts";
+import { INSTANCES } from "../protocol/instances.ts";
 
 /**
  * A copy that the program may change, as in 0.5.0. Undeclared getters stay non-enumerable, so a `toJSON` carries them

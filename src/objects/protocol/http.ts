@@ -1,5 +1,5 @@
 /**
- * How HTTP carries the frames of one connection, in order and once (../http/SPEC.md). The body of a POST is a
+ * How HTTP carries the frames of one connection, in order and once (../gateway/http/SPEC.md). The body of a POST is a
  * `RequestHead`, and then a frame on each line. The response is a `ResponseHead`, and then likewise.
  */
 

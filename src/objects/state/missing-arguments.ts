@@ -1,7 +1,7 @@
 /** Reads from the source of a class whether it needs a dependency, as 0.5.0 did. */
-import { KvorumError } from "../../../core/errors.ts";
-import { codeOfClass, parameterCount } from "../../state/values/inspect.ts";
-import type { ValueClass } from "../../state/values/value-classes.ts";
+import { KvorumError } from "../../core/errors.ts";
+import { codeOfClass, parameterCount } from "./values/inspect.ts";
+import type { ValueClass } from "./values/value-classes.ts";
 
 type Fields = ReadonlyMap<string, unknown>;
 

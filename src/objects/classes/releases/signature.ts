@@ -1,7 +1,7 @@
-/** Which inputs of a call a method takes (../README.md). */
+/** Which inputs of a call a method takes (../../compat/README.md). */
 import { isPlain } from "../../../client/schema/canonical-json.ts";
-import { decodeValue } from "../../classes/encoding.ts";
-import type { Release } from "../../classes/releases/release.ts";
+import { decodeValue } from "../encoding.ts";
+import type { Release } from "./release.ts";
 
 /** Sent and stored as JSON. */
 export type Signature = readonly [
