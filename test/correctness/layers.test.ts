@@ -65,7 +65,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["cluster/loads.ts", "cluster/unfit-changes.ts"],
     ["moving/splitting"],
     ["cluster"],
-    ["lifecycle/running"],
+    ["running"],
     ["report"],
     ["lifecycle", "lifecycle/recovery"],
     ["node.ts"],

@@ -2,8 +2,8 @@
 import { formatAddress } from "../../io/transport/address.ts";
 import type { TellHoldings, JoinDecision } from "../cluster/formation.ts";
 import { holdingsFor } from "../cluster/holdings.ts";
-import type { NodeState } from "./running/node-state.ts";
-import type { Running } from "./running/running.ts";
+import type { NodeState } from "../running/node-state.ts";
+import type { Running } from "../running/running.ts";
 
 /** Decides whether a node may join. The name of a running node is refused. */
 export function decideJoin(

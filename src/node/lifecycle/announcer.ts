@@ -4,8 +4,8 @@
  */
 import { committedVersion, isPlanned, type NodeAddresses } from "../catalog/state.ts";
 import type { Identity } from "../cluster/identity.ts";
-import type { NodeState } from "./running/node-state.ts";
-import type { Running } from "./running/running.ts";
+import type { NodeState } from "../running/node-state.ts";
+import type { Running } from "../running/running.ts";
 
 /** Adds to the stored identity, unless the disk is full. */
 type Note = (news: Pick<Identity, "peerVersion" | "hasUsers">, done: () => void) => void;

@@ -16,7 +16,7 @@ import type { StartupContext } from "../cluster/startup-context.ts";
 import type { NodeOptions } from "../options.ts";
 import type { MemberReport } from "../replicas/rollback/marks.ts";
 import { shardStateOf } from "../replicas/shard-applier.ts";
-import type { NodeState } from "./running/node-state.ts";
+import type { NodeState } from "../running/node-state.ts";
 
 const ASK_INTERVAL_MS = 1000;
 /** Members dial about once a second. */

@@ -6,7 +6,7 @@ import type { NodeId } from "../../core/ids.ts";
 import { RoutingTable } from "../catalog/routing-table.ts";
 import type { Catalog, ClosedKeys } from "../catalog/state.ts";
 import type { Inquiries } from "../network/peers/inquiries.ts";
-import type { NodeState } from "./running/node-state.ts";
+import type { NodeState } from "../running/node-state.ts";
 
 const TOPIC = "closed-keys";
 

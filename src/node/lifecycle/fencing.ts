@@ -17,7 +17,7 @@ import { formatAddress } from "../../io/transport/address.ts";
 import type { Predecessor } from "../catalog/state.ts";
 import type { FenceCall, FenceHandler } from "../cluster/formation.ts";
 import type { StartupContext } from "../cluster/startup-context.ts";
-import type { NodeState } from "./running/node-state.ts";
+import type { NodeState } from "../running/node-state.ts";
 
 /** After this long, the old addresses probably belong to something else. */
 const SEARCH_MS = 7 * 24 * 3_600_000;

@@ -31,9 +31,9 @@ import { ClosedKeyNotices } from "./closed-key-notices.ts";
 import { Fencing } from "./fencing.ts";
 import { Removal } from "./removal.ts";
 import { RollbackCheck } from "./rollback-check.ts";
-import type { RunningHost, NodeParts } from "./running/host.ts";
-import type { NodeState } from "./running/node-state.ts";
-import { Running } from "./running/running.ts";
+import type { RunningHost, NodeParts } from "../running/host.ts";
+import type { NodeState } from "../running/node-state.ts";
+import { Running } from "../running/running.ts";
 import { StorageFaults } from "./storage-faults.ts";
 
 const SWEEP_MS = 1000;

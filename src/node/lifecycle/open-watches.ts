@@ -13,7 +13,7 @@ import type { NodeOptions } from "../options.ts";
 import { shardStateOf } from "../replicas/shard-applier.ts";
 import type { Requests } from "../requests/requests.ts";
 import { Watches } from "../requests/watches.ts";
-import type { NodeState } from "./running/node-state.ts";
+import type { NodeState } from "../running/node-state.ts";
 
 export function openWatches(
   world: World,

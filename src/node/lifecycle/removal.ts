@@ -11,8 +11,8 @@ import { type Formation, type KnownMembers, othersOf } from "../cluster/formatio
 import type { Healing } from "../cluster/healing.ts";
 import type { StartupContext } from "../cluster/startup-context.ts";
 import type { NodeOptions } from "../options.ts";
-import type { NodeState } from "./running/node-state.ts";
-import type { Running } from "./running/running.ts";
+import type { NodeState } from "../running/node-state.ts";
+import type { Running } from "../running/running.ts";
 
 export class Removal {
   readonly #context: StartupContext;

@@ -9,7 +9,7 @@ import type { Healing } from "../cluster/healing.ts";
 import type { Identity } from "../cluster/identity.ts";
 import type { StartupContext } from "../cluster/startup-context.ts";
 import type { NodeOptions } from "../options.ts";
-import type { NodeState } from "./running/node-state.ts";
+import type { NodeState } from "../running/node-state.ts";
 
 const ROOM_RETRY_MS = 1000;
 

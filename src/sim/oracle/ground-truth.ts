@@ -8,7 +8,7 @@ import { majorityOf } from "../../core/replication/in-sync.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Catalog } from "../../node/catalog/state.ts";
-import type { Running } from "../../node/lifecycle/running/running.ts";
+import type { Running } from "../../node/running/running.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";

@@ -3,7 +3,7 @@ import { onTestFinished } from "vitest";
 import { ClientStory } from "../../../src/client/simulated.testkit.ts";
 import { PEER_VERSION } from "../../../src/core/world.ts";
 import { ShardRecords } from "../../../src/io/storage/state/records.ts";
-import { MarkExchange } from "../../../src/node/lifecycle/running/mark-exchange.ts";
+import { MarkExchange } from "../../../src/node/running/mark-exchange.ts";
 import { decodePeerFrame, type PeerFrame } from "../../../src/node/network/peers/frames.ts";
 import { DEFAULT_NODE_LIMITS } from "../../../src/node/options.ts";
 

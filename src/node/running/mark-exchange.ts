@@ -1,12 +1,12 @@
 /** Writes a running node's marks to its log, and exchanges them with its peers (rollback/SPEC.md). */
-import { type NodeId, SYSTEM_GROUP, writeId } from "../../../core/ids.ts";
-import type { Millis } from "../../../core/replication/machine.ts";
-import { SINCE } from "../../../core/versions.ts";
-import type { NodeContext } from "../../context.ts";
-import { encodeJsonFrame } from "../../network/peers/frames.ts";
-import type { Persister } from "../../replicas/hosting/persister.ts";
-import { type Mark, type Marks, MARKS_GROUP, type MemberReport } from "../../replicas/rollback/marks.ts";
-import { Witnesses } from "../../replicas/rollback/witnesses.ts";
+import { type NodeId, SYSTEM_GROUP, writeId } from "../../core/ids.ts";
+import type { Millis } from "../../core/replication/machine.ts";
+import { SINCE } from "../../core/versions.ts";
+import type { NodeContext } from "../context.ts";
+import { encodeJsonFrame } from "../network/peers/frames.ts";
+import type { Persister } from "../replicas/hosting/persister.ts";
+import { type Mark, type Marks, MARKS_GROUP, type MemberReport } from "../replicas/rollback/marks.ts";
+import { Witnesses } from "../replicas/rollback/witnesses.ts";
 
 /** The pause after a record. Under load, records join batches that are written anyway. */
 const PAUSE_MS: Millis = 100;

@@ -1,22 +1,22 @@
 /** What `Running` gets from its node. Storage may be closed and opened anew, for example to heal damage. */
-import type { DiskError, World } from "../../../core/world.ts";
-import type { KeyCounts } from "../../../data/engine/state/shard-state.ts";
-import type { RoutingTable } from "../../catalog/routing-table.ts";
-import type { Catalog } from "../../catalog/state.ts";
-import type { ClusterClock } from "../../cluster/cluster-clock.ts";
-import type { Findings } from "../../cluster/comparison.ts";
-import type { Formation } from "../../cluster/formation.ts";
-import type { Loads } from "../../cluster/loads.ts";
-import type { PrefixRouting } from "../../moving/prefixes/routing.ts";
-import type { CallRelay } from "../../network/call-relay/call-relay.ts";
-import type { Channels } from "../../network/channels/channels.ts";
-import type { MeshTransport } from "../../network/mesh/mesh-transport.ts";
-import type { Inquiries } from "../../network/peers/inquiries.ts";
-import type { NodeOptions } from "../../options.ts";
-import type { LostFiles } from "../../replicas/log/lost-files.ts";
-import type { Replica } from "../../replicas/replica.ts";
-import type { Requests } from "../../requests/requests.ts";
-import type { Watches } from "../../requests/watches.ts";
+import type { DiskError, World } from "../../core/world.ts";
+import type { KeyCounts } from "../../data/engine/state/shard-state.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { Catalog } from "../catalog/state.ts";
+import type { ClusterClock } from "../cluster/cluster-clock.ts";
+import type { Findings } from "../cluster/comparison.ts";
+import type { Formation } from "../cluster/formation.ts";
+import type { Loads } from "../cluster/loads.ts";
+import type { PrefixRouting } from "../moving/prefixes/routing.ts";
+import type { CallRelay } from "../network/call-relay/call-relay.ts";
+import type { Channels } from "../network/channels/channels.ts";
+import type { MeshTransport } from "../network/mesh/mesh-transport.ts";
+import type { Inquiries } from "../network/peers/inquiries.ts";
+import type { NodeOptions } from "../options.ts";
+import type { LostFiles } from "../replicas/log/lost-files.ts";
+import type { Replica } from "../replicas/replica.ts";
+import type { Requests } from "../requests/requests.ts";
+import type { Watches } from "../requests/watches.ts";
 
 /** The parts that exist for as long as the node does. */
 export interface NodeParts {

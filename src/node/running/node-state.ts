@@ -1,7 +1,7 @@
 /** The state that changes as a node starts, heals and stops. `lifecycle/` writes it; all others only read. */
-import type { OtherCluster } from "../../../api/status.ts";
-import type { RoutingTable } from "../../catalog/routing-table.ts";
-import type { Identity } from "../../cluster/identity.ts";
+import type { OtherCluster } from "../../api/status.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { Identity } from "../cluster/identity.ts";
 import type { Running } from "./running.ts";
 
 export interface NodeState {

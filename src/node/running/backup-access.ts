@@ -2,18 +2,18 @@
  * Implements backup access. Kept apart from its interface, whose published declaration must not import the
  * node's internals.
  */
-import type { GroupId, NodeId } from "../../../core/ids.ts";
-import { DiskError } from "../../../core/world.ts";
-import { causalContexts, fromBytes, toBytes } from "../../../data/merging/lattices/index.ts";
-import { everyHolder } from "../../catalog/quorums.ts";
-import { CATALOG_VERSION_TOPIC, type CatalogProgress } from "../../catalog/restoring.ts";
-import type { Catalog, CatalogNode } from "../../catalog/state.ts";
-import type { BackupAccess } from "../../cluster/backup/access.ts";
-import type { NodeContext } from "../../context.ts";
-import { askContext, askCoverage } from "../../moving/prefixes/coverage.ts";
-import { askEach } from "../../network/peers/questions.ts";
-import { shardStateOf } from "../../replicas/shard-applier.ts";
-import type { Requests } from "../../requests/requests.ts";
+import type { GroupId, NodeId } from "../../core/ids.ts";
+import { DiskError } from "../../core/world.ts";
+import { causalContexts, fromBytes, toBytes } from "../../data/merging/lattices/index.ts";
+import { everyHolder } from "../catalog/quorums.ts";
+import { CATALOG_VERSION_TOPIC, type CatalogProgress } from "../catalog/restoring.ts";
+import type { Catalog, CatalogNode } from "../catalog/state.ts";
+import type { BackupAccess } from "../cluster/backup/access.ts";
+import type { NodeContext } from "../context.ts";
+import { askContext, askCoverage } from "../moving/prefixes/coverage.ts";
+import { askEach } from "../network/peers/questions.ts";
+import { shardStateOf } from "../replicas/shard-applier.ts";
+import type { Requests } from "../requests/requests.ts";
 import type { Running } from "./running.ts";
 
 const NOTICE_MS = 2000;
