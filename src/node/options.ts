@@ -12,7 +12,7 @@ import type { NodeAddresses } from "./catalog/state.ts";
 import type { ExternalEngine, ExternalHost } from "./replicas/external.ts";
 import type { MergingTuning, RaftTimings } from "./replicas/host.ts";
 import type { BlackBox, QuarantineOptions } from "./replicas/quarantine/black-box.ts";
-import type { Tracer } from "./requests/calls/tracer.ts";
+import type { Tracer } from "./calls/tracer.ts";
 
 /** What the time can be when a node starts, judging by its last run. */
 export interface PlausibleTime {

@@ -56,7 +56,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
       "cluster/backup",
     ],
     ["api.ts"],
-    ["requests/calls", "network/channels"],
+    ["calls", "network/channels"],
     ["options.ts"],
     ["context.ts", "settings.ts"],
     ["replicas/storage", "requests/transactions", "cluster/upgrade", "cluster/views"],

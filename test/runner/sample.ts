@@ -15,7 +15,7 @@ export const SAMPLE: readonly string[] = [
   "src/node/network/channels/rumors.test.ts",
   "src/node/node.test.ts",
   "src/node/report/journal.test.ts",
-  "src/node/requests/calls/meter.test.ts",
+  "src/node/calls/meter.test.ts",
   "src/node/report/metrics.test.ts",
   "src/node/report/readiness.test.ts",
   "src/node/requests/router.test.ts",

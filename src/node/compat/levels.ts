@@ -11,7 +11,7 @@ import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCallOf } from "../../data/shard/internal-call.ts";
 import type { Advanced } from "../../data/shard/ranges/slots.ts";
 import type { CatalogKeyspace } from "../catalog/state.ts";
-import { onEach } from "../requests/calls/on-each.ts";
+import { onEach } from "../calls/on-each.ts";
 
 export interface LevelsHost {
   readonly clock: Clock;

@@ -13,7 +13,7 @@ import { noMembership, membershipMetrics } from "../cluster/members.ts";
 import type { NodeParts } from "../running/host.ts";
 import type { NodeState } from "../running/node-state.ts";
 import { shardStateOf } from "../replicas/shard-applier.ts";
-import type { MeterReading } from "../requests/calls/meter.ts";
+import type { MeterReading } from "../calls/meter.ts";
 import { describeSettings } from "../settings.ts";
 import { legsOf } from "./measured-legs.ts";
 import { LeaderlessTotals, replicaMetrics } from "./metrics.ts";

@@ -14,7 +14,7 @@ import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
 import { MAX_LEAD_MS } from "../../data/engine/state/rewinds.ts";
 import { internalCallOf } from "../../data/shard/internal-call.ts";
 import { MAX_CLOCK_GAP_MS } from "../options.ts";
-import { onEach } from "./calls/on-each.ts";
+import { onEach } from "../calls/on-each.ts";
 
 /** More could not be postponed in the time for which a step waits. */
 const MAX_NOTES = 50_000;

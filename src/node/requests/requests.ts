@@ -40,11 +40,11 @@ import {
   refuseEnvelope,
   SESSION_ACROSS_SHARDS,
   splitByShard,
-} from "./calls/commands.ts";
-import { OwnKeys } from "./own-keys.ts";
-import { CommandSample } from "./calls/command-sample.ts";
-import { runsApart } from "./calls/key-groups.ts";
-import type { Tracer } from "./calls/tracer.ts";
+} from "../calls/commands.ts";
+import { OwnKeys } from "../calls/own-keys.ts";
+import { CommandSample } from "../calls/command-sample.ts";
+import { runsApart } from "../calls/key-groups.ts";
+import type { Tracer } from "../calls/tracer.ts";
 import type { GroupOfCall } from "./first-draws.ts";
 import { refuseAsSecondCluster } from "./second-cluster.ts";
 import type { Commit } from "./transactions/attempt.ts";

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MeshTransport } from "../../node/network/mesh/mesh-transport.ts";
-import { BUCKETS, bucketOf, type Histogram, histogramOf } from "../../node/requests/calls/histogram.ts";
+import { BUCKETS, bucketOf, type Histogram, histogramOf } from "../../node/calls/histogram.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { gatherHistory } from "../http/metrics/history.ts";
 import { Archive, type Window } from "./archive.ts";

@@ -1,7 +1,7 @@
 /** A node's measurements for one step, and their aggregation over time and across nodes. */
 import type { Millis } from "../../core/replication/machine.ts";
 import type { Vitals } from "../../node/report/report.ts";
-import { addHistograms, quantile } from "../../node/requests/calls/histogram.ts";
+import { addHistograms, quantile } from "../../node/calls/histogram.ts";
 import { byMetric, type Metric, type Series } from "./series.ts";
 
 export interface Sample extends Vitals {

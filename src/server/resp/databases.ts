@@ -12,7 +12,7 @@ import { refuseMalformed } from "../../data/engine/malformed.ts";
 import { runsAsScript } from "../../data/engine/state/scope.ts";
 import { ShardMachine } from "../../data/shard/apply.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import { onEach } from "../../node/requests/calls/on-each.ts";
+import { onEach } from "../../node/calls/on-each.ts";
 import { firstFailure } from "./session/shards.ts";
 import { type Command, keyPositions, type Session, databasesOfKeys } from "./session.ts";
 

@@ -29,7 +29,7 @@ import { channelsAlone } from "../../node/network/channels/alone.testkit.ts";
 import type { Channels } from "../../node/network/channels/channels.ts";
 import { Inquiries } from "../../node/network/peers/inquiries.ts";
 import { BlockedCalls } from "../../node/requests/blocked-calls.ts";
-import { groupsOfTransaction, mergeReplies, splitByShard } from "../../node/requests/calls/commands.ts";
+import { groupsOfTransaction, mergeReplies, splitByShard } from "../../node/calls/commands.ts";
 import { Watches } from "../../node/requests/watches.ts";
 import { lostFilesIn } from "../diagnostics/lost-folder.ts";
 

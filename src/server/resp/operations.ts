@@ -10,7 +10,7 @@ import { type DatabaseCall, databaseKeysOf } from "../../data/engine/database-ca
 import { failureReply } from "../../data/engine/failures.ts";
 import { lacksCode } from "../../data/scripts/commands.ts";
 import type { CallOptions } from "../../node/api.ts";
-import { carriesValues } from "../../node/requests/calls/key-groups.ts";
+import { carriesValues } from "../../node/calls/key-groups.ts";
 import { guaranteeOf, isBestEffort } from "../../node/network/channels/guarantees.ts";
 import type { DataCommand } from "./command-facts.ts";
 import { type Access, type CommandOrder, PipelinedCommand } from "./order.ts";

@@ -1,7 +1,7 @@
 /** Sets up tracing for a node. */
 import type { Millis } from "../../core/replication/machine.ts";
 import type { Logger } from "../../core/world.ts";
-import type { Tracer } from "../../node/requests/calls/tracer.ts";
+import type { Tracer } from "../../node/calls/tracer.ts";
 import type { ServerOptions } from "../options/table.ts";
 import { Exporter } from "./exporter.ts";
 import { tracingSettings } from "./settings.ts";

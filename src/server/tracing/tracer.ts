@@ -8,7 +8,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { RoutingTable } from "../../node/catalog/routing-table.ts";
 import type { Request, RequestFailure, RequestTrace, Stage } from "../../node/replicas/request.ts";
-import type { Tracer } from "../../node/requests/calls/tracer.ts";
+import type { Tracer } from "../../node/calls/tracer.ts";
 import {
   type Attributes,
   type Context,

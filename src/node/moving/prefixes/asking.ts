@@ -9,7 +9,7 @@ import type { CommandCall } from "../../../data/engine/contract.ts";
 import { type CallWord, internalCallOf } from "../../../data/shard/internal-call.ts";
 import type { CallOptions } from "../../api.ts";
 import type { NodeContext } from "../../context.ts";
-import { onEach } from "../../requests/calls/on-each.ts";
+import { onEach } from "../../calls/on-each.ts";
 import { awaited, type BackgroundTask, sleep, BACKOFF } from "../ranges/background-task.ts";
 
 export interface Question {

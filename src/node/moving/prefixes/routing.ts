@@ -22,7 +22,7 @@ import type { CallOptions, KvorumNode, ReplyCallback } from "../../api.ts";
 import { openHandovers } from "../../catalog/handovers.ts";
 import type { RoutingTable } from "../../catalog/routing-table.ts";
 import { type CatalogUser, DEFAULT_KEYSPACE } from "../../catalog/state.ts";
-import { onEach } from "../../requests/calls/on-each.ts";
+import { onEach } from "../../calls/on-each.ts";
 import { MoveWait, type MoveWaitHost, RETRY_MS } from "../ranges/move-wait.ts";
 import { DROPPED } from "../ranges/routing.ts";
 

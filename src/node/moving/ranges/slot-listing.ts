@@ -13,7 +13,7 @@ import { NOT_HERE } from "../../../data/engine/state/ownership.ts";
 import { internalCallOf } from "../../../data/shard/internal-call.ts";
 import type { SlotPage } from "../../../data/shard/ranges/slots.ts";
 import type { RangedKeyspace } from "../../catalog/ranges.ts";
-import { onEach } from "../../requests/calls/on-each.ts";
+import { onEach } from "../../calls/on-each.ts";
 
 export interface Listing {
   /** The shard that was asked. */

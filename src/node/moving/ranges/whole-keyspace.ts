@@ -23,7 +23,7 @@ import type { CallOptions } from "../../api.ts";
 import { isRanged, notRanged, type RangedKeyspace } from "../../catalog/ranges.ts";
 import type { CatalogKeyspace } from "../../catalog/state.ts";
 import type { NodeContext } from "../../context.ts";
-import { onEach } from "../../requests/calls/on-each.ts";
+import { onEach } from "../../calls/on-each.ts";
 import { DROPPED, type RangeRouting, type RoutingHost } from "./routing.ts";
 import { listSlots } from "./slot-listing.ts";
 

@@ -13,7 +13,7 @@ import { whyChangeDoesNotFit } from "../../cluster/unfit-changes.ts";
 import type { NodeContext } from "../../context.ts";
 import type { MeasuredDisk } from "../../replicas/fit.ts";
 import { awaited, type BackgroundTask, change, runBackgroundTask } from "../ranges/background-task.ts";
-import type { OwnKeys } from "../../requests/own-keys.ts";
+import type { OwnKeys } from "../../calls/own-keys.ts";
 import { blockerSlotOf, largestShardBytes, shardsThatDivide, survey } from "./survey.ts";
 
 const BUSY_TOPIC = "busy-share";

@@ -18,7 +18,7 @@ import {
 import type { AttemptId } from "../../../data/engine/transactions/transaction-steps.ts";
 import { pinAllows } from "../../catalog/pins.ts";
 import type { RoutingTable } from "../../catalog/routing-table.ts";
-import { onEach } from "../calls/on-each.ts";
+import { onEach } from "../../calls/on-each.ts";
 import { retryStep, type Shards } from "./shards.ts";
 
 const DIGEST = "pinned\0\0";

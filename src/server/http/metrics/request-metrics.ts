@@ -2,7 +2,7 @@
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
 import { LATENCY_BOUNDS } from "../../../io/storage/latency.ts";
 import type { MeterTotals } from "../../../node/api.ts";
-import { DURATION_BOUNDS } from "../../../node/requests/calls/meter.ts";
+import { DURATION_BOUNDS } from "../../../node/calls/meter.ts";
 
 /** `rate` misses the first increase of a series that does not start at 0. */
 const CODES = [null, ...(Object.keys(ERRORS) as ErrorCode[])];

@@ -4,7 +4,7 @@ import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
-import { onEach } from "../../../node/requests/calls/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import { noCommand } from "../authorise.ts";
 import { ALL_DATABASES } from "../options.ts";
 import type { OrderedCommand, Session } from "../session.ts";

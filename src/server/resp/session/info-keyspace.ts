@@ -5,7 +5,7 @@ import { promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { commandNamed } from "../../../data/shard/command-table.ts";
 import type { KvorumNode } from "../../../node/api.ts";
-import { onEach } from "../../../node/requests/calls/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import { ALL_DATABASES } from "../options.ts";
 import type { Session } from "../session.ts";
 import { type Portion, portionsOf } from "./portions.ts";

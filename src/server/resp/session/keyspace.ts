@@ -1,7 +1,7 @@
 /** Commands over all shards: counting, listing, choosing and removing keys. */
 import { randomInt } from "node:crypto";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { onEach } from "../../../node/requests/calls/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";

@@ -10,7 +10,7 @@ import { listingShards } from "../../../core/placement/layout.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import type { KvorumNode } from "../../../node/api.ts";
-import { onEach } from "../../../node/requests/calls/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import type { SlotSet } from "../cluster/slot-set.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { Session } from "../session.ts";

@@ -8,7 +8,7 @@ import { Failure, type Reply, Status } from "../../../core/reply.ts";
 import { parseScanOptions } from "../../../data/engine/arguments/scan-options.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { commandNamed } from "../../../data/shard/command-table.ts";
-import { onEach } from "../../../node/requests/calls/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { ScanPosition } from "../cursors.ts";
 import type { OrderedCommand, Session, TranslatedRead } from "../session.ts";

@@ -7,7 +7,7 @@ import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { HOME_KEY } from "../../../data/engine/state/scope.ts";
 import { sourcesIn } from "../../../data/scripts/dump.ts";
-import { onEach } from "../../../node/requests/calls/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import { noCommand, scriptHomeOf } from "../authorise.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import type { ImmediateCommand, Session } from "../session.ts";

@@ -8,7 +8,7 @@ import type { SizeReport } from "../../../data/shard/eviction/commands.ts";
 import { isBounded } from "../../../node/catalog/keyspace.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { shareOf } from "../../../node/replicas/eviction/share.ts";
-import { onEach } from "../../../node/requests/calls/on-each.ts";
+import { onEach } from "../../../node/calls/on-each.ts";
 import { administer } from "../../security/administer.ts";
 import { hasDatabase, openDatabases } from "../databases.ts";
 import type { Session } from "../session.ts";

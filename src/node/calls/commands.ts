@@ -2,32 +2,32 @@
  * Turns a command into requests: validates it, finds the shards of its keys, and splits a multi-shard command
  * if the replies of its parts can be merged.
  */
-import { envelopeProblem } from "../../../api/envelope.ts";
-import { groupBy } from "../../../core/algorithms/maps.ts";
-import { KvorumError } from "../../../core/errors.ts";
-import type { GroupId } from "../../../core/ids.ts";
-import { databaseAt } from "../../../core/keys/databases.ts";
-import type { Ack } from "../../../core/replication/machine.ts";
-import { ACKS, isMerging, promisesOf } from "../../../core/replication/replications.ts";
-import { Failure, type Reply } from "../../../core/reply.ts";
-import { MAX_OPERATION_BYTES } from "../../../core/sizes.ts";
-import { plural } from "../../../core/text/plural.ts";
-import { SINCE } from "../../../core/versions.ts";
-import type { Args, CommandCall } from "../../../data/engine/contract.ts";
+import { envelopeProblem } from "../../api/envelope.ts";
+import { groupBy } from "../../core/algorithms/maps.ts";
+import { KvorumError } from "../../core/errors.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { databaseAt } from "../../core/keys/databases.ts";
+import type { Ack } from "../../core/replication/machine.ts";
+import { ACKS, isMerging, promisesOf } from "../../core/replication/replications.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { MAX_OPERATION_BYTES } from "../../core/sizes.ts";
+import { plural } from "../../core/text/plural.ts";
+import { SINCE } from "../../core/versions.ts";
+import type { Args, CommandCall } from "../../data/engine/contract.ts";
 import {
   type DatabaseCall,
   databaseKeysOf,
   databaseOfCall,
   type DatabaseWatch,
-} from "../../../data/engine/database-call.ts";
-import { failureReply } from "../../../data/engine/failures.ts";
-import { slotOfEnvelope, unslotted } from "../../../data/engine/sessions/slotted-keys.ts";
-import { NOT_HERE } from "../../../data/engine/state/ownership.ts";
-import { refusalOf } from "../../../data/merging/index.ts";
-import { SEVERAL_KEYS } from "../../../data/shard/per-key/refusals.ts";
-import { type CallOptions } from "../../api.ts";
-import type { RoutingTable } from "../../catalog/routing-table.ts";
-import type { CatalogKeyspace } from "../../catalog/state.ts";
+} from "../../data/engine/database-call.ts";
+import { failureReply } from "../../data/engine/failures.ts";
+import { slotOfEnvelope, unslotted } from "../../data/engine/sessions/slotted-keys.ts";
+import { NOT_HERE } from "../../data/engine/state/ownership.ts";
+import { refusalOf } from "../../data/merging/index.ts";
+import { SEVERAL_KEYS } from "../../data/shard/per-key/refusals.ts";
+import { type CallOptions } from "../api.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { CatalogKeyspace } from "../catalog/state.ts";
 import { areTogether, runsApart } from "./key-groups.ts";
 
 /** One shard's part of a command, and where its keys stood among all keys. */

@@ -2,12 +2,12 @@
  * Which keys count as together. In a keyspace that the cluster may split, that goes by key groups and not by
  * shards, so that nothing stops working at a split (src/data/shard/ranges/SPEC.md).
  */
-import type { GroupId } from "../../../core/ids.ts";
-import type { DatabaseKey } from "../../../core/keys/databases.ts";
-import { keyGroupOf } from "../../../core/placement/hash-slot.ts";
-import type { CommandSpec } from "../../../data/engine/contract.ts";
-import { type DatabaseCall, databaseKeysOf } from "../../../data/engine/database-call.ts";
-import type { RoutingTable } from "../../catalog/routing-table.ts";
+import type { GroupId } from "../../core/ids.ts";
+import type { DatabaseKey } from "../../core/keys/databases.ts";
+import { keyGroupOf } from "../../core/placement/hash-slot.ts";
+import type { CommandSpec } from "../../data/engine/contract.ts";
+import { type DatabaseCall, databaseKeysOf } from "../../data/engine/database-call.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 
 const COPYING: ReadonlySet<string> = new Set(["rename", "renamenx", "copy", "zrangestore"]);
 

@@ -1,12 +1,12 @@
 /** Samples the commands for keyspaces of one shard, to tell their owners how many would cross further shards. */
-import type { RecentCommands } from "../../../api/status.ts";
-import { groupBy } from "../../../core/algorithms/maps.ts";
-import type { DatabaseKey } from "../../../core/keys/databases.ts";
-import { keyGroupOf } from "../../../core/placement/hash-slot.ts";
-import type { Clock } from "../../../core/world.ts";
-import { type DatabaseCall, databaseKeysOf } from "../../../data/engine/database-call.ts";
-import { runsAsScript } from "../../../data/engine/state/scope.ts";
-import type { RoutingTable } from "../../catalog/routing-table.ts";
+import type { RecentCommands } from "../../api/status.ts";
+import { groupBy } from "../../core/algorithms/maps.ts";
+import type { DatabaseKey } from "../../core/keys/databases.ts";
+import { keyGroupOf } from "../../core/placement/hash-slot.ts";
+import type { Clock } from "../../core/world.ts";
+import { type DatabaseCall, databaseKeysOf } from "../../data/engine/database-call.ts";
+import { runsAsScript } from "../../data/engine/state/scope.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
 
 const WINDOW_MS = 300_000;
 /** In each window so many commands are sampled, then as many that count for two, for three, and so on. */

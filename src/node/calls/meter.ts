@@ -8,11 +8,11 @@
  *   that are summed over time and nodes, and are accurate to 4.5%. Above 512 reads or writes a second, a node
  *   times only a weighted sample, so read p99.9 in steps of 10 seconds or more.
  */
-import { type ErrorCode, isDefinite } from "../../../core/errors.ts";
-import type { Millis } from "../../../core/replication/machine.ts";
-import type { Failure } from "../../../core/reply.ts";
-import type { Clock } from "../../../core/world.ts";
-import type { ReplyCallback, MeterTotals, Durations } from "../../api.ts";
+import { type ErrorCode, isDefinite } from "../../core/errors.ts";
+import type { Millis } from "../../core/replication/machine.ts";
+import type { Failure } from "../../core/reply.ts";
+import type { Clock } from "../../core/world.ts";
+import type { ReplyCallback, MeterTotals, Durations } from "../api.ts";
 import { BUCKETS, bucketOf, type Histogram, histogramOf } from "./histogram.ts";
 
 /** The counts since the previous reading. */

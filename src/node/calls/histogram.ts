@@ -2,7 +2,7 @@
  * Latencies in logarithmic buckets, eight to a doubling, from 4 µs to 67 s. Unlike percentiles, histograms
  * can be added over time and over nodes. Nodes send them to each other, so the bounds must not change.
  */
-import type { Millis } from "../../../core/replication/machine.ts";
+import type { Millis } from "../../core/replication/machine.ts";
 
 interface Scale {
   readonly shortest: Millis;

@@ -1,8 +1,8 @@
 /** What a node needs for tracing. src/server/tracing implements it, and is loaded only when that is on. */
-import type { CommandCall } from "../../../data/engine/contract.ts";
-import type { CallOptions, ReplyCallback } from "../../api.ts";
-import type { RoutingTable } from "../../catalog/routing-table.ts";
-import type { Request, RequestTrace } from "../../replicas/request.ts";
+import type { CommandCall } from "../../data/engine/contract.ts";
+import type { CallOptions, ReplyCallback } from "../api.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import type { Request, RequestTrace } from "../replicas/request.ts";
 
 export interface Tracer {
   /** Span counts since the start. */

@@ -1,5 +1,5 @@
 /** Sends several requests in parallel and collects their replies. */
-import type { Reply } from "../../../core/reply.ts";
+import type { Reply } from "../../core/reply.ts";
 
 /** Asks about each of these at once; replies in their order. */
 export function onEach<Asked>(

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Story } from "../../../sim/stories.testkit.ts";
+import { Story } from "../../sim/stories.testkit.ts";
 import { quantile } from "./histogram.ts";
 import { DURATION_BOUNDS, RequestMeter } from "./meter.ts";
 
