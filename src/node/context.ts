@@ -11,7 +11,7 @@ import type { MeshTransport } from "./network/mesh/mesh-transport.ts";
 import type { Inquiries } from "./network/peers/inquiries.ts";
 import type { PeerRoundTrips } from "./network/peers/round-trips.ts";
 import type { NodeOptions } from "./options.ts";
-import type { CopyRoom } from "./replicas/fit.ts";
+import type { CopyRoom } from "./catalog/planner/fit.ts";
 import type { ReplicaSet } from "./replicas/replica-set.ts";
 
 /** A plain object whose functions need no `this`, so parts may destructure and spread it. */

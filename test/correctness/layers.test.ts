@@ -43,7 +43,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
   ],
   "src/data": [["engine", "lua"], ["types"], ["commands"], ["merging", "scripts"], ["shard"]],
   "src/node": [
-    ["replicas/rollback", "replicas/fit.ts", "requests/read-order.ts"],
+    ["replicas/rollback", "catalog/planner/fit.ts", "requests/read-order.ts"],
     ["replicas", "network/peers", "requests/seen-positions.ts"],
     ["replicas/eviction"],
     ["replicas/quarantine", "replicas/shard-applier.ts", "loop.ts"],

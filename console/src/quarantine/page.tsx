@@ -1,7 +1,7 @@
 /** The Quarantine page. */
 import type { ReactNode } from "react";
 import type { Incident } from "../../../src/api/quarantine.ts";
-import { describeHarm } from "../../../src/node/replicas/quarantine/rules/cases.ts";
+import { describeHarm } from "../../../src/node/catalog/quarantine/cases.ts";
 import { call, hasRole, type Output, useApi, useSession } from "../api/index.ts";
 import {
   DetailPage,

@@ -3,7 +3,7 @@ import type { AdminRequest, Promotion } from "../../api/admin.ts";
 import type { MaintenanceChange, SettingChange } from "../../api/settings.ts";
 import type { UserDelete, UserSet } from "../../api/users.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
-import type { QuarantineCommand } from "../replicas/quarantine/state.ts";
+import type { QuarantineCommand } from "./quarantine/state.ts";
 import type { BackupCommand } from "./backups.ts";
 import type { ChannelCommand } from "./channels.ts";
 import type { HandoverStep } from "./handovers.ts";

@@ -8,11 +8,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
 import { type Acceptors, aimedAt, moved } from "../../core/replication/per-key.ts";
 import { SINCE } from "../../core/versions.ts";
-import {
-  changeQuarantineState,
-  EMPTY_QUARANTINE,
-  type QuarantineCommand,
-} from "../replicas/quarantine/state.ts";
+import { changeQuarantineState, EMPTY_QUARANTINE, type QuarantineCommand } from "./quarantine/state.ts";
 import { recordBackup } from "./backups.ts";
 import { changeChannels } from "./channels.ts";
 import type { CatalogCommand, AcceptorsMoved } from "./command-types.ts";

@@ -2,7 +2,7 @@
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { isMerging } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
-import { EMPTY_QUARANTINE, unfedIn } from "../replicas/quarantine/state.ts";
+import { EMPTY_QUARANTINE, unfedIn } from "./quarantine/state.ts";
 import { withoutStalledMigrations } from "./migration.ts";
 import { hostsOf } from "./planner/hosts.ts";
 import { holdersOf, sameHolders, staysPut } from "./planner/planner.ts";
@@ -45,7 +45,7 @@ export function placeGroups(catalog: Catalog, steps: readonly Step[]): Outcome {
     const dropsWanted = before.replicas.some((node) => !after.replicas.includes(node) && isAdmitted(node));
     const isShort =
       dropsWanted && after.replicas.length < Math.min(before.replicas.length, keyspace.replicas);
-    // As a learner it would be sent a skipped write of which it may not know (Q4 of quarantine/state.ts).
+    // As a learner it would be sent a skipped write of which it may not know (Q4 of node/catalog/quarantine/state.ts).
     const promotesUnfed = unfedIn(catalog.quarantine ?? EMPTY_QUARANTINE, group.id).some(
       (node) => after.replicas.includes(node) && before.readers.includes(node),
     );

@@ -16,7 +16,7 @@ import type { Acceptors } from "../../core/replication/per-key.ts";
 import type { QuorumSets } from "../../core/replication/quorum-sets.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Address } from "../../core/world.ts";
-import type { QuarantineState } from "../replicas/quarantine/state.ts";
+import type { QuarantineState } from "./quarantine/state.ts";
 import { type ChannelMembership, NO_CHANNEL_MEMBERS } from "./channels.ts";
 import type { GroupView } from "./views.ts";
 

@@ -6,7 +6,7 @@ import { plan } from "../catalog/planner/planner.ts";
 import { shadowOf } from "../catalog/shadow.ts";
 import { type Catalog, type CatalogGroup, keyspaceNamed } from "../catalog/state.ts";
 import type { NodeContext } from "../context.ts";
-import { type MeasuredDisk, shareOf, whyNoRoom } from "../replicas/fit.ts";
+import { type MeasuredDisk, shareOf, whyNoRoom } from "../catalog/planner/fit.ts";
 
 const groupsOf = ({ groups }: Catalog, name: string): CatalogGroup[] =>
   groups.filter(({ keyspace }) => keyspace === name);

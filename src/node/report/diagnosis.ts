@@ -9,7 +9,7 @@ import { isExternal } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
 import { MAX_LEAD_MS } from "../../data/engine/state/rewinds.ts";
 import { MAX_SKEW_MS } from "../options.ts";
-import { ROOM_ADVICE } from "../replicas/fit.ts";
+import { ROOM_ADVICE } from "../catalog/planner/fit.ts";
 import { type Outage, outagesOf, presentNodes, worksAt } from "./availability.ts";
 import { judgeBackups } from "./backups.ts";
 import { type ClusterView, needsLeader } from "./cluster-view.ts";

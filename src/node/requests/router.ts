@@ -19,7 +19,7 @@ import { soleKeyOf } from "../../data/shard/per-key/refusals.ts";
 import { deleteWhere, type Gone } from "../../core/gone.ts";
 import { servingHolders } from "../catalog/quorums.ts";
 import { whyRestoreRefuses } from "../catalog/restoring.ts";
-import type { ShortShards } from "../cluster/views/short-shards.ts";
+import type { ShortShards } from "../catalog/short-shards.ts";
 import type { NodeContext } from "../context.ts";
 import type { TurnLoop } from "../loop.ts";
 import {

@@ -50,7 +50,7 @@ import {
 import { askEach } from "../network/peers/questions.ts";
 import { type EchoMessage, PeerRoundTrips } from "../network/peers/round-trips.ts";
 import { type ExternalEngine, NO_ENGINE } from "../replicas/external.ts";
-import { fits } from "../replicas/fit.ts";
+import { fits } from "../catalog/planner/fit.ts";
 import { Persister } from "../replicas/hosting/persister.ts";
 import { Elections } from "../replicas/log/elections.ts";
 import type { QuarantineMessage } from "../replicas/quarantine/messages.ts";

@@ -1,5 +1,5 @@
 /** Compares what a restore brings with what the disks of the nodes can spare. */
-import { whyNoRoom } from "../../node/replicas/fit.ts";
+import { whyNoRoom } from "../../node/catalog/planner/fit.ts";
 import type { TargetDisk } from "./endpoint.ts";
 import { NoRoom } from "./errors.ts";
 

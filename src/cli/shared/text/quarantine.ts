@@ -1,6 +1,6 @@
 /** Quarantine on a terminal, for `kvorum quarantine` and `kvorum status`. */
 import type { HeldWrite, QuarantineInfo } from "../../../api/quarantine.ts";
-import { describeHarm } from "../../../node/replicas/quarantine/rules/cases.ts";
+import { describeHarm } from "../../../node/catalog/quarantine/cases.ts";
 import { oneLine } from "./printable.ts";
 import type { Style } from "./style.ts";
 import { table } from "./table.ts";

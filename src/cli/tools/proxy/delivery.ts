@@ -9,7 +9,7 @@ import type { Case } from "../../../api/quarantine.ts";
 import type { Owner } from "../../../api/types/directory/replies.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { refusalOf } from "../../../node/replicas/quarantine/rules/cases.ts";
+import { refusalOf } from "../../../node/catalog/quarantine/cases.ts";
 import type { ForwardedRequest } from "../../../node/replicas/quarantine/rules/proxy-detector.ts";
 import type { Turn } from "./backends.ts";
 import type { Parts } from "./parts.ts";

@@ -2,7 +2,7 @@
 import { DEFAULT_TTL_MS } from "../../../api/types/directory/limits.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Address } from "../../../core/world.ts";
-import { DEFAULT_RELEASE_AFTER } from "../../../node/replicas/quarantine/rules/cases.ts";
+import { DEFAULT_RELEASE_AFTER } from "../../../node/catalog/quarantine/cases.ts";
 import type { KeySource } from "./keys.ts";
 
 export interface Backend {

@@ -18,7 +18,7 @@
 import type { Case, Finding } from "../../../api/quarantine.ts";
 import type { Fingerprint } from "../../../api/quarantine.ts";
 import type { Logger } from "../../../core/world.ts";
-import { MAX_REQUEST_CHARACTERS } from "../../../node/replicas/quarantine/rules/cases.ts";
+import { MAX_REQUEST_CHARACTERS } from "../../../node/catalog/quarantine/cases.ts";
 import { fingerprintOf } from "../../../node/replicas/quarantine/rules/fingerprint.ts";
 import {
   type Admission,

@@ -1,6 +1,6 @@
 /** Accounts for the bytes on each node while a plan is made. */
 import type { GroupId, NodeId } from "../../../core/ids.ts";
-import { fits } from "../../replicas/fit.ts";
+import { fits } from "./fit.ts";
 import type { Catalog, CatalogGroup, Sizes } from "../state.ts";
 import type { Host } from "./hosts.ts";
 

@@ -8,7 +8,7 @@ import type { CommandCall } from "../../../data/engine/contract.ts";
 import type { BackupCommand } from "../../catalog/backups.ts";
 import type { ClaimedKeys } from "../../catalog/command-types.ts";
 import type { Catalog } from "../../catalog/state.ts";
-import type { CopyRoom } from "../../replicas/fit.ts";
+import type { CopyRoom } from "../../catalog/planner/fit.ts";
 import type { WritePause } from "./write-pause.ts";
 
 /** Holds disk space until it is released. */

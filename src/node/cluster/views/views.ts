@@ -22,7 +22,7 @@ import {
 } from "./leases.ts";
 import { Links } from "./links.ts";
 import { nextView } from "./next-view.ts";
-import { ShortShards } from "./short-shards.ts";
+import { ShortShards } from "../../catalog/short-shards.ts";
 
 export interface ViewsHost {
   readonly clock: Clock;

@@ -9,7 +9,7 @@ import type { Catalog } from "../../catalog/state.ts";
 import type { AnyStep, BatchState, Stepped } from "../../replicas/hosting/quarantine-guard.ts";
 import { describeOperation, identify, WatchList } from "../../replicas/quarantine/operations.ts";
 import { stampOf } from "../../replicas/quarantine/shard-guard.ts";
-import { EMPTY_QUARANTINE, type Hold, withReport } from "../../replicas/quarantine/state.ts";
+import { EMPTY_QUARANTINE, type Hold, withReport } from "../../catalog/quarantine/state.ts";
 import { skipping } from "../../replicas/quarantine/watched-runs.ts";
 import type { Survivor } from "./survivor.ts";
 

@@ -6,7 +6,7 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import type { History } from "../../../data/engine/state/history.ts";
-import { ROOM_POLL_MS } from "../../replicas/fit.ts";
+import { ROOM_POLL_MS } from "../../catalog/planner/fit.ts";
 import type { OrderedReplica } from "../../replicas/log/ordered-replica.ts";
 import type { MergingReplica } from "../../replicas/merging/merging-replica.ts";
 import { Request } from "../../replicas/request.ts";

@@ -5,7 +5,7 @@ import type { Migration } from "../../../core/replication/migration.ts";
 import { isMerging } from "../../../core/replication/replications.ts";
 import type { Finding } from "../../catalog/migration.ts";
 import type { CatalogGroup } from "../../catalog/state.ts";
-import { ROOM_WAIT_MS } from "../../replicas/fit.ts";
+import { ROOM_WAIT_MS } from "../../catalog/planner/fit.ts";
 import type { OrderedReplica } from "../../replicas/log/ordered-replica.ts";
 import { CAUGHT_UP_ENTRIES, isCaughtUp } from "../../replicas/log/transferee.ts";
 import type { MigrationContext } from "./context.ts";

@@ -33,7 +33,7 @@ import { servingHolders } from "../../catalog/quorums.ts";
 import type { CatalogKeyspace } from "../../catalog/state.ts";
 import type { NodeContext } from "../../context.ts";
 import { askEach } from "../../network/peers/questions.ts";
-import { ROOM_POLL_MS, ROOM_WAIT_MS } from "../../replicas/fit.ts";
+import { ROOM_POLL_MS, ROOM_WAIT_MS } from "../../catalog/planner/fit.ts";
 import { copyKeys } from "../migration/copy-keys.ts";
 import { awaited, type BackgroundTask, sleep } from "../ranges/background-task.ts";
 import { askAll, type Question, question, STALL_LIMIT_MS, Stalled, titleOf } from "./asking.ts";

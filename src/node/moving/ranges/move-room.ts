@@ -1,4 +1,4 @@
-/** Asks whether a keyspace's keys may move now (../../replicas/fit.ts), and gives up a resharding that cannot go on. */
+/** Asks whether a keyspace's keys may move now (../../catalog/planner/fit.ts), and gives up a resharding that cannot go on. */
 import type { Move } from "../../../core/placement/layout.ts";
 import { nextMove } from "../../../core/placement/resharding.ts";
 import type { Millis } from "../../../core/replication/machine.ts";

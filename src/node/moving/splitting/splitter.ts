@@ -11,7 +11,7 @@ import { type CatalogKeyspace, DEFAULT_KEYSPACE, sameNodes } from "../../catalog
 import { SATURATED_SHARE } from "../../cluster/loads.ts";
 import { whyChangeDoesNotFit } from "../../cluster/unfit-changes.ts";
 import type { NodeContext } from "../../context.ts";
-import type { MeasuredDisk } from "../../replicas/fit.ts";
+import type { MeasuredDisk } from "../../catalog/planner/fit.ts";
 import { awaited, type BackgroundTask, change, runBackgroundTask } from "../ranges/background-task.ts";
 import type { OwnKeys } from "../../calls/own-keys.ts";
 import { blockerSlotOf, largestShardBytes, shardsThatDivide, survey } from "./survey.ts";

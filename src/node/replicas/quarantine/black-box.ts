@@ -4,7 +4,7 @@
  */
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Operation } from "../../../data/engine/state/batch.ts";
-import { DEFAULT_RELEASE_AFTER } from "./rules/cases.ts";
+import { DEFAULT_RELEASE_AFTER } from "../../catalog/quarantine/cases.ts";
 
 /** Callbacks that interrupt the running operation. */
 export interface Interrupts {

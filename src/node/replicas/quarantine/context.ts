@@ -3,7 +3,7 @@ import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { Clock, Logger, Transport } from "../../../core/world.ts";
 import type { Replica } from "../replica.ts";
 import type { BlackBox, QuarantineOptions } from "./black-box.ts";
-import type { CatalogView, QuarantineReport } from "./state.ts";
+import type { CatalogView, QuarantineReport } from "../../catalog/quarantine/state.ts";
 
 /** Not a `NodeContext`: the catalog stores the quarantine state, so this folder lies below it. */
 export interface QuarantineContext {

@@ -1,8 +1,13 @@
 /** Describes the quarantine state for operators. */
 import type { QuarantineInfo } from "../../../api/quarantine.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { openCases } from "./rules/cases.ts";
-import { awaitedBy, type QuarantineState, isObsolete, type CatalogView } from "./state.ts";
+import { openCases } from "../../catalog/quarantine/cases.ts";
+import {
+  awaitedBy,
+  type QuarantineState,
+  isObsolete,
+  type CatalogView,
+} from "../../catalog/quarantine/state.ts";
 
 export const NO_QUARANTINE: QuarantineInfo = { cases: [], held: [] };
 

@@ -12,7 +12,7 @@ import { DiskError } from "../../../core/world.ts";
 import type { Operation } from "../../../data/engine/state/batch.ts";
 import type { BlackBox, Interrupts, Stage } from "./black-box.ts";
 import { describeOperation, identify, isRefusable, partsOf } from "./operations.ts";
-import type { QuarantineReport } from "./state.ts";
+import type { QuarantineReport } from "../../catalog/quarantine/state.ts";
 import type { QuarantineParts } from "./store.ts";
 
 /** The log entry that is being applied. */

@@ -3,7 +3,7 @@
  * changes.
  */
 import type { Incident, Fingerprint } from "../../../api/quarantine.ts";
-import type { QuarantineReport } from "./state.ts";
+import type { QuarantineReport } from "../../catalog/quarantine/state.ts";
 import type { Trial } from "./suspicions.ts";
 
 export type QuarantineMessage =

@@ -29,7 +29,7 @@ import { Detector } from "./detector.ts";
 import type { QuarantineMessage } from "./messages.ts";
 import { identify, isRefusable } from "./operations.ts";
 import { ShardGuard } from "./shard-guard.ts";
-import { type QuarantineReport, type CatalogView, unfedOf } from "./state.ts";
+import { type QuarantineReport, type CatalogView, unfedOf } from "../../catalog/quarantine/state.ts";
 import { QuarantineStore, type QuarantineParts } from "./store.ts";
 import { Suspicions } from "./suspicions.ts";
 import { watchedCheck } from "./watched-runs.ts";

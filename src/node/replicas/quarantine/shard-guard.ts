@@ -1,6 +1,6 @@
 /**
  * The quarantine guard of one replica: stops it before a quarantined write in its log, by the rules of
- * `state.ts`.
+ * `catalog/quarantine/state.ts`.
  */
 import type { Fingerprint } from "../../../api/quarantine.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
@@ -12,7 +12,13 @@ import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { AnyStep, BatchState, QuarantineGuard, Stepped } from "../hosting/quarantine-guard.ts";
 import type { Replica } from "../replica.ts";
 import type { Applying, Site, Detector } from "./detector.ts";
-import { type Hold, holdOf, type LoggedWrite, type QuarantineReport, unfedIn } from "./state.ts";
+import {
+  type Hold,
+  holdOf,
+  type LoggedWrite,
+  type QuarantineReport,
+  unfedIn,
+} from "../../catalog/quarantine/state.ts";
 import type { QuarantineParts } from "./store.ts";
 import { skipping, WatchedBatch, WatchedRead } from "./watched-runs.ts";
 

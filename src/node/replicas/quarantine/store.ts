@@ -10,7 +10,7 @@ import type { BlackBox } from "./black-box.ts";
 import type { QuarantineContext } from "./context.ts";
 import type { QuarantineMessage } from "./messages.ts";
 import { WatchList } from "./operations.ts";
-import { MAX_CASES, openCases, refusalOf } from "./rules/cases.ts";
+import { MAX_CASES, openCases, refusalOf } from "../../catalog/quarantine/cases.ts";
 import {
   type QuarantineState,
   EMPTY_QUARANTINE,
@@ -18,7 +18,7 @@ import {
   type QuarantineReport,
   withReport,
   type CatalogView,
-} from "./state.ts";
+} from "../../catalog/quarantine/state.ts";
 import type { Suspicions } from "./suspicions.ts";
 
 export interface QuarantineParts extends QuarantineContext {

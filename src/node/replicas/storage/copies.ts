@@ -1,5 +1,5 @@
 /**
- * Finds out how much the nodes' disks can spare for copies (fit.ts), and remembers the copies that found nothing.
+ * Finds out how much the nodes' disks can spare for copies (catalog/planner/fit.ts), and remembers the copies that found nothing.
  *
  * When a node has nothing left to spare, a migration, a take-over, an import or a restore fails, and can be
  * repeated. The move of a range is called off, a resharding goes back, and a replica goes elsewhere or waits.
@@ -16,7 +16,7 @@ import { arrivalsOf } from "../../catalog/planner/steps.ts";
 import { whyLessTolerant } from "../../catalog/planner/tolerance.ts";
 import type { NodeContext } from "../../context.ts";
 import { askEach } from "../../network/peers/questions.ts";
-import { type CopyRoom, type MeasuredDisk, whyNoRoom } from "../fit.ts";
+import { type CopyRoom, type MeasuredDisk, whyNoRoom } from "../../catalog/planner/fit.ts";
 import type { Space } from "./space.ts";
 
 /** Asks a node for its spare bytes. */

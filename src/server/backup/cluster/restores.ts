@@ -33,7 +33,7 @@ import {
   storingNodes,
 } from "../../../node/catalog/state.ts";
 import { isAdministrator } from "../../../node/catalog/users.ts";
-import { type MeasuredDisk, shareOf } from "../../../node/replicas/fit.ts";
+import { type MeasuredDisk, shareOf } from "../../../node/catalog/planner/fit.ts";
 import { inParallel } from "../attempts.ts";
 import { decodeChunk, type EncodedPiece, splitChunk } from "../chunks.ts";
 import {

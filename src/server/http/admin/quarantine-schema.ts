@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { EVIDENCE, HARMS } from "../../../api/quarantine.ts";
 import { FINGERPRINT } from "../../../api/quarantine.ts";
-import { MAX_INCIDENTS, MAX_REQUEST_CHARACTERS } from "../../../node/replicas/quarantine/rules/cases.ts";
+import { MAX_INCIDENTS, MAX_REQUEST_CHARACTERS } from "../../../node/catalog/quarantine/cases.ts";
 
 const fingerprint = z.string().toLowerCase().regex(FINGERPRINT, "must be 20 hexadecimal digits");
 const name = z.string().min(1).max(256);

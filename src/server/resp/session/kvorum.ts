@@ -11,7 +11,7 @@ import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import { commandNamed } from "../../../data/shard/command-table.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { hiddenKeysAt } from "../../../node/moving/prefixes/hidden.ts";
-import { shareOf, whyNoRoom } from "../../../node/replicas/fit.ts";
+import { shareOf, whyNoRoom } from "../../../node/catalog/planner/fit.ts";
 import { explainLeaders } from "../../../node/report/explain-leader.ts";
 import { NO_ACCESS } from "../../security/access.ts";
 import { visibleChannels, visibleStatus } from "../../security/visible.ts";

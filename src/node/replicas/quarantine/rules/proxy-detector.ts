@@ -8,7 +8,11 @@
 import type { Case, Finding, Incident, Fingerprint } from "../../../../api/quarantine.ts";
 import { RecentMap } from "../../../../core/algorithms/bounded-maps.ts";
 import type { Millis } from "../../../../core/replication/machine.ts";
-import { DEFAULT_RELEASE_AFTER, MAX_REQUEST_CHARACTERS, withFinding } from "./cases.ts";
+import {
+  DEFAULT_RELEASE_AFTER,
+  MAX_REQUEST_CHARACTERS,
+  withFinding,
+} from "../../../catalog/quarantine/cases.ts";
 
 /** One request on its way to one server. Its fingerprint must cover the name of the service. */
 export interface ForwardedRequest {

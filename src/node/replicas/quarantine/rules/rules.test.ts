@@ -1,7 +1,14 @@
 import { describe, expect, test } from "vitest";
 import { type IncidentReport, type Case, type Incident, FINGERPRINT } from "../../../../api/quarantine.ts";
 import { binaryBytes } from "../../../../core/bytes.ts";
-import { addIncidents, clearSuspicion, MAX_CASES, openCases, release, withFinding } from "./cases.ts";
+import {
+  addIncidents,
+  clearSuspicion,
+  MAX_CASES,
+  openCases,
+  release,
+  withFinding,
+} from "../../../catalog/quarantine/cases.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 import { type ForwardedRequest, ProxyDetector } from "./proxy-detector.ts";
 

@@ -1,9 +1,9 @@
 /** The shards that take no writes by this node's catalog, as too few of their replicas are in sync. */
-import type { GroupId } from "../../../core/ids.ts";
-import type { Millis } from "../../../core/replication/machine.ts";
-import type { Clock } from "../../../core/world.ts";
-import type { CatalogGroup } from "../../catalog/state.ts";
-import { isShort } from "../../catalog/views.ts";
+import type { GroupId } from "../../core/ids.ts";
+import type { Millis } from "../../core/replication/machine.ts";
+import type { Clock } from "../../core/world.ts";
+import type { CatalogGroup } from "./state.ts";
+import { isShort } from "./views.ts";
 
 /** Writes wait this long: by then a replica that lacks little has joined, or an overloaded one is back. */
 const GRACE_MS = 3000;

@@ -15,7 +15,7 @@
 import type { Case, Finding, Fingerprint, QuarantineOrder } from "../../../api/quarantine.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { LogIndex } from "../../../core/replication/machine.ts";
-import { release, withFinding } from "./rules/cases.ts";
+import { release, withFinding } from "./cases.ts";
 
 /** What quarantine reads of the catalog, which stores the state. */
 export interface CatalogView {

@@ -14,8 +14,8 @@ import {
   type IncidentReport,
   type Case,
   type Finding,
-} from "../../../../api/quarantine.ts";
-import type { Millis } from "../../../../core/replication/machine.ts";
+} from "../../../api/quarantine.ts";
+import type { Millis } from "../../../core/replication/machine.ts";
 
 export const MAX_CASES = 256;
 export const MAX_INCIDENTS = 8;

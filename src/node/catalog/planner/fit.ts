@@ -2,7 +2,7 @@
  * Decides whether a copy of data fits. Copies stop short of a node's reserve, so that they never cost clients their
  * writes: what they may take is the node's *spare* space (`Space.spareAt`).
  */
-import type { GroupId, NodeId } from "../../core/ids.ts";
+import type { GroupId, NodeId } from "../../../core/ids.ts";
 
 export interface Need {
   /** Its name. */
