@@ -20,7 +20,7 @@ import type { CommandCall } from "../data/engine/contract.ts";
 import type { DatabaseCall, DatabaseWatch } from "../data/engine/database-call.ts";
 import type { ListenerCounts, OutsideFacts } from "../data/engine/state/scope.ts";
 import type { Position } from "../protocols/broadcast/messages.ts";
-import type { CatalogReader } from "./catalog/reader-api.ts";
+import type { CatalogReader } from "./requests/catalog-reader-api.ts";
 import type { CatalogUser } from "./catalog/state.ts";
 import type { BackupAccess } from "./cluster/backup/access.ts";
 import type { CallRelay } from "./network/call-relay/call-relay.ts";

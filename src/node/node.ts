@@ -24,7 +24,7 @@ import type {
   ReplyCallback,
 } from "./api.ts";
 import type { UsersKnowledge } from "./catalog/known-users.ts";
-import { CATALOG_BEHIND, namesUnknown, NodeCatalogReader } from "./catalog/reader.ts";
+import { CATALOG_BEHIND, namesUnknown, NodeCatalogReader } from "./requests/catalog-reader.ts";
 import { RoutingTable } from "./catalog/routing-table.ts";
 import { type CatalogUser, EMPTY_CATALOG } from "./catalog/state.ts";
 import type { BackupAccess } from "./cluster/backup/access.ts";

@@ -10,7 +10,7 @@ import type { TimeAlone } from "../../core/replication/ordered.ts";
 import { isExternal } from "../../core/replication/replications.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Gone } from "../../core/gone.ts";
-import { encodeCatalogCommand } from "../catalog/applier.ts";
+import { encodeCatalogCommand } from "../replicas/catalog-applier.ts";
 import type { CatalogCommand } from "../catalog/command-types.ts";
 import { withShardsOf } from "../catalog/commands.ts";
 import { databaseLike } from "../catalog/databases.ts";

@@ -9,7 +9,7 @@ import type { Answer, Question } from "./comparison-messages.ts";
 import type { Step } from "./repair/messages.ts";
 import { RecordCheck } from "../../data/merging/index.ts";
 import type { SnapshotHandle } from "../../io/storage/state/snapshot-export.ts";
-import { canonicalCatalog } from "../catalog/applier.ts";
+import { canonicalCatalog } from "../replicas/catalog-applier.ts";
 import { SlotCheck } from "../replicas/per-key/slot-store.ts";
 import { NOTE_SPACE } from "../replicas/refusals.ts";
 import { shardStateOf } from "../replicas/shard-applier.ts";

@@ -23,7 +23,7 @@ import type { ChangeEvent, History } from "../../data/engine/state/history.ts";
 import { CHANGES_PAGE_BYTES, changesOf, type ChangesPage } from "../../data/shard/changes.ts";
 import { commandById } from "../../data/shard/command-table.ts";
 import type { CatalogReader } from "../api.ts";
-import { CATALOG_BEHIND } from "../catalog/reader.ts";
+import { CATALOG_BEHIND } from "./catalog-reader.ts";
 
 export interface WatchesHost {
   readonly clock: Clock;

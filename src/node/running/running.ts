@@ -13,7 +13,7 @@ import type { Failure } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Operation } from "../../data/engine/state/batch.ts";
 import type { Gone } from "../../core/gone.ts";
-import type { CatalogApplier } from "../catalog/applier.ts";
+import type { CatalogApplier } from "../replicas/catalog-applier.ts";
 import { type Catalog, committedVersion } from "../catalog/state.ts";
 import { refuseUnsupported, requiredVersionOf } from "../catalog/upgrade.ts";
 import { Administration } from "../cluster/administration.ts";

@@ -8,7 +8,7 @@ import type { LeadershipInfo, NodeStatus } from "../../api/status.ts";
 import { groupId, nodeId } from "../../core/ids.ts";
 import { OK } from "../../core/reply.ts";
 import type { KvorumNode, NodeMetrics, ReplyCallback } from "../../node/api.ts";
-import { currentCatalog } from "../../node/catalog/reader.testkit.ts";
+import { currentCatalog } from "../../node/requests/catalog-reader.testkit.ts";
 import type { CatalogUser } from "../../node/catalog/state.ts";
 import { noMembership } from "../../node/cluster/members.ts";
 import { channelsAlone } from "../../node/network/channels/alone.testkit.ts";

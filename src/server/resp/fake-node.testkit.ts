@@ -16,7 +16,7 @@ import { DEFAULT_HISTORY_LIMITS, type HistoryLimits } from "../../data/engine/st
 import { BatchBuilder } from "../../data/shard/batch-codec.ts";
 import { NodeClock } from "../../io/world/node-clock.ts";
 import type { CallOptions, KvorumNode, NodeMetrics, ReplyCallback } from "../../node/api.ts";
-import { currentCatalog } from "../../node/catalog/reader.testkit.ts";
+import { currentCatalog } from "../../node/requests/catalog-reader.testkit.ts";
 import { RoutingTable } from "../../node/catalog/routing-table.ts";
 import {
   type CatalogGroup,

@@ -16,7 +16,7 @@ import {
   type Wire,
 } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
-import { BEHIND } from "../../node/catalog/reader.ts";
+import { BEHIND } from "../../node/requests/catalog-reader.ts";
 
 const SECRET = "correct horse battery";
 const NOAUTH = "-NOAUTH Authentication required.";

@@ -1,7 +1,7 @@
 /** Refusals that are only right if a keyspace does not exist, which a node's own catalog cannot tell. */
 import { Failure } from "../../core/reply.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import { BEHIND } from "../../node/catalog/reader.ts";
+import { BEHIND } from "../../node/requests/catalog-reader.ts";
 
 export class Unconfirmed extends Failure {
   readonly #keyspace: string;

@@ -12,7 +12,7 @@ import type { ClientMessage, NodeMessage } from "../../api/wire/messages.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import { MERGED_REVISIONS } from "../../core/replication/crossings.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import { CATALOG_BEHIND } from "../../node/catalog/reader.ts";
+import { CATALOG_BEHIND } from "../../node/requests/catalog-reader.ts";
 
 type WatchRequest = Extract<ClientMessage, { readonly type: "watch" }>;
 

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { BEHIND } from "../../../node/catalog/reader.ts";
+import { BEHIND } from "../../../node/requests/catalog-reader.ts";
 import { cleanUp, cluster } from "../../program.testkit.ts";
 import { fakeProcess } from "../context.testkit.ts";
 

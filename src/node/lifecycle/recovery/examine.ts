@@ -6,7 +6,7 @@ import { type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { firstSlotLayout } from "../../../core/placement/resharding.ts";
 import { isUnderWay } from "../../../core/replication/migration.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
-import { CatalogApplier } from "../../catalog/applier.ts";
+import { CatalogApplier } from "../../replicas/catalog-applier.ts";
 import { applyCatalogCommand } from "../../catalog/commands.ts";
 import { withHandoversCalledOff, withPrefixesToAssign } from "../../catalog/handovers.ts";
 import { isRanged } from "../../catalog/ranges.ts";

@@ -12,7 +12,7 @@ import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { type Fence, FENCE_FILE, writeFence } from "../../../io/storage/fence.ts";
 import type { ExportedChunk } from "../../../io/storage/state/snapshot-export.ts";
 import type { ImportResult } from "../../../io/storage/state/snapshot-import.ts";
-import { storeCatalog } from "../../catalog/applier.ts";
+import { storeCatalog } from "../../replicas/catalog-applier.ts";
 import { NO_CHANNEL_MEMBERS } from "../../catalog/channels.ts";
 import type { Catalog, CatalogGroup, CatalogNode } from "../../catalog/state.ts";
 import { firstView } from "../../catalog/views.ts";

@@ -8,7 +8,7 @@ import { PEER_VERSION } from "../../../core/world.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
-import type { CatalogApplier } from "../../catalog/applier.ts";
+import type { CatalogApplier } from "../../replicas/catalog-applier.ts";
 import type { Catalog } from "../../catalog/state.ts";
 import type { OrderedReplica } from "../../replicas/log/ordered-replica.ts";
 

@@ -8,7 +8,7 @@ import { DiskError, type Done, type Store, type World } from "../../../core/worl
 import { isKeySpace } from "../../../data/engine/keys/header.ts";
 import { type WriteAheadLog, openLog } from "../../../io/storage/log/write-ahead-log.ts";
 import { StateStore } from "../../../io/storage/state/state-store.ts";
-import { CatalogApplier } from "../../catalog/applier.ts";
+import { CatalogApplier } from "../catalog-applier.ts";
 import type { Catalog } from "../../catalog/state.ts";
 import type { NodeLimits } from "../../options.ts";
 import { RecoveredLog } from "../recovered-log.ts";

@@ -1,8 +1,8 @@
-/** A request that names what this node does not know waits for a current catalog (node/catalog/reader.ts). */
+/** A request that names what this node does not know waits for a current catalog (node/requests/catalog-reader.ts). */
 import type { preHandlerHookHandler } from "fastify";
 import type { Failure } from "../../../core/reply.ts";
 import type { KvorumNode } from "../../../node/api.ts";
-import { CATALOG_BEHIND } from "../../../node/catalog/reader.ts";
+import { CATALOG_BEHIND } from "../../../node/requests/catalog-reader.ts";
 import { type HttpProblem, problem } from "../problems.ts";
 
 export const lacksKeyspace = (node: KvorumNode, name: string | undefined): boolean =>

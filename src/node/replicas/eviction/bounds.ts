@@ -1,8 +1,8 @@
 /** The size limit of a shard, by the catalog. */
-import type { GroupId } from "../../core/ids.ts";
-import { SINCE } from "../../core/versions.ts";
-import { shareOf, type WantedBound } from "../replicas/eviction/share.ts";
-import type { RoutingTable } from "./routing-table.ts";
+import type { GroupId } from "../../../core/ids.ts";
+import { SINCE } from "../../../core/versions.ts";
+import { shareOf, type WantedBound } from "./share.ts";
+import type { RoutingTable } from "../../catalog/routing-table.ts";
 
 /** What the catalog says of a shard; null if it does not know it. */
 export function wantedBoundOf(table: RoutingTable, group: GroupId): WantedBound | null {

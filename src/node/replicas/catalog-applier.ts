@@ -3,10 +3,10 @@ import { InvariantError } from "../../core/assert.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import type { LogIndex } from "../../core/replication/machine.ts";
 import type { Reply } from "../../core/reply.ts";
-import type { Applier, Run } from "../replicas/hosting/applier.ts";
-import type { CatalogCommand } from "./command-types.ts";
-import { applyCatalogCommand } from "./commands.ts";
-import { type Catalog, EMPTY_CATALOG, decodeCatalog, encodeCatalog } from "./state.ts";
+import type { Applier, Run } from "./hosting/applier.ts";
+import type { CatalogCommand } from "../catalog/command-types.ts";
+import { applyCatalogCommand } from "../catalog/commands.ts";
+import { type Catalog, EMPTY_CATALOG, decodeCatalog, encodeCatalog } from "../catalog/state.ts";
 
 const SPACE = "c";
 const ID = "catalog";

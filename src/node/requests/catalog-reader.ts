@@ -11,12 +11,12 @@ import type { Clock } from "../../core/world.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { prefixOf } from "../../data/engine/state/prefixes.ts";
 import type { Inquiries } from "../network/peers/inquiries.ts";
-import { pinnedScriptHomes } from "./pins.ts";
-import { isRangeCommand } from "./ranges.ts";
-import type { CatalogReader } from "./reader-api.ts";
-import type { RoutingTable } from "./routing-table.ts";
-import { SETTINGS_TOPIC } from "./settings.ts";
-import { type ReadCatalog, SYSTEM_KEYSPACE } from "./state.ts";
+import { pinnedScriptHomes } from "../catalog/pins.ts";
+import { isRangeCommand } from "../catalog/ranges.ts";
+import type { CatalogReader } from "./catalog-reader-api.ts";
+import type { RoutingTable } from "../catalog/routing-table.ts";
+import { SETTINGS_TOPIC } from "../catalog/settings.ts";
+import { type ReadCatalog, SYSTEM_KEYSPACE } from "../catalog/state.ts";
 
 type Done = (refusal: Failure | null) => void;
 

@@ -1,4 +1,4 @@
-/** The interface of reader.ts. Kept apart, since its published declaration must not import the node's internals. */
+/** The interface of catalog-reader.ts. Kept apart, since its published declaration must not import the node's internals. */
 import type { GroupId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
 import type { Settings } from "../../api/settings.ts";

@@ -1,4 +1,4 @@
-import type { CatalogReader } from "./reader-api.ts";
+import type { CatalogReader } from "./catalog-reader-api.ts";
 
 /** For a fake node, whose catalog never lags or changes. */
 export const currentCatalog = (): CatalogReader => ({
