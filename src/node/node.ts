@@ -30,7 +30,7 @@ import { type CatalogUser, EMPTY_CATALOG } from "./catalog/state.ts";
 import type { BackupAccess } from "./cluster/backup/access.ts";
 import { ClusterClock } from "./cluster/cluster-clock.ts";
 import type { Identity } from "./cluster/identity.ts";
-import { Loads } from "./cluster/loads.ts";
+import { Loads } from "./network/peers/loads.ts";
 import { HomeWatch, type HomeWatchHost } from "./compat/home-watch.ts";
 import { Lifecycle } from "./lifecycle/lifecycle.ts";
 import { openHomeWatches, openWatches } from "./lifecycle/open-watches.ts";

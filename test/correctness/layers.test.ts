@@ -62,7 +62,7 @@ const PARTS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["replicas/storage", "requests/transactions", "cluster/upgrade", "cluster/views"],
     ["moving/ranges", "moving/migration"],
     ["moving/prefixes", "requests"],
-    ["cluster/loads.ts", "cluster/unfit-changes.ts"],
+    ["network/peers/loads.ts", "moving/unfit-changes.ts"],
     ["moving/splitting"],
     ["cluster"],
     ["running"],

@@ -8,7 +8,7 @@ export const SAMPLE: readonly string[] = [
   "src/node/compat/version-checks.test.ts",
   "src/node/cluster/manual-transfer.test.ts",
   "src/node/cluster/controller.test.ts",
-  "src/node/cluster/loads.test.ts",
+  "src/node/network/peers/loads.test.ts",
   "src/node/cluster/members.test.ts",
   "src/node/catalog/upgrade.test.ts",
   "src/node/moving/migration/requests.test.ts",

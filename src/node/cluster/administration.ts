@@ -51,7 +51,7 @@ import { placesShards, recordDownNodes } from "./down-nodes.ts";
 import type { Leaderships } from "./leaderships.ts";
 import { transferAsAsked } from "./manual-transfer.ts";
 import { untilFollowed } from "./setting-notices.ts";
-import { whyChangeDoesNotFit } from "./unfit-changes.ts";
+import { whyChangeDoesNotFit } from "../moving/unfit-changes.ts";
 import { Upgrades } from "./upgrade/upgrades.ts";
 
 /** The requests that are sent between nodes. */

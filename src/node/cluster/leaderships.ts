@@ -20,7 +20,7 @@ import type { Elections } from "../replicas/log/elections.ts";
 import type { OrderedReplica } from "../replicas/log/ordered-replica.ts";
 import { isCaughtUp } from "../replicas/log/transferee.ts";
 import { settingAt } from "../settings.ts";
-import type { Loads } from "./loads.ts";
+import type { Loads } from "../network/peers/loads.ts";
 
 /** Why leaderships were handed over: to follow requests, to the preferred node, because the disk was full. */
 export type MoveReason = "requests" | "preferred" | "disk-full";

@@ -14,7 +14,7 @@ import { heldSentence } from "../../data/engine/transactions/holds.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";
 import type { RoutingTable } from "../catalog/routing-table.ts";
-import { WritePause } from "../cluster/backup/write-pause.ts";
+import { WritePause } from "./write-pause.ts";
 import type { NodeContext } from "../context.ts";
 import type { NodeOptions } from "../options.ts";
 import { stepOf } from "../replicas/log/admission.ts";

@@ -6,7 +6,7 @@ import type { Catalog } from "../catalog/state.ts";
 import type { ClusterClock } from "../cluster/cluster-clock.ts";
 import type { Findings } from "../cluster/comparison.ts";
 import type { Formation } from "../cluster/formation.ts";
-import type { Loads } from "../cluster/loads.ts";
+import type { Loads } from "../network/peers/loads.ts";
 import type { PrefixRouting } from "../moving/prefixes/routing.ts";
 import type { CallRelay } from "../network/call-relay/call-relay.ts";
 import type { Channels } from "../network/channels/channels.ts";

@@ -9,7 +9,7 @@ import type { BackupCommand } from "../../catalog/backups.ts";
 import type { ClaimedKeys } from "../../catalog/command-types.ts";
 import type { Catalog } from "../../catalog/state.ts";
 import type { CopyRoom } from "../../catalog/planner/fit.ts";
-import type { WritePause } from "./write-pause.ts";
+import type { WritePause } from "../../requests/write-pause.ts";
 
 /** Holds disk space until it is released. */
 export interface ShardSnapshot {

@@ -2,7 +2,7 @@
 import type { SlowDisk, SlowNode } from "../../../api/status.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { LATE_MS } from "../loads.ts";
+import { LATE_MS } from "../../network/peers/loads.ts";
 
 /** Slowness is a latency as a multiple of its limit. From 1 on, a disk is slow whatever the others do. */
 export const LOG_LIMIT_MS: Millis = 150;

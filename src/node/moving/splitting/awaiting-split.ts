@@ -4,7 +4,7 @@ import { KEY_GROUPS } from "../../../core/placement/hash-slot.ts";
 import { isMerging } from "../../../core/replication/replications.ts";
 import { applyCatalogCommand } from "../../catalog/commands.ts";
 import { maySplit } from "../../catalog/splitting.ts";
-import { whyChangeDoesNotFit } from "../../cluster/unfit-changes.ts";
+import { whyChangeDoesNotFit } from "../unfit-changes.ts";
 import { type Context, until } from "../prefixes/awaiting.ts";
 
 type Request = Extract<AdminRequest, { readonly type: "migration-start" | "keyspace-take-over" }>;

@@ -8,7 +8,7 @@
  *   membership   failure detection: a message of src/protocols/swim
  *   channel      publish/subscribe: a message of src/protocols/broadcast, and its guarantee
  *   load         the sender's event-loop lag
- *   saturated    the sender's event loop has no time to spare (cluster/loads.ts); from version 7 on
+ *   saturated    the sender's event loop has no time to spare (loads.ts); from version 7 on
  *   room         the sender's free disk space, while it is near its reserve; from version 5 on
  *   disk         the sender's speed (cluster/slow/slow-nodes.ts), as JSON; from version 6 on
  *   clock        clock readings (cluster/cluster-clock.ts), as JSON; from version 5 on

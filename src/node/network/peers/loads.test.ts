@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { nodeId } from "../../core/ids.ts";
-import { Story } from "../../sim/stories.testkit.ts";
+import { nodeId } from "../../../core/ids.ts";
+import { Story } from "../../../sim/stories.testkit.ts";
 import { Loads } from "./loads.ts";
 
 const n2 = nodeId(2);

@@ -3,9 +3,9 @@
  * that once a second, and is given no further leaderships; a node that keeps up sends nothing. Likewise
  * for saturation: a node whose event loop keeps up but has no time to spare spreads its leaderships.
  */
-import type { NodeId } from "../../core/ids.ts";
-import type { Millis } from "../../core/replication/machine.ts";
-import { deleteWhere, type Gone } from "../../core/gone.ts";
+import type { NodeId } from "../../../core/ids.ts";
+import type { Millis } from "../../../core/replication/machine.ts";
+import { deleteWhere, type Gone } from "../../../core/gone.ts";
 
 /** The event-loop lag from which a node reports. A single GC or disk pause is not overload. */
 export const LATE_MS = 100;

@@ -2,9 +2,9 @@
  * Holds back the writes that enter at this node while a backup takes its cut. No cut relies on it: it only
  * lets one succeed under load.
  */
-import type { GroupId } from "../../../core/ids.ts";
-import type { Millis } from "../../../core/replication/machine.ts";
-import type { Clock, TimerHandle } from "../../../core/world.ts";
+import type { GroupId } from "../../core/ids.ts";
+import type { Millis } from "../../core/replication/machine.ts";
+import type { Clock, TimerHandle } from "../../core/world.ts";
 
 export class WritePause {
   readonly #clock: Clock;
