@@ -45,7 +45,7 @@ export function placeGroups(catalog: Catalog, steps: readonly Step[]): Outcome {
     const dropsWanted = before.replicas.some((node) => !after.replicas.includes(node) && isAdmitted(node));
     const isShort =
       dropsWanted && after.replicas.length < Math.min(before.replicas.length, keyspace.replicas);
-    // As a learner it would be sent a skipped write of which it may not know (Q4 of node/catalog/quarantine/state.ts).
+    // As a learner it would be sent a skipped write of which it may not know (Q4 of quarantine/state.ts).
     const promotesUnfed = unfedIn(catalog.quarantine ?? EMPTY_QUARANTINE, group.id).some(
       (node) => after.replicas.includes(node) && before.readers.includes(node),
     );

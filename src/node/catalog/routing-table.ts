@@ -4,9 +4,8 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import { databaseOfKeyspace, isDatabase } from "../../core/keys/databases.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
 import type { Site } from "../../core/replication/mesh.ts";
-import { isExternal, isMerging, promisesOf } from "../../core/replication/replications.ts";
+import { type Consistency, isExternal, isMerging, promisesOf } from "../../core/replication/replications.ts";
 import { SINCE } from "../../core/versions.ts";
-import type { Request } from "../replicas/request.ts";
 import { ClosedShards } from "./restoring.ts";
 import { isShadow } from "./shadow.ts";
 import {
@@ -19,6 +18,14 @@ import {
 
 const COLON = 0x3a;
 const MAX_NAME = 63;
+
+/** What of a request decides which replicas may serve it. */
+interface Routed {
+  readonly group: GroupId;
+  readonly write: boolean;
+  readonly consistency: Consistency;
+  readonly leaderOnly: boolean;
+}
 
 export class RoutingTable {
   readonly catalog: Catalog;
@@ -119,7 +126,7 @@ export class RoutingTable {
   }
 
   /** The other replicas in the zone of `self`, or else in its region, if the request needs no leader. */
-  nearby(self: NodeId, { group, write, consistency, leaderOnly }: Request): readonly NodeId[] {
+  nearby(self: NodeId, { group, write, consistency, leaderOnly }: Routed): readonly NodeId[] {
     const { zone, region } = this.#sites.get(self) ?? {};
     const keyspace = (zone ?? region) === undefined || leaderOnly ? undefined : this.keyspaceOfGroup(group);
     if (keyspace === undefined) return [];

@@ -36,7 +36,7 @@ import { SeenPositions } from "./seen-positions.ts";
 import type { Coordinator } from "./transactions/coordinator.ts";
 import { whyUnanswered } from "./unanswered.ts";
 
-/** The fields of `NodeState` (node/running/node-state.ts) that requests depend on. */
+/** The fields of `NodeState` (running/node-state.ts) that requests depend on. */
 export interface State {
   readonly table: RoutingTable;
   readonly catalogCurrent: boolean;

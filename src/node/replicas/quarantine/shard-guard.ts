@@ -1,6 +1,6 @@
 /**
  * The quarantine guard of one replica: stops it before a quarantined write in its log, by the rules of
- * `catalog/quarantine/state.ts`.
+ * `../../catalog/quarantine/state.ts`.
  */
 import type { Fingerprint } from "../../../api/quarantine.ts";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
