@@ -47,7 +47,7 @@ import { type CommandOptions, serveCommands } from "./commands/routes.ts";
 import { serveConsoleFiles } from "./console/files.ts";
 import { serveSessions } from "./console/session-routes.ts";
 import { ConsoleSessions } from "./console/sessions.ts";
-import { type ConsoleSettings, DEFAULT_CONSOLE } from "./console/settings.ts";
+import { type ConsoleSettings, DEFAULT_CONSOLE } from "../options/console.ts";
 import { shareTickets, Tickets } from "./console/tickets.ts";
 import { serveData } from "./data/serve.ts";
 import { serveHealth } from "./health.ts";

@@ -12,7 +12,7 @@ import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { ConnectionBudget } from "../listeners/connection-budget.ts";
-import { DEFAULT_OPTIONS } from "../resp/options.ts";
+import { DEFAULT_OPTIONS } from "../options/resp-limits.ts";
 import { TOO_MANY_CONNECTIONS } from "../security/quotas.ts";
 import type { LoginOutcome, Principal, Security } from "../security/security.ts";
 import { AttachedClient, type AttachedHost, type ClientStream } from "../wire/attached-client.ts";

@@ -1,6 +1,6 @@
 /** Detects options that are valid individually but conflict with each other. */
 import { isLoopback } from "./notation.ts";
-import { planProblems } from "../processes/plan.ts";
+import { planProblems } from "./process-plan.ts";
 import type { ServerOptions, Contradiction } from "./schema.ts";
 
 /** Returns the conflicts between options; empty if there are none. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { contradictions, defaultOptions } from "./table.ts";
-import { planProcesses } from "../processes/plan.ts";
+import { planProcesses } from "./process-plan.ts";
 import { MIB } from "./kinds.ts";
 import { fitToMemory, memoryBounds, memoryShare } from "./memory.ts";
 

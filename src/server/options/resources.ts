@@ -1,7 +1,7 @@
 /** Options that limit a node's use of memory and disk. */
 import { z } from "zod";
 import { DEFAULT_NODE_LIMITS } from "../../node/options.ts";
-import { DEFAULT_OPTIONS as DEFAULT_RESP_OPTIONS } from "../resp/options.ts";
+import { DEFAULT_OPTIONS as DEFAULT_RESP_OPTIONS } from "./resp-limits.ts";
 import { KIB, MIB, duration, count, byteCount, toggle } from "./kinds.ts";
 
 export const limits = z.strictObject({

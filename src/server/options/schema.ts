@@ -2,8 +2,8 @@
 import { z } from "zod";
 import { MESHES } from "../../core/replication/mesh.ts";
 import { LOG_LEVELS } from "../diagnostics/log-levels.ts";
-import { CONSOLE_COLORS, CONSOLE_MODES, DEFAULT_CONSOLE } from "../http/console/settings.ts";
-import { canonicalFlags } from "../resp/notifications/flags.ts";
+import { CONSOLE_COLORS, CONSOLE_MODES, DEFAULT_CONSOLE } from "./console.ts";
+import { canonicalFlags } from "./notification-flags.ts";
 import { raft, placement, integrity, quarantine, membership } from "./fault-tolerance.ts";
 import { etcd, kubernetes, tracing } from "./integrations.ts";
 import {

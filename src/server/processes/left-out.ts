@@ -3,7 +3,7 @@
  * before.
  */
 import { readdirSync } from "node:fs";
-import { processesDirectory } from "./plan.ts";
+import { processesDirectory } from "../options/process-plan.ts";
 
 /** Returns warnings about such directories; empty if there are none. */
 export function leftOutWarnings(dataDir: string, name: string, processes: number): readonly string[] {

@@ -4,7 +4,7 @@
 import type { Millis } from "../../core/replication/machine.ts";
 import type { Address, Logger } from "../../core/world.ts";
 import type { RunningServer } from "../start-server.ts";
-import type { MachinePlan } from "./plan.ts";
+import type { MachinePlan } from "../options/process-plan.ts";
 import { SharedPort } from "./shared-port.ts";
 import { SupervisedProcess } from "./supervised-process.ts";
 

@@ -7,7 +7,7 @@ import { ADMIN, makeUser, quickPasswords } from "../security/security.testkit.ts
 import { Security } from "../security/security.ts";
 import { memoryLog, type RunningServer, startServer, type TestClient } from "./client.testkit.ts";
 import { FakeNode } from "./fake-node.testkit.ts";
-import type { RespOptions } from "./options.ts";
+import type { RespOptions } from "../options/resp-limits.ts";
 
 let node: FakeNode;
 let running: RunningServer;

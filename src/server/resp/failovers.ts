@@ -14,7 +14,7 @@ import type { KvorumNode } from "../../node/api.ts";
 import { isBetterLeft } from "../../node/report/gives-way.ts";
 import { clusterNodes } from "./cluster/nodes.ts";
 import type { ClusterNode } from "./cluster/slot-map.ts";
-import type { RespOptions } from "./options.ts";
+import type { RespOptions } from "../options/resp-limits.ts";
 import type { Recipient } from "./recipient.ts";
 import { bulk, bulks } from "./values.ts";
 import { Pushes } from "./writer.ts";

@@ -13,7 +13,7 @@ import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import type { Principal, Security } from "../security/security.ts";
 import type { SessionCommandBase, DataCommand } from "./command-facts.ts";
 import type { KeptLocks } from "./kept-locks.ts";
-import type { RespOptions, RespStats, Traffic, EndpointInfo } from "./options.ts";
+import type { RespOptions, RespStats, Traffic, EndpointInfo } from "../options/resp-limits.ts";
 import type { Recipient } from "./recipient.ts";
 import type { Shared } from "./shared.ts";
 import type { Tracker } from "./tracking/tracker.ts";

@@ -3,7 +3,7 @@ import type { Logger } from "../../core/world.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { Monitoring } from "./monitoring/monitoring.ts";
 import { Notifications } from "./notifications/notifications.ts";
-import { DEFAULT_OPTIONS, type RespOptions } from "./options.ts";
+import { DEFAULT_OPTIONS, type RespOptions } from "../options/resp-limits.ts";
 import { TrackingTable } from "./tracking/table.ts";
 import { ExpiryCounts } from "./monitoring/expiry-counts.ts";
 import { UsageFigures } from "./monitoring/usage.ts";

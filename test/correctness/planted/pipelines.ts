@@ -13,7 +13,7 @@ import type { KvorumNode } from "../../../src/node/api.ts";
 import type { DataCommand } from "../../../src/server/resp/command-facts.ts";
 import { CommandTable } from "../../../src/server/resp/command-table.ts";
 import { RespConnection, type ConnectionHost } from "../../../src/server/resp/connection.ts";
-import { DEFAULT_OPTIONS, newStats } from "../../../src/server/resp/options.ts";
+import { DEFAULT_OPTIONS, newStats } from "../../../src/server/options/resp-limits.ts";
 import { Shared } from "../../../src/server/resp/shared.ts";
 import { ReplyWriter } from "../../../src/server/resp/writer.ts";
 import { Security } from "../../../src/server/security/security.ts";

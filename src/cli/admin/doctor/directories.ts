@@ -24,7 +24,7 @@ import {
 } from "../../../node/lifecycle/recovery/survivor.ts";
 import { keptIn } from "../../../server/diagnostics/process-box.ts";
 import { furtherProcesses } from "../../../server/processes/left-out.ts";
-import { processDirectory } from "../../../server/processes/plan.ts";
+import { processDirectory } from "../../../server/options/process-plan.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, codeOf, messageOf, usage } from "../../shared/failure.ts";
 import { typedPath } from "../../shared/input/text-file.ts";

@@ -18,7 +18,7 @@ import { syncFolder } from "../../../io/world/platform/files.ts";
 import { promised } from "../../../node/lifecycle/recovery/offline-records.ts";
 import type { Rebuilt } from "../../../node/lifecycle/recovery/rebuild.ts";
 import { closeOffline, openSurvivor } from "../../../node/lifecycle/recovery/survivor.ts";
-import { processesDirectory } from "../../../server/processes/plan.ts";
+import { processesDirectory } from "../../../server/options/process-plan.ts";
 import { CliError, usage } from "../../shared/failure.ts";
 import { offlineWorldAt } from "../doctor/directories.ts";
 

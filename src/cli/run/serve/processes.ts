@@ -3,7 +3,7 @@ import { within } from "../../../io/world/retry.ts";
 import { formatAddress } from "../../../server/options/notation.ts";
 import type { ServerOptions } from "../../../server/options/table.ts";
 import { leftOutWarnings } from "../../../server/processes/left-out.ts";
-import { planProcesses } from "../../../server/processes/plan.ts";
+import { planProcesses } from "../../../server/options/process-plan.ts";
 import { Supervisor } from "../../../server/processes/supervisor.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, messageOf } from "../../shared/failure.ts";

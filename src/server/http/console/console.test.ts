@@ -7,7 +7,7 @@ import { ADMIN, makeUser, quickPasswords } from "../../security/security.testkit
 import { Security } from "../../security/security.ts";
 import { AdministeredNode } from "../administered-node.testkit.ts";
 import { buildApp } from "../http-server.ts";
-import { type ConsoleSettings, DEFAULT_CONSOLE } from "./settings.ts";
+import { type ConsoleSettings, DEFAULT_CONSOLE } from "../../options/console.ts";
 
 const KEY = "/v1/keyspaces/default/keys/x";
 const PASSWORD = "correct horse";

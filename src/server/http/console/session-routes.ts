@@ -10,7 +10,7 @@ import { type Authentication, readOnlyProblem, refuseLogin } from "../access/aut
 import type { RouteInfo } from "../data/route.ts";
 import { issuesOf, problem } from "../problems.ts";
 import { type ConsoleSessions, consoleToken, UNLOCK_MS } from "./sessions.ts";
-import { CONSOLE_COLORS, type ConsoleSettings } from "./settings.ts";
+import { CONSOLE_COLORS, type ConsoleSettings } from "../../options/console.ts";
 
 const state = z.looseObject({
   name: z.string().meta({ description: "Of the cluster." }),

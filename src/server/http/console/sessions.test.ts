@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ConsoleSessions, SESSION_MS, UNLOCK_MS } from "./sessions.ts";
-import type { ConsoleSettings } from "./settings.ts";
+import type { ConsoleSettings } from "../../options/console.ts";
 import { RECHECK_MS, Tickets } from "./tickets.ts";
 
 const ADA = { user: "ada", credential: 1 };

@@ -9,7 +9,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Principal } from "../../security/security.ts";
-import type { ConsoleSettings } from "./settings.ts";
+import type { ConsoleSettings } from "../../options/console.ts";
 import type { Tickets } from "./tickets.ts";
 
 export const UNLOCK_MS = 15 * 60_000;

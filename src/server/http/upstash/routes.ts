@@ -26,7 +26,7 @@ import { replyText } from "../../../core/text/double-text.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { fullName } from "../../resp/command-facts.ts";
 import type { LocalClient } from "../../resp/local-client.ts";
-import { DEFAULT_OPTIONS } from "../../resp/options.ts";
+import { DEFAULT_OPTIONS } from "../../options/resp-limits.ts";
 import { commandTable } from "../../resp/server.ts";
 import { bulks } from "../../resp/values.ts";
 import { ReplyWriter } from "../../resp/writer.ts";

@@ -12,7 +12,7 @@ import type { Logger } from "../../../core/world.ts";
 import type { KeyChange, KeyEventName } from "../../../data/engine/key-events.ts";
 import { findCommand } from "../../../data/shard/command-table.ts";
 import type { KvorumNode } from "../../../node/api.ts";
-import { canonicalFlags } from "./flags.ts";
+import { canonicalFlags } from "../../options/notification-flags.ts";
 
 export class Notifications {
   readonly #node: KvorumNode;

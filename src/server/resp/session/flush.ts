@@ -6,7 +6,7 @@ import type { Args } from "../../../data/engine/contract.ts";
 import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import { onEach } from "../../../node/calls/on-each.ts";
 import { noCommand } from "../authorise.ts";
-import { ALL_DATABASES } from "../options.ts";
+import { ALL_DATABASES } from "../../options/resp-limits.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { word } from "../values.ts";
 import { flushKeys, ownDatabase, type Portion, portionsOf } from "./portions.ts";

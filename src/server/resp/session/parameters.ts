@@ -5,8 +5,8 @@
 import type { SettingChange } from "../../../api/settings.ts";
 import { DATABASES } from "../../../core/keys/databases.ts";
 import { EVICTION_POLICIES, evictionPolicyNamed } from "../../../core/keys/eviction.ts";
-import { canonicalFlags, UNKNOWN_CLASS } from "../notifications/flags.ts";
-import type { RespOptions } from "../options.ts";
+import { canonicalFlags, UNKNOWN_CLASS } from "../../options/notification-flags.ts";
+import type { RespOptions } from "../../options/resp-limits.ts";
 import type { Session } from "../session.ts";
 import { type SizeLimit, sizeLimitOf } from "./size-limit.ts";
 

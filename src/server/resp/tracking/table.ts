@@ -1,7 +1,7 @@
 /** Which clients of this node may have cached which keys. Nothing is watched while none of them tracks. */
 import { binaryString } from "../../../core/bytes.ts";
 import type { KvorumNode } from "../../../node/api.ts";
-import type { RespOptions } from "../options.ts";
+import type { RespOptions } from "../../options/resp-limits.ts";
 import { ChangedKeys } from "./feed.ts";
 
 /** Keys are binary strings. As in Redis, a change in any database invalidates the name. */

@@ -5,7 +5,7 @@ import { cutOffDetail } from "../../../core/reasons.ts";
 import { nodeId } from "../../../core/ids.ts";
 import { memoryLog, startServer } from "../client.testkit.ts";
 import { FakeNode } from "../fake-node.testkit.ts";
-import type { RespOptions } from "../options.ts";
+import type { RespOptions } from "../../options/resp-limits.ts";
 import { Shared } from "../shared.ts";
 import { ChangedKeys } from "./feed.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { contradictions, defaultOptions, formatAddress, type ServerOptions } from "../options/table.ts";
-import { planProblems, planProcesses } from "./plan.ts";
+import { contradictions, defaultOptions, formatAddress, type ServerOptions } from "./table.ts";
+import { planProblems, planProcesses } from "./process-plan.ts";
 
 const machine = (changes: Partial<ServerOptions>): ServerOptions =>
   defaultOptions({ name: "n1", ...changes });

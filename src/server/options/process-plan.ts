@@ -12,8 +12,8 @@
  */
 import { join } from "node:path";
 import type { Address } from "../../core/world.ts";
-import type { NamedAddress } from "../options/kinds.ts";
-import type { Contradiction, ServerOptions } from "../options/schema.ts";
+import type { NamedAddress } from "./kinds.ts";
+import type { Contradiction, ServerOptions } from "./schema.ts";
 
 export interface MachinePlan {
   /** The options of each process, in order; every one a complete set for one node. */
