@@ -6,7 +6,7 @@ import { type RegionMap, WideArea } from "../../io/transport/wide-area.ts";
 import { obeyParent } from "../../io/world/platform/children.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { CatalogUser } from "../../node/catalog/state.ts";
-import { type Ticket, Tickets } from "../http/console/tickets.ts";
+import { type Ticket, Tickets } from "../security/console-tickets.ts";
 
 export type ToDevNode =
   | { readonly isCut: boolean }

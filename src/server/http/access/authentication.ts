@@ -4,7 +4,7 @@
  * the body is read. Checks use the matched route, not the raw path, which has many spellings.
  *
  * The console authenticates by session instead, and may not write until that is unlocked
- * (`../console/sessions.ts`).
+ * (`./console-sessions.ts`).
  */
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
@@ -17,7 +17,7 @@ import { type UserQuota, TOO_MANY_CONNECTIONS } from "../../security/quotas.ts";
 import { LOADING, type LoginOutcome, type Principal, type Security } from "../../security/security.ts";
 import { UNDECIDED_ACCESS, USERS_LOADING } from "../../security/starting.ts";
 import { parseToken } from "../../security/token.ts";
-import { type ConsoleSessions, consoleToken } from "../console/sessions.ts";
+import { type ConsoleSessions, consoleToken } from "./console-sessions.ts";
 import { errorAnswer } from "../errors.ts";
 import { EVENT_STREAM } from "../event-stream.ts";
 import { type HttpProblem, httpProblem, problem, sendError } from "../problems.ts";

@@ -9,7 +9,7 @@ import { channelsAndLimits } from "../../security/user-schema.ts";
 import { type Authentication, readOnlyProblem, refuseLogin } from "../access/authentication.ts";
 import type { RouteInfo } from "../data/route.ts";
 import { issuesOf, problem } from "../problems.ts";
-import { type ConsoleSessions, consoleToken, UNLOCK_MS } from "./sessions.ts";
+import { type ConsoleSessions, consoleToken, UNLOCK_MS } from "../access/console-sessions.ts";
 import { CONSOLE_COLORS, type ConsoleSettings } from "../../options/console.ts";
 
 const state = z.looseObject({

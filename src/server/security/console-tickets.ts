@@ -5,9 +5,9 @@
  *
  * A ticket changes only once, when it is revoked, so copies merge in any order.
  */
-import { LruMap } from "../../../core/algorithms/bounded-maps.ts";
-import type { KvorumNode } from "../../../node/api.ts";
-import type { Principal } from "../../security/security.ts";
+import { LruMap } from "../../core/algorithms/bounded-maps.ts";
+import type { KvorumNode } from "../../node/api.ts";
+import type { Principal } from "./security.ts";
 
 export type Entitlement =
   | { readonly kind: "session"; readonly principal: Principal }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { ConsoleSessions, SESSION_MS, UNLOCK_MS } from "./sessions.ts";
+import { ConsoleSessions, SESSION_MS, UNLOCK_MS } from "./console-sessions.ts";
 import type { ConsoleSettings } from "../../options/console.ts";
-import { RECHECK_MS, Tickets } from "./tickets.ts";
+import { RECHECK_MS, Tickets } from "../../security/console-tickets.ts";
 
 const ADA = { user: "ada", credential: 1 };
 

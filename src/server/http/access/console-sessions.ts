@@ -4,13 +4,13 @@
  *
  * A token is `SESSION` or, once unlocked, `SESSION.UNLOCK`. Both parts are random, so a token reveals nothing
  * about the password and cannot be derived from a disk or backup. Without a login, `SESSION` is `none`.
- * `tickets.ts` holds what tokens stand for.
+ * `security/console-tickets.ts` holds what tokens stand for.
  */
 import { createHash, randomBytes } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Principal } from "../../security/security.ts";
 import type { ConsoleSettings } from "../../options/console.ts";
-import type { Tickets } from "./tickets.ts";
+import type { Tickets } from "../../security/console-tickets.ts";
 
 export const UNLOCK_MS = 15 * 60_000;
 export const SESSION_MS = 12 * 3_600_000;
