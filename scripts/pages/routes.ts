@@ -1,13 +1,13 @@
 /** The reference of the HTTP routes, from the OpenAPI document, and so from the schemas that validate requests. */
 import { DEV_ROUTES } from "../../src/cli/run/dev/routes.ts";
 import { DATA_PATH } from "../../src/server/http/data/serve.ts";
-import { openApi } from "../../src/server/http/pages/openapi.ts";
+import { openApi } from "../../src/server/http/documentation/openapi.ts";
 import { anchorOf, type DetailPages, pageOf, prose, table } from "./markdown.ts";
 import { contentLines, fieldLines, type Schema, typeOf } from "./schemas.ts";
 
 const INTRODUCTION = `# HTTP routes
 
-<!-- Written by \`npm run generate\` from src/server/http/pages/openapi.ts and the routes that it lists. -->
+<!-- Written by \`npm run generate\` from src/server/http/documentation/openapi.ts and the routes that it lists. -->
 
 This page lists the routes; \`…\` stands for \`${DATA_PATH}\`. Their parameters, bodies and responses
 are on [the site](../README.md#the-site), and every node serves them at \`/v1/docs\` and \`/v1/openapi.json\`. See

@@ -8,7 +8,7 @@
  *
  * - For the typed client, add `src/client/NAME/`, and name it in `src/entries/client-exports.ts`.
  * - For HTTP, add `src/server/http/data/NAME.ts`, and name it in `routes.ts` and `operations.ts` beside it,
- *   `src/server/http/pages/openapi.ts`.
+ *   `src/server/http/documentation/openapi.ts`.
  * - For metrics, add `src/server/http/metrics/NAME-metrics.ts`, and name it in `metrics.ts` and `survey.ts`
  *   beside it; build it with `surveyMetrics` (`metric-family.ts`).
  * - For the command line, add `src/cli/admin/NAME/command.ts`, and name it in `src/cli/program.ts`.

@@ -54,7 +54,7 @@ import { serveHealth } from "./health.ts";
 import { type Topic, topic } from "./live/hub.ts";
 import { serveLive } from "./live/serve.ts";
 import { historyTopics, serveHistory } from "./metrics/history.ts";
-import { serveDocuments } from "./pages/documents.ts";
+import { serveDocuments } from "./documentation/documents.ts";
 import {
   answerClientError,
   answerExpectation,

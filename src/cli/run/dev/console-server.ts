@@ -16,7 +16,7 @@ import { type Ticket, Tickets } from "../../../server/security/console-tickets.t
 import { check } from "../../../server/http/data/route.ts";
 import { errorAnswer } from "../../../server/http/errors.ts";
 import { bareApp } from "../../../server/http/http-server.ts";
-import { serveDocuments } from "../../../server/http/pages/documents.ts";
+import { serveDocuments } from "../../../server/http/documentation/documents.ts";
 import { httpProblem, problem } from "../../../server/http/problems.ts";
 import type { ServerOptions } from "../../../server/options/table.ts";
 import type { FromDevNode } from "../../../server/processes/dev-link.ts";

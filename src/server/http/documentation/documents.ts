@@ -2,7 +2,7 @@
 import type { FastifyInstance } from "fastify";
 import type { RouteInfo } from "../data/route.ts";
 import { docsPage } from "./docs-page.ts";
-import { HTML_TYPE, PAGE_POLICY } from "./html.ts";
+import { HTML_TYPE, PAGE_POLICY } from "../pages/html.ts";
 import { openApi } from "./openapi.ts";
 
 export function serveDocuments(

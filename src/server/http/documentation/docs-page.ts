@@ -1,5 +1,5 @@
 /** Renders the OpenAPI document as one self-contained page, which works without internet access. */
-import { escape, htmlPage } from "./html.ts";
+import { escape, htmlPage } from "../pages/html.ts";
 import type { OpenApi } from "./openapi.ts";
 
 type Json = Readonly<Record<string, unknown>>;
