@@ -28,7 +28,7 @@ import type { ForwardedRequest } from "../../node/network/peers/frames.ts";
 import { ChannelSession } from "../../node/requests/channel-session.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
 import { DroppedKeyspaces } from "../compat/dropped-keyspaces.ts";
-import { parseAdminRequest } from "../http/admin/admin-schema.ts";
+import { parseAdminRequest } from "../schemas/admin.ts";
 import type { Access, Need } from "../security/access.ts";
 import { administer } from "../security/administer.ts";
 import { mayHear } from "../security/channels.ts";

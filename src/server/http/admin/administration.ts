@@ -18,11 +18,11 @@ import { metricsPage } from "../metrics/metrics.ts";
 import { HTML_TYPE, PAGE_POLICY } from "../pages/html.ts";
 import { statusPage } from "../pages/status-page.ts";
 import { HttpProblem, problem } from "../problems.ts";
-import { parseAdminRequest } from "./admin-schema.ts";
+import { parseAdminRequest } from "../../schemas/admin.ts";
 import { serveLostWrites } from "./lost-writes.ts";
 import { servePrefixes } from "./prefixes.ts";
 import { serveRestart } from "./restart.ts";
-import { listSettings } from "./settings.ts";
+import { listSettings } from "../../schemas/settings.ts";
 
 export interface AdministrationOptions {
   /** The process's event loop delays, for /metrics. Default: not reported. */

@@ -1,26 +1,26 @@
 /**
  * The request schema of POST /v1/admin. It only rejects malformed requests; the node checks their meaning.
  */
-import { EVICTION_POLICIES } from "../../../core/keys/eviction.ts";
+import { EVICTION_POLICIES } from "../../core/keys/eviction.ts";
 import {
   ACKS,
   ANSWERS,
   ORDERINGS,
   CONFLICTS,
   ALL_REPLICATIONS,
-} from "../../../core/replication/replications.ts";
+} from "../../core/replication/replications.ts";
 import { z } from "zod";
-import { GOSSIP_MODES, STOP_RULES } from "../../../core/replication/gossip.ts";
-import { groupId } from "../../../core/ids.ts";
-import { FAILURE_DOMAINS, PLACEMENTS } from "../../../api/keyspaces.ts";
-import { ROLES } from "../../../api/users.ts";
-import type { AdminInput } from "../../security/administer.ts";
-import { MAX_PASSWORD_BYTES, MIN_PASSWORD_LENGTH } from "../../security/password.ts";
-import { issuesOf } from "../problems.ts";
-import { quarantineRequests } from "./quarantine-schema.ts";
-import { transactionId } from "../data/in-doubt.ts";
-import { bytes } from "../data/inputs.ts";
-import { channelsAndLimits } from "../../security/user-schema.ts";
+import { GOSSIP_MODES, STOP_RULES } from "../../core/replication/gossip.ts";
+import { groupId } from "../../core/ids.ts";
+import { FAILURE_DOMAINS, PLACEMENTS } from "../../api/keyspaces.ts";
+import { ROLES } from "../../api/users.ts";
+import type { AdminInput } from "../security/administer.ts";
+import { MAX_PASSWORD_BYTES, MIN_PASSWORD_LENGTH } from "../security/password.ts";
+import { issuesOf } from "../http/problems.ts";
+import { quarantineRequests } from "./quarantine.ts";
+import { transactionId } from "../http/data/in-doubt.ts";
+import { bytes } from "../http/data/inputs.ts";
+import { channelsAndLimits } from "../security/user-schema.ts";
 import { parseSetting, settingChange } from "./settings.ts";
 
 const name = z.string().min(1).max(128);

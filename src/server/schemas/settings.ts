@@ -1,8 +1,8 @@
 /** The cluster's settings over HTTP: what `GET /v1/settings` answers, and what `POST /v1/admin` takes. */
 import { z } from "zod";
-import type { SettingChange, SettingInfo, SettingValue } from "../../../api/settings.ts";
-import { SETTING_NAMES } from "../../../node/settings.ts";
-import { optionOf, settingText } from "../../options/settings.ts";
+import type { SettingChange, SettingInfo, SettingValue } from "../../api/settings.ts";
+import { SETTING_NAMES } from "../../node/settings.ts";
+import { optionOf, settingText } from "../options/settings.ts";
 
 const anyValue = z.union([z.string().max(128), z.number(), z.boolean()]);
 

@@ -1,8 +1,8 @@
 /** Quarantine over HTTP: what `GET /v1/quarantine` answers, and what `POST /v1/admin` takes. */
 import { z } from "zod";
-import { EVIDENCE, HARMS } from "../../../api/quarantine.ts";
-import { FINGERPRINT } from "../../../api/quarantine.ts";
-import { MAX_INCIDENTS, MAX_REQUEST_CHARACTERS } from "../../../node/catalog/quarantine/cases.ts";
+import { EVIDENCE, HARMS } from "../../api/quarantine.ts";
+import { FINGERPRINT } from "../../api/quarantine.ts";
+import { MAX_INCIDENTS, MAX_REQUEST_CHARACTERS } from "../../node/catalog/quarantine/cases.ts";
 
 const fingerprint = z.string().toLowerCase().regex(FINGERPRINT, "must be 20 hexadecimal digits");
 const name = z.string().min(1).max(256);
