@@ -17,7 +17,7 @@ import type { Access } from "../security/access.ts";
 import { UNDECIDED_ACCESS, whyUndecided } from "../security/starting.ts";
 import { areSentinelEvents } from "./failovers.ts";
 import { type Command, type OrderedCommand, databasesOfKeys } from "./session.ts";
-import { Unconfirmed } from "./unconfirmed.ts";
+import { Unconfirmed } from "../security/unconfirmed.ts";
 import { word } from "./values.ts";
 
 const NOAUTH = new Failure("NOAUTH Authentication required.", "unauthenticated");

@@ -73,7 +73,7 @@ import {
   placeIn,
   readNothing,
 } from "./databases.ts";
-import { Unconfirmed } from "./unconfirmed.ts";
+import { Unconfirmed } from "../security/unconfirmed.ts";
 import type { UserQuota } from "../security/quotas.ts";
 import type { Throttle } from "../security/throttle.ts";
 import { SubscriberAccess } from "./subscriber-access.ts";

@@ -13,7 +13,7 @@ import { runsAsScript } from "../../data/engine/state/scope.ts";
 import { ShardMachine } from "../../data/shard/apply.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { onEach } from "../../node/calls/on-each.ts";
-import { firstFailure } from "./session/shards.ts";
+import { firstFailure } from "./on-shards.ts";
 import { type Command, keyPositions, type Session, databasesOfKeys } from "./session.ts";
 
 /** The commands that may concern other databases although they are sent in database 0. */

@@ -9,7 +9,7 @@ import { mayWrite } from "./pause.ts";
 import type { Command, ImmediateCommand, TransactionCommand } from "./session.ts";
 import { EXECABORT, type QueuedCommand, Transaction, WatchedKeys } from "./transaction.ts";
 import { chosenDatabase } from "./databases.ts";
-import { Unconfirmed } from "./unconfirmed.ts";
+import { Unconfirmed } from "../security/unconfirmed.ts";
 
 export interface MultiClient extends OperationClient {
   reply(reply: Reply): void;

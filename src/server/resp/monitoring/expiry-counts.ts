@@ -2,7 +2,7 @@
 import type { GroupId } from "../../../core/ids.ts";
 import type { ExpiringReport } from "../../../data/shard/shard-commands.ts";
 import type { KvorumNode } from "../../../node/api.ts";
-import { onShard } from "../session/shards.ts";
+import { onShard } from "../on-shards.ts";
 
 /** Between the pages of a replica that catches up, so that other requests come first. */
 const PAUSE_MS = 10;

@@ -12,7 +12,7 @@ import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { MAX_STANDSTILL_MS } from "../../../node/moving/ranges/move-wait.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { callOptionsOf } from "./call-options.ts";
-import { onShard } from "./shards.ts";
+import { onShard } from "../on-shards.ts";
 
 const RETRY_MS = 20;
 /** For this node to learn of a keyspace. A copy of keys gets as long as other writes give it. */

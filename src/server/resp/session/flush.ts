@@ -10,7 +10,7 @@ import { ALL_DATABASES } from "../../options/resp-limits.ts";
 import type { OrderedCommand, Session } from "../session.ts";
 import { word } from "../values.ts";
 import { flushKeys, ownDatabase, type Portion, portionsOf } from "./portions.ts";
-import { firstFailure, onShard } from "./shards.ts";
+import { firstFailure, onShard } from "../on-shards.ts";
 import { flushInTransaction } from "./whole-databases.ts";
 
 type Done = (reply: Reply) => void;

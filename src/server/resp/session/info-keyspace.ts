@@ -9,7 +9,7 @@ import { onEach } from "../../../node/calls/on-each.ts";
 import { ALL_DATABASES } from "../../options/resp-limits.ts";
 import type { Session } from "../session.ts";
 import { type Portion, portionsOf } from "./portions.ts";
-import { onShard } from "./shards.ts";
+import { onShard } from "../on-shards.ts";
 
 /** Counting must not hold up the INFO that many clients wait for at connect. */
 const COUNT_TIMEOUT_MS = 200;

@@ -16,7 +16,7 @@ import {
   randomKeyOf,
   withoutClosed,
 } from "./portions.ts";
-import { firstFailure } from "./shards.ts";
+import { firstFailure } from "../on-shards.ts";
 
 type Done = (reply: Reply) => void;
 

@@ -19,7 +19,7 @@ import { NO_KEY } from "../authorise.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import type { Session } from "../session.ts";
 import { container } from "../subcommands.ts";
-import { Unconfirmed } from "../unconfirmed.ts";
+import { Unconfirmed } from "../../security/unconfirmed.ts";
 import { bulk, integer, mapReply, textOf, word } from "../values.ts";
 import { chooseConsistency } from "./call-options.ts";
 import { askUsedBytes } from "./size-limit.ts";

@@ -4,7 +4,7 @@ import type { GroupId } from "../../../core/ids.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { CallOptions, KvorumNode } from "../../../node/api.ts";
 import { bulk } from "../values.ts";
-import { onShard } from "./shards.ts";
+import { onShard } from "../on-shards.ts";
 
 export interface PageQuery {
   /** Inclusive; empty at the start. */

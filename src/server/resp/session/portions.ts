@@ -16,7 +16,7 @@ import { NO_SHARDS, ownSlots } from "../cluster/view.ts";
 import type { Session } from "../session.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { type Page, eachPage } from "./pages.ts";
-import { firstFailure, onShard } from "./shards.ts";
+import { firstFailure, onShard } from "../on-shards.ts";
 
 /** A shard, or those of its keys that lie in some slots. */
 export interface Portion extends ShardInfo {

@@ -17,7 +17,7 @@ import { callOptionsOf } from "./call-options.ts";
 import { withCurrentKeyspaces } from "./current-keyspaces.ts";
 import { onlyMatching, pageOf, patternOf, readPage, type Page } from "./pages.ts";
 import { keysIn, ownDatabase, portionsWithin, withoutClosed } from "./portions.ts";
-import { firstFailure } from "./shards.ts";
+import { firstFailure } from "../on-shards.ts";
 
 type Done = (reply: Reply) => void;
 

@@ -13,7 +13,7 @@ import { NO_SHARDS } from "../cluster/view.ts";
 import type { ImmediateCommand, Session } from "../session.ts";
 import { container, type Subcommand } from "../subcommands.ts";
 import { bulk, printable, word } from "../values.ts";
-import { firstFailure, onShard } from "./shards.ts";
+import { firstFailure, onShard } from "../on-shards.ts";
 
 type Done = (reply: Reply) => void;
 type Run = (session: Session, args: Args, done: Done) => void;

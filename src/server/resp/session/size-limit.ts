@@ -12,7 +12,7 @@ import { onEach } from "../../../node/calls/on-each.ts";
 import { administer } from "../../security/administer.ts";
 import { hasDatabase, openDatabases } from "../databases.ts";
 import type { Session } from "../session.ts";
-import { onShard } from "./shards.ts";
+import { onShard } from "../on-shards.ts";
 
 export type SizeLimit = Required<Pick<KeyspaceLimits, "maxBytes" | "eviction">>;
 

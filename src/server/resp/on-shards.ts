@@ -1,9 +1,9 @@
 /** Running an internal command on shards. */
-import type { GroupId } from "../../../core/ids.ts";
-import { Failure, type Reply } from "../../../core/reply.ts";
-import { commandNamed } from "../../../data/shard/command-table.ts";
-import type { Args } from "../../../data/engine/contract.ts";
-import type { CallOptions, KvorumNode } from "../../../node/api.ts";
+import type { GroupId } from "../../core/ids.ts";
+import { Failure, type Reply } from "../../core/reply.ts";
+import { commandNamed } from "../../data/shard/command-table.ts";
+import type { Args } from "../../data/engine/contract.ts";
+import type { CallOptions, KvorumNode } from "../../node/api.ts";
 
 export function onShard(
   node: KvorumNode,
