@@ -2,7 +2,6 @@
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import type { z } from "zod";
 import type { ErrorCode } from "../../core/errors.ts";
 import type { Logger } from "../../core/world.ts";
 import { errorAnswer, type ErrorAnswer, type ErrorBody, refusal } from "./errors.ts";
@@ -30,18 +29,6 @@ export const httpProblem = (...given: Parameters<typeof refusal>): HttpProblem =
 
 export const sendError = (reply: FastifyReply, { status, body }: ErrorAnswer): FastifyReply =>
   reply.code(status).send(body);
-
-const MAX_ISSUES = 20;
-
-/** One sentence that names the fields that are wrong; `whole` stands for the value itself. */
-export function issuesOf(error: z.ZodError, whole: string): string {
-  const more = error.issues.length - MAX_ISSUES;
-  return error.issues
-    .slice(0, MAX_ISSUES)
-    .map(({ path, message }) => `${path.length === 0 ? whole : path.join(".")}: ${message}`)
-    .concat(more > 0 ? `and ${more} more` : [])
-    .join("; ");
-}
 
 const RETRY_AFTER_SECONDS = 1;
 

@@ -27,13 +27,8 @@ import type { DataCommand } from "./command-facts.ts";
 import { CommandTable } from "./command-table.ts";
 import { inPeriods } from "../../io/world/in-periods.ts";
 import { RespConnection, type ConnectionHost } from "./connection.ts";
-import {
-  newStats,
-  type RespOptions,
-  type RespStats,
-  type Traffic,
-  type EndpointInfo,
-} from "../options/resp-limits.ts";
+import type { RespOptions } from "../options/resp-limits.ts";
+import { newStats, type RespStats, type Traffic, type EndpointInfo } from "./endpoint.ts";
 import type { Command } from "./session.ts";
 import { SESSION_COMMANDS } from "./session/index.ts";
 import { Shared } from "./shared.ts";

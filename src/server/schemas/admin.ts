@@ -1,5 +1,6 @@
 /**
- * The request schema of POST /v1/admin. It only rejects malformed requests; the node checks their meaning.
+ * The schema of administrative requests, from POST /v1/admin and from typed clients. It only rejects malformed
+ * requests; the node checks their meaning.
  */
 import { EVICTION_POLICIES } from "../../core/keys/eviction.ts";
 import {
@@ -16,10 +17,9 @@ import { FAILURE_DOMAINS, PLACEMENTS } from "../../api/keyspaces.ts";
 import { ROLES } from "../../api/users.ts";
 import type { AdminInput } from "../security/administer.ts";
 import { MAX_PASSWORD_BYTES, MIN_PASSWORD_LENGTH } from "../security/password.ts";
-import { issuesOf } from "../http/problems.ts";
+import { issuesOf } from "./issues.ts";
 import { quarantineRequests } from "./quarantine.ts";
-import { transactionId } from "../http/data/in-doubt.ts";
-import { bytes } from "../http/data/inputs.ts";
+import { transactionId, bytes } from "./fields.ts";
 import { channelsAndLimits } from "../security/user-schema.ts";
 import { parseSetting, settingChange } from "./settings.ts";
 

@@ -7,7 +7,7 @@ import {
   runClientRequest,
 } from "../../node/requests/client-request.ts";
 import type { DroppedKeyspaces } from "../compat/dropped-keyspaces.ts";
-import { operationRefusal } from "../resp/authorise.ts";
+import { operationRefusal } from "../security/refusals.ts";
 import type { Access } from "../security/access.ts";
 
 /** Calls back exactly once. `access` null: the client has not logged in. */

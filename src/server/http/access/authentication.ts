@@ -4,7 +4,7 @@
  * the body is read. Checks use the matched route, not the raw path, which has many spellings.
  *
  * The console authenticates by session instead, and may not write until that is unlocked
- * (`./console-sessions.ts`).
+ * (`console-sessions.ts`).
  */
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";

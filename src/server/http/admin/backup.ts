@@ -36,7 +36,8 @@ import { specSchema, usersSchema } from "../../backup/repository/manifest.ts";
 import type { Authentication } from "../access/authentication.ts";
 import { parseJson, readBody } from "../body.ts";
 import type { RouteInfo } from "../data/route.ts";
-import { HttpProblem, httpProblem, issuesOf, problem } from "../problems.ts";
+import { HttpProblem, httpProblem, problem } from "../problems.ts";
+import { issuesOf } from "../../schemas/issues.ts";
 
 interface Parts {
   readonly backups: Backups;

@@ -8,7 +8,8 @@ import type { Restarter } from "../../processes/restart.ts";
 import { StopClaim } from "../../processes/stop-claim.ts";
 import type { Authentication } from "../access/authentication.ts";
 import type { RouteInfo } from "../data/route.ts";
-import { httpProblem, issuesOf, problem } from "../problems.ts";
+import { httpProblem, problem } from "../problems.ts";
+import { issuesOf } from "../../schemas/issues.ts";
 
 const PATH = "/v1/restart";
 

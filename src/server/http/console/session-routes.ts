@@ -8,7 +8,8 @@ import type { Security } from "../../security/security.ts";
 import { channelsAndLimits } from "../../security/user-schema.ts";
 import { type Authentication, readOnlyProblem, refuseLogin } from "../access/authentication.ts";
 import type { RouteInfo } from "../data/route.ts";
-import { issuesOf, problem } from "../problems.ts";
+import { problem } from "../problems.ts";
+import { issuesOf } from "../../schemas/issues.ts";
 import { type ConsoleSessions, consoleToken, UNLOCK_MS } from "../access/console-sessions.ts";
 import { CONSOLE_COLORS, type ConsoleSettings } from "../../options/console.ts";
 

@@ -5,7 +5,8 @@ import type { Word } from "../../../api/types/call.ts";
 import { bytesListOf } from "../../../api/types/replies.ts";
 import { type Combination, combine, weightingWords } from "../../../api/types/set/combining.ts";
 import { ask, malformed, read, write } from "./calls.ts";
-import { bounded, bytes, bytesOut, decimal, jsonOf, READING, WRITING } from "./inputs.ts";
+import { bounded, bytesOut, decimal, jsonOf, READING, WRITING } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { answering, type Checked, type DataRoute, decodeName, route } from "./route.ts";
 import { ENTRIES } from "./sorted-sets.ts";
 

@@ -6,7 +6,8 @@ import type { WatchedKey } from "../../../api/operation.ts";
 import * as keyCalls from "../../../api/types/key/calls.ts";
 import { problem } from "../problems.ts";
 import { ask, preconditionFailed, problemOf, read, transact, type WriteRequest } from "./calls.ts";
-import { bytes, WRITING } from "./inputs.ts";
+import { WRITING } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { expectedVersion, operationAt, prepare, RESULTS } from "./operations.ts";
 import { type DataRoute, route } from "./route.ts";
 

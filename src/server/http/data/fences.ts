@@ -1,7 +1,7 @@
 /** A write with fences is done only while their tokens hold their locks. */
 import { z } from "zod";
 import { problem } from "../problems.ts";
-import { bytes } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { type Incoming, refuseUnordered } from "./route.ts";
 
 export const fence = z.strictObject({ key: bytes, token: z.int().min(1) }).meta({

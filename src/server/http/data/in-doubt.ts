@@ -11,12 +11,9 @@ import { HttpProblem } from "../problems.ts";
 import { readShard } from "./calls.ts";
 import { bytesOut, COMMON, cursorOut, duration, jsonOf, PAGING } from "./inputs.ts";
 import { answering, route } from "./route.ts";
+import { transactionId } from "../../schemas/fields.ts";
 
 const SHARD_TIMEOUT_MS = 2000;
-
-export const transactionId = z
-  .string()
-  .regex(/^\d{1,20}\.\d{1,20}\.\d{1,20}$/, "expected the id of a transaction");
 
 const transaction = z.strictObject({
   id: z.string(),

@@ -44,25 +44,12 @@ export const wait = timeout.meta({
   description: "How long to wait for it. At most 25s; default: not at all.",
 });
 
-const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
-
 /** A string that can be stored as UTF-8. */
 export const text = z
   .string()
   .refine((given) => !/\p{Surrogate}/u.test(given), "UTF-8 cannot encode a lone surrogate");
 
-/** Bytes in JSON: text stands for its UTF-8, anything else is given in base64. */
-export const bytes = z
-  .union(
-    [z.string(), z.strictObject({ base64: z.string().regex(BASE64, "expected base64") })],
-    'expected text, or { "base64": "…" } for bytes that are not UTF-8',
-  )
-  .transform((value) =>
-    typeof value === "string" ? Buffer.from(value, "utf8") : Buffer.from(value.base64, "base64"),
-  )
-  .meta({ description: "Text, encoded as UTF-8, or { base64 } for bytes that are not UTF-8." });
-
-/** The same encoding in responses. */
+/** Bytes in responses, encoded as `bytes` takes them. */
 export const bytesOut = z.union([z.string(), z.strictObject({ base64: z.string() })]);
 
 export type JsonBytes = z.infer<typeof bytesOut>;

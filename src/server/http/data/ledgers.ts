@@ -4,7 +4,8 @@ import { MAX_CHECKED_ENTRIES, MAX_ENTRIES } from "../../../api/types/ledger/limi
 import type { RawEntry } from "../../../api/types/ledger/verify.ts";
 import { httpProblem } from "../problems.ts";
 import { ask, operationKind, operationRoutes, read } from "./calls.ts";
-import { bounded, bytes, bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bounded, bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { describedPage, LISTING } from "./keys.ts";
 import { answering, check, route } from "./route.ts";
 import * as ledgerCalls from "../../../api/types/ledger/calls.ts";

@@ -13,7 +13,8 @@ import {
   write,
   type WriteRequest,
 } from "./calls.ts";
-import { bytes, bytesOut, jsonOf, PAGING, READING, wait, WRITING } from "./inputs.ts";
+import { bytesOut, jsonOf, PAGING, READING, wait, WRITING } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { answering, type DataRoute, route } from "./route.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import * as listCalls from "../../../api/types/list/calls.ts";

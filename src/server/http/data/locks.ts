@@ -4,7 +4,8 @@ import { binaryString } from "../../../core/bytes.ts";
 import { MAX_HOLDERS } from "../../../api/types/lock/limits.ts";
 import * as lockCalls from "../../../api/types/lock/calls.ts";
 import { ask, block, malformed, read, write } from "./calls.ts";
-import { bytes, bytesOut, COMMON, cursorOut, jsonDuration, jsonOf, wait } from "./inputs.ts";
+import { bytesOut, COMMON, cursorOut, jsonDuration, jsonOf, wait } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { describedPage, LISTING } from "./keys.ts";
 import { answering, type DataRoute, route } from "./route.ts";
 

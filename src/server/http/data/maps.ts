@@ -3,7 +3,6 @@ import { z } from "zod";
 import { scanElements } from "../../../api/types/key/calls.ts";
 import { ADDED, ask, noSuchKey, operationKind, operationRoutes, read, REMOVED, write } from "./calls.ts";
 import {
-  bytes,
   bytesOut,
   cursorOut,
   integer,
@@ -14,6 +13,7 @@ import {
   READING,
   WRITING,
 } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { cursorOf, fromCursor } from "./pages.ts";
 import { answering, type DataRoute, route } from "./route.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";

@@ -1,7 +1,8 @@
 /** HTTP routes for geospatial indexes: sorted sets whose scores encode coordinates. */
 import { z } from "zod";
 import { ask, malformed, operationKind, type OperationKind, operationRoutes, read } from "./calls.ts";
-import { bytes, bytesOut, decimal, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bytesOut, decimal, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { answering, type DataRoute, decodeName, route } from "./route.ts";
 import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
 

@@ -9,7 +9,8 @@ import { binaryString } from "../../../core/bytes.ts";
 import { hasRevisions } from "../../../core/replication/replications.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { Access } from "../../security/access.ts";
-import { type HttpProblem, issuesOf, problem } from "../problems.ts";
+import { type HttpProblem, problem } from "../problems.ts";
+import { issuesOf } from "../../schemas/issues.ts";
 import type { Addressing } from "./address.ts";
 import type { COMMON } from "./inputs.ts";
 

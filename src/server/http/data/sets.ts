@@ -2,7 +2,8 @@
 import { z } from "zod";
 import { scanElements } from "../../../api/types/key/calls.ts";
 import { ADDED, ask, operationKind, operationRoutes, read, REMOVED } from "./calls.ts";
-import { bytes, bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bytesOut, cursorOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { cursorOf, fromCursor } from "./pages.ts";
 import { answering, type DataRoute, route } from "./route.ts";
 import * as setCalls from "../../../api/types/set/calls.ts";

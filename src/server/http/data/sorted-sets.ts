@@ -3,7 +3,8 @@ import { z } from "zod";
 import { lexBounds } from "../../../core/keys/lex-bounds.ts";
 import { parseDouble } from "../../../data/types/sorted-set/scores.ts";
 import { ask, operationKind, type OperationKind, operationRoutes, read, REMOVED } from "./calls.ts";
-import { bytes, bytesOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bytesOut, jsonOf, PAGING, READING } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { answering, type DataRoute, route } from "./route.ts";
 import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
 

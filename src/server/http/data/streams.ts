@@ -13,17 +13,8 @@ import {
   read,
   REMOVED,
 } from "./calls.ts";
-import {
-  bytes,
-  bytesOut,
-  cursorOut,
-  jsonDuration,
-  jsonOf,
-  PAGING,
-  READING,
-  wait,
-  WRITING,
-} from "./inputs.ts";
+import { bytesOut, cursorOut, jsonDuration, jsonOf, PAGING, READING, wait, WRITING } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { answering, type DataRoute, route } from "./route.ts";
 import * as streamCalls from "../../../api/types/stream/calls.ts";
 

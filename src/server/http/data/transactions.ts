@@ -7,7 +7,8 @@ import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { transact } from "./calls.ts";
 import { catchUp, lacksKeyspace } from "./catching-up.ts";
 import { fence } from "./fences.ts";
-import { bounded, bytes, WRITING } from "./inputs.ts";
+import { bounded, WRITING } from "./inputs.ts";
+import { bytes } from "../../schemas/fields.ts";
 import { expectedVersion, operationAt, prepare, RESULTS } from "./operations.ts";
 import { type DataRoute, keyIn, route } from "./route.ts";
 

@@ -3,7 +3,7 @@ import type { Address } from "../../../core/world.ts";
 import type { NodeInfo } from "../../../api/status.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { parseAddress } from "../../options/notation.ts";
-import type { EndpointInfo } from "../../options/resp-limits.ts";
+import type { EndpointInfo } from "../endpoint.ts";
 import type { ClusterNode } from "./slot-map.ts";
 
 /**

@@ -2,7 +2,7 @@
 import { Failure, NULL_ARRAY, OK, type Reply } from "../../../core/reply.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../../../data/engine/failures.ts";
-import { noCommand } from "../authorise.ts";
+import { noCommand } from "../../security/refusals.ts";
 import type { Session } from "../session.ts";
 import { container } from "../subcommands.ts";
 import { redirectOf, TRACKING_SUBCOMMANDS } from "../tracking/commands.ts";

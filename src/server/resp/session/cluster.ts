@@ -9,7 +9,7 @@ import { type ClusterView, clusterView, DISABLED, fullClusterView, NO_SHARDS } f
 import type { OrderedCommand, Session } from "../session.ts";
 import { container } from "../subcommands.ts";
 import { bulk, integer, mapReply } from "../values.ts";
-import { NO_KEY } from "../authorise.ts";
+import { NO_KEY } from "../../security/refusals.ts";
 import { callOptionsOf } from "./call-options.ts";
 import { eachPage } from "./pages.ts";
 import { listingShards } from "../../../core/placement/layout.ts";

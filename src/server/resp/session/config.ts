@@ -6,7 +6,7 @@ import { compileGlob, refuseGlobs } from "../../../data/engine/arguments/glob.ts
 import type { Args } from "../../../data/engine/contract.ts";
 import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
 import { administer } from "../../security/administer.ts";
-import type { RespStats } from "../../options/resp-limits.ts";
+import type { RespStats } from "../endpoint.ts";
 import type { Session } from "../session.ts";
 import { container } from "../subcommands.ts";
 import { bulk, textOf, word } from "../values.ts";

@@ -6,7 +6,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { commandNamed } from "../../../data/shard/command-table.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { onEach } from "../../../node/calls/on-each.ts";
-import { ALL_DATABASES } from "../../options/resp-limits.ts";
+import { ALL_DATABASES } from "../endpoint.ts";
 import type { Session } from "../session.ts";
 import { type Portion, portionsOf } from "./portions.ts";
 import { onShard } from "../on-shards.ts";

@@ -15,7 +15,7 @@ import { shareOf, whyNoRoom } from "../../../node/catalog/planner/fit.ts";
 import { explainLeaders } from "../../../node/report/explain-leader.ts";
 import { NO_ACCESS } from "../../security/access.ts";
 import { visibleChannels, visibleStatus } from "../../security/visible.ts";
-import { NO_KEY } from "../authorise.ts";
+import { NO_KEY } from "../../security/refusals.ts";
 import { NO_SHARDS } from "../cluster/view.ts";
 import type { Session } from "../session.ts";
 import { container } from "../subcommands.ts";

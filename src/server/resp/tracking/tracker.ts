@@ -24,7 +24,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import type { Args, CommandCall } from "../../../data/engine/contract.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { CommandFacts } from "../command-facts.ts";
-import { ALL_DATABASES } from "../../options/resp-limits.ts";
+import { ALL_DATABASES } from "../endpoint.ts";
 import type { Recipient } from "../recipient.ts";
 import { bulk, word } from "../values.ts";
 import { Pushes } from "../writer.ts";

@@ -2,7 +2,8 @@
 import { z } from "zod";
 import { JOB_STATES, MAX_ADDED_JOBS, TOP_PRIORITY, TOTALS } from "../../../../api/types/queue/limits.ts";
 import type { JobInfo } from "../../../../api/types/queue/replies.ts";
-import { bounded, bytes, bytesOut, counts, type JsonBytes, jsonOf, parseDuration, text } from "../inputs.ts";
+import { bounded, bytesOut, counts, type JsonBytes, jsonOf, parseDuration, text } from "../inputs.ts";
+import { bytes } from "../../../schemas/fields.ts";
 
 /** A duration that may be 0. */
 export const span = z.union(

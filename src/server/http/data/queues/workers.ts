@@ -2,7 +2,8 @@
 import { z } from "zod";
 import { DEFAULT_LEASE_MS, MAX_JOBS_PER_COMMAND } from "../../../../api/types/queue/limits.ts";
 import { ask, block, operationKind } from "../calls.ts";
-import { bounded, bytes, bytesOut, COMMON, jsonDuration, jsonOf, wait, text } from "../inputs.ts";
+import { bounded, bytesOut, COMMON, jsonDuration, jsonOf, wait, text } from "../inputs.ts";
+import { bytes } from "../../../schemas/fields.ts";
 import { answering, type DataRoute, route } from "../route.ts";
 import { optionalBody } from "../actions.ts";
 import { action, group } from "./define.ts";
