@@ -4,7 +4,7 @@ import { SINCE } from "../core/versions.ts";
 import { COMMANDS, commandsForAny, Dice, type Words } from "./damage.testkit.ts";
 import { call, MapRecords, type Plain, plain, Shard } from "./data.testkit.ts";
 import { MissingRecord } from "./engine/keys/damage.ts";
-import { elementSpace, keySpaceOf } from "./engine/keys/header.ts";
+import { elementSpace, keySpaceOf } from "./engine/records/header.ts";
 import { checkRecords } from "./engine/records.testkit.ts";
 import { evaluate, failure } from "./scripts/scripts.testkit.ts";
 

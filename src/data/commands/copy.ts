@@ -18,7 +18,7 @@ import {
   withExpiry,
   withNewCollectionId,
   headerType,
-} from "../engine/keys/header.ts";
+} from "../engine/records/header.ts";
 import { findKey, findKeyToWrite, storeKey } from "../engine/keys/keys.ts";
 import { transfer } from "../engine/plans.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";

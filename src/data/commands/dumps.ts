@@ -11,7 +11,7 @@ import type { Args, CommandSpec } from "../engine/contract.ts";
 import { readCommand, writeCommand } from "../engine/define.ts";
 import { SYNTAX_ERROR } from "../engine/failures.ts";
 import { loadWhole, MAX_ELEMENTS } from "../engine/keys/elements.ts";
-import { headerType, typeName, withExpiry } from "../engine/keys/header.ts";
+import { headerType, typeName, withExpiry } from "../engine/records/header.ts";
 import { clearKey, findKey, storeKey } from "../engine/keys/keys.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
 import type { Work } from "../engine/work.ts";

@@ -6,9 +6,9 @@ import { expireMoment, EXPIRY_UNITS, type ExpiryUnit } from "../engine/arguments
 import type { BinaryArgs, CommandSpec } from "../engine/contract.ts";
 import { type CommandFacts, readCommand, writeCommand } from "../engine/define.ts";
 import { quotedAtEnd } from "../engine/failures.ts";
-import { expireAt, headerType, withExpiry } from "../engine/keys/header.ts";
+import { expireAt, headerType, withExpiry } from "../engine/records/header.ts";
 import { expiryInEffect, findKey, findKeyToWrite, removeKey, storeKey } from "../engine/keys/keys.ts";
-import { idOf } from "../engine/keys/record-ids.ts";
+import { idOf } from "../engine/records/record-ids.ts";
 import { dataTypeOf } from "../types/table.ts";
 
 const NX_WITH_OTHERS = new Failure("ERR NX and XX, GT or LT options at the same time are not compatible");

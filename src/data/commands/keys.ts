@@ -7,7 +7,7 @@ import type { Args, BinaryArgs, CommandSpec } from "../engine/contract.ts";
 import { allKeys, type CommandFacts, firstTwoKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { NO_SUCH_KEY } from "../engine/failures.ts";
 import { renames } from "../engine/key-events.ts";
-import { expireAt, headerType, typeName, withExpiry } from "../engine/keys/header.ts";
+import { expireAt, headerType, typeName, withExpiry } from "../engine/records/header.ts";
 import {
   findKey,
   findKeyToReplace,

@@ -19,7 +19,7 @@ import {
   headerVersion,
   isCollection,
   typeName,
-} from "../engine/keys/header.ts";
+} from "../engine/records/header.ts";
 import { type KeyUse, unusedFrequency } from "../engine/keys/key-uses.ts";
 import { findKey } from "../engine/keys/keys.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";

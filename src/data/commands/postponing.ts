@@ -6,7 +6,7 @@ import { SINCE } from "../../core/versions.ts";
 import { keyArg } from "../engine/arguments/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { writeCommand } from "../engine/define.ts";
-import { expireAt, withExpiry } from "../engine/keys/header.ts";
+import { expireAt, withExpiry } from "../engine/records/header.ts";
 import { findKeyToWrite, storeKey } from "../engine/keys/keys.ts";
 
 /** The new expiry, or null if it stays. */

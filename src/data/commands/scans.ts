@@ -6,7 +6,7 @@ import { failureOrNull, keyArg } from "../engine/arguments/arguments.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, readCommand } from "../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../engine/keys/elements.ts";
-import { endOfKey, typeName } from "../engine/keys/header.ts";
+import { endOfKey, typeName } from "../engine/records/header.ts";
 import {
   chooseOne,
   MAX_RANKED_KEYS,

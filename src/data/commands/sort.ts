@@ -9,7 +9,7 @@ import type { Args, CommandSpec, Plan, Words } from "../engine/contract.ts";
 import { readCommand, writeCommand } from "../engine/define.ts";
 import { COUNT_TOO_LARGE, SYNTAX_ERROR, textOfKey, untilNul, WRONG_TYPE } from "../engine/failures.ts";
 import { loadWhole, MAX_ELEMENTS } from "../engine/keys/elements.ts";
-import { headerType, STRING, stringValue } from "../engine/keys/header.ts";
+import { headerType, STRING, stringValue } from "../engine/records/header.ts";
 import { clearKey, EMPTY, findKey } from "../engine/keys/keys.ts";
 import { answering } from "../engine/plans.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";

@@ -18,7 +18,7 @@ import {
   isCollection,
   keySpaceOf,
   u64,
-} from "./keys/header.ts";
+} from "./records/header.ts";
 import { sizeOfRecord } from "./limits/shard-size.ts";
 import { decodeShardState } from "./state/shard-state.ts";
 

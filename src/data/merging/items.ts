@@ -12,7 +12,7 @@ import { binaryBytes, ByteReader, ByteWriter, sameBytes } from "../../core/bytes
 import { hash64, type Hash64 } from "../../core/encoding/hash64.ts";
 import { Slabs } from "../../core/encoding/slabs.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
-import { u32, u64 } from "../engine/keys/header.ts";
+import { u32, u64 } from "../engine/records/header.ts";
 import { EMPTY } from "../engine/keys/keys.ts";
 import { charge, inPieces, PIECE, stepsOfBytes, stepsOfName, type Work } from "../engine/work.ts";
 import { type Kind, MEMBER, type Span, STAMPED, STRING } from "./address.ts";

@@ -5,7 +5,7 @@ import type { RangeRequest } from "../../core/records.ts";
 import { type Reply, Status } from "../../core/reply.ts";
 import { keyArg } from "../engine/arguments/arguments.ts";
 import type { Args } from "../engine/contract.ts";
-import { splitExpiryId } from "../engine/keys/header.ts";
+import { splitExpiryId } from "../engine/records/header.ts";
 import { inPieces, type Work } from "../engine/work.ts";
 import type { MergingReader, MergingCommand, MergingWriter } from "./access.ts";
 import { type Address, FIELD, KINDS, MEMBER, SCORE, splitAddress, STRING } from "./address.ts";

@@ -7,7 +7,7 @@
 import type { MerkleTree } from "../../core/algorithms/merkle/tree.ts";
 import { ByteReader, ByteWriter, binaryBytes, CodecError } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/encoding/hash64.ts";
-import { u64 } from "../engine/keys/header.ts";
+import { u64 } from "../engine/records/header.ts";
 import { KINDS, MEMBER, splitAddress, STAMPED, STRING } from "./address.ts";
 import { type Cell, expiryOf } from "./cells.ts";
 import { storesOf } from "./delta.ts";

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { MerkleTree } from "../../core/algorithms/merkle/tree.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
-import { u32, u64 } from "../engine/keys/header.ts";
+import { u32, u64 } from "../engine/records/header.ts";
 import { type Kind, KINDS, MEMBER, splitAddress, STAMPED, STRING } from "./address.ts";
 import { type Cell, expiryOf } from "./cells.ts";
 import { storesOf } from "./delta.ts";

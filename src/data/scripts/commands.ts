@@ -15,7 +15,7 @@ import { because } from "../engine/cannot-merge.ts";
 import type { Args, CommandCall, CommandSpec, FindCommand, ScriptNaming } from "../engine/contract.ts";
 import { readCommand, writeCommand } from "../engine/define.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../engine/failures.ts";
-import { idOf, lowerCaseOf } from "../engine/keys/record-ids.ts";
+import { idOf, lowerCaseOf } from "../engine/records/record-ids.ts";
 import type { OpenKeys } from "../engine/state/open-keys.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";
 import { decodeScope, type Scope } from "../engine/state/scope.ts";

@@ -15,7 +15,7 @@ import {
 import { replyText } from "../../core/text/double-text.ts";
 import { LONG_MIN } from "../engine/arguments/numbers.ts";
 import { quoted, quotedAtEnd } from "../engine/failures.ts";
-import { bytesOf } from "../engine/keys/slab.ts";
+import { bytesOf } from "../engine/records/slab.ts";
 import {
   allocate,
   charge,

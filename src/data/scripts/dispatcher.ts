@@ -13,7 +13,7 @@ import { OLD_LIMITS, refuseBlock } from "./old-data/rules.ts";
 import { admitsArguments, optionName } from "../engine/arguments/arguments.ts";
 import type { Args, BinaryArgs, CommandSpec, FindCommand } from "../engine/contract.ts";
 import { VALUE_TOO_LARGE, WRONG_ARITY_IN_SCRIPT as WRONG_ARITY } from "../engine/failures.ts";
-import { bytesOf } from "../engine/keys/slab.ts";
+import { bytesOf } from "../engine/records/slab.ts";
 import { mayGrow, OUT_OF_MEMORY } from "../engine/limits/bound.ts";
 import type { BatchHeader } from "../engine/state/batch.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";

@@ -13,8 +13,8 @@ import type {
   RecordReader,
   RecordWriter,
 } from "../../core/records.ts";
-import { elementCount, elementSpace, type Header, headerType } from "../engine/keys/header.ts";
-import { idOf } from "../engine/keys/record-ids.ts";
+import { elementCount, elementSpace, type Header, headerType } from "../engine/records/header.ts";
+import { idOf } from "../engine/records/record-ids.ts";
 import type { ShardState } from "../engine/state/shard-state.ts";
 import { MAX_ORDERED_FIELDS, orderOf } from "../types/hash/field-order.ts";
 import { HASH } from "../types/hash/hashes.ts";

@@ -3,7 +3,7 @@ import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import type { Args } from "../engine/contract.ts";
-import { copyOf } from "../engine/keys/slab.ts";
+import { copyOf } from "../engine/records/slab.ts";
 import { LuaError, LuaLimit, type LuaTable, run } from "../lua/index.ts";
 import { messageOf } from "./conversions.ts";
 import { libraries, refuseLongSource } from "./programs.ts";

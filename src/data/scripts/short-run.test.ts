@@ -4,7 +4,7 @@ import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import { SINCE } from "../../core/versions.ts";
 import { call, plain, type Plain, Shard } from "../data.testkit.ts";
 import type { CommandCall } from "../engine/contract.ts";
-import { elementSpace, keySpaceOf } from "../engine/keys/header.ts";
+import { elementSpace, keySpaceOf } from "../engine/records/header.ts";
 import { SHORT_SCRIPTS_PER_ENTRY } from "../engine/limits/cost.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
 import { NOT_SHORT, OpenKeys } from "../engine/state/open-keys.ts";

@@ -2,8 +2,8 @@
 import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../core/bytes.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import { OK } from "../../core/reply.ts";
-import { u64 } from "../engine/keys/header.ts";
-import { copyOf } from "../engine/keys/slab.ts";
+import { u64 } from "../engine/records/header.ts";
+import { copyOf } from "../engine/records/slab.ts";
 import { EMPTY } from "../engine/keys/keys.ts";
 import { PIECE, type Work } from "../engine/work.ts";
 

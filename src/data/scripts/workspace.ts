@@ -6,7 +6,7 @@ import type { Reply } from "../../core/reply.ts";
 import { OperationContext } from "../commands/operation-context.ts";
 import { OLD_LIMITS } from "./old-data/rules.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
-import { newElementSpace } from "../engine/keys/header.ts";
+import { newElementSpace } from "../engine/records/header.ts";
 import { countRead } from "../engine/keys/key-counts.ts";
 import type { BatchHeader } from "../engine/state/batch.ts";
 import type { Scope } from "../engine/state/scope.ts";

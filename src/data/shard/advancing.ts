@@ -29,7 +29,7 @@ import {
   splitExpiryId,
   u64,
   withExpiry,
-} from "../engine/keys/header.ts";
+} from "../engine/records/header.ts";
 import { findKey, storeKey } from "../engine/keys/keys.ts";
 import {
   postponeIdempotencyKey,

@@ -1,7 +1,7 @@
 /** Fingerprints requests to detect accidental, not malicious, reuse of an idempotency key. */
 import { FNV_OFFSET, fnvStep } from "../../core/encoding/fnv.ts";
 import type { CommandCall } from "../engine/contract.ts";
-import { u32 } from "../engine/keys/header.ts";
+import { u32 } from "../engine/records/header.ts";
 import type { Operation } from "../engine/state/batch.ts";
 
 const FNV_OFFSETS = [FNV_OFFSET, 0x050c5d1f] as const;

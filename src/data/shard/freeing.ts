@@ -21,9 +21,9 @@ import {
   isCollection,
   keySpaceOf,
   splitExpiryId,
-} from "../engine/keys/header.ts";
+} from "../engine/records/header.ts";
 import { expireKey } from "../engine/keys/keys.ts";
-import { SlotIndex } from "../engine/keys/slot-index.ts";
+import { SlotIndex } from "../engine/records/slot-index.ts";
 import { expireRemembered, forgetRemembered, rangesOfRemembered } from "../engine/sessions/remembered.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";
 import { BEING_HANDED_OVER } from "../engine/state/prefixes.ts";

@@ -14,7 +14,7 @@ import { SINCE } from "../../core/versions.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, writeCommand } from "../engine/define.ts";
 import { unlessDamaged } from "../engine/keys/damage.ts";
-import { INDEXED_TYPES, indexSpaceOf, u64 } from "../engine/keys/header.ts";
+import { INDEXED_TYPES, indexSpaceOf, u64 } from "../engine/records/header.ts";
 import { DEADLINE_INDEXES, MAX_LEAD_MS, Rewind, withRewind } from "../engine/state/rewinds.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
 import type { Work } from "../engine/work.ts";

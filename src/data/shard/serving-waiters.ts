@@ -12,7 +12,7 @@ import { type Offer, Offers } from "../commands/pops/offers.ts";
 import { type Kind, kindOf, peekOf, popFrom, returnOffer } from "../commands/pops/pop.ts";
 import type { Words } from "../engine/contract.ts";
 import { unlessDamaged } from "../engine/keys/damage.ts";
-import { expireAt, headerType } from "../engine/keys/header.ts";
+import { expireAt, headerType } from "../engine/records/header.ts";
 import { findKey } from "../engine/keys/keys.ts";
 import { sizeOfReply } from "../engine/limits/meter.ts";
 import type { BatchHeader, Operation, Transaction } from "../engine/state/batch.ts";

@@ -8,7 +8,7 @@ import { because, CANNOT_MERGE } from "../engine/cannot-merge.ts";
 import type { CommandSpec } from "../engine/contract.ts";
 import { allKeys, noKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../engine/keys/elements.ts";
-import { hasDeadlines, splitExpiryId, stringValue, typeName } from "../engine/keys/header.ts";
+import { hasDeadlines, splitExpiryId, stringValue, typeName } from "../engine/records/header.ts";
 import { expiryInEffect, findKey, isString, keyVersion } from "../engine/keys/keys.ts";
 import { closeSession, openSession, rangesOfOpening } from "../engine/sessions/remembered.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";

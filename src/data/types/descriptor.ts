@@ -23,7 +23,7 @@ import type { TypeName } from "../../api/types/table.ts";
 import type { LoadedRange, RecordReader, RecordWriter } from "../../core/records.ts";
 import { Failure } from "../../core/reply.ts";
 import type { CommandSpec } from "../engine/contract.ts";
-import type { Header } from "../engine/keys/header.ts";
+import type { Header } from "../engine/records/header.ts";
 import type { Rewind } from "../engine/state/rewinds.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
 import type { Work } from "../engine/work.ts";

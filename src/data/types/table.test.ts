@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ALL_TYPES } from "../../api/types/table.ts";
-import { INDEXED_TYPES } from "../engine/keys/header.ts";
+import { INDEXED_TYPES } from "../engine/records/header.ts";
 import { DATA_TYPES } from "./table.ts";
 
 test("no two types share a code or an index", () => {

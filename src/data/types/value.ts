@@ -4,7 +4,7 @@ import { tooLarge } from "../../core/reasons.ts";
 import type { RecordReader, RecordWriter } from "../../core/records.ts";
 import type { Failure } from "../../core/reply.ts";
 import { VALUE_TOO_LARGE } from "../engine/failures.ts";
-import type { Header } from "../engine/keys/header.ts";
+import type { Header } from "../engine/records/header.ts";
 import { clearKey } from "../engine/keys/keys.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
 import type { Work } from "../engine/work.ts";

@@ -15,7 +15,7 @@ import type { GroupId } from "../../core/ids.ts";
 import { isDatabase } from "../../core/keys/databases.ts";
 import { keyArg } from "../../data/engine/arguments/arguments.ts";
 import type { CommandSpec } from "../../data/engine/contract.ts";
-import { INDEXED_TYPES } from "../../data/engine/keys/header.ts";
+import { INDEXED_TYPES } from "../../data/engine/records/header.ts";
 import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
 import { declaredKeysOf } from "../../data/engine/state/scope.ts";
 import { holdsWholeShard, namedKeys } from "../../data/engine/transactions/holds.ts";

@@ -7,7 +7,7 @@ import type { Clock } from "../../core/world.ts";
 import { keyArg } from "../../data/engine/arguments/arguments.ts";
 import { keepingLast } from "../../data/engine/arguments/last-result.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { idOf } from "../../data/engine/keys/record-ids.ts";
+import { idOf } from "../../data/engine/records/record-ids.ts";
 import { commandNamed } from "../../data/shard/command-table.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 

@@ -1,7 +1,7 @@
 /** Finds the collections of a backup that contradict themselves, by the checks of `kvorum verify`. */
 import { textOfKey } from "../../data/engine/failures.ts";
 import type { Piece } from "../../data/engine/keys/backup-pieces.ts";
-import { elementCount, headerType, isCollection } from "../../data/engine/keys/header.ts";
+import { elementCount, headerType, isCollection } from "../../data/engine/records/header.ts";
 import { TreeCheck } from "../../node/cluster/repair/tree-check.ts";
 
 /** Returns a function that takes the pieces of one shard in order, and adds the damaged keys to `found`. */

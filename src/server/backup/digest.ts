@@ -11,7 +11,7 @@ import {
   isCollection,
   withExpiry,
   withNewCollectionId,
-} from "../../data/engine/keys/header.ts";
+} from "../../data/engine/records/header.ts";
 import { shownItem } from "../../data/merging/restoring.ts";
 import { decodeChunk } from "./chunks.ts";
 import type { SavedKeyspace } from "./repository/manifest.ts";

@@ -8,7 +8,7 @@ import { ClassicLevel } from "classic-level";
 import type { Amount } from "../../core/amount.ts";
 import { binaryStringOfPart } from "../../core/bytes.ts";
 import type { LoadedRange } from "../../core/records.ts";
-import { elementSpace } from "../../data/engine/keys/header.ts";
+import { elementSpace } from "../../data/engine/records/header.ts";
 import { EMPTY } from "../../data/engine/keys/keys.ts";
 import { spanOfKey } from "../../data/merging/address.ts";
 import { ITEMS } from "../../data/merging/items.ts";

@@ -11,7 +11,7 @@ import { isMerging, promisesOf } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
 import type { Piece } from "../../data/engine/keys/backup-pieces.ts";
 import { textOfKey } from "../../data/engine/failures.ts";
-import { typeName } from "../../data/engine/keys/header.ts";
+import { typeName } from "../../data/engine/records/header.ts";
 import { type KeySelection, selectorOf } from "../../data/shard/backup/selection.ts";
 import { summaryOf } from "../../node/catalog/keyspace.ts";
 import { localityOf } from "../../node/catalog/locality.ts";

@@ -2,7 +2,7 @@
 import type { KeyspaceLimits } from "../../api/keyspaces.ts";
 import { plural } from "../../core/text/plural.ts";
 import { sizeOfPiece } from "../../data/engine/keys/backup-pieces.ts";
-import { expireAt } from "../../data/engine/keys/header.ts";
+import { expireAt } from "../../data/engine/records/header.ts";
 import { decodeChunk } from "./chunks.ts";
 import { BackupError } from "./errors.ts";
 

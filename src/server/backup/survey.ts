@@ -3,7 +3,7 @@ import { isSharedKey, isSideKey, namesOfOwner, prefixIn } from "../../api/object
 import { SERVERS_KEY } from "../../api/objects/served.ts";
 import { compileGlob } from "../../data/engine/arguments/glob.ts";
 import { type Piece, sizeOfPiece } from "../../data/engine/keys/backup-pieces.ts";
-import { typeName } from "../../data/engine/keys/header.ts";
+import { typeName } from "../../data/engine/records/header.ts";
 import { type KeySelection, selectorOf } from "../../data/shard/backup/selection.ts";
 import { decodeChunk } from "./chunks.ts";
 import { DiskEstimate } from "./disk-estimate.ts";

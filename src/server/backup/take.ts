@@ -1,5 +1,5 @@
 /** Copies a cut into a sink. An interruption costs a new cut; the chunks that were stored are reused. */
-import { headerVersion } from "../../data/engine/keys/header.ts";
+import { headerVersion } from "../../data/engine/records/header.ts";
 import { inParallel, withRetries, type Supervision } from "./attempts.ts";
 import { decodeChunk } from "./chunks.ts";
 import type { BackupEndpoint, Cut } from "./endpoint.ts";

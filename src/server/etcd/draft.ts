@@ -11,7 +11,7 @@ import { readU64 } from "../../core/encoding/big-endian.ts";
 import type { LoadedRange, RangeRequest, RecordWriter } from "../../core/records.ts";
 import type { Reply } from "../../core/reply.ts";
 import { OperationContext } from "../../data/commands/operation-context.ts";
-import { elementSpace, expireAt, isCollection, withCollectionId } from "../../data/engine/keys/header.ts";
+import { elementSpace, expireAt, isCollection, withCollectionId } from "../../data/engine/records/header.ts";
 import { KEYS } from "../../data/engine/sessions/remembered.ts";
 import { SESSIONS } from "../../data/engine/sessions/session.ts";
 import type { Operation } from "../../data/engine/state/batch.ts";

@@ -10,7 +10,7 @@ import { isExternal } from "../../core/replication/replications.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
 import type { Logger } from "../../core/world.ts";
 import type { Args } from "../../data/engine/contract.ts";
-import { typeName } from "../../data/engine/keys/header.ts";
+import { typeName } from "../../data/engine/records/header.ts";
 import { matcher, parseStep } from "../../data/engine/keys/scan-steps.ts";
 import type { History, HistoryLimits } from "../../data/engine/state/history.ts";
 import type { ExternalEngine, ExternalHost } from "../../node/replicas/external.ts";

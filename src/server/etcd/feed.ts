@@ -11,7 +11,7 @@ import {
   newCollectionHeader,
   newHeader,
   STRING,
-} from "../../data/engine/keys/header.ts";
+} from "../../data/engine/records/header.ts";
 import { type ChangeEvent, History, type HistoryLimits } from "../../data/engine/state/history.ts";
 import { encodeEvent } from "../../data/shard/changes.ts";
 import { LOCK } from "../../data/types/lock/records.ts";

@@ -18,7 +18,7 @@ import { decodeReply, encodeReply } from "../../core/encoding/reply-codec.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { hashSlot } from "../../core/placement/hash-slot.ts";
 import type { Reply } from "../../core/reply.ts";
-import { u64 } from "../../data/engine/keys/header.ts";
+import { u64 } from "../../data/engine/records/header.ts";
 import type { ChangeEvent } from "../../data/engine/state/history.ts";
 import { decodeEvent, encodeEvent } from "../../data/shard/changes.ts";
 import { type KeyValue, valueOf } from "./messages.ts";

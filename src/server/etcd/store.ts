@@ -1,5 +1,5 @@
 /** Rows in etcd: read at one revision, and written only if none of them has changed since. */
-import { u64 } from "../../data/engine/keys/header.ts";
+import { u64 } from "../../data/engine/records/header.ts";
 import type { ChangeEvent } from "../../data/engine/state/history.ts";
 import type { EtcdClient, Outcome } from "./client.ts";
 import { MAX_READ_BYTES, tooMuchRead } from "./http.ts";

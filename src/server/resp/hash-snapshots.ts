@@ -11,7 +11,7 @@ import { Failure, OK, type Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { SYNTAX_ERROR } from "../../data/engine/failures.ts";
-import { elementSpace, hasDeadlines, headerVersion, typeName } from "../../data/engine/keys/header.ts";
+import { elementSpace, hasDeadlines, headerVersion, typeName } from "../../data/engine/records/header.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { clusterVersion } from "../../node/catalog/state.ts";

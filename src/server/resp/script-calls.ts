@@ -6,7 +6,7 @@ import { binaryString } from "../../core/bytes.ts";
 import type { GroupId } from "../../core/ids.ts";
 import { keepingLast } from "../../data/engine/arguments/last-result.ts";
 import { type DatabaseCall, databaseOfCall } from "../../data/engine/database-call.ts";
-import { idOf } from "../../data/engine/keys/record-ids.ts";
+import { idOf } from "../../data/engine/records/record-ids.ts";
 import { HOME_KEY, routingKeyOf } from "../../data/engine/state/scope.ts";
 import { needsOf } from "../../data/scripts/outside.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";

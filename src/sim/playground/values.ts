@@ -5,7 +5,7 @@ import { type LoadedRange, type RangeRequest, type RecordReader, selectRange } f
 import type { Content } from "../../core/replication/per-key.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { stringValue } from "../../data/engine/keys/header.ts";
+import { stringValue } from "../../data/engine/records/header.ts";
 import type { ReadDone } from "../../data/merging/contract.ts";
 import type { RunStep } from "../../data/shard/apply.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import type { KeyspaceDeclaration } from "../../../src/api/keyspaces.ts";
 import { withCluster } from "../../../src/cli/admin/backup/remote.ts";
 import { binaryString } from "../../../src/core/bytes.ts";
-import { stringValue } from "../../../src/data/engine/keys/header.ts";
+import { stringValue } from "../../../src/data/engine/records/header.ts";
 import { decodeChunk } from "../../../src/server/backup/chunks.ts";
 import { digestOf } from "../../../src/server/backup/digest.ts";
 import { ChangeFollower } from "../../../src/server/backup/follower.ts";

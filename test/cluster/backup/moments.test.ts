@@ -6,7 +6,7 @@ import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { call } from "../../../src/data/data.testkit.ts";
 import { callIn } from "../../../src/data/engine/database-call.ts";
 import { linkTo, type Piece } from "../../../src/data/engine/keys/backup-pieces.ts";
-import { newCollectionHeader } from "../../../src/data/engine/keys/header.ts";
+import { newCollectionHeader } from "../../../src/data/engine/records/header.ts";
 import { SET } from "../../../src/data/types/set/sets.ts";
 import { Node } from "../../../src/node/node.ts";
 import { encodeChunk } from "../../../src/server/backup/chunks.ts";

@@ -2,7 +2,7 @@
 import { KEPT_FIELD } from "../../../api/objects/served.ts";
 import { TYPES } from "../../../api/types/table.ts";
 import type { RecordReader } from "../../../core/records.ts";
-import { elementSpace, type Header, headerType } from "../../engine/keys/header.ts";
+import { elementSpace, type Header, headerType } from "../../engine/records/header.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 
 /** What such a server gives the hash of an object that it has erased. */

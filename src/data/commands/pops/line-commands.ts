@@ -7,7 +7,7 @@ import { keyArg } from "../../engine/arguments/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { allKeys, readCommand, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
-import { expireAt } from "../../engine/keys/header.ts";
+import { expireAt } from "../../engine/records/header.ts";
 import { findKey } from "../../engine/keys/keys.ts";
 import { answering } from "../../engine/plans.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";

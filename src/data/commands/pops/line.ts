@@ -7,7 +7,7 @@ import { binaryBytes, binaryString, ByteReader, ByteWriter } from "../../../core
 import type { Span } from "../../../core/placement/spans.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
 import { Draft } from "../../engine/keys/draft.ts";
-import { u64 } from "../../engine/keys/header.ts";
+import { u64 } from "../../engine/records/header.ts";
 import { MAX_LEAD_MS } from "../../engine/state/rewinds.ts";
 import { Tree } from "../../engine/tree/tree.ts";
 import { inPieces, PIECE, type Work } from "../../engine/work.ts";

@@ -7,7 +7,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { keyArg } from "../../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, Acts, Plan, Words } from "../../engine/contract.ts";
-import { headerType } from "../../engine/keys/header.ts";
+import { headerType } from "../../engine/records/header.ts";
 import { findKey } from "../../engine/keys/keys.ts";
 import { answering } from "../../engine/plans.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";

@@ -6,7 +6,7 @@ import { Failure, NULL_ARRAY, type Reply } from "../../../core/reply.ts";
 import { countArg, keyArg, optionName } from "../../engine/arguments/arguments.ts";
 import type { Args, CommandSpec, NamedCall, Acts, Plan, Words } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
-import { withExpiry } from "../../engine/keys/header.ts";
+import { withExpiry } from "../../engine/records/header.ts";
 import { findKey, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { isWork, type Work } from "../../engine/work.ts";

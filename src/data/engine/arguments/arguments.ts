@@ -3,7 +3,7 @@ import type { Binary } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { Args, BinaryArgs } from "../contract.ts";
 import { NOT_AN_INTEGER, NOT_POSITIVE, outsideRange } from "../failures.ts";
-import { idOf, lowerCaseOf } from "../keys/record-ids.ts";
+import { idOf, lowerCaseOf } from "../records/record-ids.ts";
 import { clampToSafe, LONG_MAX, LONG_MIN, parseInteger, type Int } from "./numbers.ts";
 
 /** Longer than any option's name. */

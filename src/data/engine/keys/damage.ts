@@ -8,7 +8,7 @@ import { SINCE } from "../../../core/versions.ts";
 import { textOfKey } from "../failures.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import type { Work } from "../work.ts";
-import { fieldCount, hasDeadlines, type Header, RESERVED_IDS } from "./header.ts";
+import { fieldCount, hasDeadlines, type Header, RESERVED_IDS } from "../records/header.ts";
 
 /** A collection lacks a record that it refers to, or has an older one. Must be thrown before the key is written. */
 export class MissingRecord extends InvariantError {}

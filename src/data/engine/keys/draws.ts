@@ -9,7 +9,7 @@ import { COUNT_TOO_LARGE, OUT_OF_RANGE, SYNTAX_ERROR } from "../failures.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import { expectReply, mapped, type Work } from "../work.ts";
 import { findCollection, isCutShort, type LiveFilter, MAX_ELEMENTS, NOTHING_TO_LOAD } from "./elements.ts";
-import { elementSpace, fieldCount, type Header } from "./header.ts";
+import { elementSpace, fieldCount, type Header } from "../records/header.ts";
 import {
   chooseDistinct,
   chooseFromSample,

@@ -27,7 +27,7 @@ import {
   type Header,
   headerType,
   typeFacts,
-} from "./header.ts";
+} from "../records/header.ts";
 import { elementSpaceToWrite, findKey, findKeyToWrite } from "./keys.ts";
 import { SMALL } from "./sampling.ts";
 

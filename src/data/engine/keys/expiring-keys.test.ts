@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { call, Shard } from "../../data.testkit.ts";
 import { ExpiringKeys } from "./expiring-keys.ts";
-import { expiryId } from "./header.ts";
+import { expiryId } from "../records/header.ts";
 
 test("a restarted replica catches up page by page, while keys change on both sides of its position", () => {
   const first = new Shard();

@@ -3,7 +3,7 @@
  * may depend on it. A replica that has started with keys catches up page by page, once somebody asks.
  */
 import type { LoadedRange } from "../../../core/records.ts";
-import { expiryId, splitExpiryId } from "./header.ts";
+import { expiryId, splitExpiryId } from "../records/header.ts";
 
 export class ExpiringKeys {
   count = 0;

@@ -2,7 +2,7 @@
 import { binaryString } from "../../../core/bytes.ts";
 import type { Args, BinaryArgs, CommandSpec } from "../contract.ts";
 import type { ShardContext, ShardState } from "../state/shard-state.ts";
-import { bytesOf } from "./slab.ts";
+import { bytesOf } from "../records/slab.ts";
 
 /** As in Redis, asking about a key is no use of it. */
 const ONLY_ASK: ReadonlySet<string> = new Set(

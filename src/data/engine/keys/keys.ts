@@ -28,7 +28,7 @@ import {
   newHeader,
   STRING,
   withCount,
-} from "./header.ts";
+} from "../records/header.ts";
 
 const LIST = TYPES.list.code;
 const SORTED_SET = TYPES.zset.code;

@@ -7,7 +7,7 @@ import type { Failure, Reply } from "../../../core/reply.ts";
 import type { Args, KeyFlags } from "../contract.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import { isWork, mapped, PIECE, type Work } from "../work.ts";
-import { idOf } from "./record-ids.ts";
+import { idOf } from "../records/record-ids.ts";
 
 type Run = (records: RecordWriter, args: Args, context: ShardContext) => Reply | Work;
 

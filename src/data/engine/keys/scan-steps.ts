@@ -22,7 +22,7 @@ import {
   indexSpaceOf,
   RESERVED_IDS,
   typeFacts,
-} from "./header.ts";
+} from "../records/header.ts";
 import { findKey } from "./keys.ts";
 
 /** One step looks at no more records than this, whatever COUNT says. */

@@ -3,7 +3,7 @@ import { type ByteReader, type ByteWriter, CodecError } from "../../../core/byte
 import { EVICTION_POLICIES, type EvictionPolicy, isByUse, isVolatile } from "../../../core/keys/eviction.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { CommandSpec } from "../contract.ts";
-import { expireAt, type Header, typeFacts } from "../keys/header.ts";
+import { expireAt, type Header, typeFacts } from "../records/header.ts";
 import { Loans } from "./loans.ts";
 import { ShardSize } from "./shard-size.ts";
 

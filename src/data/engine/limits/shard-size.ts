@@ -4,7 +4,7 @@
  */
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { LoadedRange, RangeRequest, RecordReader, RecordWriter } from "../../../core/records.ts";
-import { elementSpace, type Header, isCollection, newElementSpace, u64 } from "../keys/header.ts";
+import { elementSpace, type Header, isCollection, newElementSpace, u64 } from "../records/header.ts";
 
 /** What a record takes in the store besides its id and value; roughly. */
 const RECORD_OVERHEAD_BYTES = 32;

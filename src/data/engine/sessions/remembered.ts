@@ -21,8 +21,8 @@ import { hasTooManyKeys, hasTooManySessions } from "./old-data/session-limits.ts
 import { optionName } from "../arguments/arguments.ts";
 import type { CommandCall } from "../contract.ts";
 import { failureReply } from "../failures.ts";
-import { expiryId, splitExpiryId, u64 } from "../keys/header.ts";
-import { allocate, copyOf } from "../keys/slab.ts";
+import { expiryId, splitExpiryId, u64 } from "../records/header.ts";
+import { allocate, copyOf } from "../records/slab.ts";
 import type { Operation } from "../state/batch.ts";
 import type { ShardContext, ShardState } from "../state/shard-state.ts";
 import { StoredSession, SESSIONS } from "./session.ts";

@@ -11,8 +11,8 @@
 import { SESSION_WINDOW } from "../../../api/envelope.ts";
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import type { RecordWriter } from "../../../core/records.ts";
-import { u64 } from "../keys/header.ts";
-import { restOf } from "../keys/slab.ts";
+import { u64 } from "../records/header.ts";
+import { restOf } from "../records/slab.ts";
 
 /** The space of sessions. */
 export const SESSIONS = "s";

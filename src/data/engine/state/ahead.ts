@@ -1,6 +1,6 @@
 /** What both shards keep while large collections are copied ahead of their slice (data/shard/ranges/SPEC.md). */
 import type { RecordWriter } from "../../../core/records.ts";
-import { newElementSpace, u32 } from "../keys/header.ts";
+import { newElementSpace, u32 } from "../records/header.ts";
 
 const NO_VALUE = new Uint8Array(0);
 

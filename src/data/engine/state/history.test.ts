@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { Failure } from "../../../core/reply.ts";
 import { call, type MapRecords, Shard, type Word } from "../../data.testkit.ts";
 import { changesOf, type ChangesPage } from "../../shard/changes.ts";
-import { newHeader, STRING } from "../keys/header.ts";
+import { newHeader, STRING } from "../records/header.ts";
 import { History, MAX_EVENT_VALUE_BYTES } from "./history.ts";
 
 /** What `.changes` answers, as an asking node reads it. */

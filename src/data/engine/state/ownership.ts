@@ -8,7 +8,7 @@ import { slotNameOf } from "../../../core/placement/slots.ts";
 import { includes, intersection, isEmpty, type Span } from "../../../core/placement/spans.ts";
 import type { RecordWriter } from "../../../core/records.ts";
 import { failureReply } from "../failures.ts";
-import { SlotIndex } from "../keys/slot-index.ts";
+import { SlotIndex } from "../records/slot-index.ts";
 import type { Claim } from "../transactions/transaction-steps.ts";
 import { stagedSpaces, type Staging, type Tracking } from "./ahead.ts";
 

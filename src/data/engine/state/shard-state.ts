@@ -9,7 +9,7 @@ import type { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { CommandContext, CommandSpec } from "../contract.ts";
 import { ExpiringKeys } from "../keys/expiring-keys.ts";
-import { keySpaceOf, expirySpaceOf } from "../keys/header.ts";
+import { keySpaceOf, expirySpaceOf } from "../records/header.ts";
 import { KeyUses } from "../keys/key-uses.ts";
 import { OfferedKeys } from "../keys/offered-keys.ts";
 import { Bound } from "../limits/bound.ts";

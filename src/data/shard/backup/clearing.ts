@@ -6,7 +6,7 @@ import { Offers } from "../../commands/pops/offers.ts";
 import { keyArg } from "../../engine/arguments/arguments.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { noKeys, writeCommand } from "../../engine/define.ts";
-import { headerType, headerVersion } from "../../engine/keys/header.ts";
+import { headerType, headerVersion } from "../../engine/records/header.ts";
 import { clearFoundKey, findKeyToWrite } from "../../engine/keys/keys.ts";
 import { WHOLE_SHARD } from "../../engine/transactions/holds.ts";
 import { inPieces } from "../../engine/work.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ByteWriter } from "../../../core/bytes.ts";
 import { bytes, Shard } from "../../data.testkit.ts";
 import { FATE, linkTo, type Piece, writePiece } from "../../engine/keys/backup-pieces.ts";
-import { newCollectionHeader, withExpiry } from "../../engine/keys/header.ts";
+import { newCollectionHeader, withExpiry } from "../../engine/records/header.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { spanOfKey } from "../../merging/address.ts";
 import { ITEMS } from "../../merging/items.ts";

@@ -21,8 +21,8 @@ import {
   typeName,
   withCollectionId,
   withExpiry,
-} from "../../engine/keys/header.ts";
-import { copyOf } from "../../engine/keys/slab.ts";
+} from "../../engine/records/header.ts";
+import { copyOf } from "../../engine/records/slab.ts";
 import { findKey, findKeyToReplace, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { endsPiece, inPieces, PIECE, type Work } from "../../engine/work.ts";

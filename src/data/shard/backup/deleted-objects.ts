@@ -5,7 +5,7 @@ import type { RecordReader } from "../../../core/records.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { allKeys, writeCommand } from "../../engine/define.ts";
-import { elementSpace, typeName } from "../../engine/keys/header.ts";
+import { elementSpace, typeName } from "../../engine/records/header.ts";
 import { clearFoundKey, findKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 

@@ -7,7 +7,7 @@ import { keyArg } from "../../engine/arguments/arguments.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { noKeys, readCommand } from "../../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
-import { expireAt, type Header, headerVersion, splitExpiryId } from "../../engine/keys/header.ts";
+import { expireAt, type Header, headerVersion, splitExpiryId } from "../../engine/records/header.ts";
 import { timeAsNew, unusedFrequency } from "../../engine/keys/key-uses.ts";
 import type { ShardContext, ShardState } from "../../engine/state/shard-state.ts";
 

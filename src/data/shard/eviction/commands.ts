@@ -8,7 +8,7 @@ import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { noKeys, readCommand, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
 import { NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
-import { headerVersion } from "../../engine/keys/header.ts";
+import { headerVersion } from "../../engine/records/header.ts";
 import { findKeyToWrite, removeKey } from "../../engine/keys/keys.ts";
 import { Bound } from "../../engine/limits/bound.ts";
 import { ShardSize } from "../../engine/limits/shard-size.ts";

@@ -1,6 +1,6 @@
 /** The records of a shard that has a size limit: every write passes through here, and is counted. */
 import type { RecordWriter } from "../../../core/records.ts";
-import { type Header, isElementSpace } from "../../engine/keys/header.ts";
+import { type Header, isElementSpace } from "../../engine/records/header.ts";
 import { ShardSize } from "../../engine/limits/shard-size.ts";
 import type { ShardState } from "../../engine/state/shard-state.ts";
 

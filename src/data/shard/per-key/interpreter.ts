@@ -13,7 +13,7 @@ import type { Reply } from "../../../core/reply.ts";
 import { MAX_VALUE_BYTES } from "../../../core/sizes.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { OperationContext } from "../../commands/operation-context.ts";
-import { expireAt, type Header, isKeySpace } from "../../engine/keys/header.ts";
+import { expireAt, type Header, isKeySpace } from "../../engine/records/header.ts";
 import { EMPTY } from "../../engine/keys/keys.ts";
 import { Meter } from "../../engine/limits/meter.ts";
 import { keepsWhole, takesData } from "../../engine/sessions/remembered.ts";

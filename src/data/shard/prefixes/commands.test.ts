@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { ByteWriter } from "../../../core/bytes.ts";
 import { Shard } from "../../data.testkit.ts";
 import { FATE, writePiece } from "../../engine/keys/backup-pieces.ts";
-import { newHeader, STRING } from "../../engine/keys/header.ts";
+import { newHeader, STRING } from "../../engine/records/header.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { NOT_HERE } from "../../engine/state/ownership.ts";
 

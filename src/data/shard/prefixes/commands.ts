@@ -20,7 +20,7 @@ import {
   isCollection,
   splitExpiryId,
   withExpiry,
-} from "../../engine/keys/header.ts";
+} from "../../engine/records/header.ts";
 import { expiryInEffect, findKey, removeKeyQuietly } from "../../engine/keys/keys.ts";
 import { LAST_IDEMPOTENCY_KEY, rememberedReply } from "../../engine/sessions/remembered.ts";
 import { NOT_HERE } from "../../engine/state/ownership.ts";

@@ -8,7 +8,7 @@ import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { unlessMalformed } from "../../engine/failures.ts";
 import { NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
-import { elementSpace, isCollection, newElementSpace, u64 } from "../../engine/keys/header.ts";
+import { elementSpace, isCollection, newElementSpace, u64 } from "../../engine/records/header.ts";
 import { EMPTY } from "../../engine/keys/keys.ts";
 import { END, partsOf, positionOf, type Staging, type Tracking } from "../../engine/state/ahead.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";

@@ -2,7 +2,7 @@
 import type { Span } from "../../../core/placement/spans.ts";
 import type { LoadedRange, LoadedRecord, RangeRequest, RecordReader } from "../../../core/records.ts";
 import { linesWithin } from "../../commands/pops/line.ts";
-import { keysOf, positionOf } from "../../engine/keys/slot-index.ts";
+import { keysOf, positionOf } from "../../engine/records/slot-index.ts";
 import { ALL_KEYS } from "../../engine/state/ownership.ts";
 import type { ShardState } from "../../engine/state/shard-state.ts";
 

@@ -4,7 +4,7 @@ import { readList, writeList } from "../../../core/encoding/fields.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import type { Args } from "../../engine/contract.ts";
 import { writeRecord } from "../../engine/keys/backup-pieces.ts";
-import { copyOf } from "../../engine/keys/slab.ts";
+import { copyOf } from "../../engine/records/slab.ts";
 import { PIECE } from "../../engine/work.ts";
 
 type Entries = LoadedRange["entries"];

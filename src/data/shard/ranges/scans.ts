@@ -17,7 +17,7 @@ import {
   isCollection,
   stringValue,
   typeName,
-} from "../../engine/keys/header.ts";
+} from "../../engine/records/header.ts";
 import { stepSize } from "../../engine/keys/scan-steps.ts";
 import { NOT_HERE } from "../../engine/state/ownership.ts";
 import { numberArg, READ, spanArg } from "./define.ts";

@@ -7,7 +7,7 @@ import { keyArg } from "../../engine/arguments/arguments.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
-import { endOfKey, indexedTypeNamed, indexSpaceOf, typeName } from "../../engine/keys/header.ts";
+import { endOfKey, indexedTypeNamed, indexSpaceOf, typeName } from "../../engine/records/header.ts";
 import { isLeftOver, matcher, matching, parseStep, stepSize } from "../../engine/keys/scan-steps.ts";
 import { Ownership } from "../../engine/state/ownership.ts";
 import type { Work } from "../../engine/work.ts";

@@ -1,6 +1,6 @@
 /** Finds the prepared transactions that block other operations on their shard. */
 import type { RecordReader } from "../../../core/records.ts";
-import { expireAt, firstDeadline } from "../../engine/keys/header.ts";
+import { expireAt, firstDeadline } from "../../engine/records/header.ts";
 import { callsOf, type Operation } from "../../engine/state/batch.ts";
 import type { ShardState } from "../../engine/state/shard-state.ts";
 import { type Blocker, claimOf, NO_CLAIM } from "../../engine/transactions/holds.ts";

@@ -23,8 +23,8 @@ import {
   isCollection,
   stringValue,
   withNewCollectionId,
-} from "../../engine/keys/header.ts";
-import { copyOf } from "../../engine/keys/slab.ts";
+} from "../../engine/records/header.ts";
+import { copyOf } from "../../engine/records/slab.ts";
 import { findKey, findKeyToReplace, keyVersion, storeKey, storeString } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { PAGE_BYTES } from "../../engine/tree/page.ts";

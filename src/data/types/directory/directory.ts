@@ -9,7 +9,7 @@ import { SINCE } from "../../../core/versions.ts";
 import { firstSerialAt, maxCommandNumberAt } from "./old-data/sparse-serials.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
 import { draftOf, findCollection } from "../../engine/keys/elements.ts";
-import { type Header, withCount } from "../../engine/keys/header.ts";
+import { type Header, withCount } from "../../engine/records/header.ts";
 import { findKeyToWrite, storeCollection, storeKeyQuietly } from "../../engine/keys/keys.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";

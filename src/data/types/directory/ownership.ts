@@ -8,7 +8,7 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
 import { Failure } from "../../../core/reply.ts";
 import { shown } from "../../engine/arguments/argument-reader.ts";
-import { copyOf } from "../../engine/keys/slab.ts";
+import { copyOf } from "../../engine/records/slab.ts";
 import { refuse } from "../../engine/refusal.ts";
 import type { DirectoryState } from "./directory.ts";
 import { type Entry, type Ownership, PARKED, type Server } from "./records.ts";

@@ -16,7 +16,7 @@ import {
   hasDeadlines,
   type Header,
   RESERVED_IDS,
-} from "../../engine/keys/header.ts";
+} from "../../engine/records/header.ts";
 import { reachedSince } from "../../engine/state/rewinds.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { Tree } from "../../engine/tree/tree.ts";

@@ -10,7 +10,7 @@ import {
   hasDeadlines,
   type Header,
   splitExpiryId,
-} from "../../engine/keys/header.ts";
+} from "../../engine/records/header.ts";
 import { EMPTY, expireKey, removeKey } from "../../engine/keys/keys.ts";
 import { reachedSince, type Rewind } from "../../engine/state/rewinds.ts";
 import type { ShardContext, ShardState } from "../../engine/state/shard-state.ts";

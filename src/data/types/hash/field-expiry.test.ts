@@ -4,7 +4,7 @@ import { tries } from "../../../../test/extent.ts";
 import { binaryBytes } from "../../../core/bytes.ts";
 import { call, plain, Shard } from "../../data.testkit.ts";
 import { bytesOfPiece } from "../../engine/keys/backup-pieces.ts";
-import { elementSpace, keySpaceOf, RESERVED_IDS } from "../../engine/keys/header.ts";
+import { elementSpace, keySpaceOf, RESERVED_IDS } from "../../engine/records/header.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { evaluate, failure } from "../../scripts/scripts.testkit.ts";
 

@@ -11,8 +11,8 @@ import { type CommandFacts, readCommand, writeCommand } from "../../engine/defin
 import { VALUE_TOO_LARGE } from "../../engine/failures.ts";
 import { removes } from "../../engine/key-events.ts";
 import { findCollection, findCollectionToWrite, NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
-import { RESERVED_IDS } from "../../engine/keys/header.ts";
-import { copyOf } from "../../engine/keys/slab.ts";
+import { RESERVED_IDS } from "../../engine/records/header.ts";
+import { copyOf } from "../../engine/records/slab.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { inPieces, mapped, valuesOf, type Work } from "../../engine/work.ts";
 import {

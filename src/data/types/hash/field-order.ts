@@ -10,8 +10,8 @@
 import { readU32, writeU32 } from "../../../core/encoding/big-endian.ts";
 import { fnv1a } from "../../../core/encoding/fnv.ts";
 import type { LoadedRange } from "../../../core/records.ts";
-import { fieldCount, fieldOrderOffset, type Header } from "../../engine/keys/header.ts";
-import { allocate } from "../../engine/keys/slab.ts";
+import { fieldCount, fieldOrderOffset, type Header } from "../../engine/records/header.ts";
+import { allocate } from "../../engine/records/slab.ts";
 
 type Entries = LoadedRange["entries"];
 

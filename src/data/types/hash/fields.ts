@@ -19,7 +19,7 @@ import {
   RESERVED_IDS,
   withCount,
   withDeadlines,
-} from "../../engine/keys/header.ts";
+} from "../../engine/records/header.ts";
 import { removeKey, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import type { Work } from "../../engine/work.ts";

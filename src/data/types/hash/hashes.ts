@@ -41,10 +41,10 @@ import {
   hasDeadlines,
   type Header,
   RESERVED_IDS,
-} from "../../engine/keys/header.ts";
-import { copyOf } from "../../engine/keys/slab.ts";
+} from "../../engine/records/header.ts";
+import { copyOf } from "../../engine/records/slab.ts";
 import { elementSpaceToWrite, storeCollection } from "../../engine/keys/keys.ts";
-import { idOf } from "../../engine/keys/record-ids.ts";
+import { idOf } from "../../engine/records/record-ids.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { atOnce, endsPiece, inPieces, mapped, valuesOf, type Work } from "../../engine/work.ts";
 import { countDue, countLive, findField, liveFields } from "./deadlines.ts";

@@ -11,9 +11,9 @@ import { because } from "../../engine/cannot-merge.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { allKeys, readCommand } from "../../engine/define.ts";
 import { findCollection, sizeOf } from "../../engine/keys/elements.ts";
-import { elementSpace, hasDeadlines } from "../../engine/keys/header.ts";
+import { elementSpace, hasDeadlines } from "../../engine/records/header.ts";
 import { keyVersion } from "../../engine/keys/keys.ts";
-import { idOf } from "../../engine/keys/record-ids.ts";
+import { idOf } from "../../engine/records/record-ids.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { HASH } from "./hashes.ts";
 

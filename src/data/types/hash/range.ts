@@ -10,7 +10,7 @@ import { because } from "../../engine/cannot-merge.ts";
 import type { CommandSpec } from "../../engine/contract.ts";
 import { readCommand } from "../../engine/define.ts";
 import { findCollection, NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
-import { elementSpace, hasDeadlines } from "../../engine/keys/header.ts";
+import { elementSpace, hasDeadlines } from "../../engine/records/header.ts";
 import { stepSize } from "../../engine/keys/scan-steps.ts";
 import { HAS_DEADLINES } from "./commit.ts";
 import { HASH } from "./hashes.ts";

@@ -1,5 +1,5 @@
 /** Hashes: one record for each field. */
-import { elementCount, hasDeadlines, RESERVED_IDS } from "../../engine/keys/header.ts";
+import { elementCount, hasDeadlines, RESERVED_IDS } from "../../engine/records/header.ts";
 import { elementScan } from "../../engine/keys/scan-steps.ts";
 import { type DataType, SMALL_COLLECTION } from "../descriptor.ts";
 import { commitCommand } from "./commit.ts";

@@ -4,8 +4,8 @@ import type { RecordWriter } from "../../../core/records.ts";
 import { Failure } from "../../../core/reply.ts";
 import { EXPIRY_UNITS } from "../../engine/arguments/expiry-time.ts";
 import { wholeEntries } from "../../engine/keys/elements.ts";
-import { hasDeadlines, RESERVED_IDS } from "../../engine/keys/header.ts";
-import { copyOf } from "../../engine/keys/slab.ts";
+import { hasDeadlines, RESERVED_IDS } from "../../engine/records/header.ts";
+import { copyOf } from "../../engine/records/slab.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { inPieces, mapped, type Work } from "../../engine/work.ts";
 import {

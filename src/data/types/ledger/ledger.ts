@@ -14,9 +14,9 @@ import { TYPES } from "../../../api/types/table.ts";
 import { sameBytes } from "../../../core/bytes.ts";
 import { readU64, writeU64 } from "../../../core/encoding/big-endian.ts";
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { bodyOffset, elementCount, type Header, newHeader, u64 } from "../../engine/keys/header.ts";
+import { bodyOffset, elementCount, type Header, newHeader, u64 } from "../../engine/records/header.ts";
 import { elementSpaceToWrite, storeKey } from "../../engine/keys/keys.ts";
-import { allocate, copyOf } from "../../engine/keys/slab.ts";
+import { allocate, copyOf } from "../../engine/records/slab.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { PIECE, PIECE_BYTES, type Work } from "../../engine/work.ts";
 

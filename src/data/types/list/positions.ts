@@ -6,7 +6,7 @@ import { afterKey } from "../../engine/collection-commands.ts";
 import type { Args, BinaryArgs, CommandSpec } from "../../engine/contract.ts";
 import { NO_SUCH_KEY, SYNTAX_ERROR, VALUE_TOO_LARGE } from "../../engine/failures.ts";
 import { removes } from "../../engine/key-events.ts";
-import { bytesOf } from "../../engine/keys/slab.ts";
+import { bytesOf } from "../../engine/records/slab.ts";
 import { inPieces } from "../../engine/work.ts";
 import { listRead, listWrite } from "./define.ts";
 import type { List } from "./list.ts";

@@ -18,7 +18,7 @@ import { failureOrNull, keyArg } from "../../engine/arguments/arguments.ts";
 import { because } from "../../engine/cannot-merge.ts";
 import type { Args, Blocking, CommandSpec, ReadCommand } from "../../engine/contract.ts";
 import { type CommandFacts, readCommand, writeCommand } from "../../engine/define.ts";
-import { headerType } from "../../engine/keys/header.ts";
+import { headerType } from "../../engine/records/header.ts";
 import { EMPTY, findKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { DirectoryState, DIRECTORY } from "../directory/directory.ts";

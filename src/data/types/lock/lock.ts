@@ -19,7 +19,7 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure } from "../../../core/reply.ts";
 import { asDamage, present } from "../../engine/keys/damage.ts";
 import { findCollection } from "../../engine/keys/elements.ts";
-import type { Header } from "../../engine/keys/header.ts";
+import type { Header } from "../../engine/records/header.ts";
 import {
   elementSpaceToWrite,
   findKeyToWrite,

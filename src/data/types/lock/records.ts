@@ -9,7 +9,7 @@ import {
   newHeader,
   u64,
   withCount,
-} from "../../engine/keys/header.ts";
+} from "../../engine/records/header.ts";
 
 export const LOCK = TYPES.lock.code;
 

@@ -15,7 +15,7 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import { type Reply, Status } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { type ArgumentReader, shown } from "../../engine/arguments/argument-reader.ts";
-import { copyOf } from "../../engine/keys/slab.ts";
+import { copyOf } from "../../engine/records/slab.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { endsPiece, type Work } from "../../engine/work.ts";
 import { readName } from "./arguments.ts";

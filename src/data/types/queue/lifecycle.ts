@@ -14,7 +14,7 @@
  * is either completed or gone after that attempt.
  */
 import { CHILD_STATES, type ChildState, type JobState } from "../../../api/types/queue/limits.ts";
-import { copyOf } from "../../engine/keys/slab.ts";
+import { copyOf } from "../../engine/records/slab.ts";
 import { SeededRandom } from "../../engine/keys/random.ts";
 import { Job, type Settings, writer } from "./job.ts";
 import { childId, dataId, groupId, type Queue, resultId } from "./queue.ts";

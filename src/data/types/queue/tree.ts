@@ -7,7 +7,7 @@
 import type { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { MissingRecord } from "../../engine/keys/damage.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
-import { numberedId } from "../../engine/keys/record-ids.ts";
+import { numberedId } from "../../engine/records/record-ids.ts";
 import { JobPage, PAGE_ENTRIES } from "./page.ts";
 
 export interface Entry {

@@ -18,7 +18,12 @@ import {
   NOTHING_TO_LOAD,
   wholeCollection,
 } from "../../engine/keys/elements.ts";
-import { elementCount, type Header, newCollectionHeader, newElementSpace } from "../../engine/keys/header.ts";
+import {
+  elementCount,
+  type Header,
+  newCollectionHeader,
+  newElementSpace,
+} from "../../engine/records/header.ts";
 import { EMPTY, findKeyToWrite, clearFoundKey, storeKey } from "../../engine/keys/keys.ts";
 import { answering } from "../../engine/plans.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";

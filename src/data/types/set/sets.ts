@@ -19,7 +19,7 @@ import {
   sizeOf,
   wholeEntries,
 } from "../../engine/keys/elements.ts";
-import { elementCount, elementSpace, type Header } from "../../engine/keys/header.ts";
+import { elementCount, elementSpace, type Header } from "../../engine/records/header.ts";
 import { elementSpaceToWrite, EMPTY, removeKey, storeCollection } from "../../engine/keys/keys.ts";
 import { chooseDistinct, shuffled } from "../../engine/keys/sampling.ts";
 import { moveMember } from "../../engine/plans.ts";

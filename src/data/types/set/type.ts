@@ -2,7 +2,7 @@
 import { binaryBytes } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { wholeEntries } from "../../engine/keys/elements.ts";
-import { elementCount } from "../../engine/keys/header.ts";
+import { elementCount } from "../../engine/records/header.ts";
 import { elementScan } from "../../engine/keys/scan-steps.ts";
 import { inPieces } from "../../engine/work.ts";
 import { type DataType, SMALL_COLLECTION } from "../descriptor.ts";

@@ -6,7 +6,7 @@ import { Failure } from "../../../core/reply.ts";
 import { offsetArg, optionName } from "../../engine/arguments/arguments.ts";
 import type { BinaryArgs } from "../../engine/contract.ts";
 import { NOT_A_FLOAT, SYNTAX_ERROR } from "../../engine/failures.ts";
-import { bytesOf } from "../../engine/keys/slab.ts";
+import { bytesOf } from "../../engine/records/slab.ts";
 import { nearestDouble, parseDouble } from "./scores.ts";
 
 export interface Scored {

@@ -9,7 +9,7 @@ import type { Args } from "../../engine/contract.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../../engine/failures.ts";
 import { damageOf } from "../../engine/keys/damage.ts";
 import { MAX_ELEMENTS, NOTHING_TO_LOAD, wholeCollection } from "../../engine/keys/elements.ts";
-import { elementCount, type Header, headerType } from "../../engine/keys/header.ts";
+import { elementCount, type Header, headerType } from "../../engine/records/header.ts";
 import { findKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { isMetered, mapped, type Work } from "../../engine/work.ts";

@@ -3,7 +3,7 @@ import { type Binary, putBinary, stringOf } from "../../../core/bytes.ts";
 import { readU32, writeU32 } from "../../../core/encoding/big-endian.ts";
 import { parseLongDouble } from "../../engine/arguments/long-double.ts";
 import { parseInteger } from "../../engine/arguments/numbers.ts";
-import { bytesOf } from "../../engine/keys/slab.ts";
+import { bytesOf } from "../../engine/records/slab.ts";
 
 export const SCORE_BYTES = 8;
 

@@ -1,6 +1,6 @@
 /** Sorted sets, and the geospatial indexes that they hold. */
 import { Failure } from "../../../core/reply.ts";
-import { elementCount } from "../../engine/keys/header.ts";
+import { elementCount } from "../../engine/records/header.ts";
 import type { DataType } from "../descriptor.ts";
 import { replacing, TOO_LARGE_TO_READ } from "../value.ts";
 import { algebraCommands } from "./algebra.ts";

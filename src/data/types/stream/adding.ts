@@ -5,7 +5,7 @@ import { SINCE } from "../../../core/versions.ts";
 import { optionName } from "../../engine/arguments/arguments.ts";
 import type { BinaryArgs, CommandSpec } from "../../engine/contract.ts";
 import { SYNTAX_ERROR, wrongArity } from "../../engine/failures.ts";
-import { bytesOf } from "../../engine/keys/slab.ts";
+import { bytesOf } from "../../engine/records/slab.ts";
 import { orFailure, refuse } from "../../engine/refusal.ts";
 import { endsPiece, expectWork, type Work } from "../../engine/work.ts";
 import { BLOCK_ENTRIES, wholeBlocks, wholeEvenBlocks } from "./blocks.ts";

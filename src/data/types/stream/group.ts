@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, ON_HEAP_BYTES } from "../../../core/bytes.ts";
 import { LONG_MAX } from "../../engine/arguments/numbers.ts";
 import { present } from "../../engine/keys/damage.ts";
 import { EMPTY } from "../../engine/keys/keys.ts";
-import { numberedId } from "../../engine/keys/record-ids.ts";
+import { numberedId } from "../../engine/records/record-ids.ts";
 import { refuse } from "../../engine/refusal.ts";
 import { happenedAt } from "../../engine/state/rewinds.ts";
 import type { Tree } from "../../engine/tree/tree.ts";

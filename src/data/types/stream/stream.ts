@@ -12,9 +12,9 @@ import { type CommandFacts, readCommand, secondKey, type Taking, writeCommand } 
 import { COUNT_TOO_LARGE } from "../../engine/failures.ts";
 import type { Draft } from "../../engine/keys/draft.ts";
 import { openDraftOf, findCollection, MAX_ELEMENTS } from "../../engine/keys/elements.ts";
-import { type Header, newCollectionHeader, withCount } from "../../engine/keys/header.ts";
+import { type Header, newCollectionHeader, withCount } from "../../engine/records/header.ts";
 import { findKeyToReplace, storeCollection, storeKey, storeKeyQuietly } from "../../engine/keys/keys.ts";
-import { idOf } from "../../engine/keys/record-ids.ts";
+import { idOf } from "../../engine/records/record-ids.ts";
 import type { Cost } from "../../engine/limits/cost.ts";
 import { failureOf, orFailure, refuse } from "../../engine/refusal.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";

@@ -3,7 +3,7 @@
  * but only before they change anything.
  */
 import type { RecordReader, RecordWriter } from "../../../core/records.ts";
-import { type Header, newCollectionHeader } from "../../engine/keys/header.ts";
+import { type Header, newCollectionHeader } from "../../engine/records/header.ts";
 import { findKeyToReplace, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { endsPiece, inPieces, type Work } from "../../engine/work.ts";

@@ -8,7 +8,7 @@ import { CANNOT_MERGE } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { SYNTAX_ERROR, WRONG_TYPE } from "../../engine/failures.ts";
-import { bodyOffset } from "../../engine/keys/header.ts";
+import { bodyOffset } from "../../engine/records/header.ts";
 import { EMPTY, findKeyToWrite, isString, storeKey } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import { mapped, type Work } from "../../engine/work.ts";

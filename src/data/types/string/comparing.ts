@@ -8,7 +8,7 @@ import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec } from "../../engine/contract.ts";
 import { readCommand, writeCommand } from "../../engine/define.ts";
 import { WRONG_TYPE, wrongArity } from "../../engine/failures.ts";
-import { type Header, headerType, stringValue } from "../../engine/keys/header.ts";
+import { type Header, headerType, stringValue } from "../../engine/records/header.ts";
 import { findKeyToWrite, isString, removeKey } from "../../engine/keys/keys.ts";
 import { CHECKS_ITSELF } from "../../engine/keys/protected-keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";

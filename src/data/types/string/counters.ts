@@ -20,7 +20,7 @@ import {
   WOULD_OVERFLOW,
   WRONG_TYPE,
 } from "../../engine/failures.ts";
-import { bodyOffset, stringValue } from "../../engine/keys/header.ts";
+import { bodyOffset, stringValue } from "../../engine/records/header.ts";
 import { findKeyToWrite, isString, storeText } from "../../engine/keys/keys.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 

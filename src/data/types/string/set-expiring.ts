@@ -9,7 +9,7 @@ import { because } from "../../engine/cannot-merge.ts";
 import type { Args, CommandSpec, Plan, Words } from "../../engine/contract.ts";
 import { writeCommand } from "../../engine/define.ts";
 import { VALUE_TOO_LARGE } from "../../engine/failures.ts";
-import { expireAt } from "../../engine/keys/header.ts";
+import { expireAt } from "../../engine/records/header.ts";
 import { findKeyToReplace, findKeyToWrite, storeString } from "../../engine/keys/keys.ts";
 import { answering } from "../../engine/plans.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";

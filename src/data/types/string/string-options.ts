@@ -5,7 +5,7 @@ import { optionName } from "../../engine/arguments/arguments.ts";
 import { EXPIRY_UNITS, type ExpiryUnit } from "../../engine/arguments/expiry-time.ts";
 import type { BinaryArgs } from "../../engine/contract.ts";
 import { SYNTAX_ERROR } from "../../engine/failures.ts";
-import { bytesOf } from "../../engine/keys/slab.ts";
+import { bytesOf } from "../../engine/records/slab.ts";
 import { type Comparison, isComparison } from "./comparing.ts";
 
 export interface StringOptions {

@@ -17,7 +17,7 @@ import {
   headerType,
   stringValue,
   withExpiry,
-} from "../../engine/keys/header.ts";
+} from "../../engine/records/header.ts";
 import {
   findKey,
   findKeyToReplace,

@@ -1,7 +1,7 @@
 /** Strings, and the counters, bitmaps and HyperLogLogs that they hold. */
 import { binaryString } from "../../../core/bytes.ts";
 import { parseInteger } from "../../engine/arguments/numbers.ts";
-import { stringValue } from "../../engine/keys/header.ts";
+import { stringValue } from "../../engine/records/header.ts";
 import { storeString } from "../../engine/keys/keys.ts";
 import type { DataType } from "../descriptor.ts";
 import { replacing } from "../value.ts";

@@ -12,7 +12,7 @@ import {
   headerVersion,
   isCollection,
   isElementSpace,
-} from "../../../data/engine/keys/header.ts";
+} from "../../../data/engine/records/header.ts";
 import { type Collection, MAX_SUSPECTS } from "./messages.ts";
 import { TreeCheck } from "./tree-check.ts";
 

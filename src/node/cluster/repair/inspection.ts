@@ -4,7 +4,7 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { murmur128 } from "../../../core/encoding/hash64.ts";
 import type { LogIndex } from "../../../core/replication/machine.ts";
 import type { Done, TimerHandle } from "../../../core/world.ts";
-import { bodyOffset, isCollection, keySpaceOf } from "../../../data/engine/keys/header.ts";
+import { bodyOffset, isCollection, keySpaceOf } from "../../../data/engine/records/header.ts";
 import {
   decodeShardState,
   encodeShardState,

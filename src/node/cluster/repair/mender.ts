@@ -14,7 +14,7 @@ import {
   RESERVED_IDS,
   withCount,
   withFieldCount,
-} from "../../../data/engine/keys/header.ts";
+} from "../../../data/engine/records/header.ts";
 import { NODE_REPLIES } from "../../../data/engine/sessions/node-sessions.ts";
 import { COMMITTED, PREPARED } from "../../../data/engine/transactions/open-transactions.ts";
 import type { BackgroundTask } from "../../moving/ranges/background-task.ts";

@@ -14,7 +14,7 @@ import {
   isCollection,
   keySpaceOf,
   splitExpiryId,
-} from "../../../data/engine/keys/header.ts";
+} from "../../../data/engine/records/header.ts";
 import { KEYS } from "../../../data/engine/sessions/remembered.ts";
 import { SESSIONS } from "../../../data/engine/sessions/session.ts";
 

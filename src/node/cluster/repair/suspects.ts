@@ -1,5 +1,5 @@
 /** Finds, in the replicas' snapshots, the keys and other records that differ or are damaged. */
-import { isElementSpace } from "../../../data/engine/keys/header.ts";
+import { isElementSpace } from "../../../data/engine/records/header.ts";
 import type { BackgroundTask } from "../../moving/ranges/background-task.ts";
 import { NOTE_SPACE } from "../../replicas/refusals.ts";
 import { MAX_SUSPECTS, type SelfCheck } from "./messages.ts";

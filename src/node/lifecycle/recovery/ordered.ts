@@ -5,7 +5,7 @@
 import type { Reply } from "../../../core/reply.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { OperationContext } from "../../../data/commands/operation-context.ts";
-import { indexSpaceOf, INDEXED_TYPES } from "../../../data/engine/keys/header.ts";
+import { indexSpaceOf, INDEXED_TYPES } from "../../../data/engine/records/header.ts";
 import type { Operation } from "../../../data/engine/state/batch.ts";
 import {
   decodeShardState,

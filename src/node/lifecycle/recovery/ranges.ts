@@ -16,7 +16,7 @@ import {
   without,
 } from "../../../core/placement/spans.ts";
 import { textOfKey } from "../../../data/engine/failures.ts";
-import { elementCount, elementSpace, isCollection } from "../../../data/engine/keys/header.ts";
+import { elementCount, elementSpace, isCollection } from "../../../data/engine/records/header.ts";
 import { NO_KEYS, Ownership } from "../../../data/engine/state/ownership.ts";
 import { type CallWord, internalCallOf } from "../../../data/shard/internal-call.ts";
 import type { RangedKeyspace } from "../../catalog/ranges.ts";

@@ -8,7 +8,7 @@ import { SYSTEM_GROUP } from "../../../core/ids.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { writePiece } from "../../../data/engine/keys/backup-pieces.ts";
-import { bodyOffset, newHeader, STRING } from "../../../data/engine/keys/header.ts";
+import { bodyOffset, newHeader, STRING } from "../../../data/engine/records/header.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { healthReports } from "../../../sim/oracle/service.ts";
 import { plain, Story } from "../../../sim/stories.testkit.ts";

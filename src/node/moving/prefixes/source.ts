@@ -3,7 +3,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { LoadedRecord } from "../../../core/records.ts";
 import { linkTo, type Piece } from "../../../data/engine/keys/backup-pieces.ts";
-import { isCollection } from "../../../data/engine/keys/header.ts";
+import { isCollection } from "../../../data/engine/records/header.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { PAGE_BYTES, type RecordPage } from "../../../data/shard/prefixes/commands.ts";
 import type { NodeContext } from "../../context.ts";

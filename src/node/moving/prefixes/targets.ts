@@ -17,7 +17,7 @@ import {
   isCollection,
   stringValue,
   typeName,
-} from "../../../data/engine/keys/header.ts";
+} from "../../../data/engine/records/header.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { type CellKind, FIELD, SCORE, STRING } from "../../../data/merging/address.ts";
 import { cells } from "../../../data/merging/cells.ts";

@@ -6,7 +6,7 @@ import { binaryString, ByteWriter } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { hashSlotOfText } from "../../../core/placement/hash-slot.ts";
 import { slotNamed } from "../../../core/placement/slots.ts";
-import { keysOfPack, PACK } from "../../../data/engine/keys/slot-index.ts";
+import { keysOfPack, PACK } from "../../../data/engine/records/slot-index.ts";
 import type { IndexProgress, ListedKeys } from "../../../data/shard/ranges/indexing.ts";
 import { askUntilAnswered, type BackgroundTask, paced } from "./background-task.ts";
 

@@ -12,7 +12,7 @@ import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import { keyArg } from "../../../data/engine/arguments/arguments.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
-import { INDEXED_TYPES } from "../../../data/engine/keys/header.ts";
+import { INDEXED_TYPES } from "../../../data/engine/records/header.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { matcher, stepSize } from "../../../data/engine/keys/scan-steps.ts";
 import { NOT_HERE } from "../../../data/engine/state/ownership.ts";

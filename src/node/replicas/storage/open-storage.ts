@@ -5,7 +5,7 @@
 import { type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import type { LogIndex } from "../../../core/replication/machine.ts";
 import { DiskError, type Done, type Store, type World } from "../../../core/world.ts";
-import { isKeySpace } from "../../../data/engine/keys/header.ts";
+import { isKeySpace } from "../../../data/engine/records/header.ts";
 import { type WriteAheadLog, openLog } from "../../../io/storage/log/write-ahead-log.ts";
 import { StateStore } from "../../../io/storage/state/state-store.ts";
 import { CatalogApplier } from "../catalog-applier.ts";

@@ -3,7 +3,7 @@ import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { METHODS_KEY, PULSES_KEY } from "../../../api/objects/served.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { isMerging, promisesOf } from "../../../core/replication/replications.ts";
-import { headerVersion } from "../../../data/engine/keys/header.ts";
+import { headerVersion } from "../../../data/engine/records/header.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import type { Trimmed } from "../../../data/merging/clearing.ts";
 import type { Position } from "../../../data/shard/backup/commands.ts";

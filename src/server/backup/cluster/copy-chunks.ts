@@ -1,7 +1,7 @@
 /** The copy of a shard: all records that a journal would note, as changes of an empty shard. */
 import type { LoadedRange } from "../../../core/records.ts";
 import { OFFER_RECORDS } from "../../../data/commands/pops/offers.ts";
-import { elementSpace, isCollection } from "../../../data/engine/keys/header.ts";
+import { elementSpace, isCollection } from "../../../data/engine/records/header.ts";
 import { stagedSpaces } from "../../../data/engine/state/ahead.ts";
 import type { ShardState } from "../../../data/engine/state/shard-state.ts";
 import { ITEMS } from "../../../data/merging/items.ts";

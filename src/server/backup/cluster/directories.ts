@@ -5,7 +5,7 @@ import { BATCH } from "../../../api/types/directory/limits.ts";
 import { fromReply, type PlacementPage } from "../../../api/types/directory/replies.ts";
 import { TYPES } from "../../../api/types/table.ts";
 import { binaryString } from "../../../core/bytes.ts";
-import { typeName } from "../../../data/engine/keys/header.ts";
+import { typeName } from "../../../data/engine/records/header.ts";
 import { type KeySelection, selectorOf } from "../../../data/shard/backup/selection.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { inParallel } from "../attempts.ts";

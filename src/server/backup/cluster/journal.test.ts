@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { RecordTap } from "../../../core/records.ts";
-import { keySpaceOf, newCollectionHeader, newElementSpace } from "../../../data/engine/keys/header.ts";
+import { keySpaceOf, newCollectionHeader, newElementSpace } from "../../../data/engine/records/header.ts";
 import { SET } from "../../../data/types/set/sets.ts";
 import { decodeChanges } from "../changes.ts";
 import { AT_SNAPSHOT, ChangeJournal, newBudget } from "./journal.ts";

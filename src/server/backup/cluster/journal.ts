@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { OFFER_RECORDS } from "../../../data/commands/pops/offers.ts";
-import { isElementSpace, isKeySpace } from "../../../data/engine/keys/header.ts";
+import { isElementSpace, isKeySpace } from "../../../data/engine/records/header.ts";
 import { ITEMS } from "../../../data/merging/items.ts";
 import { Layer } from "../../../io/storage/state/layer.ts";
 import type { ReplicaRecords } from "../../../node/cluster/backup/access.ts";

@@ -14,7 +14,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { callIn } from "../../../data/engine/database-call.ts";
 import { FATE, writePiece } from "../../../data/engine/keys/backup-pieces.ts";
-import { newHeader, STRING } from "../../../data/engine/keys/header.ts";
+import { newHeader, STRING } from "../../../data/engine/records/header.ts";
 import { SPACE as LIBRARIES } from "../../../data/scripts/libraries.ts";
 import { sha1 } from "../../../data/scripts/sha1.ts";
 import { MAX_VACATED_KEYS } from "../../../data/shard/backup/deleted-objects.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { call, type MapRecords, Shard } from "../../../data/data.testkit.ts";
-import { elementSpace, isElementSpace, isKeySpace } from "../../../data/engine/keys/header.ts";
+import { elementSpace, isElementSpace, isKeySpace } from "../../../data/engine/records/header.ts";
 import { stateOf } from "./holder.ts";
 import { changesToReopenOffers, withOffersReturned } from "./returned-offers.ts";
 import { pages, type Ranges } from "./snapshot-chunks.ts";

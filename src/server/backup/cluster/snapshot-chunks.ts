@@ -3,7 +3,7 @@ import { rangeOf } from "../../../core/placement/ranges.ts";
 import { slotNameOf } from "../../../core/placement/slots.ts";
 import { includes, type Span } from "../../../core/placement/spans.ts";
 import type { LoadedRange, LoadedRecord } from "../../../core/records.ts";
-import { elementCount, elementSpace, isCollection } from "../../../data/engine/keys/header.ts";
+import { elementCount, elementSpace, isCollection } from "../../../data/engine/records/header.ts";
 import { ITEMS } from "../../../data/merging/items.ts";
 import { SPACE as LIBRARIES } from "../../../data/scripts/libraries.ts";
 import { SPACE as SCRIPTS } from "../../../data/scripts/sources.ts";

@@ -8,7 +8,7 @@ import { CANNOT_MERGE } from "../../../engine/cannot-merge.ts";
 import type { CommandSpec } from "../../../engine/contract.ts";
 import { allKeys, readCommand, writeCommand } from "../../../engine/define.ts";
 import { VALUE_TOO_LARGE } from "../../../engine/failures.ts";
-import { bodyOffset, expireAt, newHeader, STRING } from "../../../engine/keys/header.ts";
+import { bodyOffset, expireAt, newHeader, STRING } from "../../../engine/records/header.ts";
 import { findKeyToWrite, storeKey } from "../../../engine/keys/keys.ts";
 import { answering } from "../../../engine/plans.ts";
 import type { ShardContext } from "../../../engine/state/shard-state.ts";
