@@ -23,7 +23,7 @@ import { Failure, type Reply } from "../core/reply.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { MapRecords } from "../data/data.testkit.ts";
 import type { CommandCall } from "../data/engine/contract.ts";
-import type { Operation } from "../data/engine/state/batch.ts";
+import type { Operation } from "../data/engine/log/batch.ts";
 import { DEFAULT_HISTORY_LIMITS, type History } from "../data/engine/state/history.ts";
 import { ShardMachine } from "../data/shard/apply.ts";
 import { findCommand } from "../data/shard/command-table.ts";

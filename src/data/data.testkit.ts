@@ -6,7 +6,7 @@ import { type LoadedRange, type RangeRequest, type RecordWriter, selectRange } f
 import { Double, Failure, MapReply, NullArray, SetReply, Status, type Reply } from "../core/reply.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import type { CommandCall } from "./engine/contract.ts";
-import type { Operation } from "./engine/state/batch.ts";
+import type { Operation } from "./engine/log/batch.ts";
 import { DEFAULT_HISTORY_LIMITS, type HistoryLimits } from "./engine/state/history.ts";
 import { ShardMachine, type ReadStep, type RunStep } from "./shard/apply.ts";
 import { BatchBuilder, decodeBatch } from "./shard/batch-codec.ts";

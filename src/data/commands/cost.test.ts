@@ -7,7 +7,7 @@ import type { CommandCall, CommandSpec } from "../engine/contract.ts";
 import { SeededRandom } from "../engine/keys/random.ts";
 import { hasSmallReply, MAX_REPLY_BYTES, maxBytesWritten } from "../engine/limits/cost.ts";
 import { sizeOfReply, withoutPause } from "../engine/limits/meter.ts";
-import type { Operation } from "../engine/state/batch.ts";
+import type { Operation } from "../engine/log/batch.ts";
 import { encodeScope } from "../engine/state/scope.ts";
 import { PIECE_WORK, stepsOfBytes } from "../engine/work.ts";
 import { allCommands } from "../shard/command-table.ts";

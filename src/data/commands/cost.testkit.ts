@@ -5,7 +5,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { bytes, call, Shard, type Word } from "../data.testkit.ts";
 import type { CommandSpec } from "../engine/contract.ts";
 import { Meter } from "../engine/limits/meter.ts";
-import type { Operation } from "../engine/state/batch.ts";
+import type { Operation } from "../engine/log/batch.ts";
 import { decodeShardState } from "../engine/state/shard-state.ts";
 import { TrialRecords } from "../engine/transactions/trial-records.ts";
 import { BatchRun } from "../shard/apply.ts";

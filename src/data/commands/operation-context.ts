@@ -10,7 +10,7 @@ import { STRING } from "../engine/records/header.ts";
 import { SeededRandom } from "../engine/keys/random.ts";
 import { bytesOf } from "../engine/records/slab.ts";
 import { Meter } from "../engine/limits/meter.ts";
-import type { BatchHeader } from "../engine/state/batch.ts";
+import type { BatchHeader } from "../engine/log/batch.ts";
 import type { Scope } from "../engine/state/scope.ts";
 import type { ShardContext, ShardState } from "../engine/state/shard-state.ts";
 import { dataTypeOf } from "../types/table.ts";

@@ -11,7 +11,7 @@ import type { Reply } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import { asLoadedThen } from "./old-data/commands.ts";
 import type { CommandCall } from "../engine/contract.ts";
-import type { Batch, BatchObserver, Operation } from "../engine/state/batch.ts";
+import type { Batch, BatchObserver, Operation } from "../engine/log/batch.ts";
 import { isWork, type Work } from "../engine/work.ts";
 import { MergingReader, MergingWriter } from "./access.ts";
 import { mergingCommand } from "./commands.ts";

@@ -15,7 +15,7 @@ import type { Args, BinaryArgs, CommandSpec, FindCommand } from "../engine/contr
 import { VALUE_TOO_LARGE, WRONG_ARITY_IN_SCRIPT as WRONG_ARITY } from "../engine/failures.ts";
 import { bytesOf } from "../engine/records/slab.ts";
 import { mayGrow, OUT_OF_MEMORY } from "../engine/limits/bound.ts";
-import type { BatchHeader } from "../engine/state/batch.ts";
+import type { BatchHeader } from "../engine/log/batch.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";
 import { refuseKey, type Scope } from "../engine/state/scope.ts";
 import { isTask, type Task } from "../engine/work.ts";

@@ -11,7 +11,7 @@ import type { Args, CommandSpec } from "../engine/contract.ts";
 import { MissingRecord } from "../engine/keys/damage.ts";
 import { countRead } from "../engine/keys/key-counts.ts";
 import { Meter } from "../engine/limits/meter.ts";
-import type { BatchHeader } from "../engine/state/batch.ts";
+import type { BatchHeader } from "../engine/log/batch.ts";
 import { NOT_SHORT, type OpenKeys } from "../engine/state/open-keys.ts";
 import type { Scope } from "../engine/state/scope.ts";
 import type { ShardContext, ShardState } from "../engine/state/shard-state.ts";

@@ -8,7 +8,7 @@ import { OLD_LIMITS } from "./old-data/rules.ts";
 import type { Args, CommandSpec } from "../engine/contract.ts";
 import { newElementSpace } from "../engine/records/header.ts";
 import { countRead } from "../engine/keys/key-counts.ts";
-import type { BatchHeader } from "../engine/state/batch.ts";
+import type { BatchHeader } from "../engine/log/batch.ts";
 import type { Scope } from "../engine/state/scope.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
 import { TrialRecords } from "../engine/transactions/trial-records.ts";

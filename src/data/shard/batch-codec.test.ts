@@ -4,7 +4,7 @@ import { tries } from "../../../test/extent.ts";
 import type { Envelope } from "../../api/envelope.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { bytes, call } from "../data.testkit.ts";
-import type { Operation } from "../engine/state/batch.ts";
+import type { Operation } from "../engine/log/batch.ts";
 import { BatchBuilder, decodeBatch, decodeOperation, encodeOperation } from "./batch-codec.ts";
 import { publicCommands } from "./command-table.ts";
 

@@ -4,8 +4,8 @@
  * ```
  * format u8 | time f64 (ms) | seed u32 | maxValueBytes f64 | count u32 | operation × count
  * operation = as in api/operation.ts
- *           | 4 | step | transaction (0 or 2)   two-phase commit (data/engine/transactions/transaction-steps.ts)
- *           | 5 | serial | operation            numbered by a node (data/engine/sessions/serial.ts)
+ *           | 4 | step | transaction (0 or 2)   two-phase commit (data/engine/log/transaction-steps.ts)
+ *           | 5 | serial | operation            numbered by a node (data/engine/log/serial.ts)
  * ```
  *
  * Only nodes send 4 and 5. The operation inside 5 has no envelope.
@@ -16,7 +16,7 @@ import { ByteReader, ByteWriter, CodecError, LARGE_PAYLOAD_BYTES } from "../../c
 import { readList } from "../../core/encoding/fields.ts";
 import { admitsArguments } from "../engine/arguments/arguments.ts";
 import type { Args, CommandCall, CommandSpec } from "../engine/contract.ts";
-import { decodeSerial, encodeSerial, type Serial } from "../engine/sessions/serial.ts";
+import { decodeSerial, encodeSerial, type Serial } from "../engine/log/serial.ts";
 import {
   type Batch,
   type BatchHeader,
@@ -24,8 +24,8 @@ import {
   type Operation,
   type Transaction,
   withSerial,
-} from "../engine/state/batch.ts";
-import { decodeStep, encodeStep } from "../engine/transactions/transaction-steps.ts";
+} from "../engine/log/batch.ts";
+import { decodeStep, encodeStep } from "../engine/log/transaction-steps.ts";
 import { commandById } from "./command-table.ts";
 
 /** The cluster version that each format stands for, from format 1 on. */

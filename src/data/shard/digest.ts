@@ -2,7 +2,7 @@
 import { FNV_OFFSET, fnvStep } from "../../core/encoding/fnv.ts";
 import type { CommandCall } from "../engine/contract.ts";
 import { u32 } from "../engine/records/header.ts";
-import type { Operation } from "../engine/state/batch.ts";
+import type { Operation } from "../engine/log/batch.ts";
 
 const FNV_OFFSETS = [FNV_OFFSET, 0x050c5d1f] as const;
 

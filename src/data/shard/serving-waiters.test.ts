@@ -6,7 +6,7 @@ import { GRACE_MS } from "../commands/pops/line.ts";
 import { call, type Plain, plain, Shard } from "../data.testkit.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
 import { NO_CLAIM } from "../engine/transactions/holds.ts";
-import { attemptId, VERDICT } from "../engine/transactions/transaction-steps.ts";
+import { attemptId, VERDICT } from "../engine/log/transaction-steps.ts";
 import { evaluate } from "../scripts/scripts.testkit.ts";
 
 /** Each waiter has an owner of its own. */

@@ -15,7 +15,7 @@ import { unlessDamaged } from "../engine/keys/damage.ts";
 import { expireAt, headerType } from "../engine/records/header.ts";
 import { findKey } from "../engine/keys/keys.ts";
 import { sizeOfReply } from "../engine/limits/meter.ts";
-import type { BatchHeader, Operation, Transaction } from "../engine/state/batch.ts";
+import type { BatchHeader, Operation, Transaction } from "../engine/log/batch.ts";
 import { MAX_LEAD_MS } from "../engine/state/rewinds.ts";
 import { holdsWholeShard } from "../engine/transactions/holds.ts";
 import { inPieces, isWork, type Work } from "../engine/work.ts";

@@ -16,7 +16,7 @@ import { isDatabase } from "../../core/keys/databases.ts";
 import { keyArg } from "../../data/engine/arguments/arguments.ts";
 import type { CommandSpec } from "../../data/engine/contract.ts";
 import { INDEXED_TYPES } from "../../data/engine/records/header.ts";
-import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import { declaredKeysOf } from "../../data/engine/state/scope.ts";
 import { holdsWholeShard, namedKeys } from "../../data/engine/transactions/holds.ts";
 import { selectorOf } from "../../data/shard/backup/selection.ts";

@@ -17,7 +17,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { Failure } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import { isHeld } from "./hold.ts";
 import { type Catalog, type CatalogNode, committedVersion } from "./state.ts";
 

@@ -3,7 +3,7 @@ import type { ErrorCode } from "../../core/errors.ts";
 import { Failure } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import { namedKeys } from "../../data/engine/transactions/holds.ts";
 import { KEYSPACE_NAME } from "../../core/text/keyspace-name.ts";
 import { committedVersion, DEFAULT_KEYSPACE, type ReadCatalog } from "../catalog/state.ts";

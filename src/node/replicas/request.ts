@@ -6,7 +6,7 @@ import type { Consistency } from "../../core/replication/replications.ts";
 import type { Seen } from "../../core/replication/seen.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { OUT_OF_ORDER } from "../../data/engine/sessions/node-sessions.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 
 export interface RequestFailure {
   readonly error: ErrorCode;

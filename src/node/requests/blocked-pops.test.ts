@@ -5,7 +5,7 @@ import { type Clock, PEER_VERSION } from "../../core/world.ts";
 import { bytes, call, plain } from "../../data/data.testkit.ts";
 import { callIn } from "../../data/engine/database-call.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import { ShardMachine } from "../../data/shard/apply.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { block, followers } from "./blocked-calls.testkit.ts";

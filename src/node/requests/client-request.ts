@@ -12,7 +12,7 @@ import { SINCE } from "../../core/versions.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { callIn } from "../../data/engine/database-call.ts";
 import { failureReply, wrongArity } from "../../data/engine/failures.ts";
-import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import { callOfWrongArity } from "../../data/shard/batch-codec.ts";
 import { isAllOrNothing } from "../../data/shard/transactions/perform.ts";
 import type { CallOptions, KvorumNode, ReplyCallback } from "../api.ts";

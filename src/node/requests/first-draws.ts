@@ -8,7 +8,7 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { NodeContext } from "../context.ts";
 import { askEach } from "../network/peers/questions.ts";

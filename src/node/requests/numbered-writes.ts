@@ -17,7 +17,7 @@
  */
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import type { Clock, TimerHandle } from "../../core/world.ts";
-import { withSerial } from "../../data/engine/state/batch.ts";
+import { withSerial } from "../../data/engine/log/batch.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { NodeContext } from "../context.ts";
 import type { Request } from "../replicas/request.ts";

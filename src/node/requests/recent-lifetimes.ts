@@ -10,7 +10,7 @@ import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock, Logger } from "../../core/world.ts";
 import { optionName } from "../../data/engine/arguments/arguments.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import { MAX_LEAD_MS } from "../../data/engine/state/rewinds.ts";
 import { internalCallOf } from "../../data/shard/internal-call.ts";
 import { MAX_CLOCK_GAP_MS } from "../options.ts";

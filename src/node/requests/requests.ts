@@ -21,7 +21,7 @@ import { isAbsentVersion } from "../../data/engine/keys/keys.ts";
 import { MAX_REPLY_BYTES } from "../../data/engine/limits/cost.ts";
 import { REPLY_TOO_LARGE, sizeOfReply } from "../../data/engine/limits/meter.ts";
 import { refuseMalformed } from "../../data/engine/malformed.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";

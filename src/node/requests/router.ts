@@ -13,7 +13,7 @@ import type { Seen } from "../../core/replication/seen.ts";
 import type { Reply } from "../../core/reply.ts";
 import { MAX_GATHERED_BYTES, MAX_OPERATION_BYTES } from "../../core/sizes.ts";
 import { SINCE } from "../../core/versions.ts";
-import { type Operation, opensSession, withSerial } from "../../data/engine/state/batch.ts";
+import { type Operation, opensSession, withSerial } from "../../data/engine/log/batch.ts";
 import { refusalOf } from "../../data/merging/index.ts";
 import { soleKeyOf } from "../../data/shard/per-key/refusals.ts";
 import { deleteWhere, type Gone } from "../../core/gone.ts";

@@ -1,7 +1,7 @@
 /** A cluster that yields to a larger one takes no writes of clients (lifecycle/claims.ts). */
 import type { Failure } from "../../core/reply.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import type { Catalog } from "../catalog/state.ts";
 
 /** Reads go on, also in transactions, so that the data can be exported. */

@@ -9,7 +9,7 @@ import type { Seen } from "../../core/replication/seen.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { Clock } from "../../core/world.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/engine/state/batch.ts";
+import { inEnvelope, isLasting, opensSession, type Operation } from "../../data/engine/log/batch.ts";
 import { heldSentence } from "../../data/engine/transactions/holds.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { CallOptions, ReplyCallback } from "../api.ts";

@@ -11,7 +11,7 @@ import { type GroupId, type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import type { LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { Failure } from "../../core/reply.ts";
 import { SINCE } from "../../core/versions.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import type { Gone } from "../../core/gone.ts";
 import type { CatalogApplier } from "../replicas/catalog-applier.ts";
 import { type Catalog, committedVersion } from "../catalog/state.ts";

@@ -3,7 +3,7 @@ import { passing } from "../../client/cluster.testkit.ts";
 import { directories } from "../../client/directory/directory.ts";
 import { ClientStory } from "../../client/simulated.testkit.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import { register } from "../../entries/client.ts";
 import * as requests from "../../node/requests/client-request.ts";
 import { Story } from "../../sim/stories.testkit.ts";

@@ -6,7 +6,7 @@ import { optionName } from "../../data/engine/arguments/arguments.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
 import { u64 } from "../../data/engine/records/header.ts";
-import { callsOf } from "../../data/engine/state/batch.ts";
+import { callsOf } from "../../data/engine/log/batch.ts";
 import { isForStrings } from "../../data/shard/per-key/refusals.ts";
 import type { RoutingTable } from "../../node/catalog/routing-table.ts";
 import type { Request } from "../../node/replicas/request.ts";

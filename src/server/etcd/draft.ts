@@ -14,7 +14,7 @@ import { OperationContext } from "../../data/commands/operation-context.ts";
 import { elementSpace, expireAt, isCollection, withCollectionId } from "../../data/engine/records/header.ts";
 import { KEYS } from "../../data/engine/sessions/remembered.ts";
 import { SESSIONS } from "../../data/engine/sessions/session.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import { ShardState } from "../../data/engine/state/shard-state.ts";
 import { BatchRun } from "../../data/shard/apply.ts";
 import { encodeRow, endOf, keyOfRow, type Row, type RowName, STEPS } from "./layout.ts";

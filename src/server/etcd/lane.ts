@@ -6,7 +6,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
-import { callsOf } from "../../data/engine/state/batch.ts";
+import { callsOf } from "../../data/engine/log/batch.ts";
 import type { QuarantineGuard } from "../../node/replicas/hosting/quarantine-guard.ts";
 import type { Request } from "../../node/replicas/request.ts";
 import { MAX_COMMANDS } from "./admission.ts";

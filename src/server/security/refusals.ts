@@ -7,7 +7,7 @@ import { isDatabase, databaseAt, type Databases } from "../../core/keys/database
 import { Failure } from "../../core/reply.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import { prefixOf } from "../../data/engine/state/prefixes.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { DEFAULT_KEYSPACE } from "../../node/catalog/state.ts";

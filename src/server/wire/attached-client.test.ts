@@ -13,7 +13,7 @@ import type { GroupId } from "../../core/ids.ts";
 import { SEEN_ELSEWHERE } from "../../core/replication/seen.ts";
 import type { Failure } from "../../core/reply.ts";
 import { call } from "../../data/data.testkit.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import { memoryLog, type RunningServer, startServer } from "../resp/client.testkit.ts";
 import { FakeNode } from "../resp/fake-node.testkit.ts";
 import { quickPasswords, makeUser } from "../security/security.testkit.ts";

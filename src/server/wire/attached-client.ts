@@ -21,7 +21,7 @@ import type { Failure } from "../../core/reply.ts";
 import { MAX_FRAME_BYTES } from "../../core/sizes.ts";
 import type { Logger } from "../../core/world.ts";
 import { failureReply } from "../../data/engine/failures.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import { decodeUncheckedOperation } from "../../data/shard/batch-codec.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import type { ForwardedRequest } from "../../node/network/peers/frames.ts";

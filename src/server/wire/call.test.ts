@@ -3,7 +3,7 @@ import type { Obstacle } from "../../api/status.ts";
 import { groupId, SYSTEM_GROUP, type GroupId } from "../../core/ids.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import { call, plain } from "../../data/data.testkit.ts";
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import { FakeNode } from "../resp/fake-node.testkit.ts";
 import { Access, FULL_ACCESS } from "../security/access.ts";
 import { runCall } from "./call.ts";

@@ -3,7 +3,7 @@ import { binaryString } from "../../core/bytes.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { LogEntry } from "../../core/replication/ordered.ts";
 import type { Replication } from "../../core/replication/replications.ts";
-import { callsOf } from "../../data/engine/state/batch.ts";
+import { callsOf } from "../../data/engine/log/batch.ts";
 import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import type { OrderedReplica } from "../../node/replicas/log/ordered-replica.ts";
 import type { Replica } from "../../node/replicas/replica.ts";

@@ -5,7 +5,7 @@ import type { PlainData } from "../../core/replication/machine.ts";
 import type { LogEntry } from "../../core/replication/ordered.ts";
 import { Double, Failure, MapReply, NullArray, type Reply, SetReply, Status } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
-import { callsOf, type Operation } from "../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../data/engine/log/batch.ts";
 import { decodeBatch } from "../../data/shard/batch-codec.ts";
 import type { Ballot } from "../../protocols/paxos/ballot.ts";
 

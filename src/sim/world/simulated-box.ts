@@ -2,7 +2,7 @@
  * A simulated machine's black box, and the injection point for killers: requests that harm the process that
  * runs them.
  */
-import type { Operation } from "../../data/engine/state/batch.ts";
+import type { Operation } from "../../data/engine/log/batch.ts";
 import type { BlackBox, Interrupts, Stage } from "../../node/replicas/quarantine/black-box.ts";
 import { PlantedException, type SimulatedClock, Unwinding } from "../simulated-clock.ts";
 

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { Dice } from "../../../src/data/damage.testkit.ts";
 import { call, type Plain, type Shard } from "../../../src/data/data.testkit.ts";
-import type { Operation } from "../../../src/data/engine/state/batch.ts";
+import type { Operation } from "../../../src/data/engine/log/batch.ts";
 import type { Meter } from "../../../src/data/engine/limits/meter.ts";
 import { BatchBuilder } from "../../../src/data/shard/batch-codec.ts";
 import { hasRelease, LAST_RELEASE, RELEASE_IN_HISTORY } from "../../cluster/released.testkit.ts";

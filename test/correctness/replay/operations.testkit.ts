@@ -2,7 +2,7 @@
 import { COMMANDS, commandsForAny, type Dice, type Words } from "../../../src/data/damage.testkit.ts";
 import { call, type Word } from "../../../src/data/data.testkit.ts";
 import type { CommandCall } from "../../../src/data/engine/contract.ts";
-import type { Operation } from "../../../src/data/engine/state/batch.ts";
+import type { Operation } from "../../../src/data/engine/log/batch.ts";
 import { placed } from "../../../src/data/scripts/scripts.testkit.ts";
 import { JOB_KEYS, JOB_SCRIPTS } from "../costs/scripted-job.testkit.ts";
 

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket } from "ws";
-import { attemptId } from "../../../src/data/engine/transactions/transaction-steps.ts";
+import { attemptId } from "../../../src/data/engine/log/transaction-steps.ts";
 import { connect, replicated, served, servedContext, table } from "../../../src/entries/client.ts";
 import { gateway } from "../../../src/entries/gateway.ts";
 import { connectPage } from "../../../src/entries/page.ts";

@@ -10,7 +10,7 @@ import {
   OUT_OF_ORDER,
   REPLY_LIFETIME_MS,
 } from "./node-sessions.ts";
-import type { Serial } from "./serial.ts";
+import type { Serial } from "../log/serial.ts";
 
 const FORGOTTEN = plain(failureReply("reply-forgotten"));
 

@@ -23,7 +23,7 @@ import type { CommandCall } from "../contract.ts";
 import { failureReply } from "../failures.ts";
 import { expiryId, splitExpiryId, u64 } from "../records/header.ts";
 import { allocate, copyOf } from "../records/slab.ts";
-import type { Operation } from "../state/batch.ts";
+import type { Operation } from "../log/batch.ts";
 import type { ShardContext, ShardState } from "../state/shard-state.ts";
 import { StoredSession, SESSIONS } from "./session.ts";
 

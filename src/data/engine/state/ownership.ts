@@ -9,7 +9,7 @@ import { includes, intersection, isEmpty, type Span } from "../../../core/placem
 import type { RecordWriter } from "../../../core/records.ts";
 import { failureReply } from "../failures.ts";
 import { SlotIndex } from "../records/slot-index.ts";
-import type { Claim } from "../transactions/transaction-steps.ts";
+import type { Claim } from "../log/transaction-steps.ts";
 import { stagedSpaces, type Staging, type Tracking } from "./ahead.ts";
 
 const PHASES = ["idle", "frozen", "released", "receiving"] as const;

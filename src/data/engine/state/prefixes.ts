@@ -7,7 +7,7 @@ import { readList } from "../../../core/encoding/fields.ts";
 import type { CommandCall } from "../contract.ts";
 import { failureReply } from "../failures.ts";
 import { holdsWholeShard, namedKeys } from "../transactions/holds.ts";
-import type { Operation } from "./batch.ts";
+import type { Operation } from "../log/batch.ts";
 import { declaredKeysOf, PREFIX_STATES, type PrefixState } from "./scope.ts";
 
 export const BEING_HANDED_OVER = failureReply(

@@ -2,8 +2,8 @@
 import { binaryString } from "../../../core/bytes.ts";
 import type { CommandCall } from "../contract.ts";
 import { textOfKey } from "../failures.ts";
-import { callsOf, type Operation } from "../state/batch.ts";
-import type { Claim } from "./transaction-steps.ts";
+import { callsOf, type Operation } from "../log/batch.ts";
+import type { Claim } from "../log/transaction-steps.ts";
 
 export const NO_CLAIM: Claim = { reads: [], writes: [] };
 

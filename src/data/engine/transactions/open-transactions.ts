@@ -16,7 +16,7 @@ import {
   readIds,
   writeClaim,
   writeNames,
-} from "./transaction-steps.ts";
+} from "../log/transaction-steps.ts";
 
 /** Spaces of RECORDS.md. */
 export const PREPARED = "p";

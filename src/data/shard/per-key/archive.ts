@@ -1,6 +1,6 @@
 /** The steps that keep a key's older receipts in registers of their own (protocols/paxos/SPEC.md, "The archive"). */
 import { failureReply } from "../../engine/failures.ts";
-import type { Operation } from "../../engine/state/batch.ts";
+import type { Operation } from "../../engine/log/batch.ts";
 
 /** The shard's own registers sort before this, and the keys of clients, which begin with a name, after it. */
 export const FIRST_CLIENT_KEY = "\x01";

@@ -17,7 +17,7 @@ import { expireAt, type Header, isKeySpace } from "../../engine/records/header.t
 import { EMPTY } from "../../engine/keys/keys.ts";
 import { Meter } from "../../engine/limits/meter.ts";
 import { keepsWhole, takesData } from "../../engine/sessions/remembered.ts";
-import { callsOf, type Operation } from "../../engine/state/batch.ts";
+import { callsOf, type Operation } from "../../engine/log/batch.ts";
 import { ShardState } from "../../engine/state/shard-state.ts";
 import { BatchRun } from "../apply.ts";
 import { type ArchiveStep, type ArchiveView, type Checked, LOOK_AGAIN } from "./archive.ts";

@@ -14,7 +14,7 @@ import {
   MAX_REMEMBERED_REPLY_BYTES,
   maxKeptBytes,
 } from "../../engine/sessions/remembered.ts";
-import type { Operation } from "../../engine/state/batch.ts";
+import type { Operation } from "../../engine/log/batch.ts";
 import { digestOf } from "../digest.ts";
 import type { ArchiveStep, ArchiveView, Receipt } from "./archive.ts";
 

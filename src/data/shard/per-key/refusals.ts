@@ -3,7 +3,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import { Failure } from "../../../core/reply.ts";
 import { optionName } from "../../engine/arguments/arguments.ts";
 import type { CommandCall, CommandSpec } from "../../engine/contract.ts";
-import { callsOf, type Operation } from "../../engine/state/batch.ts";
+import { callsOf, type Operation } from "../../engine/log/batch.ts";
 
 const GROUPS: ReadonlySet<string | undefined> = new Set(["string", "bitmap", "hyperloglog"]);
 

@@ -8,7 +8,7 @@ import { slottedBeside } from "../../engine/sessions/slotted-keys.ts";
 import { END } from "../../engine/state/ahead.ts";
 import { NOT_HERE } from "../../engine/state/ownership.ts";
 import { NO_CLAIM } from "../../engine/transactions/holds.ts";
-import { attemptId, type Step } from "../../engine/transactions/transaction-steps.ts";
+import { attemptId, type Step } from "../../engine/log/transaction-steps.ts";
 import type { PageAhead } from "./ahead.ts";
 import type { ExportedElements, ExportedKeys } from "./transfer.ts";
 

@@ -1,10 +1,10 @@
 /** Finds the prepared transactions that block other operations on their shard. */
 import type { RecordReader } from "../../../core/records.ts";
 import { expireAt, firstDeadline } from "../../engine/records/header.ts";
-import { callsOf, type Operation } from "../../engine/state/batch.ts";
+import { callsOf, type Operation } from "../../engine/log/batch.ts";
 import type { ShardState } from "../../engine/state/shard-state.ts";
 import { type Blocker, claimOf, NO_CLAIM } from "../../engine/transactions/holds.ts";
-import type { AttemptId, Claim } from "../../engine/transactions/transaction-steps.ts";
+import type { AttemptId, Claim } from "../../engine/log/transaction-steps.ts";
 
 export function blockerOf(
   records: RecordReader,

@@ -9,14 +9,14 @@ import {
   remember,
   takesData,
 } from "../../engine/sessions/remembered.ts";
-import type { Transaction } from "../../engine/state/batch.ts";
+import type { Transaction } from "../../engine/log/batch.ts";
 import {
   type Receipt,
   stampOf,
   type StepOf,
   VERDICT,
   type Verdict,
-} from "../../engine/transactions/transaction-steps.ts";
+} from "../../engine/log/transaction-steps.ts";
 import type { Task } from "../../engine/work.ts";
 import { performWhole, type TransactionContext } from "./perform.ts";
 

@@ -9,7 +9,7 @@ import { noKeys, readCommand } from "../../engine/define.ts";
 import { stepSize } from "../../engine/keys/scan-steps.ts";
 import type { ShardContext } from "../../engine/state/shard-state.ts";
 import type { Prepared } from "../../engine/transactions/open-transactions.ts";
-import type { AttemptId } from "../../engine/transactions/transaction-steps.ts";
+import type { AttemptId } from "../../engine/log/transaction-steps.ts";
 
 /** How many held keys are listed for a part, and how many bytes of each. */
 export const SHOWN = { keys: 10, keyBytes: 256 };

@@ -7,15 +7,10 @@ import { readList } from "../../../core/encoding/fields.ts";
 import { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import { OUT_OF_MEMORY } from "../../engine/limits/bound.ts";
-import type { BatchHeader, Transaction } from "../../engine/state/batch.ts";
+import type { BatchHeader, Transaction } from "../../engine/log/batch.ts";
 import { claimOf, WHOLE_SHARD } from "../../engine/transactions/holds.ts";
 import type { Prepared } from "../../engine/transactions/open-transactions.ts";
-import {
-  type AttemptId,
-  type StepOf,
-  VERDICT,
-  type Verdict,
-} from "../../engine/transactions/transaction-steps.ts";
+import { type AttemptId, type StepOf, VERDICT, type Verdict } from "../../engine/log/transaction-steps.ts";
 import type { Task } from "../../engine/work.ts";
 import { readCall } from "../batch-codec.ts";
 import { refusesGrowth } from "../eviction/refusal.ts";

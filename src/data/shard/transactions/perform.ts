@@ -13,7 +13,7 @@ import { failureReply, textOfKey } from "../../engine/failures.ts";
 import { countRead } from "../../engine/keys/key-counts.ts";
 import { isAbsentVersion, isUnchanged, keyVersion } from "../../engine/keys/keys.ts";
 import { OUT_OF_MEMORY } from "../../engine/limits/bound.ts";
-import type { BatchHeader, Transaction } from "../../engine/state/batch.ts";
+import type { BatchHeader, Transaction } from "../../engine/log/batch.ts";
 import { NOT_HERE } from "../../engine/state/ownership.ts";
 import { decodeScope } from "../../engine/state/scope.ts";
 import type { ShardContext, ShardState } from "../../engine/state/shard-state.ts";

@@ -1,7 +1,7 @@
 /** Applies a transaction that is all or nothing, or a step of one over several shards. */
 import { unreachable } from "../../../core/assert.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { Transaction } from "../../engine/state/batch.ts";
+import type { Transaction } from "../../engine/log/batch.ts";
 import type { Task } from "../../engine/work.ts";
 import { decide, forget, inquire, refuse } from "./decider.ts";
 import { extend, finish, prepare } from "./participant.ts";

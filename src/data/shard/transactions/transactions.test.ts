@@ -7,12 +7,7 @@ import { bytes, call, type Plain, Shard } from "../../data.testkit.ts";
 import type { CommandCall } from "../../engine/contract.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { NO_CLAIM } from "../../engine/transactions/holds.ts";
-import {
-  type AttemptId,
-  attemptId,
-  type Step,
-  VERDICT,
-} from "../../engine/transactions/transaction-steps.ts";
+import { type AttemptId, attemptId, type Step, VERDICT } from "../../engine/log/transaction-steps.ts";
 import { publicCommands } from "../command-table.ts";
 
 const idOf = (stamp: number): AttemptId => attemptId(stamp, nodeId(1), 1);

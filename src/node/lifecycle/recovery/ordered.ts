@@ -6,14 +6,14 @@ import type { Reply } from "../../../core/reply.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { OperationContext } from "../../../data/commands/operation-context.ts";
 import { indexSpaceOf, INDEXED_TYPES } from "../../../data/engine/records/header.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import {
   decodeShardState,
   encodeShardState,
   type ShardState,
 } from "../../../data/engine/state/shard-state.ts";
 import { claimOf } from "../../../data/engine/transactions/holds.ts";
-import type { Step } from "../../../data/engine/transactions/transaction-steps.ts";
+import type { Step } from "../../../data/engine/log/transaction-steps.ts";
 import { type RunStep, ShardMachine } from "../../../data/shard/apply.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import { DATA_TYPES } from "../../../data/types/table.ts";

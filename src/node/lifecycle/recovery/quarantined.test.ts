@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { binaryString } from "../../../core/bytes.ts";
-import { callsOf } from "../../../data/engine/state/batch.ts";
+import { callsOf } from "../../../data/engine/log/batch.ts";
 import { Disaster } from "./recovery.testkit.ts";
 
 /** The third `incr k:killer` ends every old node that runs it. */

@@ -4,7 +4,7 @@
 import type { Case, Fingerprint } from "../../../api/quarantine.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { LogIndex } from "../../../core/replication/machine.ts";
-import type { Batch } from "../../../data/engine/state/batch.ts";
+import type { Batch } from "../../../data/engine/log/batch.ts";
 import type { Catalog } from "../../catalog/state.ts";
 import type { AnyStep, BatchState, Stepped } from "../../replicas/hosting/quarantine-guard.ts";
 import { describeOperation, identify, WatchList } from "../../replicas/quarantine/operations.ts";

@@ -7,7 +7,7 @@ import type { GroupId } from "../../../core/ids.ts";
 import { fewestDisks } from "../../../core/replication/availability.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { textOfKey } from "../../../data/engine/failures.ts";
-import { type AttemptId, stampOf } from "../../../data/engine/transactions/transaction-steps.ts";
+import { type AttemptId, stampOf } from "../../../data/engine/log/transaction-steps.ts";
 import { MAX_CLOCK_GAP_MS } from "../../options.ts";
 import type { OrderedShard } from "./ordered.ts";
 import { membersLeft } from "./salvaged.ts";

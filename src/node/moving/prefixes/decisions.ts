@@ -1,7 +1,7 @@
 /** Whether other keyspaces still need the decisions that a keyspace holds (H8 of the hand-overs' SPEC.md). */
 import type { GroupId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
-import type { AttemptId } from "../../../data/engine/transactions/transaction-steps.ts";
+import type { AttemptId } from "../../../data/engine/log/transaction-steps.ts";
 import type { Position } from "../../../data/shard/backup/commands.ts";
 import { preparedCommand, preparedOf } from "../../../data/shard/transactions/in-doubt.ts";
 import type { Refusal } from "../../catalog/refusal.ts";

@@ -13,7 +13,7 @@ import { compileGlob } from "../../../data/engine/arguments/glob.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { type DatabaseCall, databaseKeysOf, type DatabaseWatch } from "../../../data/engine/database-call.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { NOT_HERE } from "../../../data/engine/state/ownership.ts";
 import { prefixOf } from "../../../data/engine/state/prefixes.ts";
 import { digestOf } from "../../../data/shard/digest.ts";

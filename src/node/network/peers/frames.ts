@@ -32,7 +32,7 @@ import { type GroupId, type NodeId, groupId, nodeId } from "../../../core/ids.ts
 import type { Millis } from "../../../core/replication/machine.ts";
 import { decodeSeen, encodeSeen, type Seen } from "../../../core/replication/seen.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { decodeOperation, encodeOperation } from "../../../data/shard/batch-codec.ts";
 
 const KIND = {

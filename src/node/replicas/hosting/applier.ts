@@ -4,10 +4,10 @@ import type { LoadedRange, RangeRequest } from "../../../core/records.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Bound } from "../../../data/engine/limits/bound.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import type { Blocker } from "../../../data/engine/transactions/holds.ts";
 import type { Prepared } from "../../../data/engine/transactions/open-transactions.ts";
-import type { AttemptId } from "../../../data/engine/transactions/transaction-steps.ts";
+import type { AttemptId } from "../../../data/engine/log/transaction-steps.ts";
 import type { Refusals } from "../refusals.ts";
 
 export type RunStep =

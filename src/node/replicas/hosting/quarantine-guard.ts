@@ -6,7 +6,7 @@ import type { NodeId } from "../../../core/ids.ts";
 import type { LoadedRange } from "../../../core/records.ts";
 import type { LogIndex } from "../../../core/replication/machine.ts";
 import type { Failure, Reply } from "../../../core/reply.ts";
-import type { Batch, BatchObserver, Operation } from "../../../data/engine/state/batch.ts";
+import type { Batch, BatchObserver, Operation } from "../../../data/engine/log/batch.ts";
 
 export interface AnyStep {
   readonly type: string;

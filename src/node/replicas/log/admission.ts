@@ -8,9 +8,9 @@
 import type { NodeId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import type { OrderedMachine } from "../../../core/replication/ordered.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { claimOf, heldSentence, Holds, NO_CLAIM } from "../../../data/engine/transactions/holds.ts";
-import type { AttemptId, Claim, Step } from "../../../data/engine/transactions/transaction-steps.ts";
+import type { AttemptId, Claim, Step } from "../../../data/engine/log/transaction-steps.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { ReplicaHost } from "../host.ts";
 import type { Request } from "../request.ts";

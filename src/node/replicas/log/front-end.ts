@@ -11,7 +11,7 @@ import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { decodeReply, encodeReply, replyBytes } from "../../../core/encoding/reply-codec.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Reply } from "../../../core/reply.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import type { Place } from "../hosted.ts";
 import type { Request } from "../request.ts";
 import { stepOf } from "./admission.ts";

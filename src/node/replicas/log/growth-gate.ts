@@ -5,7 +5,7 @@
  */
 import { marginOf } from "../../../core/keys/eviction.ts";
 import { type Bound, mayGrow } from "../../../data/engine/limits/bound.ts";
-import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../../data/engine/log/batch.ts";
 import type { Request } from "../request.ts";
 import { stepOf } from "./admission.ts";
 import type { OrderedBase } from "./ordered-base.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { call } from "../../../data/data.testkit.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
 import { describeLost } from "./lost-writes.ts";
 

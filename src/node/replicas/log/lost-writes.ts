@@ -3,7 +3,7 @@ import { binaryString } from "../../../core/bytes.ts";
 import { orNull } from "../../../core/caught.ts";
 import type { Committed } from "../../../core/replication/machine.ts";
 import type { OrderedVocabulary } from "../../../core/replication/ordered.ts";
-import { callsOf } from "../../../data/engine/state/batch.ts";
+import { callsOf } from "../../../data/engine/log/batch.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 
 /** One line of the saved text. */

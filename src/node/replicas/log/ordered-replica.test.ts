@@ -3,7 +3,7 @@ import { groupId, nodeId, type WriteId } from "../../../core/ids.ts";
 import { OK } from "../../../core/reply.ts";
 import type { Clock } from "../../../core/world.ts";
 import { call } from "../../../data/data.testkit.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import { configuration } from "../../../protocols/raft/configuration.ts";
 import { hosted } from "../../../protocols/raft/hosted.ts";

@@ -4,7 +4,7 @@ import type { RequestId } from "../../../core/ids.ts";
 import type { Ack } from "../../../core/replication/machine.ts";
 import { strongerAck } from "../../../core/replication/replications.ts";
 import { MAX_BATCH_BYTES } from "../../../core/sizes.ts";
-import type { BatchHeader, Operation } from "../../../data/engine/state/batch.ts";
+import type { BatchHeader, Operation } from "../../../data/engine/log/batch.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
 import type { Request } from "../request.ts";
 

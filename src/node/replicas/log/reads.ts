@@ -18,7 +18,7 @@ import { indexOf } from "../../../core/replication/seen.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { Blocker } from "../../../data/engine/transactions/holds.ts";
-import type { AttemptId } from "../../../data/engine/transactions/transaction-steps.ts";
+import type { AttemptId } from "../../../data/engine/log/transaction-steps.ts";
 import type { Applier, EarlyStep, ReadRun, RunStep } from "../hosting/applier.ts";
 import { forOneTurn, prepareNext } from "../hosting/one-turn.ts";
 import { type Request, STILL_RUNNING } from "../request.ts";

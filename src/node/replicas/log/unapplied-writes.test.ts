@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { LogEntry, OrderedMachine } from "../../../core/replication/ordered.ts";
 import { call } from "../../../data/data.testkit.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
 import { UnappliedWrites } from "./unapplied-writes.ts";
 

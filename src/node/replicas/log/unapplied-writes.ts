@@ -7,7 +7,7 @@ import { hash64 } from "../../../core/encoding/hash64.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import type { OrderedMachine } from "../../../core/replication/ordered.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
-import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../../data/engine/log/batch.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import { sealOf } from "./seal.ts";
 

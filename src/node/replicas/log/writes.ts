@@ -10,7 +10,7 @@ import type { OrderedProtocol } from "../../../core/replication/ordered.ts";
 import type { View } from "../../../core/replication/views.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { OUT_OF_ORDER } from "../../../data/engine/sessions/node-sessions.ts";
-import { isLasting, type Operation } from "../../../data/engine/state/batch.ts";
+import { isLasting, type Operation } from "../../../data/engine/log/batch.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import type { ReplicaHost } from "../host.ts";

@@ -8,7 +8,7 @@ import type { RequestId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import { eventsOf, type Seen } from "../../../core/replication/seen.ts";
 import type { Clock } from "../../../core/world.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { isSameReading, type MergingShard, type ReadRun } from "../../../data/merging/index.ts";
 import type { QuarantineGuard } from "../hosting/quarantine-guard.ts";
 import { type Request, STILL_RUNNING } from "../request.ts";

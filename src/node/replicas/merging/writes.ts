@@ -8,7 +8,7 @@ import type { RequestId } from "../../../core/ids.ts";
 import { eventsOf, type Seen } from "../../../core/replication/seen.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { MAX_BATCH_BYTES } from "../../../core/sizes.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { PIECE_ITEMS } from "../../../data/merging/index.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
 import type { HostedReplica } from "../hosted.ts";

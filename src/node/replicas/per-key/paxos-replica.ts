@@ -8,7 +8,7 @@ import { everyAcceptor, newcomers } from "../../../core/replication/per-key.ts";
 import type { ReplicaDescription } from "../../../core/replication/replica-description.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
-import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../../data/engine/log/batch.ts";
 import type { ArchiveView } from "../../../data/shard/per-key/archive.ts";
 import {
   type KeyCommand,

@@ -7,7 +7,7 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { matcher, parseStep } from "../../../data/engine/keys/scan-steps.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { FIRST_CLIENT_KEY } from "../../../data/shard/per-key/archive.ts";
 import { SESSIONS_KEY } from "../../../data/shard/per-key/interpreter.ts";

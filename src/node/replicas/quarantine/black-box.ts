@@ -3,7 +3,7 @@
  * event-loop turn.
  */
 import type { Millis } from "../../../core/replication/machine.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { DEFAULT_RELEASE_AFTER } from "../../catalog/quarantine/cases.ts";
 
 /** Callbacks that interrupt the running operation. */

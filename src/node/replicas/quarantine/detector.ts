@@ -9,7 +9,7 @@ import { CodecError } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import { DiskError } from "../../../core/world.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import type { BlackBox, Interrupts, Stage } from "./black-box.ts";
 import { describeOperation, identify, isRefusable, partsOf } from "./operations.ts";
 import type { QuarantineReport } from "../../catalog/quarantine/state.ts";

@@ -6,7 +6,7 @@ import type { Fingerprint } from "../../../api/quarantine.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { admitsArguments } from "../../../data/engine/arguments/arguments.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
-import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../../data/engine/log/batch.ts";
 import { MAX_REQUEST_CHARACTERS } from "../../catalog/quarantine/cases.ts";
 import { fingerprintOf, outlineIn, outlineOf } from "./rules/fingerprint.ts";
 

@@ -4,7 +4,7 @@ import type { KeyspaceDeclaration } from "../../../api/keyspaces.ts";
 import type { QuarantineInfo } from "../../../api/quarantine.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
-import { callsOf } from "../../../data/engine/state/batch.ts";
+import { callsOf } from "../../../data/engine/log/batch.ts";
 import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import { Story } from "../../../sim/stories.testkit.ts";

@@ -20,7 +20,7 @@ import type { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import { encodeJsonFrame } from "../../network/peers/frames.ts";
 import type { Request } from "../request.ts";
 import type { QuarantineContext } from "./context.ts";

@@ -7,7 +7,7 @@ import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { LogIndex, Millis } from "../../../core/replication/machine.ts";
 import type { Failure } from "../../../core/reply.ts";
 import { SINCE } from "../../../core/versions.ts";
-import type { Batch, Operation } from "../../../data/engine/state/batch.ts";
+import type { Batch, Operation } from "../../../data/engine/log/batch.ts";
 import { decodeBatch } from "../../../data/shard/batch-codec.ts";
 import type { AnyStep, BatchState, QuarantineGuard, Stepped } from "../hosting/quarantine-guard.ts";
 import type { Replica } from "../replica.ts";

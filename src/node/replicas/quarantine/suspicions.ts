@@ -7,7 +7,7 @@ import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import type { NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { Clock } from "../../../core/world.ts";
-import type { Operation } from "../../../data/engine/state/batch.ts";
+import type { Operation } from "../../../data/engine/log/batch.ts";
 import type { Stage } from "./black-box.ts";
 import { kindOf, WatchList } from "./operations.ts";
 

@@ -6,7 +6,7 @@ import type { Failure } from "../../../core/reply.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 import { refuseMalformed } from "../../../data/engine/malformed.ts";
-import type { Batch, BatchObserver, Operation } from "../../../data/engine/state/batch.ts";
+import type { Batch, BatchObserver, Operation } from "../../../data/engine/log/batch.ts";
 import type { AnyStep, BatchState, Stepped } from "../hosting/quarantine-guard.ts";
 import type { Applying, Detector } from "./detector.ts";
 import { identify } from "./operations.ts";

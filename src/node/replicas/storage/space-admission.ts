@@ -20,7 +20,7 @@ import type { Millis } from "../../../core/replication/machine.ts";
 import type { Clock } from "../../../core/world.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { amplifiesWrites, MAX_WRITTEN_BYTES, maxBytesWritten } from "../../../data/engine/limits/cost.ts";
-import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../../data/engine/log/batch.ts";
 import { spaceNeedOf, type Trial } from "../../../data/shard/space-need.ts";
 import { stepOf } from "../log/admission.ts";
 import type { Request } from "../request.ts";

@@ -5,7 +5,7 @@ import { majorityOf, waitsForAll } from "../../../core/replication/in-sync.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { SINCE } from "../../../core/versions.ts";
 import type { Clock, Disk } from "../../../core/world.ts";
-import { callsOf, type Operation } from "../../../data/engine/state/batch.ts";
+import { callsOf, type Operation } from "../../../data/engine/log/batch.ts";
 import { spaceNeedOf, type Trial } from "../../../data/shard/space-need.ts";
 import type { NodeContext } from "../../context.ts";
 import { encodeRoomFrame, type RoomReport } from "../../network/peers/frames.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { DatabaseKey } from "../../../core/keys/databases.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
-import { attemptId, VERDICT } from "../../../data/engine/transactions/transaction-steps.ts";
+import { attemptId, VERDICT } from "../../../data/engine/log/transaction-steps.ts";
 import { commandCall } from "../../../sim/workloads/workload.ts";
 import { CommitAttempt } from "./attempt.ts";
 import { retryStep, type Shards, type StepCallback } from "./shards.ts";

@@ -20,14 +20,14 @@ import type { CommandCall } from "../../../data/engine/contract.ts";
 import { type DatabaseCall, databaseKeysOf, type DatabaseWatch } from "../../../data/engine/database-call.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 import { decodeKept, encodeKept, maxKeptBytes, takesData } from "../../../data/engine/sessions/remembered.ts";
-import type { Transaction } from "../../../data/engine/state/batch.ts";
+import type { Transaction } from "../../../data/engine/log/batch.ts";
 import {
   type AttemptId,
   type Receipt,
   type Step,
   VERDICT,
   type Verdict,
-} from "../../../data/engine/transactions/transaction-steps.ts";
+} from "../../../data/engine/log/transaction-steps.ts";
 import { digestOf } from "../../../data/shard/digest.ts";
 import { completed } from "../../../data/shard/transactions/decider.ts";
 import { isAllOrNothing } from "../../../data/shard/transactions/perform.ts";

@@ -1,7 +1,7 @@
 /** Coordinates the multi-shard transactions that arrive at this node. It keeps no durable state. */
 import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { type AttemptId, attemptId } from "../../../data/engine/transactions/transaction-steps.ts";
+import { type AttemptId, attemptId } from "../../../data/engine/log/transaction-steps.ts";
 import type { ReplyCallback } from "../../api.ts";
 import type { RoutingTable } from "../../catalog/routing-table.ts";
 import { CommitAttempt, type Commit, type Strategy } from "./attempt.ts";

@@ -15,7 +15,7 @@ import {
   maxKeptBytes,
   SESSION_LIFETIME_MS,
 } from "../../../data/engine/sessions/remembered.ts";
-import type { AttemptId } from "../../../data/engine/transactions/transaction-steps.ts";
+import type { AttemptId } from "../../../data/engine/log/transaction-steps.ts";
 import { pinAllows } from "../../catalog/pins.ts";
 import type { RoutingTable } from "../../catalog/routing-table.ts";
 import { onEach } from "../../calls/on-each.ts";

@@ -5,11 +5,7 @@
 import type { GroupId } from "../../../core/ids.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure } from "../../../core/reply.ts";
-import {
-  type AttemptId,
-  coordinatorOf,
-  VERDICT,
-} from "../../../data/engine/transactions/transaction-steps.ts";
+import { type AttemptId, coordinatorOf, VERDICT } from "../../../data/engine/log/transaction-steps.ts";
 import type { NodeContext } from "../../context.ts";
 import { shardStateOf } from "../../replicas/shard-applier.ts";
 import { COORDINATOR_TIMEOUT_MS } from "./coordinator.ts";

@@ -7,7 +7,7 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import { NOT_IN_DOUBT } from "../../../core/reasons.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import { Failure } from "../../../core/reply.ts";
-import { type AttemptId, VERDICT } from "../../../data/engine/transactions/transaction-steps.ts";
+import { type AttemptId, VERDICT } from "../../../data/engine/log/transaction-steps.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { preparedOf, type PreparedPart } from "../../../data/shard/transactions/in-doubt.ts";
 import type { KvorumNode } from "../../api.ts";

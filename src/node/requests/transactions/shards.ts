@@ -4,8 +4,8 @@ import type { Ack, Millis } from "../../../core/replication/machine.ts";
 import type { Seen } from "../../../core/replication/seen.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { Clock } from "../../../core/world.ts";
-import type { Transaction } from "../../../data/engine/state/batch.ts";
-import type { AttemptId, Step, Verdict } from "../../../data/engine/transactions/transaction-steps.ts";
+import type { Transaction } from "../../../data/engine/log/batch.ts";
+import type { AttemptId, Step, Verdict } from "../../../data/engine/log/transaction-steps.ts";
 
 export type StepCallback = (answer: Verdict | Failure, seen: Seen | null) => void;
 

@@ -9,7 +9,7 @@ import type { NodeId } from "../../../core/ids.ts";
 import { joined, type Span } from "../../../core/placement/spans.ts";
 import { Failure } from "../../../core/reply.ts";
 import type { ShardState } from "../../../data/engine/state/shard-state.ts";
-import { readGroups } from "../../../data/engine/transactions/transaction-steps.ts";
+import { readGroups } from "../../../data/engine/log/transaction-steps.ts";
 import type { Position } from "../../../data/shard/backup/commands.ts";
 import type { Partners } from "../../../node/cluster/backup/access.ts";
 import { inParallel } from "../attempts.ts";

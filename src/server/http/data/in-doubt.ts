@@ -1,11 +1,7 @@
 /** Transactions that hold keys of a keyspace while their outcome is not known there. */
 import { z } from "zod";
 import { promisesOf } from "../../../core/replication/replications.ts";
-import {
-  type AttemptId,
-  coordinatorOf,
-  stampOf,
-} from "../../../data/engine/transactions/transaction-steps.ts";
+import { type AttemptId, coordinatorOf, stampOf } from "../../../data/engine/log/transaction-steps.ts";
 import { preparedOf, type PreparedPart, SHOWN } from "../../../data/shard/transactions/in-doubt.ts";
 import { HttpProblem } from "../problems.ts";
 import { readShard } from "./calls.ts";

@@ -2,8 +2,8 @@
 import type { Envelope } from "../../../api/envelope.ts";
 import type { WireOperation } from "../../../api/operation.ts";
 import type { CommandCall } from "../contract.ts";
-import type { Serial } from "../sessions/serial.ts";
-import type { Step } from "../transactions/transaction-steps.ts";
+import type { Serial } from "./serial.ts";
+import type { Step } from "./transaction-steps.ts";
 
 /** The inputs that the proposer fixes for a whole batch. */
 export interface BatchHeader {
