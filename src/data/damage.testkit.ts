@@ -1,6 +1,6 @@
 /** Random commands for a collection of each type: they build it, and later meet its damage. */
 import type { Word } from "./data.testkit.ts";
-import { SeededRandom } from "./engine/keys/random.ts";
+import { SeededRandom } from "./engine/state/random.ts";
 
 export type Words = readonly [name: string, ...words: Word[]];
 

@@ -4,7 +4,7 @@ import { Failure, type Reply, SetReply } from "../../core/reply.ts";
 import { bytes, call, MapRecords, Shard, type Word } from "../data.testkit.ts";
 import { admitsArguments } from "../engine/arguments/arguments.ts";
 import type { CommandCall, CommandSpec } from "../engine/contract.ts";
-import { SeededRandom } from "../engine/keys/random.ts";
+import { SeededRandom } from "../engine/state/random.ts";
 import { hasSmallReply, MAX_REPLY_BYTES, maxBytesWritten } from "../engine/limits/cost.ts";
 import { sizeOfReply, withoutPause } from "../engine/limits/meter.ts";
 import type { Operation } from "../engine/log/batch.ts";

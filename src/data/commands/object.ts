@@ -20,7 +20,7 @@ import {
   isCollection,
   typeName,
 } from "../engine/records/header.ts";
-import { type KeyUse, unusedFrequency } from "../engine/keys/key-uses.ts";
+import { type KeyUse, unusedFrequency } from "../engine/state/key-uses.ts";
 import { findKey } from "../engine/keys/keys.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";
 import { HELP, helpReply, refuseSubcommand } from "../engine/subcommands.ts";

@@ -7,7 +7,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import type { BinaryArgs } from "../engine/contract.ts";
 import { refuseDamaged } from "../engine/keys/damage.ts";
 import { STRING } from "../engine/records/header.ts";
-import { SeededRandom } from "../engine/keys/random.ts";
+import { SeededRandom } from "../engine/state/random.ts";
 import { bytesOf } from "../engine/records/slab.ts";
 import { Meter } from "../engine/limits/meter.ts";
 import type { BatchHeader } from "../engine/log/batch.ts";

@@ -9,7 +9,7 @@ import { SINCE } from "../../core/versions.ts";
 import { keyArg } from "../engine/arguments/arguments.ts";
 import type { Args } from "../engine/contract.ts";
 import { WRONG_TYPE } from "../engine/failures.ts";
-import { SeededRandom } from "../engine/keys/random.ts";
+import { SeededRandom } from "../engine/state/random.ts";
 import { filtered, type Work } from "../engine/work.ts";
 import {
   type Address,

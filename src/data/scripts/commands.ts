@@ -16,7 +16,7 @@ import type { Args, CommandCall, CommandSpec, FindCommand, ScriptNaming } from "
 import { readCommand, writeCommand } from "../engine/define.ts";
 import { NOT_AN_INTEGER, SYNTAX_ERROR } from "../engine/failures.ts";
 import { idOf, lowerCaseOf } from "../engine/records/record-ids.ts";
-import type { OpenKeys } from "../engine/state/open-keys.ts";
+import type { OpenKeys } from "../engine/keys/open-keys.ts";
 import { NOT_HERE } from "../engine/state/ownership.ts";
 import { decodeScope, type Scope } from "../engine/state/scope.ts";
 import type { ShardContext } from "../engine/state/shard-state.ts";

@@ -1,5 +1,5 @@
 /** What a script changes in its shard besides records, as it was before the script. */
-import type { ExpiringKeys } from "../engine/keys/expiring-keys.ts";
+import type { ExpiringKeys } from "../engine/state/expiring-keys.ts";
 import type { ShardState } from "../engine/state/shard-state.ts";
 
 export class Savepoint {

@@ -7,7 +7,7 @@ import type { CommandCall } from "../engine/contract.ts";
 import { elementSpace, keySpaceOf } from "../engine/records/header.ts";
 import { SHORT_SCRIPTS_PER_ENTRY } from "../engine/limits/cost.ts";
 import { checkRecords } from "../engine/records.testkit.ts";
-import { NOT_SHORT, OpenKeys } from "../engine/state/open-keys.ts";
+import { NOT_SHORT, OpenKeys } from "../engine/keys/open-keys.ts";
 import { failure, placed } from "./scripts.testkit.ts";
 import { sha1 } from "./sha1.ts";
 

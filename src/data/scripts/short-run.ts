@@ -12,7 +12,7 @@ import { MissingRecord } from "../engine/keys/damage.ts";
 import { countRead } from "../engine/keys/key-counts.ts";
 import { Meter } from "../engine/limits/meter.ts";
 import type { BatchHeader } from "../engine/log/batch.ts";
-import { NOT_SHORT, type OpenKeys } from "../engine/state/open-keys.ts";
+import { NOT_SHORT, type OpenKeys } from "../engine/keys/open-keys.ts";
 import type { Scope } from "../engine/state/scope.ts";
 import type { ShardContext, ShardState } from "../engine/state/shard-state.ts";
 import { isWork, running } from "../engine/work.ts";

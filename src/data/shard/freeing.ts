@@ -11,7 +11,7 @@ import type { Args, CommandSpec } from "../engine/contract.ts";
 import { noKeys, readCommand, writeCommand } from "../engine/define.ts";
 import { removes } from "../engine/key-events.ts";
 import { NOTHING_TO_LOAD } from "../engine/keys/elements.ts";
-import { ExpiringKeys } from "../engine/keys/expiring-keys.ts";
+import { ExpiringKeys } from "../engine/state/expiring-keys.ts";
 import {
   elementSpace,
   expireAt,

@@ -5,7 +5,7 @@ import type { Ack, LogIndex, Millis } from "../../core/replication/machine.ts";
 import type { Consistency } from "../../core/replication/replications.ts";
 import type { Seen } from "../../core/replication/seen.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { OUT_OF_ORDER } from "../../data/engine/sessions/node-sessions.ts";
+import { OUT_OF_ORDER } from "../../data/engine/state/node-sessions.ts";
 import type { Operation } from "../../data/engine/log/batch.ts";
 
 export interface RequestFailure {

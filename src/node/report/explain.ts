@@ -20,7 +20,7 @@ import {
 import { plural } from "../../core/text/plural.ts";
 import { SINCE } from "../../core/versions.ts";
 import { PEER_VERSION } from "../../core/world.ts";
-import { SeededRandom } from "../../data/engine/keys/random.ts";
+import { SeededRandom } from "../../data/engine/state/random.ts";
 import { type Legs, drawFrom, estimateStaleness } from "../../protocols/quorum/staleness.ts";
 import type { MeasuredLegs } from "../api.ts";
 import { DEFAULT_TIMINGS } from "../options.ts";

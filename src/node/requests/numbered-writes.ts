@@ -1,6 +1,6 @@
 /**
  * Numbers the writes that enter at this node without a session, shard by shard, so that the router can repeat
- * them after any failure: the shard does each number once, and in order (`data/engine/sessions/node-sessions.ts`).
+ * them after any failure: the shard does each number once, and in order (`data/engine/state/node-sessions.ts`).
  *
  * ```
  *            a write is to be repeated, or the leader changes

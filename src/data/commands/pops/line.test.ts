@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { SINCE } from "../../../core/versions.ts";
 import { Shard } from "../../data.testkit.ts";
-import { SeededRandom } from "../../engine/keys/random.ts";
+import { SeededRandom } from "../../engine/state/random.ts";
 
 test("attempts that may bypass the line give the replies and records of those that may not", () => {
   const [direct, inLine] = [new Shard(), new Shard()];

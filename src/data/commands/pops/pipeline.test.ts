@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { call, type Plain, Shard } from "../../data.testkit.ts";
-import { SeededRandom } from "../../engine/keys/random.ts";
+import { SeededRandom } from "../../engine/state/random.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { inPipeline, MAX_PIPELINE_BYTES } from "./pipeline.ts";
 

@@ -5,7 +5,7 @@ import { call, MapRecords, Shard } from "../../data.testkit.ts";
 import { encodeShardState, ShardState } from "../state/shard-state.ts";
 import { TrialRecords } from "../transactions/trial-records.ts";
 import { atOnce } from "../work.ts";
-import { SeededRandom } from "./random.ts";
+import { SeededRandom } from "../state/random.ts";
 import { chooseFromSample, MAX_RANKED_KEYS } from "./sampling.ts";
 
 const NAMES = Array.from({ length: 2000 }, (_, i) => `user:${1000 + i}`);

@@ -14,7 +14,7 @@ import { Failure, type Reply } from "../../../core/reply.ts";
 import { keyArg } from "../arguments/arguments.ts";
 import type { BinaryArgs } from "../contract.ts";
 import { COLLECTION_TOO_LARGE, WRONG_TYPE } from "../failures.ts";
-import { OpenKeys } from "../state/open-keys.ts";
+import { OpenKeys } from "./open-keys.ts";
 import type { ShardContext } from "../state/shard-state.ts";
 import type { Work } from "../work.ts";
 import { damageOf } from "./damage.ts";

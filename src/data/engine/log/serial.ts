@@ -1,4 +1,4 @@
-/** The number that a node gives a write without an envelope, so that it can retry it (`sessions/node-sessions.ts`). */
+/** The number that a node gives a write without an envelope, so that it can retry it (`state/node-sessions.ts`). */
 import type { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 
 /** A write's position in a node's session at one shard. Only nodes send these. */

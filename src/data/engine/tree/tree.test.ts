@@ -3,7 +3,7 @@ import { invariant } from "../../../core/assert.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { MapRecords } from "../../data.testkit.ts";
 import { Draft } from "../keys/draft.ts";
-import { SeededRandom } from "../keys/random.ts";
+import { SeededRandom } from "../state/random.ts";
 import { atOnce } from "../work.ts";
 import { Pages } from "./pages.ts";
 import { Tree } from "./tree.ts";

@@ -8,7 +8,7 @@ import type { CommandSpec } from "../../engine/contract.ts";
 import { noKeys, readCommand } from "../../engine/define.ts";
 import { NOTHING_TO_LOAD } from "../../engine/keys/elements.ts";
 import { expireAt, type Header, headerVersion, splitExpiryId } from "../../engine/records/header.ts";
-import { timeAsNew, unusedFrequency } from "../../engine/keys/key-uses.ts";
+import { timeAsNew, unusedFrequency } from "../../engine/state/key-uses.ts";
 import type { ShardContext, ShardState } from "../../engine/state/shard-state.ts";
 
 export const CANDIDATES_PER_PAGE = 1000;

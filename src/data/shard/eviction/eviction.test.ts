@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { binaryString } from "../../../core/bytes.ts";
 import { call, plain, Shard, type Word } from "../../data.testkit.ts";
-import { SeededRandom } from "../../engine/keys/random.ts";
+import { SeededRandom } from "../../engine/state/random.ts";
 import { OUT_OF_MEMORY } from "../../engine/limits/bound.ts";
 import { checkRecords } from "../../engine/records.testkit.ts";
 import { KeyCounts } from "../../engine/state/shard-state.ts";

@@ -15,7 +15,7 @@
  */
 import { CHILD_STATES, type ChildState, type JobState } from "../../../api/types/queue/limits.ts";
 import { copyOf } from "../../engine/records/slab.ts";
-import { SeededRandom } from "../../engine/keys/random.ts";
+import { SeededRandom } from "../../engine/state/random.ts";
 import { Job, type Settings, writer } from "./job.ts";
 import { childId, dataId, groupId, type Queue, resultId } from "./queue.ts";
 

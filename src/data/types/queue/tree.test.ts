@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { ByteReader, ByteWriter } from "../../../core/bytes.ts";
 import { MapRecords } from "../../data.testkit.ts";
 import { Draft } from "../../engine/keys/draft.ts";
-import { SeededRandom } from "../../engine/keys/random.ts";
+import { SeededRandom } from "../../engine/state/random.ts";
 import { BEFORE_ALL, type Entry, JobTree } from "./tree.ts";
 
 const RANKS: Record<string, (nth: number, chance: number) => number> = {

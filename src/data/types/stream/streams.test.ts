@@ -1,7 +1,7 @@
 /** What a comparison with Redis cannot show: time, bounds and records. */
 import { expect, test } from "vitest";
 import { type Plain, Shard } from "../../data.testkit.ts";
-import { SeededRandom } from "../../engine/keys/random.ts";
+import { SeededRandom } from "../../engine/state/random.ts";
 
 function run(shard: Shard, line: string): Plain {
   const [name, ...words] = line.split(" ");

@@ -15,7 +15,7 @@ import {
   withCount,
   withFieldCount,
 } from "../../../data/engine/records/header.ts";
-import { NODE_REPLIES } from "../../../data/engine/sessions/node-sessions.ts";
+import { NODE_REPLIES } from "../../../data/engine/state/node-sessions.ts";
 import { COMMITTED, PREPARED } from "../../../data/engine/transactions/open-transactions.ts";
 import type { BackgroundTask } from "../../moving/ranges/background-task.ts";
 import { type Paused, PIECE_BYTES, type SelfCheck, type Steps } from "./messages.ts";

@@ -6,7 +6,7 @@
  * reads the whole shard. Later rounds know where pages begin, and read them in random order.
  */
 import { binaryString } from "../../../core/bytes.ts";
-import { SeededRandom } from "../../../data/engine/keys/random.ts";
+import { SeededRandom } from "../../../data/engine/state/random.ts";
 import { type CandidatePage, CANDIDATES_PER_PAGE } from "../../../data/shard/eviction/candidates.ts";
 
 const SAMPLES_PER_VICTIM = 6;

@@ -9,7 +9,7 @@ import type { Ack, LogIndex } from "../../../core/replication/machine.ts";
 import type { OrderedProtocol } from "../../../core/replication/ordered.ts";
 import type { View } from "../../../core/replication/views.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { OUT_OF_ORDER } from "../../../data/engine/sessions/node-sessions.ts";
+import { OUT_OF_ORDER } from "../../../data/engine/state/node-sessions.ts";
 import { isLasting, type Operation } from "../../../data/engine/log/batch.ts";
 import { BatchBuilder } from "../../../data/shard/batch-codec.ts";
 import { internalCall } from "../../../data/shard/internal-call.ts";

@@ -1,4 +1,4 @@
-/** Asks shards how many of their keys have a time to live (data/engine/keys/expiring-keys.ts). */
+/** Asks shards how many of their keys have a time to live (data/engine/state/expiring-keys.ts). */
 import type { GroupId } from "../../../core/ids.ts";
 import type { ExpiringReport } from "../../../data/shard/shard-commands.ts";
 import type { KvorumNode } from "../../../node/api.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Shard } from "../../../data.testkit.ts";
-import { SeededRandom } from "../../../engine/keys/random.ts";
+import { SeededRandom } from "../../../engine/state/random.ts";
 import { pointOf, scoreOf } from "./geohash.ts";
 import { asin, cos, distance, type Point, sin } from "./sphere.ts";
 

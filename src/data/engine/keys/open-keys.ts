@@ -5,7 +5,7 @@
  */
 import { SmallMap } from "../../../core/algorithms/small-map.ts";
 import type { RecordWriter } from "../../../core/records.ts";
-import { Draft, type DraftKeeper } from "../keys/draft.ts";
+import { Draft, type DraftKeeper } from "./draft.ts";
 import { SHORT_SCRIPT_BYTES } from "../limits/cost.ts";
 import type { Account } from "../work.ts";
 
