@@ -2,7 +2,7 @@
 export { compile, type Form, largeChunkCompiled } from "./compiler/compile.ts";
 export { checkNumber, checkString } from "./library/arguments.ts";
 export { coroutine, createGlobals, protectGlobals } from "./library/globals.ts";
-export { formatNumber } from "./numbers/text.ts";
+export { formatNumber } from "./runtime/number-text.ts";
 export { call, calling } from "./runtime/callbacks.ts";
 export { first } from "./runtime/calls.ts";
 export { ResumableRun, suspend } from "./runtime/resumable.ts";

@@ -1,5 +1,5 @@
 /** Compiles Lua source to a JavaScript function, and checks the generated code before it is evaluated. */
-import { pow } from "../numbers/elementary.ts";
+import { pow } from "../runtime/elementary.ts";
 import { all, apply, callee, enter, extend, first, tailCall } from "../runtime/calls.ts";
 import {
   argTable,

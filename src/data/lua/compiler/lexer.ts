@@ -1,5 +1,5 @@
 /** Splits Lua 5.1 source into tokens. */
-import { isDigit, parseNumber } from "../numbers/text.ts";
+import { isDigit, parseNumber } from "../runtime/number-text.ts";
 import { LuaError } from "../runtime/table.ts";
 
 export interface Token {

@@ -1,5 +1,5 @@
 /** Arguments of library functions, counted from 0, with Lua's messages. */
-import { toLong } from "../numbers/binary.ts";
+import { toLong } from "../runtime/double-bits.ts";
 import { currentSite } from "../runtime/state.ts";
 import { type LuaFunction, type LuaTable, type Value, fail } from "../runtime/table.ts";
 import { isTable, isThread, toNumber, toText, typeOf } from "../runtime/values.ts";

@@ -1,6 +1,6 @@
 /** Lua's base library. */
 import { compile } from "../compiler/compile.ts";
-import { skipSpace } from "../numbers/text.ts";
+import { skipSpace } from "../runtime/number-text.ts";
 import { call, startCall } from "../runtime/callbacks.ts";
 import { all, extend } from "../runtime/calls.ts";
 import { lookUp, rawEqual } from "../runtime/operators.ts";

@@ -1,5 +1,5 @@
 /** Lua CJSON 2.1.0: its settings and its encoder. */
-import { formatNumber } from "../numbers/text.ts";
+import { formatNumber } from "../runtime/number-text.ts";
 import { allocate, checkStack, perRun } from "../runtime/state.ts";
 import { isIndex, type LuaFunction, LuaTable, type Value, fail } from "../runtime/table.ts";
 import { isTable, typeOf } from "../runtime/values.ts";

@@ -1,5 +1,5 @@
 /** MessagePack as lua-cmsgpack 0.4.0 has it: without the types bin and ext. */
-import { floatBytes, integerBytes, readFloat, readInteger, TWO_32, TWO_63 } from "../numbers/binary.ts";
+import { floatBytes, integerBytes, readFloat, readInteger, TWO_32, TWO_63 } from "../runtime/double-bits.ts";
 import { allocate, charge, checkStack, MAX_RESULTS } from "../runtime/state.ts";
 import { LuaTable, type Value, fail } from "../runtime/table.ts";
 import { isTable, slice } from "../runtime/values.ts";

@@ -1,6 +1,6 @@
 /** `string.format` */
-import { toLong, toUnsignedLong } from "../numbers/binary.ts";
-import { formatFloat, isDigit } from "../numbers/text.ts";
+import { toLong, toUnsignedLong } from "../runtime/double-bits.ts";
+import { formatFloat, isDigit } from "../runtime/number-text.ts";
 import { charge } from "../runtime/state.ts";
 import { type Value, fail } from "../runtime/table.ts";
 import { type Arguments, badArgument, checkNumber, checkString } from "./arguments.ts";

@@ -2,7 +2,7 @@
  * `cjson.decode`, with its error messages. Unlike `JSON.parse`, it reads bytes and accepts any number that
  * `strtod` does.
  */
-import { isDigit, scanNumber } from "../numbers/text.ts";
+import { isDigit, scanNumber } from "../runtime/number-text.ts";
 import { charge, checkStack } from "../runtime/state.ts";
 import { LuaTable, type Value, fail } from "../runtime/table.ts";
 import { newString, slice } from "../runtime/values.ts";

@@ -1,5 +1,5 @@
 /** Lua's `math` library. */
-import { frexp, isNegative, ldexp } from "../numbers/binary.ts";
+import { frexp, isNegative, ldexp } from "../runtime/double-bits.ts";
 import {
   acos,
   asin,
@@ -15,7 +15,7 @@ import {
   sinh,
   tan,
   tanh,
-} from "../numbers/elementary.ts";
+} from "../runtime/elementary.ts";
 import { charge, perRun, vm } from "../runtime/state.ts";
 import { type LuaFunction, type Value, fail } from "../runtime/table.ts";
 import { NOTHING } from "../runtime/values.ts";

@@ -1,6 +1,6 @@
 /** The `struct` library, with the sizes and byte order of x86-64 on every machine. */
-import { floatBytes, integerBytes, readFloat, readInteger, toUnsignedLong } from "../numbers/binary.ts";
-import { isDigit } from "../numbers/text.ts";
+import { floatBytes, integerBytes, readFloat, readInteger, toUnsignedLong } from "../runtime/double-bits.ts";
+import { isDigit } from "../runtime/number-text.ts";
 import { charge, MAX_RESULTS } from "../runtime/state.ts";
 import { type Value, fail } from "../runtime/table.ts";
 import { slice, toNumber } from "../runtime/values.ts";

@@ -1,5 +1,5 @@
 /** The operators, with their metamethods and errors. Generated code handles two numbers by itself. */
-import { pow } from "../numbers/elementary.ts";
+import { pow } from "./elementary.ts";
 import { callMetamethod } from "./callbacks.ts";
 import { locate } from "./calls.ts";
 import { allocateJoined, charge, type Frame, payForReading } from "./state.ts";

@@ -1,5 +1,5 @@
 /** Types, conversions and metatables of values. */
-import { formatNumber, parseNumber } from "../numbers/text.ts";
+import { formatNumber, parseNumber } from "./number-text.ts";
 import { allocate, charge, currentSite, payForReading, STRING_BYTES } from "./state.ts";
 import { type LuaFunction, LuaTable, type Value, fail } from "./table.ts";
 

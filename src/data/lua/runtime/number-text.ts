@@ -1,6 +1,6 @@
 /** Numbers from and to text, as C's `strtod` and `printf` have them. */
-import { charge } from "../runtime/state.ts";
-import { decompose, isNegative, ldexp } from "./binary.ts";
+import { charge } from "./state.ts";
+import { decompose, isNegative, ldexp } from "./double-bits.ts";
 
 const NUMERAL =
   /([-+]?)(?:0x(?=\.?[\da-f])([\da-f]*)(?:\.([\da-f]*))?(?:p([-+]?\d+))?|((?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?)|(inf(?:inity)?)|nan)/iy;

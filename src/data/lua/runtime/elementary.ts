@@ -3,8 +3,8 @@
  * processors, so it is used only where ECMAScript fixes the result: zeros, infinities, NaN. Other results are
  * summed as series in 128-bit fixed point and rounded at the end.
  */
-import { charge } from "../runtime/state.ts";
-import { decompose, frexp, isNegative, ldexp } from "./binary.ts";
+import { charge } from "./state.ts";
+import { decompose, frexp, isNegative, ldexp } from "./double-bits.ts";
 
 const PLACES = 128;
 const BITS = BigInt(PLACES);
