@@ -8,9 +8,9 @@ import {
   writeFamilies,
   writeHash,
   writeShape,
-} from "../src/core/algorithms/merkle/codec.ts";
-import { familiesOf, MerkleWalk, ROOT } from "../src/core/algorithms/merkle/comparison.ts";
-import { depthFor, MerkleTree } from "../src/core/algorithms/merkle/tree.ts";
+} from "../src/core/merkle/codec.ts";
+import { familiesOf, MerkleWalk, ROOT } from "../src/core/merkle/comparison.ts";
+import { depthFor, MerkleTree } from "../src/core/merkle/tree.ts";
 import { ByteReader, ByteWriter } from "../src/core/bytes.ts";
 import type { Rendered, Say } from "./experiment.ts";
 import { merklePlot } from "./merkle-plot.ts";
@@ -139,7 +139,7 @@ function page({ sizes, fanouts }: ReturnType<typeof measure>): string {
   return `# What it costs to find where two replicas differ
 
 This experiment measures how many messages and bytes two replicas exchange to find the buckets of keys in
-which they differ. The replicas compare their Merkle trees (\`src/core/algorithms/merkle/tree.ts\`, \`comparison.ts\`),
+which they differ. The replicas compare their Merkle trees (\`src/core/merkle/tree.ts\`, \`comparison.ts\`),
 and their messages are encoded as bytes (\`codec.ts\`). Nothing is random.
 \`npm run experiments merkle\` regenerates this page.
 

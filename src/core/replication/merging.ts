@@ -19,7 +19,7 @@
  * - M3. `query` is answered by one `answer`, in any order; a failing disk stops the replica instead.
  * - M4. The machine's `Summary` reflects the state after the last `applied`; it never changes during a step.
  */
-import type { MerkleTree } from "../algorithms/merkle/tree.ts";
+import type { MerkleTree } from "../merkle/tree.ts";
 import type { Hash64 } from "../encoding/hash64.ts";
 import type { ErrorCode } from "../errors.ts";
 import type { NodeId, RequestId, WriteId } from "../ids.ts";

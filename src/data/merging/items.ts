@@ -7,7 +7,7 @@
  * entry, and before ranges are loaded within one. Recently changed cells stay cached beyond that, so a hot
  * key is not decoded again.
  */
-import { MerkleTree, NO_ENTRY } from "../../core/algorithms/merkle/tree.ts";
+import { MerkleTree, NO_ENTRY } from "../../core/merkle/tree.ts";
 import { binaryBytes, ByteReader, ByteWriter, sameBytes } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/encoding/hash64.ts";
 import { Slabs } from "../../core/encoding/slabs.ts";

@@ -4,7 +4,7 @@
  *
  * Only sums of record hashes are kept, so records may come in any order and number.
  */
-import type { MerkleTree } from "../../core/algorithms/merkle/tree.ts";
+import type { MerkleTree } from "../../core/merkle/tree.ts";
 import { ByteReader, ByteWriter, binaryBytes, CodecError } from "../../core/bytes.ts";
 import { hash64, type Hash64 } from "../../core/encoding/hash64.ts";
 import { u64 } from "../engine/records/header.ts";

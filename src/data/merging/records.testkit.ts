@@ -1,6 +1,6 @@
 /** Checks the invariants of RECORDS.md on a replica in memory. */
 import { expect } from "vitest";
-import { MerkleTree } from "../../core/algorithms/merkle/tree.ts";
+import { MerkleTree } from "../../core/merkle/tree.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { u32, u64 } from "../engine/records/header.ts";
 import { type Kind, KINDS, MEMBER, splitAddress, STAMPED, STRING } from "./address.ts";

@@ -16,7 +16,7 @@
  *     adopts what the other knew at the start
  * ```
  */
-import { familiesOf, MerkleWalk, ROOT } from "../../core/algorithms/merkle/comparison.ts";
+import { familiesOf, MerkleWalk, ROOT } from "../../core/merkle/comparison.ts";
 import { unreachable } from "../../core/assert.ts";
 import type { Hash64 } from "../../core/encoding/hash64.ts";
 import type { NodeId, ReplicaId } from "../../core/ids.ts";

@@ -12,7 +12,7 @@ import {
   writeFamilies,
   writeHash,
   writeShape,
-} from "../../core/algorithms/merkle/codec.ts";
+} from "../../core/merkle/codec.ts";
 import { unreachable } from "../../core/assert.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../core/bytes.ts";
 import { readCount, readFlag, readWhole, writeFlag, writeNumbers } from "../../core/encoding/fields.ts";

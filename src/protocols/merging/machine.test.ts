@@ -2,8 +2,8 @@
  * What chance seldom brings about: answers of other incarnations, of replicas that are not what they were, refusals.
  */
 import { describe, expect, test } from "vitest";
-import { familiesOf } from "../../core/algorithms/merkle/comparison.ts";
-import { MerkleTree } from "../../core/algorithms/merkle/tree.ts";
+import { familiesOf } from "../../core/merkle/comparison.ts";
+import { MerkleTree } from "../../core/merkle/tree.ts";
 import { nodeId, replicaId, requestId } from "../../core/ids.ts";
 import { gossipCodec } from "../gossip/codec.ts";
 import { DEFAULT_GOSSIP_OPTIONS, Gossip } from "../gossip/gossip.ts";

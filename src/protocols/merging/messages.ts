@@ -3,8 +3,8 @@
  * The initiator draws a unique `session`. `source` and `to` name replica incarnations, so that an answer from
  * a recreated replica is not mistaken for one from its predecessor.
  */
-import type { MerkleFamily } from "../../core/algorithms/merkle/comparison.ts";
-import type { MerkleShape } from "../../core/algorithms/merkle/tree.ts";
+import type { MerkleFamily } from "../../core/merkle/comparison.ts";
+import type { MerkleShape } from "../../core/merkle/tree.ts";
 import type { Hash64 } from "../../core/encoding/hash64.ts";
 import type { ReplicaId } from "../../core/ids.ts";
 

@@ -3,7 +3,7 @@
  * Merkle tree. Deltas are text. A command is `add ELEMENT` (which replaces what the replica knows of it) or
  * `remove ELEMENT`.
  */
-import { MerkleTree } from "../../core/algorithms/merkle/tree.ts";
+import { MerkleTree } from "../../core/merkle/tree.ts";
 import { invariant } from "../../core/assert.ts";
 import { hash64 } from "../../core/encoding/hash64.ts";
 import type { Hash64 } from "../../core/encoding/hash64.ts";

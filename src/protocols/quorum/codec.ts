@@ -2,7 +2,7 @@
  * Binary encoding of quorum messages and records. The parts common to all merging protocols are in
  * `merging/codec.ts`.
  */
-import { readHash, writeHash } from "../../core/algorithms/merkle/codec.ts";
+import { readHash, writeHash } from "../../core/merkle/codec.ts";
 import { unreachable } from "../../core/assert.ts";
 import { type ByteReader, type ByteWriter, CodecError } from "../../core/bytes.ts";
 import { checkedNodeId, readFlag, writeFlag } from "../../core/encoding/fields.ts";

@@ -3,7 +3,7 @@
  * recorded frames; acting in the past replays the history to that point and discards the rest.
  */
 import { getOrInsert } from "../../core/algorithms/maps.ts";
-import type { MerkleTree } from "../../core/algorithms/merkle/tree.ts";
+import type { MerkleTree } from "../../core/merkle/tree.ts";
 import { countWhile } from "../../core/algorithms/search.ts";
 import { type GroupId, groupId } from "../../core/ids.ts";
 import { hashSlot, shardOfSlot } from "../../core/placement/hash-slot.ts";

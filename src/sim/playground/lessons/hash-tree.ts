@@ -1,6 +1,6 @@
 // Playground lesson: "One difference in a thousand"
-import { ROOT } from "../../../core/algorithms/merkle/comparison.ts";
-import type { MerkleTree } from "../../../core/algorithms/merkle/tree.ts";
+import { ROOT } from "../../../core/merkle/comparison.ts";
+import type { MerkleTree } from "../../../core/merkle/tree.ts";
 import type { MessageView } from "../frame.ts";
 import type { Lesson, Script } from "./lesson.ts";
 import type { Scene } from "./scene.ts";

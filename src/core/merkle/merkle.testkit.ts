@@ -1,5 +1,5 @@
 /** Two replicas' sets of keys, their trees, and a comparison that goes through bytes. */
-import { ByteReader, ByteWriter } from "../../bytes.ts";
+import { ByteReader, ByteWriter } from "../bytes.ts";
 import { readAscending, readFamilies, readHash, writeAscending, writeFamilies, writeHash } from "./codec.ts";
 import { familiesOf, MerkleWalk, ROOT } from "./comparison.ts";
 import { MerkleTree, type MerkleShape } from "./tree.ts";

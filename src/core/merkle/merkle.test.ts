@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { tries } from "../../../../test/extent.ts";
-import { ByteReader, ByteWriter, CodecError } from "../../bytes.ts";
+import { tries } from "../../../test/extent.ts";
+import { ByteReader, ByteWriter, CodecError } from "../bytes.ts";
 import {
   readAscending,
   readFamilies,

@@ -3,9 +3,9 @@
  * parent's distance from the previous parent, a bit for each non-empty child, and eight bytes for each such
  * child. Decoding throws `CodecError` on malformed input; the caller checks that its tree has these nodes.
  */
-import { type ByteReader, type ByteWriter, CodecError } from "../../bytes.ts";
-import { readCount } from "../../encoding/fields.ts";
-import type { Hash64 } from "../../encoding/hash64.ts";
+import { type ByteReader, type ByteWriter, CodecError } from "../bytes.ts";
+import { readCount } from "../encoding/fields.ts";
+import type { Hash64 } from "../encoding/hash64.ts";
 import type { MerkleFamily } from "./comparison.ts";
 import type { MerkleShape } from "./tree.ts";
 

@@ -11,9 +11,9 @@
  * The tree is an array: the root is node 0, the children of node i are the `fanout` nodes from `i * fanout +
  * 1` on. Level by level, so an index means the same on every replica of the same shape.
  */
-import { invariant } from "../../assert.ts";
-import { ByteWriter } from "../../bytes.ts";
-import { hash64, type Hash64 } from "../../encoding/hash64.ts";
+import { invariant } from "../assert.ts";
+import { ByteWriter } from "../bytes.ts";
+import { hash64, type Hash64 } from "../encoding/hash64.ts";
 
 /** Replicas that compare trees must use the same shape. */
 export interface MerkleShape {

@@ -14,7 +14,7 @@
  * that was there at its start and stays. Cost: two messages and one family of hashes for each level, for few
  * differences; for each differing leaf at most `depth` families.
  */
-import type { Hash64 } from "../../encoding/hash64.ts";
+import type { Hash64 } from "../encoding/hash64.ts";
 import type { MerkleTree } from "./tree.ts";
 
 /** All children of a parent: `fanout` hashes of two halves. */
