@@ -25,7 +25,7 @@ import type {
   MergingRegisterKeyspace,
   MergingSetKeyspace,
 } from "./keyspaces/merging.ts";
-import { Names } from "./keyspaces/names.ts";
+import { Names } from "./schema/names.ts";
 import type { PerKeyCounterKeyspace, PerKeyRegisterKeyspace } from "./keyspaces/per-key.ts";
 import type { RegisterKeyspace } from "./keyspaces/register.ts";
 import { SetKeyspace } from "./keyspaces/set.ts";

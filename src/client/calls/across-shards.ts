@@ -1,7 +1,7 @@
 /** One command on several keys of a keyspace, as one atomic step wherever they lie. */
 import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";
-import { fenceCheck } from "../transactions/fence.ts";
+import { fenceCheck } from "./fence.ts";
 import type { ClientCommand } from "../../api/transport.ts";
 import type { Caller } from "./caller.ts";
 import type { Args } from "./operation.ts";

@@ -11,7 +11,7 @@ import type { CallSpec, Target } from "../machine/call.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";
 import { contexts } from "../process/contexts.ts";
 import { encodeText } from "../schema/codec.ts";
-import { fenceCheck } from "../transactions/fence.ts";
+import { fenceCheck } from "./fence.ts";
 import { abortReason, KEEPS_OUTCOME, onAbort } from "./abort-signal.ts";
 import { afterEarlierWrites } from "./earlier-writes.ts";
 import { mergingRepetition, readProblem, writeProblem } from "./merging.ts";

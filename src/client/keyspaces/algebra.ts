@@ -3,7 +3,7 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Word } from "../../api/types/call.ts";
 import { type Combination, combine, VERBS } from "../../api/types/set/combining.ts";
 import type { SpanningCommand } from "../calls/across-shards.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 
 interface Combining {
   readonly how: Combination;

@@ -8,7 +8,7 @@ import { definedOf, type WriteOptions } from "../calls/options.ts";
 import { numberOf } from "../calls/replies.ts";
 import { BatchError } from "../errors.ts";
 import { refusalError } from "../machine/outcome.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 
 export interface BatchOptions {
   /**

@@ -6,7 +6,7 @@ import type { ReadOptions, WriteOptions } from "../calls/options.ts";
 import { answered, integer, type IntegerType, storedInteger } from "./integers.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { type EntryPage, type PageOptions, type ScanOptions, scanned } from "./scan.ts";
 

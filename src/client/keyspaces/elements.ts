@@ -2,7 +2,7 @@
 import { type ElementScan, scanElements } from "../../api/types/key/calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import { READ_OPTIONS, type ReadOptions } from "../calls/options.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 import { PAGE_OPTIONS, pageSizeArg } from "./scan.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 

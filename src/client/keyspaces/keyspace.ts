@@ -31,7 +31,7 @@ import { invalidValue } from "../errors.ts";
 import type { Target } from "../machine/call.ts";
 import { type Placement, Watch, WATCH_OPTIONS, type WatchOptions } from "../watch/watch.ts";
 import { type BatchOptions, type BatchResults, batchResults, watchedBy } from "./batch.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 import {
   asksForOrder,
   type EntryPage,

@@ -12,7 +12,7 @@ import { encodedAll, withValue, withValues } from "./encoded.ts";
 import { answered, asBigint, asNumber, integer } from "./integers.ts";
 import { isOneElement, KEY_READS, KEY_WRITES, KeyOperations, Keyspace, notAString } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 import { addWithin, scoped, type Scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { nameText } from "../calls/name-text.ts";
 

@@ -24,7 +24,7 @@ import type { Watch, WatchOptions } from "../watch/watch.ts";
 import { checkedVersion } from "./batch.ts";
 import { withValue } from "./encoded.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, KeyOperations, wholeMillis } from "./keyspace.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 import { type EntryPage, type PageOptions, type ScanOptions, scanned } from "./scan.ts";
 import { untilSwapped, type UpdateOptions, type Updater } from "./update.ts";
 import * as keyCalls from "../../api/types/key/calls.ts";

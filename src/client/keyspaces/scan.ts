@@ -6,7 +6,7 @@ import type { Caller } from "../calls/caller.ts";
 import { word } from "../calls/operation.ts";
 import type { ReadOptions } from "../calls/options.ts";
 import { arrayOf, bytesOf, bytesOrNull } from "../../api/types/replies.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 import { scanArgs, type ScanPage } from "../../api/scan-call.ts";
 import { intersection, restOf, spanOfPrefix } from "../../core/placement/spans.ts";
 import type { OptionNames } from "../calls/check-options.ts";

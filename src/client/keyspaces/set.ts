@@ -18,7 +18,7 @@ import {
   notAString,
 } from "./keyspace.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { readAcross, writeAcross } from "../calls/across-shards.ts";
 import type { Combination } from "../../api/types/set/combining.ts";

@@ -4,7 +4,7 @@ import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
 import type { MergingReadOptions, MergingWriteOptions } from "../calls/options.ts";
 import type { Values } from "../schema/values.ts";
-import type { Names } from "./names.ts";
+import type { Names } from "../schema/names.ts";
 import { RegisterKeyspace } from "./register.ts";
 
 export interface Siblings<T> {

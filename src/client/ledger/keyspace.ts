@@ -25,7 +25,7 @@ import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
 import { type Bounds, BOUNDS, type ConditionalWriteOptions } from "../calls/options.ts";
 import { encodedAll } from "../keyspaces/encoded.ts";
 import { Keyspace, notAString } from "../keyspaces/keyspace.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { waitFor } from "../watch/waiting.ts";

@@ -15,7 +15,7 @@ import {
 import type { Caller } from "../calls/caller.ts";
 import { accepted } from "../calls/replies.ts";
 import { ofThisBuild } from "../compat/other-build.ts";
-import { Names } from "../keyspaces/names.ts";
+import { Names } from "../schema/names.ts";
 
 const TAMPERED = { code: "tampered", definite: true };
 

@@ -10,7 +10,7 @@ import * as ledgerCalls from "../../api/types/ledger/calls.ts";
 import { type Args, checkedCount, type Operation, word } from "../calls/operation.ts";
 import { encodedAll, withValues } from "../keyspaces/encoded.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import type { Values } from "../schema/values.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 

@@ -12,7 +12,7 @@ import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { word } from "../calls/operation.ts";
 import { type ReadOptions, WRITE_OPTIONS, type WriteOptions } from "../calls/options.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, notAString } from "../keyspaces/keyspace.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { STOP_WAIT_MS, waitFor } from "../watch/waiting.ts";

@@ -6,7 +6,7 @@ import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
 import { bytesOf } from "../../api/types/replies.ts";
 import { encodedAll, withValue, withValues } from "../keyspaces/encoded.ts";
 import { KeyOperations, orUndefined } from "../keyspaces/keyspace.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import type { Values } from "../schema/values.ts";
 import { checkRange, type OptionNames } from "../calls/check-options.ts";
 

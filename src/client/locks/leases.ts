@@ -31,7 +31,7 @@ import { Operation } from "../calls/operation.ts";
 import { BOUNDS, LIFETIME_WORDS, type ReadOptions, type WriteOptions } from "../calls/options.ts";
 import type { ClientDriver } from "../driver.ts";
 import { KeyOperations, Keyspace, notAString, wholeMillis } from "../keyspaces/keyspace.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import { encodeText } from "../schema/codec.ts";
 import { waitFor } from "../watch/waiting.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";

@@ -5,7 +5,7 @@ import type { JobSettings } from "../../api/types/queue/calls.ts";
 import type { Caller } from "../calls/caller.ts";
 import { Operation } from "../calls/operation.ts";
 import type { ReadOptions, WriteOptions } from "../calls/options.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import type { Target } from "../machine/call.ts";
 import type { Values } from "../schema/values.ts";
 import type { ClientOperation } from "../../api/transport.ts";

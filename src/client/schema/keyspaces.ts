@@ -5,7 +5,7 @@
 import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { Caller } from "../calls/caller.ts";
 import { ofThisBuild, warnOfOtherBuild } from "../compat/other-build.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "./names.ts";
 import type { Codec } from "./codec.ts";
 import { checkDeclared } from "./declared-options.ts";
 import type { FitsJson } from "./json-type.ts";

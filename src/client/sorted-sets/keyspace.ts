@@ -5,7 +5,7 @@ import { numberOf } from "../calls/replies.ts";
 import { textOf } from "../../api/types/replies.ts";
 import { type ElementOptions, elements } from "../keyspaces/elements.ts";
 import { KEY_READS, KEY_WRITE_OPTIONS, KEY_WRITES, Keyspace, notAString } from "../keyspaces/keyspace.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";

@@ -14,7 +14,7 @@ import {
   type WriteOptions,
 } from "../calls/options.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, notAString, wholeMillis } from "../keyspaces/keyspace.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import { decodeText } from "../schema/codec.ts";
 import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";

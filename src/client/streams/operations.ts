@@ -9,7 +9,7 @@ import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
 import { invalidValue } from "../errors.ts";
 import { withValue } from "../keyspaces/encoded.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import { decodeText, encodeText } from "../schema/codec.ts";
 import type { Values } from "../schema/values.ts";
 

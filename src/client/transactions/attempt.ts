@@ -11,7 +11,7 @@ import type { PlacedKey, Target } from "../machine/call.ts";
 import type { WatchedKey } from "../../api/operation.ts";
 import type { ClientCommand } from "../../api/transport.ts";
 import type { AttemptLimits } from "./attempt-limits.ts";
-import { fenceCheck } from "./fence.ts";
+import { fenceCheck } from "../calls/fence.ts";
 import type { TransactionScope } from "./scope.ts";
 import type { Turns } from "./turns.ts";
 

@@ -10,7 +10,7 @@ import type { OptionNames } from "../calls/check-options.ts";
 import { BOUNDS } from "../calls/options.ts";
 import type { ClientDriver } from "../driver.ts";
 import { closedError, CompactedError, InvalidValueError } from "../errors.ts";
-import type { Names } from "../keyspaces/names.ts";
+import type { Names } from "../schema/names.ts";
 import { logError, notify } from "../user-code.ts";
 import {
   clusterTagFor,

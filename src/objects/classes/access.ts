@@ -1,7 +1,7 @@
 /** What a gateway needs of a keyspace of objects. Replicated and served keyspaces both implement it. */
 import type { AbortSignalLike } from "../../client/calls/abort-signal.ts";
 import type { Caller } from "../../client/calls/caller.ts";
-import type { Names } from "../../client/keyspaces/names.ts";
+import type { Names } from "../../client/schema/names.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { ErrorRecord } from "../state/errors.ts";

@@ -8,7 +8,7 @@ import { Batcher, writeBatcher } from "../../client/calls/batcher.ts";
 import type { Caller } from "../../client/calls/caller.ts";
 import { RETRY_MS } from "../../client/directory/remote.ts";
 import type { ClientDriver } from "../../client/driver.ts";
-import type { Names } from "../../client/keyspaces/names.ts";
+import type { Names } from "../../client/schema/names.ts";
 import { encodeText } from "../../client/schema/codec.ts";
 import { isTransient } from "../../client/watch/waiting.ts";
 import { hash64 } from "../../core/encoding/hash64.ts";

@@ -2,7 +2,7 @@
 import type { CallTag, Identity } from "../../api/objects/effects.ts";
 import { abortError } from "../../client/calls/abort-signal.ts";
 import type { Caller } from "../../client/calls/caller.ts";
-import type { Names } from "../../client/keyspaces/names.ts";
+import type { Names } from "../../client/schema/names.ts";
 import { isTransient } from "../../client/watch/waiting.ts";
 import { type Backoff, pauseAfter } from "../../core/algorithms/backoff.ts";
 import { KvorumError } from "../../core/errors.ts";

@@ -4,7 +4,7 @@ import type { Caller } from "../../client/calls/caller.ts";
 import { checkOptions, type OptionNames } from "../../client/calls/check-options.ts";
 import { nameText } from "../../client/calls/name-text.ts";
 import { KeyOperations, Keyspace } from "../../client/keyspaces/keyspace.ts";
-import type { Names } from "../../client/keyspaces/names.ts";
+import type { Names } from "../../client/schema/names.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { ACCESS, type ObjectAccess } from "../classes/access.ts";

@@ -1,7 +1,7 @@
 /** Served objects as a gateway uses them. */
 import { bytesOfText } from "../../api/objects/messages.ts";
 import type { Caller } from "../../client/calls/caller.ts";
-import type { Names } from "../../client/keyspaces/names.ts";
+import type { Names } from "../../client/schema/names.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type {
   AccessCall,

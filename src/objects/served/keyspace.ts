@@ -11,7 +11,7 @@ import type { Caller } from "../../client/calls/caller.ts";
 import { checkOptions } from "../../client/calls/check-options.ts";
 import { nameText } from "../../client/calls/name-text.ts";
 import { BOUNDS, type Bounds } from "../../client/calls/options.ts";
-import type { Names } from "../../client/keyspaces/names.ts";
+import type { Names } from "../../client/schema/names.ts";
 import { contexts } from "../../client/process/contexts.ts";
 import { KvorumError } from "../../core/errors.ts";
 import {

@@ -13,7 +13,7 @@ import { SIGNATURES_KEY } from "../../../api/objects/served.ts";
 import type { Call } from "../../../api/types/call.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { mayExpectCopies, signatureOf05 } from "../../compat/classes/copied-rows.ts";

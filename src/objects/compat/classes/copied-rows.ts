@@ -1,6 +1,6 @@
 /** In release 0.5.0 `add` and `set` stored a copy, so its programs are told where they now store something else. */
 import { ALLOWS, type Published, SERVES } from "../../../api/objects/published.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 
 /** The keyspaces that it has served. */
 export const mayExpectCopies = new WeakSet<Names>();

@@ -7,7 +7,7 @@ import * as streamCalls from "../../../api/types/stream/calls.ts";
 import { timeOf } from "../../../api/types/stream/linked.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
 import { closedError } from "../../../client/errors.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { SINCE } from "../../../core/versions.ts";
 

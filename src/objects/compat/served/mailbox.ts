@@ -14,7 +14,7 @@ import type { WatchEvent } from "../../../api/watch.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import { word } from "../../../client/calls/operation.ts";
 import { accepted } from "../../../client/calls/replies.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 import { ShardWatch } from "../../../client/watch/shard-watch.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { RecentMap } from "../../../core/algorithms/bounded-maps.ts";

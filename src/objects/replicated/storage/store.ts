@@ -28,7 +28,7 @@ import {
 } from "../../../api/types/stream/linked.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import { nameText } from "../../../client/calls/name-text.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Reply } from "../../../core/reply.ts";

@@ -1,7 +1,7 @@
 /** What all parts of one server share to reach the cluster. */
 import type { Caller } from "../../../client/calls/caller.ts";
 import type { Remote } from "../../../client/directory/remote.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 import type { Definition } from "../../classes/definition.ts";
 
 export interface Backend {

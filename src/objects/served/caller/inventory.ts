@@ -9,7 +9,7 @@ import {
 import type { Call } from "../../../api/types/call.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import { KeyOperations, Keyspace } from "../../../client/keyspaces/keyspace.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 
 const CONCURRENT_READS = 128;
 

@@ -27,7 +27,7 @@ import { Lookups } from "../../../client/directory/lookups.ts";
 import { Remote } from "../../../client/directory/remote.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
 import { closedError } from "../../../client/errors.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 import { decodeText } from "../../../client/schema/codec.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";

@@ -19,7 +19,7 @@ import { Lookups } from "../../../client/directory/lookups.ts";
 import type { Remote } from "../../../client/directory/remote.ts";
 import { Serving } from "../../../client/directory/serving.ts";
 import { closedError } from "../../../client/errors.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 import { notifyLater } from "../../../client/process/contexts.ts";
 import { notify } from "../../../client/user-code.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";

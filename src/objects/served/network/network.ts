@@ -8,7 +8,7 @@ import { TO_SERVER } from "../../../api/wire/relay-messages.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
 import { closedError } from "../../../client/errors.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";

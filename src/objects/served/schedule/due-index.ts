@@ -14,7 +14,7 @@ import { BATCH } from "../../../api/types/directory/limits.ts";
 import * as sortedSetCalls from "../../../api/types/sorted-set/calls.ts";
 import { type Batcher, writeBatcher } from "../../../client/calls/batcher.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
-import type { Names } from "../../../client/keyspaces/names.ts";
+import type { Names } from "../../../client/schema/names.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import { canMakeRoom } from "../../compat/served/old-nodes.ts";
 

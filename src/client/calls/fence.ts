@@ -1,10 +1,10 @@
 /** A fenced write is a transaction that begins by checking the lock. */
-import { word } from "../calls/operation.ts";
-import type { Fence } from "../calls/options.ts";
+import { word } from "./operation.ts";
+import type { Fence } from "./options.ts";
 import { encodeText } from "../schema/codec.ts";
 import type { ClientCommand } from "../../api/transport.ts";
 import * as lockCalls from "../../api/types/lock/calls.ts";
-import { nameText } from "../calls/name-text.ts";
+import { nameText } from "./name-text.ts";
 
 export function fenceCheck({ key, token }: Fence): ClientCommand {
   const { name, rest } = lockCalls.check(word(token));
