@@ -3,7 +3,7 @@ import { invariant } from "../src/core/assert.ts";
 import type { Millis } from "../src/core/replication/machine.ts";
 import type { Replication } from "../src/core/replication/replications.ts";
 import type { SimulatedHost } from "../src/sim/simulated-host.ts";
-import { commandCall } from "../src/sim/workloads/workload.ts";
+import { commandCall } from "../src/sim/operations/workload.ts";
 import { leads, startCluster } from "./start-cluster.ts";
 import { type Sample, sample } from "./statistics.ts";
 

@@ -10,7 +10,7 @@ import { SINCE } from "../src/core/versions.ts";
 import { DEFAULT_NODE_LIMITS } from "../src/node/options.ts";
 import type { SimulatedCluster } from "../src/sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../src/sim/simulated-host.ts";
-import { commandCall } from "../src/sim/workloads/workload.ts";
+import { commandCall } from "../src/sim/operations/workload.ts";
 import { leads, startCluster } from "./start-cluster.ts";
 import { type Sample, sample } from "./statistics.ts";
 

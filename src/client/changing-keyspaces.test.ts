@@ -6,7 +6,7 @@ import type { Failure } from "../core/reply.ts";
 import { PEER_VERSION } from "../core/world.ts";
 import { ledger, lock, queue, register } from "../entries/client.ts";
 import { runClientRequest } from "../node/requests/client-request.ts";
-import { commandCall } from "../sim/workloads/workload.ts";
+import { commandCall } from "../sim/operations/workload.ts";
 import { passing } from "./cluster.testkit.ts";
 import { directories } from "./directory/directory.ts";
 import { ClientStory } from "./simulated.testkit.ts";

@@ -6,7 +6,7 @@ import { extent } from "../../test/extent.ts";
 import { SYSTEM_GROUP } from "../core/ids.ts";
 import type { SimulatedHost } from "../sim/simulated-host.ts";
 import { plain, Story } from "../sim/stories.testkit.ts";
-import { commandCall } from "../sim/workloads/workload.ts";
+import { commandCall } from "../sim/operations/workload.ts";
 import { ShardRecords } from "../io/storage/state/records.ts";
 
 describe("founding and joining", () => {

@@ -6,7 +6,7 @@ import { PEER_VERSION } from "../core/world.ts";
 import type { ClusterOptions } from "../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../sim/simulated-host.ts";
 import { Story } from "../sim/stories.testkit.ts";
-import { commandCall } from "../sim/workloads/workload.ts";
+import { commandCall } from "../sim/operations/workload.ts";
 
 export interface Call {
   readonly keyspace: Replication;

@@ -8,7 +8,7 @@ import type { CallOptions } from "../node/api.ts";
 import { partitions } from "../sim/world/network-faults.ts";
 import { type ClusterOptions, SimulatedCluster } from "./simulated-cluster.ts";
 import type { SimulatedHost } from "./simulated-host.ts";
-import { commandCall } from "./workloads/workload.ts";
+import { commandCall } from "./operations/workload.ts";
 
 const LIMIT_MS = 30_000;
 

@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import { numbered, Scene, TTL } from "./scene.testkit.ts";
 
 const { play } = Scene;

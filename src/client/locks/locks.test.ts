@@ -2,7 +2,7 @@
 import { expect, expectTypeOf, test } from "vitest";
 import { z } from "zod";
 import { counter, election, ephemeral, type Lock, lock } from "../../entries/client.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import { passing } from "../cluster.testkit.ts";
 import { ClientStory } from "../simulated.testkit.ts";
 

@@ -7,7 +7,7 @@ import { HISTORY_LEAP } from "../../core/replication/recovery-leap.ts";
 import { PEER_VERSION } from "../../core/world.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
 import { groupOf, watch } from "../../sim/watching.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import { link } from "../../sim/world/network-faults.ts";
 
 class HistoryStory extends Story {

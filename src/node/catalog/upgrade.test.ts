@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { PEER_VERSION } from "../../core/world.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 
 const ACROSS = "mset k0 a k1 b k2 c";
 const LOCK = "lock.acquire report me 1000";

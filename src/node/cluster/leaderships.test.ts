@@ -9,7 +9,7 @@ import { SEAT_RULES } from "../../core/placement/leader-seat.ts";
 import type { SimulatedHost } from "../../sim/simulated-host.ts";
 import { Story } from "../../sim/stories.testkit.ts";
 import { partitions } from "../../sim/world/network-faults.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 
 const SHARDS = 8;
 

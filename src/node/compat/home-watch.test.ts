@@ -8,7 +8,7 @@ import { deliverableUpTo, MERGED_REVISIONS } from "../../core/replication/crossi
 import { SEEN_ELSEWHERE } from "../../core/replication/seen.ts";
 import { compareReplicas } from "../../sim/oracle/compare-replicas.ts";
 import { type Asked, plain } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import { Resharded } from "../moving/ranges/resharding.testkit.ts";
 import { runClientRequest } from "../requests/client-request.ts";
 import { Levels } from "./levels.ts";

@@ -3,7 +3,7 @@ import { extent } from "../../../test/extent.ts";
 import type { Replication } from "../../core/replication/replications.ts";
 import { Dice } from "../../data/damage.testkit.ts";
 import type { Asked } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import { Harm, header, statesOf } from "../cluster/repair/harm.testkit.ts";
 
 const DAMAGED = /^DAMAGED .* It may have been done/;

@@ -1,5 +1,5 @@
 import { plain, type Story } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import type { BlockOptions } from "../api.ts";
 
 export function block(story: Story, host: string, text: string, options: BlockOptions = {}) {

@@ -4,7 +4,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
 import { entriesOf } from "../../api/types/stream/replies.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import { block, followers } from "./blocked-calls.testkit.ts";
 
 /** Asks again and again, and collects ids and errors. `LAST` stands for the last id that it saw. */

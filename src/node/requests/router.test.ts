@@ -1,7 +1,7 @@
 /** Requests find their leader while it moves. */
 import { expect, test } from "vitest";
 import { Story } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 
 test("one client's pipelined writes keep their order through repeated leader transfers", () => {
   const problems: string[] = [];

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { NullArray, type Reply } from "../../core/reply.ts";
 import type { ClusterOptions } from "../../sim/simulated-cluster.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import type { DatabaseWatch } from "../../data/engine/database-call.ts";
 
 const KEY = new TextEncoder().encode("x");

@@ -4,7 +4,7 @@ import type { Reply } from "../../core/reply.ts";
 import { Scheduler } from "../../sim/scheduler.ts";
 import { SimulatedClock } from "../../sim/simulated-clock.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import type { CallOptions } from "../api.ts";
 import { SeenPositions } from "./seen-positions.ts";
 import { type Writer, WritePacing } from "./write-pacing.ts";

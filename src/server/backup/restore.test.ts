@@ -7,7 +7,7 @@ import { element, Harm, header } from "../../node/cluster/repair/harm.testkit.ts
 import { diagnose } from "../../node/report/diagnosis.ts";
 import { healthReports } from "../../sim/oracle/service.ts";
 import { plain } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import { Backups } from "./cluster/backups.ts";
 import { Holder } from "./cluster/holder.ts";
 import { RUN_TOKEN } from "../../node/catalog/restoring.ts";

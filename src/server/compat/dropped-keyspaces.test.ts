@@ -7,7 +7,7 @@ import type { Operation } from "../../data/engine/log/batch.ts";
 import { register } from "../../entries/client.ts";
 import * as requests from "../../node/requests/client-request.ts";
 import { Story } from "../../sim/stories.testkit.ts";
-import { commandCall } from "../../sim/workloads/workload.ts";
+import { commandCall } from "../../sim/operations/workload.ts";
 import { DroppedKeyspaces } from "./dropped-keyspaces.ts";
 
 const codeOf = (connection: DroppedKeyspaces, operation: Operation): unknown =>

@@ -12,9 +12,9 @@ import type { ScheduledEvent } from "../scheduler.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 import { TypedClient } from "../typed/typed-client.ts";
-import type { PlannedOperation, Workload } from "../workloads/workload.ts";
-import type { Actor, ActorContext } from "./actor.ts";
-import { carryOut, type Outcome } from "./carry-out.ts";
+import type { PlannedOperation, Workload } from "../operations/workload.ts";
+import type { Actor, ActorContext } from "../operations/actor.ts";
+import { carryOut, type Outcome } from "../operations/carry-out.ts";
 
 export interface ClientOptions {
   readonly clients: number;

@@ -6,7 +6,7 @@ import { binaryString } from "../../core/bytes.ts";
 import type { Layout } from "../../core/placement/layout.ts";
 import { unitOf } from "../../core/placement/spans.ts";
 import { keysOf } from "../../node/requests/transactions/rounds.ts";
-import type { PlannedOperation } from "../workloads/workload.ts";
+import type { PlannedOperation } from "../operations/workload.ts";
 import { KeyspaceOperator } from "./keyspace-operator.ts";
 
 /** Limits low enough that the balancer acts too, and that a few keys span several slices. */

@@ -6,7 +6,7 @@ import type { NodeId } from "../../core/ids.ts";
 import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
-import { setCommand } from "../workloads/workload.ts";
+import { setCommand } from "../operations/workload.ts";
 
 const MIN_NODES = 3;
 const MAX_NODES = 6;

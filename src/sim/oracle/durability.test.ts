@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { binaryBytes } from "../../core/bytes.ts";
 import type { Replication } from "../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { commandCall } from "../workloads/workload.ts";
+import { commandCall } from "../operations/workload.ts";
 import { DurabilityChecker } from "./durability.ts";
 
 /** `APPEND key v7` is answered after these bytes have become durable, as `host bytes`. Two disks are promised. */

@@ -9,7 +9,7 @@ import { isMonotonic, promisesOf, type ReplicationChoice } from "../../core/repl
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { ACCEPTED, refused, type Verdict } from "../checkers/verdict.ts";
-import { textOf } from "../workloads/workload.ts";
+import { textOf } from "../operations/workload.ts";
 
 /** Enough to tell large values apart. */
 const MAX_MARK_BYTES = 48;

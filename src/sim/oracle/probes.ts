@@ -9,7 +9,7 @@ import type { DatabaseCall } from "../../data/engine/database-call.ts";
 import type { Node } from "../../node/node.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
-import { deleteCommand, getCommand, setCommand } from "../workloads/workload.ts";
+import { deleteCommand, getCommand, setCommand } from "../operations/workload.ts";
 
 /** Longer than a group takes to quiesce, so that faults also hit quiesced groups. */
 const QUIET_MS = 2500;

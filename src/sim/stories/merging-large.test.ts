@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { soakTest } from "../../../test/soak.testkit.ts";
 import { PIECE_ITEMS } from "../../data/merging/index.ts";
 import { plain } from "../stories.testkit.ts";
-import { commandCall } from "../workloads/workload.ts";
+import { commandCall } from "../operations/workload.ts";
 import { MergingCluster } from "./merging.testkit.ts";
 
 const SIZE = PIECE_ITEMS + 10;

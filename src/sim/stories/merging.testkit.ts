@@ -14,7 +14,7 @@ import { DEFAULT_QUORUM_OPTIONS } from "../../protocols/quorum/index.ts";
 import type { ClusterOptions } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import { plain, Story } from "../stories.testkit.ts";
-import { commandCall } from "../workloads/workload.ts";
+import { commandCall } from "../operations/workload.ts";
 import { partitions } from "../world/network-faults.ts";
 
 export type MergingStory = keyof typeof MERGING_STORIES;

@@ -6,7 +6,7 @@ import { PEER_VERSION } from "../../core/world.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
 import type { CallOptions } from "../../node/api.ts";
 import { type Asked, plain, Story } from "../stories.testkit.ts";
-import { commandCall } from "../workloads/workload.ts";
+import { commandCall } from "../operations/workload.ts";
 
 export type ReshardingStory = keyof typeof RESHARDING_STORIES;
 

@@ -7,7 +7,7 @@ import type { Node } from "../../node/node.ts";
 import { currentRuntime } from "../application/globals.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
-import { commandCall, textOf } from "../workloads/workload.ts";
+import { commandCall, textOf } from "../operations/workload.ts";
 import type { SwarmContext } from "./scene.ts";
 import { callIn, type DatabaseCall } from "../../data/engine/database-call.ts";
 

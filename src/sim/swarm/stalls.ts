@@ -2,7 +2,7 @@
 import { Incarnation } from "../application/incarnation.ts";
 import type { HistoryEvent } from "../history/event.ts";
 import { Recorder } from "../workloads/objects/recorder.ts";
-import { getCommand } from "../workloads/workload.ts";
+import { getCommand } from "../operations/workload.ts";
 import { send } from "./raw-client.ts";
 import { KEYSPACES, type SwarmContext, sleep } from "./scene.ts";
 

@@ -4,8 +4,8 @@
  */
 import { ClientDriver } from "../../client/driver.ts";
 import type { CommandName } from "../../api/command-ids.ts";
-import type { ActorContext } from "../actors/actor.ts";
-import type { PlannedOperation } from "../workloads/workload.ts";
+import type { ActorContext } from "../operations/actor.ts";
+import type { PlannedOperation } from "../operations/workload.ts";
 import { ClientClock } from "./client-clock.ts";
 import { drawClientNetwork, NO_CLIENT_FAULTS } from "./client-network.ts";
 import { SimulatedClientTransport } from "./simulated-client-transport.ts";

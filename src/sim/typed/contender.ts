@@ -9,9 +9,9 @@ import { LeaseKeeper } from "../../client/locks/lease-keeper.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import type { Actor, ActorContext } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../operations/actor.ts";
 import { MIN_TTL_MS } from "../checkers/features/leases.ts";
-import { commandCall, commandOf, type PlannedOperation } from "../workloads/workload.ts";
+import { commandCall, commandOf, type PlannedOperation } from "../operations/workload.ts";
 import { ClientProcess } from "./client-process.ts";
 
 export const PERMITS = [1, 1, 1, 2, 2, 2, MAX_HOLDERS];

@@ -8,7 +8,7 @@ import { Member, type MemberListener } from "../../client/directory/member.ts";
 import { Remote } from "../../client/directory/remote.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import type { Actor, ActorContext } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../operations/actor.ts";
 import { MIN_TTL_MS } from "../checkers/features/leases.ts";
 import { ClientProcess } from "./client-process.ts";
 import { fencedWrite } from "./contender.ts";

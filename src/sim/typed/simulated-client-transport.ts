@@ -29,7 +29,7 @@ import { nextToAsk, catalogStateOf, runClientRequest } from "../../node/requests
 import type { SimulatedClock } from "../simulated-clock.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
-import { commandCall } from "../workloads/workload.ts";
+import { commandCall } from "../operations/workload.ts";
 import { type ClientNetworkFaults, NO_CLIENT_FAULTS } from "./client-network.ts";
 
 /** The delay before asking another node for the topology. */

@@ -13,10 +13,10 @@ import { ERRORS, type KvorumError } from "../../core/errors.ts";
 import type { Ack } from "../../core/replication/machine.ts";
 import { Failure, NULL_ARRAY, type Reply } from "../../core/reply.ts";
 import type { DatabaseCall, DatabaseWatch } from "../../data/engine/database-call.ts";
-import { type Outcome as Replies, readWatched } from "../actors/carry-out.ts";
+import { type Outcome as Replies, readWatched } from "../operations/carry-out.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
-import { type PlannedOperation, watchOf } from "../workloads/workload.ts";
+import { type PlannedOperation, watchOf } from "../operations/workload.ts";
 import { drawClientNetwork } from "./client-network.ts";
 import { SimulatedClientTransport } from "./simulated-client-transport.ts";
 

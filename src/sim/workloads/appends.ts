@@ -14,7 +14,7 @@ import {
   type PlannedOperation,
   getCommand,
   operationOf,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 /** All entries have one length, so that the string's length tells the list's. */
 const DIGITS = 7;

@@ -12,7 +12,7 @@ import {
   type PlannedOperation,
   textOf,
   getCommand,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 /** With eight shards, each shard has one of these tags. */
 const TAGS = ["{0}", "{1}", "{2}", "{3}", "{a}", "{b}", "{c}", "{d}"];

@@ -1,7 +1,7 @@
 /** A Redis client that blocks, at any node. If its node dies, it never learns the outcome. */
 import { isDefinite } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import type { Actor, ActorContext } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../operations/actor.ts";
 import type { HistoryValue } from "../history/event.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
 

@@ -8,7 +8,7 @@ import { SINCE } from "../../core/versions.ts";
 import type { Clock } from "../../core/world.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import { SeenPositions } from "../../node/requests/seen-positions.ts";
-import type { Actor, ActorContext } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../operations/actor.ts";
 import { checkLinearizability } from "../checkers/consistency/linearizability.ts";
 import { checkSessionGuarantees } from "../checkers/consistency/sessions.ts";
 import {
@@ -19,7 +19,14 @@ import {
 import { MODELS } from "../checkers/models/models.ts";
 import type { Operation } from "../history/event.ts";
 import { increment, numberOf, readCounter } from "./counters.ts";
-import { commandCall, type MakeWorkload, numberedKeys, pick, pickSeveral, getCommand } from "./workload.ts";
+import {
+  commandCall,
+  type MakeWorkload,
+  numberedKeys,
+  pick,
+  pickSeveral,
+  getCommand,
+} from "../operations/workload.ts";
 
 const TIMEOUT_MS = 4000;
 /** Retries pause in between, so a node may give a write up this long before its deadline. */

@@ -16,7 +16,7 @@ import {
   pick,
   type PlannedOperation,
   textOf,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 import * as stringCalls from "../../api/types/string/calls.ts";
 
 export const numberOf = (reply: Reply | undefined): number => Number(textOf(reply) ?? 0);

@@ -18,7 +18,7 @@ import {
   type PlannedOperation,
   commandOf,
   operationOf,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 export const directory: MakeWorkload = (prefix) => {
   const name = `${prefix}rooms`;

@@ -19,7 +19,7 @@ import {
   type RandomSource,
   setCommand,
   textOf,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 import * as lockCalls from "../../api/types/lock/calls.ts";
 
 export const readList = (key: HistoryKey): PlannedOperation =>

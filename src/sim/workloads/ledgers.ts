@@ -21,7 +21,7 @@ import {
   commandOf,
   operationOf,
   setCommand,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 const seen = ({ index, time, previous, hash, data }: RawEntry): SeenEntry => [
   index,

@@ -15,7 +15,7 @@ import {
   type PlannedOperation,
   setCommand,
   textOf,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 const LISTS = 6;
 const MAX_STEPS = 5;

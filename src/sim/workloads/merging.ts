@@ -23,7 +23,7 @@ import {
   deleteCommand,
   operationOf,
   setCommand,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
 
 /**

@@ -16,7 +16,7 @@ import {
   textOf,
   commandOf,
   operationOf,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 type Words = readonly [name: string, ...args: string[]];
 

@@ -6,7 +6,7 @@ import * as listCalls from "../../api/types/list/calls.ts";
 import * as sortedSetCalls from "../../api/types/sorted-set/calls.ts";
 import type { Reply } from "../../core/reply.ts";
 import { GRACE_MS } from "../../data/commands/pops/line.ts";
-import type { Actor, ActorContext } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../operations/actor.ts";
 import { checkPops } from "../checkers/features/pops.ts";
 import { blockingClient } from "./blocking-client.ts";
 import {
@@ -19,7 +19,7 @@ import {
   pickSeveral,
   textOf,
   operationOf,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 const KINDS = {
   "list-pops": { order: "arrival", pop: "lpop", read: "lrange" },

@@ -15,7 +15,7 @@ import {
   getCommand,
   setCommand,
   versionCommand,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 const version = (replies: readonly Reply[]): number => replies[1] as number;
 

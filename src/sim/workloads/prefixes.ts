@@ -5,13 +5,19 @@ import { firstCallOf } from "../../core/algorithms/first-call.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
 import { SINCE } from "../../core/versions.ts";
 import { clusterVersion } from "../../node/catalog/state.ts";
-import type { Actor, ActorContext } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../operations/actor.ts";
 import { checkLinearizability } from "../checkers/consistency/linearizability.ts";
 import { MODELS } from "../checkers/models/models.ts";
 import { checkNoLostWrites } from "../checkers/no-lost-writes.ts";
 import type { HistoryKey } from "../history/event.ts";
 import { deleteRegister, readRegister, writeRegister } from "./registers.ts";
-import { commandCall, commandOf, type MakeWorkload, pick, type PlannedOperation } from "./workload.ts";
+import {
+  commandCall,
+  commandOf,
+  type MakeWorkload,
+  pick,
+  type PlannedOperation,
+} from "../operations/workload.ts";
 import * as hashCalls from "../../api/types/hash/calls.ts";
 
 const CHOICES: readonly Omit<KeyspaceDeclaration, "name">[] = [

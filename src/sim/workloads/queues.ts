@@ -22,7 +22,7 @@ import {
   textOf,
   commandOf,
   getCommand,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 import * as queueCalls from "../../api/types/queue/calls.ts";
 
 const OPEN_STATES = JOB_STATES.filter((state) => state !== "completed");

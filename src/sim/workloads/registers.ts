@@ -14,7 +14,7 @@ import {
   setCommand,
   textOf,
   type Workload,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 export const readRegister = (key: HistoryKey): PlannedOperation =>
   operationOf("read", key, null, getCommand(key), textOf);

@@ -13,7 +13,7 @@ import type { HistoryKey, Operation } from "../history/event.ts";
 import { append, readList } from "./appends.ts";
 import { increment, readCounter } from "./counters.ts";
 import { compareAndSet, readRegister, writeRegister } from "./registers.ts";
-import { type MakeWorkload, pick, type PlannedOperation, textOf } from "./workload.ts";
+import { type MakeWorkload, pick, type PlannedOperation, textOf } from "../operations/workload.ts";
 
 interface Part {
   readonly keys: readonly string[];

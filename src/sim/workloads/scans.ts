@@ -6,10 +6,10 @@ import { restOf, type Span } from "../../core/placement/spans.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
-import type { Actor, ActorContext } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../operations/actor.ts";
 import { checkScans } from "../checkers/features/scans.ts";
 import { readCounter } from "./counters.ts";
-import { type MakeWorkload, commandOf, operationOf, setCommand } from "./workload.ts";
+import { type MakeWorkload, commandOf, operationOf, setCommand } from "../operations/workload.ts";
 import * as setCalls from "../../api/types/set/calls.ts";
 
 /** After this time, assume that the node died with the request. */

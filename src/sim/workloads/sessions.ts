@@ -12,7 +12,7 @@ import {
   type PlannedOperation,
   getCommand,
   setCommand,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 const versionKey = (key: HistoryKey): string => `${String(key)}.version`;
 

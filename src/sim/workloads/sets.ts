@@ -10,7 +10,7 @@ import {
   type MakeWorkload,
   type PlannedOperation,
   operationOf,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 /** Few enough that elements come and go often. */
 const REMOVABLE = ["a", "b", "c"];

@@ -11,7 +11,7 @@ import { MODELS } from "../checkers/models/models.ts";
 import { checkNoFalseErrors } from "../checkers/no-false-errors.ts";
 import type { Operation } from "../history/event.ts";
 import { increment, numberOf, readCounter } from "./counters.ts";
-import { type MakeWorkload, numberedKeys, pick } from "./workload.ts";
+import { type MakeWorkload, numberedKeys, pick } from "../operations/workload.ts";
 
 /** The staleness bound that reads request, and the slack for the largest clock error that faults cause. */
 const MAX_STALENESS_MS = 300;

@@ -5,7 +5,7 @@
 import * as streamCalls from "../../api/types/stream/calls.ts";
 import { NestedMap, type Reply } from "../../core/reply.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
-import type { Actor, ActorContext } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "../operations/actor.ts";
 import { checkStreams } from "../checkers/features/streams.ts";
 import { blockingClient, type BlockingStep } from "./blocking-client.ts";
 import {
@@ -17,7 +17,7 @@ import {
   pick,
   textOf,
   operationOf,
-} from "./workload.ts";
+} from "../operations/workload.ts";
 
 /** The entry shares the millisecond of the last one, which `*` seldom does at this pace. */
 const CREATE_AND_ADD = `

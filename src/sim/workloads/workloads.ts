@@ -28,7 +28,7 @@ import { sessions } from "./sessions.ts";
 import { sets } from "./sets.ts";
 import { staleReads } from "./stale-reads.ts";
 import { streams } from "./streams.ts";
-import type { MakeWorkload } from "./workload.ts";
+import type { MakeWorkload } from "../operations/workload.ts";
 
 interface WorkloadRow {
   readonly meaning: string;

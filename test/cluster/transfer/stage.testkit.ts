@@ -14,7 +14,7 @@ import { threeReplicas } from "../../../src/data/merging/merging.testkit.ts";
 import { defaultOptions } from "../../../src/server/options/table.ts";
 import { memoryLog } from "../../../src/server/resp/client.testkit.ts";
 import { type RunningServer, startServer } from "../../../src/server/start-server.ts";
-import { commandCall } from "../../../src/sim/workloads/workload.ts";
+import { commandCall } from "../../../src/sim/operations/workload.ts";
 import { type RedisServer, type RunningRedis, startRedis } from "../../redis/differential/redis.testkit.ts";
 
 export const PASSWORD = "correct-horse-battery";

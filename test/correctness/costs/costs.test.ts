@@ -18,7 +18,7 @@ import { type Gateway, gateway } from "../../../src/entries/gateway.ts";
 import { HELLO, RawPage } from "../../../src/objects/gateway/scene.testkit.ts";
 import type { SimulatedHost } from "../../../src/sim/simulated-host.ts";
 import { NO_CLIENT_FAULTS } from "../../../src/sim/typed/client-network.ts";
-import { commandCall } from "../../../src/sim/workloads/workload.ts";
+import { commandCall } from "../../../src/sim/operations/workload.ts";
 import { extent, seeds } from "../../extent.ts";
 import { ALL_ROUNDS, COLUMNS, type Costs, costsBy, DISTANCE_MS, Meter, only } from "./meter.testkit.ts";
 import { JOB_KEYS, JOB_SCRIPTS } from "./scripted-job.testkit.ts";

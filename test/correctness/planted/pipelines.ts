@@ -25,7 +25,7 @@ import type { HistoryEvent } from "../../../src/sim/history/event.ts";
 import { pairOperations } from "../../../src/sim/history/pair.ts";
 import { SimulatedCluster } from "../../../src/sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../../src/sim/simulated-host.ts";
-import { textOf } from "../../../src/sim/workloads/workload.ts";
+import { textOf } from "../../../src/sim/operations/workload.ts";
 
 const KEYS = ["k0", "k1", "k2", "k3"];
 const CLIENTS = 3;

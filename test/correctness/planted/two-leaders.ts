@@ -13,7 +13,7 @@ import { pairOperations } from "../../../src/sim/history/pair.ts";
 import { type ClusterOptions, SimulatedCluster } from "../../../src/sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../../src/sim/simulated-host.ts";
 import { readRegister, writeRegister } from "../../../src/sim/workloads/registers.ts";
-import { textOf } from "../../../src/sim/workloads/workload.ts";
+import { textOf } from "../../../src/sim/operations/workload.ts";
 import { partitions } from "../../../src/sim/world/network-faults.ts";
 
 /** isolate: nobody hears the leader, and it hears nobody. pause: it stands still as well. */

@@ -5,7 +5,7 @@
 import { expect, onTestFinished, test } from "vitest";
 import { connect, counter } from "../../../src/entries/client.ts";
 import { SimulatedRandom } from "../../../src/sim/simulated-random.ts";
-import { pickSeveral } from "../../../src/sim/workloads/workload.ts";
+import { pickSeveral } from "../../../src/sim/operations/workload.ts";
 import { TestCluster, until } from "../../cluster/cluster.testkit.ts";
 import { extent } from "../../extent.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";

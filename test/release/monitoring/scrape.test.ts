@@ -16,7 +16,7 @@ import { memoryLog } from "../../../src/server/resp/client.testkit.ts";
 import { FULL_ACCESS } from "../../../src/server/security/access.ts";
 import { Security } from "../../../src/server/security/security.ts";
 import { type RunningServer, startServer } from "../../../src/server/start-server.ts";
-import { commandCall } from "../../../src/sim/workloads/workload.ts";
+import { commandCall } from "../../../src/sim/operations/workload.ts";
 import { lacks } from "../../requirements.ts";
 import { WAIT_LIMIT_MS } from "../../timeout.ts";
 import { blocksOf, commandsOf, ROOT } from "../scripts/readme.testkit.ts";

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { ERRORS, type ErrorCode } from "../../../core/errors.ts";
 import { Failure, NULL_ARRAY, OK, QUEUED, SetReply, type Reply } from "../../../core/reply.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
-import { commandCall, type PlannedOperation } from "../../../sim/workloads/workload.ts";
+import { commandCall, type PlannedOperation } from "../../../sim/operations/workload.ts";
 import { meaningOf } from "../../shared/resp/failures.ts";
 import { carryOut, outcomeOf, outcomeOfExec } from "./carry-out.ts";
 

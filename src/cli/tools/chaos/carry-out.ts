@@ -1,7 +1,7 @@
 /** Executes one workload operation over a RESP connection, as an application would. */
 import { Failure, NullArray, Status, type Reply } from "../../../core/reply.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
-import { textOf, type PlannedOperation, watchOf } from "../../../sim/workloads/workload.ts";
+import { textOf, type PlannedOperation, watchOf } from "../../../sim/operations/workload.ts";
 import { meaningOf } from "../../shared/resp/failures.ts";
 
 /** The part of a connection that an operation needs. */

@@ -8,7 +8,7 @@ import { FAST_POLL } from "../../../core/algorithms/backoff.ts";
 import { retry } from "../../../io/world/retry.ts";
 import type { HistoryEvent, HistoryValue } from "../../../sim/history/event.ts";
 import { SimulatedRandom } from "../../../sim/simulated-random.ts";
-import type { PlannedOperation, Workload } from "../../../sim/workloads/workload.ts";
+import type { PlannedOperation, Workload } from "../../../sim/operations/workload.ts";
 import { carryOut, type Caller } from "./carry-out.ts";
 
 export interface ClientConnection extends Caller {

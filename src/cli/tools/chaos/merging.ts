@@ -1,10 +1,10 @@
 /** What a chaos run does differently on a `gossip` or `quorum` keyspace. */
 import { promisesOf, type Replication } from "../../../core/replication/replications.ts";
 import { retry } from "../../../io/world/retry.ts";
-import type { Judgement } from "../../../sim/checkers/judge.ts";
+import type { Judgement } from "../../../sim/operations/judge.ts";
 import { ACCEPTED, refused, undecided, type Verdict, worst } from "../../../sim/checkers/verdict.ts";
 import type { HistoryKey, Operation } from "../../../sim/history/event.ts";
-import { Generations, type MakeWorkload, type Workload } from "../../../sim/workloads/workload.ts";
+import { Generations, type MakeWorkload, type Workload } from "../../../sim/operations/workload.ts";
 import type { ChaosCluster } from "./cluster.ts";
 
 export const acknowledgesOneDisk = (replication: Replication): boolean =>

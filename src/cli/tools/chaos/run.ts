@@ -16,7 +16,7 @@ import {
 import { Failure } from "../../../core/reply.ts";
 import { retry, sleepUnlessAborted } from "../../../io/world/retry.ts";
 import { checkedChoice } from "../../../sim/checkers/checked-choice.ts";
-import type { Judgement } from "../../../sim/checkers/judge.ts";
+import type { Judgement } from "../../../sim/operations/judge.ts";
 import type { HistoryEvent } from "../../../sim/history/event.ts";
 import { formatHistory } from "../../../sim/history/write.ts";
 import { type WorkloadName, WORKLOADS } from "../../../sim/workloads/workloads.ts";

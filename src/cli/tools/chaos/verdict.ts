@@ -1,10 +1,10 @@
 /** Checks the history of a chaos run, and derives the exit code. */
-import { judge, type Judgement } from "../../../sim/checkers/judge.ts";
+import { judge, type Judgement } from "../../../sim/operations/judge.ts";
 import { checkLiveness } from "../../../sim/checkers/liveness.ts";
 import { refused, type Verdict, undecided } from "../../../sim/checkers/verdict.ts";
 import type { HistoryEvent, Operation } from "../../../sim/history/event.ts";
 import { pairOperations } from "../../../sim/history/pair.ts";
-import { ORDINARY, type Workload } from "../../../sim/workloads/workload.ts";
+import { ORDINARY, type Workload } from "../../../sim/operations/workload.ts";
 
 export interface ChaosObservation {
   readonly workload: Workload;

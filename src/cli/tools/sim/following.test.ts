@@ -22,7 +22,7 @@ import type { SimulationOptions } from "../../../sim/simulate.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 import { send } from "../../../sim/swarm/raw-client.ts";
 import { SwarmContext, sleep, until } from "../../../sim/swarm/scene.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { choosePoint } from "../../admin/backup/choose.ts";
 import { inMemory } from "./backups.ts";
 import { SimulatedFollowing } from "./following.ts";

@@ -4,7 +4,7 @@ import { extent, seeds } from "../../../../test/extent.ts";
 import type { Replication } from "../../../core/replication/replications.ts";
 import type { Reply } from "../../../core/reply.ts";
 import type { Asked } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { shardStateOf } from "../../replicas/shard-applier.ts";
 import { element, Harm, header, statesOf } from "./harm.testkit.ts";
 

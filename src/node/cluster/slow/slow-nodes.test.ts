@@ -9,7 +9,7 @@ import { healthReports } from "../../../sim/oracle/service.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { DEFAULT_PLACEMENT } from "../../options.ts";
 import { findBehind, withBehind } from "../../report/caught-up.ts";
 import type { ClusterView } from "../../report/cluster-view.ts";

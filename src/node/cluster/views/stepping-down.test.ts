@@ -4,7 +4,7 @@ import { extent, seeds } from "../../../../test/extent.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { plain, Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 
 const PROTOCOLS = ["primary", "chain", "active"] as const;
 type Protocol = (typeof PROTOCOLS)[number] | "raft";

@@ -3,7 +3,7 @@ import { fromReply, type Lease } from "../../../api/types/directory/replies.ts";
 import { REPLICATIONS } from "../../../core/replication/replications.ts";
 import { MapReply } from "../../../core/reply.ts";
 import { readFence } from "../../../io/storage/fence.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { handoverOf } from "../../catalog/handovers.ts";
 import type { Examination } from "./losses.ts";
 import { Disaster } from "./recovery.testkit.ts";

@@ -8,7 +8,7 @@ import type { AdminRequest } from "../../../api/admin.ts";
 import { REPLICATIONS } from "../../../core/replication/replications.ts";
 import type { Reply } from "../../../core/reply.ts";
 import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { Disaster } from "./recovery.testkit.ts";
 
 const NODES = ["n1", "n2", "n3"];

@@ -4,7 +4,7 @@ import { binaryBytes } from "../../../core/bytes.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { DropStory, tryKeyspaceStory } from "../../../sim/stories/keyspaces.testkit.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 
 describe("dropping the keyspace that has decided a transaction", () => {
   const DROP = { type: "keyspace-drop", name: "scratch" } as const;

@@ -12,7 +12,7 @@ import { bodyOffset, newHeader, STRING } from "../../../data/engine/records/head
 import { internalCall } from "../../../data/shard/internal-call.ts";
 import { healthReports } from "../../../sim/oracle/service.ts";
 import { plain, Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { handoverOf, openHandovers } from "../../catalog/handovers.ts";
 import type { Catalog, HandoverPhase } from "../../catalog/state.ts";
 import type { ShardApplier } from "../../replicas/shard-applier.ts";

@@ -5,7 +5,7 @@ import { groupId } from "../../../core/ids.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { sha1 } from "../../../data/scripts/sha1.ts";
 import { plain, Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import type { ReplyCallback } from "../../api.ts";
 import { changeLayout, type RangeCommand } from "../../catalog/ranges.ts";
 

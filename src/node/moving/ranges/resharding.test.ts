@@ -10,7 +10,7 @@ import {
   tryReshardingStory,
 } from "../../../sim/stories/resharding.testkit.ts";
 import { type Asked, plain, Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { partitions } from "../../../sim/world/network-faults.ts";
 import { Resharded } from "./resharding.testkit.ts";
 

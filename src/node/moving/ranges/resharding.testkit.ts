@@ -4,7 +4,7 @@ import type { KeyspaceDeclaration, KeyspaceInfo } from "../../../api/keyspaces.t
 import { PEER_VERSION } from "../../../core/world.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import { plain, Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { shardStateOf } from "../../replicas/shard-applier.ts";
 
 export class Resharded extends Story {

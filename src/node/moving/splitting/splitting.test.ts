@@ -11,7 +11,7 @@ import { checkedChoice } from "../../../sim/checkers/checked-choice.ts";
 import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
 import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { type Asked, plain } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import type { CallOptions } from "../../api.ts";
 import { Resharded } from "../ranges/resharding.testkit.ts";
 

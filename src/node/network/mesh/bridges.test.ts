@@ -7,7 +7,7 @@ import { healthReports } from "../../../sim/oracle/service.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import { type Asked, plain, Story } from "../../../sim/stories.testkit.ts";
 import { watch } from "../../../sim/watching.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { meshLayout } from "../../../sim/world/meshes.ts";
 import { partitions } from "../../../sim/world/network-faults.ts";
 import { diagnose } from "../../report/diagnosis.ts";

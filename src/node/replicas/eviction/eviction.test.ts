@@ -10,7 +10,7 @@ import type { CandidatePage } from "../../../data/shard/eviction/candidates.ts";
 import { Scheduler } from "../../../sim/scheduler.ts";
 import { SimulatedClock } from "../../../sim/simulated-clock.ts";
 import { type Asked, Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { block } from "../../requests/blocked-calls.testkit.ts";
 import { Evictor } from "./evictor.ts";
 import { Victims } from "./victims.ts";

@@ -8,7 +8,7 @@ import { MAX_RECEIPTS, SESSION_IDLE_MS } from "../../../data/shard/per-key/recei
 import type { CallOptions } from "../../api.ts";
 import { compareReplicas } from "../../../sim/oracle/compare-replicas.ts";
 import { plain, Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 
 const NAMES = ["n1", "n2", "n3"];
 

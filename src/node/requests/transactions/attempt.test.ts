@@ -3,7 +3,7 @@ import type { GroupId, NodeId } from "../../../core/ids.ts";
 import type { DatabaseKey } from "../../../core/keys/databases.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 import { attemptId, VERDICT } from "../../../data/engine/log/transaction-steps.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { CommitAttempt } from "./attempt.ts";
 import { retryStep, type Shards, type StepCallback } from "./shards.ts";
 

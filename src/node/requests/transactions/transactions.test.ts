@@ -4,7 +4,7 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { NULL_ARRAY } from "../../../core/reply.ts";
 import { preparedOf, type PreparedPart } from "../../../data/shard/transactions/in-doubt.ts";
 import type { Asked } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import { threeRegions } from "../../../sim/world/regions.ts";
 import { TransactionStory } from "./transactions.testkit.ts";
 

@@ -5,7 +5,7 @@ import { PEER_VERSION } from "../../../core/world.ts";
 import type { DatabaseWatch } from "../../../data/engine/database-call.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import { type Asked, plain, Story } from "../../../sim/stories.testkit.ts";
-import { commandCall } from "../../../sim/workloads/workload.ts";
+import { commandCall } from "../../../sim/operations/workload.ts";
 import type { CallOptions } from "../../api.ts";
 
 export class TransactionStory extends Story {

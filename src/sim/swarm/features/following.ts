@@ -10,7 +10,7 @@ import { checkAppends, mayBeLost, overlaps } from "../../checkers/features/reset
 import { ACCEPTED, refusedFor, type Verdict, worst } from "../../checkers/verdict.ts";
 import type { Operation } from "../../history/event.ts";
 import { below } from "../../workloads/objects/journal.ts";
-import { commandCall, textOf } from "../../workloads/workload.ts";
+import { commandCall, textOf } from "../../operations/workload.ts";
 import { send } from "../raw-client.ts";
 import { KEYSPACES, RAW, type SwarmContext, until } from "../scene.ts";
 import type { Feature, Team } from "../team.ts";

@@ -6,7 +6,7 @@ import type { Lock } from "../../../client/locks/lock.ts";
 import { succeeded } from "../../checkers/features/resets.ts";
 import { refusedFor } from "../../checkers/verdict.ts";
 import { below } from "../../workloads/objects/journal.ts";
-import { commandOf } from "../../workloads/workload.ts";
+import { commandOf } from "../../operations/workload.ts";
 import { send } from "../raw-client.ts";
 import { RAW } from "../scene.ts";
 import type { Feature } from "../team.ts";

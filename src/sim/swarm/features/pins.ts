@@ -3,7 +3,7 @@ import { register } from "../../../client/keyspaces/declare.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { refused } from "../../checkers/verdict.ts";
 import { below } from "../../workloads/objects/journal.ts";
-import { commandCall, getCommand } from "../../workloads/workload.ts";
+import { commandCall, getCommand } from "../../operations/workload.ts";
 import { sendWith } from "../raw-client.ts";
 import { HOME_REGION, RAW, siteOf } from "../scene.ts";
 import type { Feature } from "../team.ts";

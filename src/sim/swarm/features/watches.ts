@@ -5,7 +5,7 @@ import { overlaps, type Reset, succeeded } from "../../checkers/features/resets.
 import { ACCEPTED, refused, refusedFor, type Verdict } from "../../checkers/verdict.ts";
 import type { Operation } from "../../history/event.ts";
 import { below } from "../../workloads/objects/journal.ts";
-import { setCommand, versionCommand } from "../../workloads/workload.ts";
+import { setCommand, versionCommand } from "../../operations/workload.ts";
 import { send } from "../raw-client.ts";
 import { KEYSPACES, RAW, sleep, until } from "../scene.ts";
 import type { Feature } from "../team.ts";

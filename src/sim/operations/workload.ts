@@ -13,7 +13,7 @@ import type { Conflicts, Consistency } from "../../core/replication/replications
 import type { Reply } from "../../core/reply.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
 import { findCommand } from "../../data/shard/command-table.ts";
-import type { Actor, ActorContext } from "../actors/actor.ts";
+import type { Actor, ActorContext } from "./actor.ts";
 import type { Damage } from "../checkers/consistency/merging.ts";
 import type { ModelName } from "../checkers/models/models.ts";
 import type { Verdict } from "../checkers/verdict.ts";

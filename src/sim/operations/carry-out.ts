@@ -11,7 +11,7 @@ import {
   watchOf,
   getCommand,
   versionCommand,
-} from "../workloads/workload.ts";
+} from "./workload.ts";
 
 /** One reply for each call, or the one failure; null when the guard did not hold. */
 export type Outcome = readonly Reply[] | null;

@@ -1,10 +1,10 @@
 /** Runs a workload's checkers on a complete history, from a simulated or a real cluster. */
 import type { Operation } from "../history/event.ts";
-import { type Circumstances, ORDINARY, type Workload } from "../workloads/workload.ts";
-import { checkLinearizability } from "./consistency/linearizability.ts";
-import { MODELS } from "./models/models.ts";
-import { checkNoLostWrites } from "./no-lost-writes.ts";
-import type { Verdict } from "./verdict.ts";
+import { type Circumstances, ORDINARY, type Workload } from "./workload.ts";
+import { checkLinearizability } from "../checkers/consistency/linearizability.ts";
+import { MODELS } from "../checkers/models/models.ts";
+import { checkNoLostWrites } from "../checkers/no-lost-writes.ts";
+import type { Verdict } from "../checkers/verdict.ts";
 
 export interface Judgement {
   /** What was checked, in a few words. */
