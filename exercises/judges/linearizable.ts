@@ -1,5 +1,5 @@
 import { checkLinearizability } from "../../src/sim/checkers/consistency/linearizability.ts";
-import { MODELS } from "../../src/sim/checkers/models/models.ts";
+import { MODELS } from "../../src/sim/checkers/consistency/object-kinds.ts";
 import { describeCall } from "../../src/sim/history/describe.ts";
 import { pairOperations } from "../../src/sim/history/pair.ts";
 import type { Cluster } from "../runner/cluster.ts";

@@ -3,7 +3,7 @@ import { seededRandom } from "../../core/seeded-random.testkit.ts";
 import type { HistoryEvent, HistoryKey, HistoryValue, Operation } from "../history/event.ts";
 import { pairOperations } from "../history/pair.ts";
 import type { Decision, Model } from "./models/model.ts";
-import type { ModelName } from "./models/models.ts";
+import type { ModelName } from "./consistency/object-kinds.ts";
 
 /**
  * A history drawn by hand, one operation a row: process, from, to (moments; null: never seen to end), what, and the

@@ -8,7 +8,7 @@ import { majorityOf } from "../../core/replication/in-sync.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { isMerging, promisesOf } from "../../core/replication/replications.ts";
 import { SINCE } from "../../core/versions.ts";
-import { shardSpecOf } from "../oracle/shard-spec.ts";
+import { shardSpecOf } from "./shard-spec.ts";
 import type { Scheduler } from "../scheduler.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";

@@ -2,7 +2,7 @@
 import type { Operation } from "../history/event.ts";
 import { type Circumstances, ORDINARY, type Workload } from "./workload.ts";
 import { checkLinearizability } from "../checkers/consistency/linearizability.ts";
-import { MODELS } from "../checkers/models/models.ts";
+import { MODELS } from "../checkers/consistency/object-kinds.ts";
 import { checkNoLostWrites } from "../checkers/no-lost-writes.ts";
 import type { Verdict } from "../checkers/verdict.ts";
 

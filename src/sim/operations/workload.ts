@@ -15,7 +15,7 @@ import type { DatabaseCall } from "../../data/engine/database-call.ts";
 import { findCommand } from "../../data/shard/command-table.ts";
 import type { Actor, ActorContext } from "./actor.ts";
 import type { Damage } from "../checkers/consistency/merging.ts";
-import type { ModelName } from "../checkers/models/models.ts";
+import type { ModelName } from "../checkers/consistency/object-kinds.ts";
 import type { Verdict } from "../checkers/verdict.ts";
 import type { HistoryKey, HistoryValue, Operation } from "../history/event.ts";
 

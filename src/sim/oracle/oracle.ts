@@ -22,7 +22,7 @@ import { GroundTruth } from "./ground-truth.ts";
 import { watchPace } from "./pace.ts";
 import { shardProbes } from "./probes.ts";
 import { ServiceChecker } from "./service.ts";
-import { shardSpecOf } from "./shard-spec.ts";
+import { shardSpecOf } from "../faults/shard-spec.ts";
 
 const TICK_MS = 250;
 

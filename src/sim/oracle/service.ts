@@ -17,7 +17,7 @@ import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import type { GroundTruth } from "./ground-truth.ts";
 import { type Probe, shardProbes, systemProbes } from "./probes.ts";
-import { shardSpecOf } from "./shard-spec.ts";
+import { shardSpecOf } from "../faults/shard-spec.ts";
 
 /** Time to notice a silent link (a little over two seconds), and then to elect a leader or to make a view. */
 const GRACE_MS = 5000;

@@ -16,7 +16,7 @@ import {
   checkWritesAreRepeated,
   NOT_REPEATED,
 } from "../checkers/features/connections.ts";
-import { MODELS } from "../checkers/models/models.ts";
+import { MODELS } from "../checkers/consistency/object-kinds.ts";
 import type { Operation } from "../history/event.ts";
 import { increment, numberOf, readCounter } from "./counters.ts";
 import {

@@ -7,7 +7,7 @@ import { SINCE } from "../../core/versions.ts";
 import { clusterVersion } from "../../node/catalog/state.ts";
 import type { Actor, ActorContext } from "../operations/actor.ts";
 import { checkLinearizability } from "../checkers/consistency/linearizability.ts";
-import { MODELS } from "../checkers/models/models.ts";
+import { MODELS } from "../checkers/consistency/object-kinds.ts";
 import { checkNoLostWrites } from "../checkers/no-lost-writes.ts";
 import type { HistoryKey } from "../history/event.ts";
 import { deleteRegister, readRegister, writeRegister } from "./registers.ts";

@@ -5,7 +5,7 @@
 import type { Delivery, Repetition } from "../../client/machine/outcome.ts";
 import { checkLinearizability } from "../checkers/consistency/linearizability.ts";
 import { checkAtLeastOnce, checkExactlyOnce, onceEventsOfList } from "../checkers/exactly-once.ts";
-import { MODELS } from "../checkers/models/models.ts";
+import { MODELS } from "../checkers/consistency/object-kinds.ts";
 import { checkNoFalseErrors } from "../checkers/no-false-errors.ts";
 import { checkNoLostWrites, type LossyKind } from "../checkers/no-lost-writes.ts";
 import type { Verdict } from "../checkers/verdict.ts";

@@ -7,7 +7,7 @@ import type { Reply } from "../../core/reply.ts";
 import { checkBoundedStaleness } from "../checkers/consistency/bounded-staleness.ts";
 import { checkLinearizability } from "../checkers/consistency/linearizability.ts";
 import { checkSessionGuarantees } from "../checkers/consistency/sessions.ts";
-import { MODELS } from "../checkers/models/models.ts";
+import { MODELS } from "../checkers/consistency/object-kinds.ts";
 import { checkNoFalseErrors } from "../checkers/no-false-errors.ts";
 import type { Operation } from "../history/event.ts";
 import { increment, numberOf, readCounter } from "./counters.ts";

@@ -11,7 +11,7 @@ import { readSettings } from "../../../src/server/embedded/node-settings.ts";
 import { EtcdClient } from "../../../src/server/etcd/client.ts";
 import { get, only, within } from "../../../src/server/etcd/messages.ts";
 import { checkLinearizability } from "../../../src/sim/checkers/consistency/linearizability.ts";
-import { MODELS } from "../../../src/sim/checkers/models/models.ts";
+import { MODELS } from "../../../src/sim/checkers/consistency/object-kinds.ts";
 import type { HistoryValue, Operation } from "../../../src/sim/history/event.ts";
 import { extent } from "../../extent.ts";
 import { lacks } from "../../requirements.ts";

@@ -19,7 +19,7 @@ import { Shared } from "../../../src/server/resp/shared.ts";
 import { ReplyWriter } from "../../../src/server/resp/writer.ts";
 import { Security } from "../../../src/server/security/security.ts";
 import { checkLinearizability } from "../../../src/sim/checkers/consistency/linearizability.ts";
-import { MODELS } from "../../../src/sim/checkers/models/models.ts";
+import { MODELS } from "../../../src/sim/checkers/consistency/object-kinds.ts";
 import { formatVerdict } from "../../../src/sim/checkers/verdict.ts";
 import type { HistoryEvent } from "../../../src/sim/history/event.ts";
 import { pairOperations } from "../../../src/sim/history/pair.ts";

@@ -6,7 +6,7 @@
 import { ERRORS } from "../../../src/core/errors.ts";
 import { Failure } from "../../../src/core/reply.ts";
 import { checkLinearizability } from "../../../src/sim/checkers/consistency/linearizability.ts";
-import { MODELS } from "../../../src/sim/checkers/models/models.ts";
+import { MODELS } from "../../../src/sim/checkers/consistency/object-kinds.ts";
 import { formatVerdict } from "../../../src/sim/checkers/verdict.ts";
 import type { HistoryEvent } from "../../../src/sim/history/event.ts";
 import { pairOperations } from "../../../src/sim/history/pair.ts";

@@ -5,7 +5,7 @@ import { Command } from "commander";
 import { decodeText, TextError } from "../../../core/text/text.ts";
 import { checkLinearizability } from "../../../sim/checkers/consistency/linearizability.ts";
 import { checkSequential } from "../../../sim/checkers/consistency/sequential.ts";
-import { MODEL_NAMES, MODELS, type ModelName } from "../../../sim/checkers/models/models.ts";
+import { MODEL_NAMES, MODELS, type ModelName } from "../../../sim/checkers/consistency/object-kinds.ts";
 import { formatVerdict, type Verdict } from "../../../sim/checkers/verdict.ts";
 import { HistoryError, type Operation } from "../../../sim/history/event.ts";
 import { parseHistory } from "../../../sim/history/parse.ts";

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { pairOperations } from "../../history/pair.ts";
 import { parseHistory } from "../../history/parse.ts";
-import { MODELS, type ModelName } from "../models/models.ts";
+import { MODELS, type ModelName } from "./object-kinds.ts";
 import { checkNoLostWrites } from "../no-lost-writes.ts";
 import { checkLinearizability } from "./linearizability.ts";
 

@@ -17,7 +17,7 @@ import {
   type Row,
   type Workload,
 } from "../history.testkit.ts";
-import { MODEL_NAMES, MODELS, type ModelName } from "../models/models.ts";
+import { MODEL_NAMES, MODELS, type ModelName } from "./object-kinds.ts";
 import { formatVerdict } from "../verdict.ts";
 import { DEFAULT_BUDGET } from "./configurations.ts";
 import { checkLinearizability, decideLinearizability } from "./linearizability.ts";

@@ -14,7 +14,7 @@ import {
   type Row,
   type Workload,
 } from "../history.testkit.ts";
-import { MODELS, type ModelName } from "../models/models.ts";
+import { MODELS, type ModelName } from "./object-kinds.ts";
 import { formatVerdict } from "../verdict.ts";
 import { refuteSequentialRegisters } from "./sequential-register.ts";
 import { checkSequential, decideSequential } from "./sequential.ts";

@@ -1,16 +1,16 @@
 /** The kinds of objects that the checkers know, by name. */
-import { decideGrowingList } from "../consistency/growing-list.ts";
-import { decideGrowingSet } from "../consistency/growing-set.ts";
-import { refuteSequentialRegisters } from "../consistency/sequential-register.ts";
-import { decideUniqueRegister } from "../consistency/unique-register.ts";
-import { kvByKey, registerWindow, setByElement } from "../consistency/weaker.ts";
-import { partitionByKey } from "./arguments.ts";
-import { counterModel } from "./counter.ts";
-import { isSingleRegister, kvModel, partitionKv } from "./kv.ts";
-import { listModel } from "./list-append.ts";
-import type { ObjectKind } from "./model.ts";
-import { registerModel } from "./register.ts";
-import { partitionSet, setModel } from "./set.ts";
+import { decideGrowingList } from "./growing-list.ts";
+import { decideGrowingSet } from "./growing-set.ts";
+import { refuteSequentialRegisters } from "./sequential-register.ts";
+import { decideUniqueRegister } from "./unique-register.ts";
+import { kvByKey, registerWindow, setByElement } from "./weaker.ts";
+import { partitionByKey } from "../models/arguments.ts";
+import { counterModel } from "../models/counter.ts";
+import { isSingleRegister, kvModel, partitionKv } from "../models/kv.ts";
+import { listModel } from "../models/list-append.ts";
+import type { ObjectKind } from "../models/model.ts";
+import { registerModel } from "../models/register.ts";
+import { partitionSet, setModel } from "../models/set.ts";
 
 export const MODEL_NAMES = ["register", "counter", "set", "list", "kv"] as const;
 
