@@ -12,7 +12,7 @@ import {
   type Overview,
   shardHref,
 } from "./overview.tsx";
-import { ScaleButton } from "./scale.tsx";
+import { ScaleButton } from "../data/scale.tsx";
 import { ShardTable } from "./shards.tsx";
 
 /** More shards than this are drawn as small squares without names. */

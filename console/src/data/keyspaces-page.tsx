@@ -9,7 +9,7 @@ import {
   ALL_REPLICATIONS,
 } from "../../../src/core/replication/replications.ts";
 import { call, type Need, useApi, useSession } from "../api/index.ts";
-import { ScaleButton } from "../cluster/scale.tsx";
+import { ScaleButton } from "./scale.tsx";
 import {
   ActionButton,
   Badge,
