@@ -8,7 +8,7 @@ import type { Nemesis } from "../faults/nemesis.ts";
 import { FAULTS } from "../faults/table.ts";
 import type { ScheduledEvent } from "../scheduler.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
-import type { SimulatedVisitor } from "../testing/types.ts";
+import type { SimulatedVisitor } from "./visitor-types.ts";
 import { type ClientNetworkFaults, NO_CLIENT_FAULTS } from "../typed/client-network.ts";
 import type { Application } from "./application.ts";
 import type { FaultKind } from "./fault-kinds.ts";

@@ -10,7 +10,7 @@ import { fromWire } from "../../objects/protocol/values.ts";
 import { connectPage } from "../../objects/page/connect.ts";
 import type { Socket, SocketEvents } from "../../objects/page/options.ts";
 import type { Page } from "../../objects/page/types.ts";
-import type { Delivery, VisitOptions } from "../testing/types.ts";
+import type { Delivery, VisitOptions } from "./visitor-types.ts";
 import type { Application } from "./application.ts";
 import { BrowserStorage } from "./call-store.ts";
 import { fetchOver, proxyOf } from "./http.ts";

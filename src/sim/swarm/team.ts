@@ -10,7 +10,7 @@ import { checkAppends, checkNumbers, checkUnknowns, keyspacesOf } from "../check
 import { ACCEPTED, refusedFor, type Verdict } from "../checkers/verdict.ts";
 import type { HistoryValue, Operation } from "../history/event.ts";
 import { pairOperations } from "../history/pair.ts";
-import type { SimulatedVisitor, VisitOptions } from "../testing/types.ts";
+import type { SimulatedVisitor, VisitOptions } from "../application/visitor-types.ts";
 import { below } from "../workloads/objects/journal.ts";
 import { Recorder } from "../workloads/objects/recorder.ts";
 import { FEATURE_NAMES, type FeatureName } from "./ingredients.ts";

@@ -13,7 +13,8 @@ import { type GatewayProcess, Visitor } from "../application/visitor.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import { Conditions } from "./conditions.ts";
-import type { SimulatedProcess, SimulatedVisitor, Simulation, VisitOptions } from "./types.ts";
+import type { SimulatedProcess, Simulation } from "./types.ts";
+import type { SimulatedVisitor, VisitOptions } from "../application/visitor-types.ts";
 
 export type Test<K extends Keyspaces> = (simulation: Simulation<K>) => unknown;
 

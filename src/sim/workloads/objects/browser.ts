@@ -3,7 +3,7 @@ import { PageError } from "../../../objects/page/errors.ts";
 import { keepCalls } from "../../../objects/page/kept/keep-calls.ts";
 import type { RestoredCall } from "../../../objects/page/kept/outbox.ts";
 import { secretsIn } from "../../checkers/features/visitors.ts";
-import type { SimulatedVisitor, VisitOptions } from "../../testing/types.ts";
+import type { SimulatedVisitor, VisitOptions } from "../../application/visitor-types.ts";
 import { below, pick, sleep } from "./journal.ts";
 import { Player } from "./player.ts";
 import { type Site, type TableGateway, USERS } from "./site.ts";
