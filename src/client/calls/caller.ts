@@ -10,7 +10,7 @@ import type { ClientDriver } from "../driver.ts";
 import type { CallSpec, Target } from "../machine/call.ts";
 import type { Delivery, Repetition } from "../machine/outcome.ts";
 import { contexts } from "../process/contexts.ts";
-import { encodeText } from "../schema/codec.ts";
+import { encodeText } from "./utf8.ts";
 import { fenceCheck } from "./fence.ts";
 import { abortReason, KEEPS_OUTCOME, onAbort } from "./abort-signal.ts";
 import { afterEarlierWrites } from "./earlier-writes.ts";

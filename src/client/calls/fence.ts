@@ -1,7 +1,7 @@
 /** A fenced write is a transaction that begins by checking the lock. */
 import { word } from "./operation.ts";
 import type { Fence } from "./options.ts";
-import { encodeText } from "../schema/codec.ts";
+import { encodeText } from "./utf8.ts";
 import type { ClientCommand } from "../../api/transport.ts";
 import * as lockCalls from "../../api/types/lock/calls.ts";
 import { nameText } from "./name-text.ts";

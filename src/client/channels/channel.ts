@@ -14,7 +14,7 @@ import type { Caller } from "../calls/caller.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { nameText, optionalNameText } from "../calls/name-text.ts";
 import { BOUNDS, type Bounds } from "../calls/options.ts";
-import { encodeText } from "../schema/codec.ts";
+import { encodeText } from "../calls/utf8.ts";
 import type { Values } from "../schema/values.ts";
 import { type ChannelConnection, connectionOf } from "./connection.ts";
 import { publisherOf } from "./publisher.ts";

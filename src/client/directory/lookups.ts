@@ -6,7 +6,7 @@ import { BATCH, MAX_KEY_BYTES } from "../../api/types/directory/limits.ts";
 import type { Owner } from "../../api/types/directory/replies.ts";
 import { PendingMap } from "../../core/algorithms/pending-map.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { encodeText } from "../schema/codec.ts";
+import { encodeText } from "../calls/utf8.ts";
 import { isTransient } from "../watch/waiting.ts";
 import type { Remote } from "./remote.ts";
 

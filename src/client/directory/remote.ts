@@ -7,7 +7,7 @@ import type { Millis } from "../../core/replication/machine.ts";
 import { SINCE } from "../../core/versions.ts";
 import type { ClientDriver } from "../driver.ts";
 import { plainCall } from "../machine/call.ts";
-import { encodeText } from "../schema/codec.ts";
+import { encodeText } from "../calls/utf8.ts";
 
 export type Result<R> =
   | { readonly ok: true; readonly value: R }

@@ -5,7 +5,7 @@ import type { Caller } from "../calls/caller.ts";
 import type { Operation } from "../calls/operation.ts";
 import type { ConditionalWriteOptions, ReadOptions, WriteOptions } from "../calls/options.ts";
 import { invalidValue } from "../errors.ts";
-import { decodeText, encodeText } from "../schema/codec.ts";
+import { decodeText, encodeText } from "../calls/utf8.ts";
 import type { Values } from "../schema/values.ts";
 import { type ElementOptions, elements } from "./elements.ts";
 import { encodedAll, withValue, withValues } from "./encoded.ts";

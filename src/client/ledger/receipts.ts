@@ -8,7 +8,7 @@ import {
   type RawEntry,
   sameHead,
 } from "../../api/types/ledger/verify.ts";
-import { decodeText } from "../schema/codec.ts";
+import { decodeText } from "../calls/utf8.ts";
 
 export interface JsonEntry extends EntryFacts {
   /** The bytes that were hashed: as text if they are UTF-8. */

@@ -32,7 +32,7 @@ import { BOUNDS, LIFETIME_WORDS, type ReadOptions, type WriteOptions } from "../
 import type { ClientDriver } from "../driver.ts";
 import { KeyOperations, Keyspace, notAString, wholeMillis } from "../keyspaces/keyspace.ts";
 import type { Names } from "../schema/names.ts";
-import { encodeText } from "../schema/codec.ts";
+import { encodeText } from "../calls/utf8.ts";
 import { waitFor } from "../watch/waiting.ts";
 import type { Watch, WatchOptions } from "../watch/watch.ts";
 import type { LeaseTerms } from "./lease-keeper.ts";

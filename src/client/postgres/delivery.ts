@@ -10,7 +10,7 @@
  */
 import { Operation } from "../calls/operation.ts";
 import { INLET, type Inlet } from "../queues/remote.ts";
-import { decodeText, encodeText } from "../schema/codec.ts";
+import { decodeText, encodeText } from "../calls/utf8.ts";
 import { parseJson } from "../schema/exact-json.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Reply } from "../../core/reply.ts";

@@ -1,8 +1,8 @@
 /** Codecs: conversions between a keyspace's values and bytes. */
-import { invalidValue } from "../errors.ts";
 import { canonicalJson } from "./canonical-json.ts";
 import { parseJson } from "./exact-json.ts";
 import { nameText } from "../calls/name-text.ts";
+import { decodeText, encodeText } from "../calls/utf8.ts";
 
 /**
  * Converts values to bytes and back. `decode(encode(value))` must equal `value`, and equal members of a set
@@ -16,14 +16,13 @@ export interface Codec<T> {
 }
 
 const encoder = new TextEncoder();
-const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Canonical JSON in UTF-8: see `canonical-json.ts` and `exact-json.ts` for what they refuse. The default. */
 export function json<T>(): Codec<T> {
   return {
     name: "json",
     encode: (value) => encoder.encode(canonicalJson(value)),
-    decode: (bytes) => parseJson(decoder.decode(bytes)) as T,
+    decode: (bytes) => parseJson(decodeText(bytes)) as T,
   };
 }
 
@@ -33,7 +32,7 @@ export function text(): Codec<string> {
     name: "text",
     // Coerced to "" or "[object Object]", different members of a set would collide.
     encode: (value) => encodeText(nameText(value, "It")),
-    decode: (bytes) => decoder.decode(bytes),
+    decode: decodeText,
   };
 }
 
@@ -47,7 +46,7 @@ export function bigint(): Codec<bigint> {
       return encoder.encode(String(value));
     },
     decode: (bytes) => {
-      const digits = decoder.decode(bytes);
+      const digits = decodeText(bytes);
       if (!/^-?\d+$/.test(digits)) throw new TypeError("it is not an integer");
       return BigInt(digits);
     },
@@ -67,12 +66,3 @@ export function bytes(): Codec<Uint8Array> {
     decode: (given) => Uint8Array.from(given),
   };
 }
-
-/** Throws `InvalidValueError` for a lone surrogate, which UTF-8 would silently replace. */
-export function encodeText(value: string): Uint8Array {
-  if (/\p{Surrogate}/u.test(value)) throw invalidValue("UTF-8 cannot encode a lone surrogate.");
-  return encoder.encode(value);
-}
-
-/** Throws `TypeError` for invalid UTF-8. */
-export const decodeText = (given: Uint8Array): string => decoder.decode(given);

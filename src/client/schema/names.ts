@@ -1,5 +1,5 @@
 /** Converts between the application's keys and full keys, which carry the name of a non-default keyspace. */
-import { encodeText, decodeText } from "./codec.ts";
+import { encodeText, decodeText } from "../calls/utf8.ts";
 import { invalidValue } from "../errors.ts";
 import { nameText } from "../calls/name-text.ts";
 

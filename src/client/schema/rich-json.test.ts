@@ -12,7 +12,8 @@ import {
   sortedSet,
   stream,
 } from "../../entries/client.ts";
-import { decodeText, encodeText, json } from "./codec.ts";
+import { json } from "./codec.ts";
+import { decodeText, encodeText } from "../calls/utf8.ts";
 import type { FitsJson } from "./json-type.ts";
 
 const { encode, decode } = richJson<unknown>();

@@ -9,7 +9,8 @@
  */
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { canonicalJson, isPlain, richKindOf } from "./canonical-json.ts";
-import { type Codec, decodeText, encodeText } from "./codec.ts";
+import type { Codec } from "./codec.ts";
+import { decodeText, encodeText } from "../calls/utf8.ts";
 import { parseJson } from "./exact-json.ts";
 
 export const TAG = /^\$+(date|bigint|bytes|number|map|set|undefined)$/;

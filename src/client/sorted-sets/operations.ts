@@ -12,7 +12,7 @@ import { type Args, checkedCount, type Operation } from "../calls/operation.ts";
 import { encodedAll, withValue, withValues } from "../keyspaces/encoded.ts";
 import { isOneElement, KeyOperations, orUndefined } from "../keyspaces/keyspace.ts";
 import type { Names } from "../schema/names.ts";
-import { encodeText } from "../schema/codec.ts";
+import { encodeText } from "../calls/utf8.ts";
 import type { Values } from "../schema/values.ts";
 import type { Area, Nearby } from "./places.ts";
 

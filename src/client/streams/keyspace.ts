@@ -15,7 +15,7 @@ import {
 } from "../calls/options.ts";
 import { KEY_READS, KEY_WRITES, Keyspace, notAString, wholeMillis } from "../keyspaces/keyspace.ts";
 import type { Names } from "../schema/names.ts";
-import { decodeText } from "../schema/codec.ts";
+import { decodeText } from "../calls/utf8.ts";
 import type { Values } from "../schema/values.ts";
 import { type Scoped, scoped, type TransactionScope, WITHIN } from "../transactions/scope.ts";
 import { waitFor } from "../watch/waiting.ts";

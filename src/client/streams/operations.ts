@@ -10,7 +10,7 @@ import { invalidValue } from "../errors.ts";
 import { withValue } from "../keyspaces/encoded.ts";
 import { KeyOperations } from "../keyspaces/keyspace.ts";
 import type { Names } from "../schema/names.ts";
-import { decodeText, encodeText } from "../schema/codec.ts";
+import { decodeText, encodeText } from "../calls/utf8.ts";
 import type { Values } from "../schema/values.ts";
 
 const FIELD = "value";

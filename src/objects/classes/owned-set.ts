@@ -9,7 +9,7 @@ import type { Caller } from "../../client/calls/caller.ts";
 import { RETRY_MS } from "../../client/directory/remote.ts";
 import type { ClientDriver } from "../../client/driver.ts";
 import type { Names } from "../../client/schema/names.ts";
-import { encodeText } from "../../client/schema/codec.ts";
+import { encodeText } from "../../client/calls/utf8.ts";
 import { isTransient } from "../../client/watch/waiting.ts";
 import { hash64 } from "../../core/encoding/hash64.ts";
 

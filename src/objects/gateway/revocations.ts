@@ -5,7 +5,7 @@
 import { REVOCATIONS_KEY } from "../../api/objects/visitors.ts";
 import type { Call } from "../../api/types/call.ts";
 import * as streamCalls from "../../api/types/stream/calls.ts";
-import { decodeText } from "../../client/schema/codec.ts";
+import { decodeText } from "../../client/calls/utf8.ts";
 import type { ObjectAccess } from "../classes/access.ts";
 import { sharedRead } from "../views/shared-read.ts";
 

@@ -1,7 +1,7 @@
 /** A page that is logged in: who its visitor is, and the checks that its calls and subscriptions have to pass. */
 import { keyOfUser } from "../../api/objects/served.ts";
 import { sha256 } from "../../api/types/ledger/sha256.ts";
-import { encodeText } from "../../client/schema/codec.ts";
+import { encodeText } from "../../client/calls/utf8.ts";
 import { readable } from "../../client/user-code.ts";
 import { isTransient } from "../../client/watch/waiting.ts";
 import { binaryString } from "../../core/bytes.ts";

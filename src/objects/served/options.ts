@@ -3,7 +3,7 @@ import { MAX_TIMEOUT_MS } from "../../client/calls/caller.ts";
 import { checkOptions, type OptionNames } from "../../client/calls/check-options.ts";
 import { nameText } from "../../client/calls/name-text.ts";
 import type { ServingStatus } from "../../client/directory/member.ts";
-import { encodeText } from "../../client/schema/codec.ts";
+import { encodeText } from "../../client/calls/utf8.ts";
 import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TraceHook } from "../classes/telemetry/trace.ts";

@@ -8,7 +8,7 @@ import { sha256 } from "../../../api/types/ledger/sha256.ts";
 import { connectionOf } from "../../../client/channels/connection.ts";
 import { publisherOf } from "../../../client/channels/publisher.ts";
 import { Subscription } from "../../../client/channels/subscription.ts";
-import { encodeText } from "../../../client/schema/codec.ts";
+import { encodeText } from "../../../client/calls/utf8.ts";
 import { valuesOf } from "../../../client/schema/values.ts";
 import { waitAtMost } from "../../../client/user-code.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";

@@ -12,7 +12,7 @@ import { type ChannelConnection, connectionOf } from "../../../client/channels/c
 import { publisherOf } from "../../../client/channels/publisher.ts";
 import { Subscription } from "../../../client/channels/subscription.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
-import { encodeText } from "../../../client/schema/codec.ts";
+import { encodeText } from "../../../client/calls/utf8.ts";
 import { valuesOf } from "../../../client/schema/values.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";

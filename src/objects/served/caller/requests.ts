@@ -28,7 +28,7 @@ import { Remote } from "../../../client/directory/remote.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
 import { closedError } from "../../../client/errors.ts";
 import type { Names } from "../../../client/schema/names.ts";
-import { decodeText } from "../../../client/schema/codec.ts";
+import { decodeText } from "../../../client/calls/utf8.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
 import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
