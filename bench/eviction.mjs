@@ -12,7 +12,7 @@
 import { spawn } from "node:child_process";
 import { Zipf } from "../dist/cli/tools/bench/generator/keys.js";
 import { EVICTION_POLICIES } from "../dist/core/keys/eviction.js";
-import { SeededRandom } from "../dist/data/engine/keys/random.js";
+import { SeededRandom } from "../dist/data/engine/state/random.js";
 import { Redis } from "ioredis";
 import { atExit, temporaryFolder } from "./lib/cleanup.mjs";
 import { Cluster, sleep } from "./lib/cluster.mjs";

@@ -9,7 +9,9 @@ import { playgroundPage } from "./build-playground.mjs";
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 
-const { openApi } = await import(new URL("../dist/server/http/pages/openapi.js", import.meta.url).href);
+const { openApi } = await import(
+  new URL("../dist/server/http/documentation/openapi.js", import.meta.url).href
+);
 const { DEV_ROUTES } = await import(new URL("../dist/cli/run/dev/routes.js", import.meta.url).href);
 writeFileSync(here("../dist/.http-api.d.ts"), apiTypes(openApi("", DEV_ROUTES)));
 

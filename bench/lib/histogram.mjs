@@ -1,5 +1,5 @@
 /** Latencies in microseconds, in the histogram of the nodes with a scale that is exact to 1.1%. */
-import { addHistograms, bucketOf, histogramOf, quantile } from "../../dist/node/requests/calls/histogram.js";
+import { addHistograms, bucketOf, histogramOf, quantile } from "../../dist/node/calls/histogram.js";
 
 const SCALE = { shortest: 1, perDoubling: 64, buckets: 40 * 64 };
 
