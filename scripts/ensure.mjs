@@ -4,7 +4,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { npmCommand, toolCommand } from "./programs.mjs";
@@ -147,9 +147,6 @@ function succeeds([program, args], options) {
   return status === 0;
 }
 
-/** Programs beside a clone may import these entries by the paths that earlier releases had in `dist`. */
-const EARLIER_PATHS = { "index.js": "index", "client/index.js": "client", "postgres/index.js": "postgres" };
-
 /** @param {string} root */
 export function build(root) {
   removeOrphans(root);
@@ -161,11 +158,6 @@ export function build(root) {
     return false;
   if (!run([process.execPath, ["console/build.mjs"]])) return false;
   if (!run([process.execPath, ["scripts/bundles.mjs"]])) return false;
-  for (const [path, entry] of Object.entries(EARLIER_PATHS)) {
-    const file = join(root, "dist", path);
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, `export * from "${path.includes("/") ? ".." : "."}/entries/${entry}.js";\n`);
-  }
   // npx does this only when it first links a folder, so not for a `dist` that is made anew.
   chmodSync(join(root, "dist/cli/main.js"), 0o755);
   writeFileSync(join(root, STAMP), `${JSON.stringify({ inputs }, null, 2)}\n`);

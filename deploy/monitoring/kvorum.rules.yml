@@ -183,10 +183,9 @@ groups:
           description: Start `kvorum backup`, or read its standard error. `kvorum status` shows the last one.
 
       - alert: KvorumBackupLagging
-        # Older nodes export no limit.
         expr: >-
           min by (cluster, keyspace) (kvorum_backup_follow_lag_seconds)
-          > max by (cluster, keyspace) (kvorum_backup_max_follow_lag_seconds or 0 * kvorum_backup_follow_lag_seconds + 90)
+          > max by (cluster, keyspace) (kvorum_backup_max_follow_lag_seconds)
         for: 2m
         labels: { severity: warning }
         annotations:

@@ -9,8 +9,6 @@ rule_files:
 scrape_configs:
   # The rules and the dashboard rely on this name.
   - job_name: kvorum
-    params:
-      deprecated: ["false"]
     scheme: https
     tls_config:
       ca_file: ca.crt

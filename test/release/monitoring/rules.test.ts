@@ -71,6 +71,7 @@ const CASES: readonly (readonly [alert: string, ...Series[]])[] = [
     "BackupLagging",
     ['kvorum_backup_follow_lag_seconds{keyspace="*"}', 400],
     ['kvorum_backup_follow_lag_seconds{keyspace="*",instance="n2"}', 400, 2],
+    ['kvorum_backup_max_follow_lag_seconds{keyspace="*"}', 31],
   ],
   [
     "BackupLagging",

@@ -184,16 +184,10 @@ describe.skipIf(lacks("prometheus", "promtool"))("in Prometheus", () => {
       await expect.poll(() => query(truth), { message: truth }).not.toEqual([]);
   });
 
-  test("metrics pass promtool without the deprecated names, which are served unless disabled", async () => {
+  test("metrics pass promtool", async () => {
     const { node } = servers[0]!;
     const page = metricsPage(node, new Security({ node, log: memoryLog().log }), null);
-    expect(promtool(["check", "metrics"], await page.render(FULL_ACCESS, { deprecated: false }))).toBe("");
-    const whole = await page.render(FULL_ACCESS);
-    for (const what of ["handles", "requests", "resources"])
-      expect(whole).toMatch(
-        new RegExp(`^# TYPE (kvorum_nodejs_active_${what}_total) gauge\\n\\1 \\d+$`, "m"),
-      );
-    expect(found(promtool(["check", "metrics"], whole), /^(kvorum_\w+) /gm)).toHaveLength(3);
+    expect(promtool(["check", "metrics"], await page.render(FULL_ACCESS))).toBe("");
     await labelsOf("kvorum_nodejs_active_handles");
     expect(await query("kvorum_nodejs_active_handles_total")).toEqual([]);
   });

@@ -12,7 +12,6 @@ spec:
     - port: https
       scheme: https
       interval: 15s
-      params: { deprecated: ["false"] }
       authorization:
         credentials: { name: {{ . }}, key: token }
       tlsConfig:

@@ -61,19 +61,6 @@ test.each(["named", "installed"])(
   },
 );
 
-test("init writes the starter of a Kvorum that has no client", async () => {
-  const folder = folderWith({
-    "package.json": JSON.stringify({ devDependencies: { kvorum: "file:../k.tgz" } }),
-    "node_modules/kvorum/dist/cli/main.js": "",
-    "node_modules/kvorum/starter/next/package.json": "{}",
-    "node_modules/kvorum/starter/server/poll.ts": "earlier",
-  });
-  const read = (name: string): string => readFileSync(join(folder, name), "utf8");
-  expect(await fakeProcess().run("init", folder, "--next")).toBe(0);
-  expect(JSON.parse(read("package.json"))).toHaveProperty("dependencies", { kvorum: "file:../k.tgz" });
-  expect(read("server/poll.ts")).toBe("earlier");
-});
-
 test("init takes a folder that pnpm has prepared, and names pnpm's commands", async () => {
   const folder = folderWith({
     "package.json": JSON.stringify({ dependencies: { kvorum: "file:vendor/k.tgz" } }),

@@ -62,8 +62,6 @@ interface Project {
 }
 
 interface Packages {
-  /** The folder of the Kvorum whose starter fits them. */
-  readonly root: string;
   readonly dependencies: Record<string, string | undefined>;
   readonly devDependencies: Record<string, string | undefined>;
 }
@@ -103,7 +101,7 @@ function prepare(folder: string): Manifest {
  * another package manager, or for later.
  */
 async function packagesFor(
-  { folder, before, starter }: Project,
+  { folder, before }: Project,
   source: string | undefined,
   scratch: string,
   { stderr }: CliContext,
@@ -111,7 +109,6 @@ async function packagesFor(
   const known = { ...before.devDependencies, ...before.dependencies };
   const named = source ?? known["kvorum"];
   const both = (kvorum: string, client: string): Packages => ({
-    root: OWN,
     dependencies: { [CLIENT]: client, kvorum: undefined },
     devDependencies: { [CLIENT]: undefined, kvorum },
   });
@@ -122,13 +119,6 @@ async function packagesFor(
     const installed = join(folder, INSTALLED);
     const root =
       source === undefined && existsSync(installed) ? installed : await fetchPackage(named, folder, scratch);
-    // Before 0.6.0, Kvorum had no client inside it, and its starters needed none.
-    if (
-      !existsSync(join(root, "dist/package.json")) &&
-      existsSync(join(root, "dist")) &&
-      existsSync(join(root, starter))
-    )
-      return { root, dependencies: { kvorum: named }, devDependencies: { kvorum: undefined } };
     return both(named, await clientOf(root));
   } catch (error) {
     if (named === undefined) {
@@ -148,19 +138,19 @@ async function packagesFor(
 
 function writeProject(
   { folder, before, starter: path }: Project,
-  { root, dependencies, devDependencies }: Packages,
+  { dependencies, devDependencies }: Packages,
 ): void {
-  const [starter, isNext] = [readManifest(join(root, path)), path === NEXT];
+  const [starter, isNext] = [readManifest(join(OWN, path)), path === NEXT];
   const copy = (from: string, to: string): void =>
-    cpSync(join(root, from), join(folder, to), {
+    cpSync(join(OWN, from), join(folder, to), {
       recursive: true,
       force: false,
-      filter: (file) => isNext || file !== join(root, NEXT),
+      filter: (file) => isNext || file !== join(OWN, NEXT),
     });
   copy(path, ".");
   if (isNext)
     for (const [from, to = from] of SHARED)
-      if (existsSync(join(root, "starter", from))) copy(`starter/${from}`, to);
+      if (existsSync(join(OWN, "starter", from))) copy(`starter/${from}`, to);
   const manifest = {
     name:
       basename(folder)

@@ -53,10 +53,9 @@ export function serveAdministration(
       .send(page);
   });
   const page = metricsPage(node, security, loopDelays ?? null, tls);
-  app.get<{ Querystring: { deprecated?: unknown } }>("/metrics", async (request, reply) => {
+  app.get("/metrics", async (request, reply) => {
     const access = openMetrics ? FULL_ACCESS : authentication.accessOf(request);
-    const deprecated = request.query.deprecated !== "false";
-    return reply.type(page.contentType).send(await page.render(access, { deprecated }));
+    return reply.type(page.contentType).send(await page.render(access));
   });
   app.get<{ Querystring: { current?: unknown; waiting?: unknown } }>("/v1/status", async (request) => {
     if (request.query.current === "true") await catchUp(node);

@@ -274,15 +274,7 @@ const OTHER_ROUTES: readonly RouteInfo[] = [
     }),
   },
   get("/health", "health", "Is the node both live and ready?", readiness),
-  {
-    ...get("/metrics", "metrics", "For Prometheus.", z.string(), "text/plain"),
-    query: z.strictObject({
-      deprecated: z
-        .enum(["true", "false"])
-        .optional()
-        .meta({ description: "`false` leaves deprecated names out." }),
-    }),
-  },
+  get("/metrics", "metrics", "For Prometheus.", z.string(), "text/plain"),
   {
     ...get("/v1/status", "status", "The node, its cluster and its replicas.", nodeStatus),
     query: z.strictObject({

@@ -12,7 +12,6 @@ import type { TlsIdentity } from "../../../io/transport/tls-sockets.ts";
 import type { LoopDelays } from "../../../io/world/loop-lag.ts";
 import type { KvorumNode, NodeMetrics } from "../../../node/api.ts";
 import { isRenewalDue } from "../../../node/report/running-out.ts";
-import { takeDeprecated } from "../../compat/metric-names.ts";
 import type { Access } from "../../security/access.ts";
 import { endsOf, fingerprintsIn, issuerOf } from "../../security/authorities.ts";
 import type { Security } from "../../security/security.ts";
@@ -47,7 +46,7 @@ interface MetricConfiguration {
 export interface MetricsPage {
   readonly contentType: string;
   /** Of keyspaces, those that the caller sees. */
-  render(access: Access, options?: { readonly deprecated?: boolean }): Promise<string>;
+  render(access: Access): Promise<string>;
 }
 
 /** A registry of its own, so that an embedding application's metrics stay apart. */
@@ -58,7 +57,6 @@ export function metricsPage(
   tls?: TlsIdentity,
 ): MetricsPage {
   const registry = processMetrics();
-  const deprecatedOnes = takeDeprecated(registry);
 
   const gauge = <L extends string>(name: string, help: string, labelNames: readonly L[] = []) =>
     new Gauge({ name: PREFIX + name, help, labelNames, registers: [registry] });
@@ -221,7 +219,7 @@ export function metricsPage(
   let previous: Promise<unknown> = Promise.resolve();
   return {
     contentType: registry.contentType,
-    async render(access, { deprecated = true } = {}) {
+    async render(access) {
       surveys ??= surveyAll().finally(() => (surveys = null));
       const [queues, ledgers, directories, waiting] = await surveys;
       const page = previous.then(async () => {
@@ -235,9 +233,7 @@ export function metricsPage(
         updateWaiting(waiting, access);
         const requests = counted.requests ? requestMetrics(counted.requests) : "";
         const syncs = counted.syncs ? syncMetrics(counted.syncs) : "";
-        return (
-          (await registry.metrics()) + (deprecated ? await deprecatedOnes.metrics() : "") + requests + syncs
-        );
+        return (await registry.metrics()) + requests + syncs;
       });
       previous = page.catch(() => undefined);
       return page;

@@ -15,6 +15,9 @@ export function processMetrics(): Registry {
     shared = new Registry();
     // It would look at the event loop every 10 ms, which costs an idle process more than all that it does.
     collectDefaultMetrics({ register: shared, prefix: PREFIX, eventLoopMonitoringPrecision: NEVER_MS });
+    // These gauges are named like counters, to which promtool objects. They are sums of those without `_total`.
+    for (const what of ["handles", "requests", "resources"])
+      shared.removeSingleMetric(`${PREFIX}nodejs_active_${what}_total`);
   }
   return Registry.merge([shared]);
 }
