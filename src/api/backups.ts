@@ -18,7 +18,7 @@ export interface FinishedBackup extends ReachedMoment {
 }
 
 export interface FollowedMoment extends ReachedMoment {
-  /** Milliseconds from one moment to the next. Older commands do not say. */
+  /** Milliseconds from one moment to the next. Absent: the longest. */
   readonly resolution?: number | undefined;
 }
 
@@ -58,7 +58,7 @@ export interface BackupStatus {
   readonly tested: boolean;
   /** Since the latest moment that can be restored; null without `--follow`. */
   readonly lagMilliseconds: number | null;
-  /** The lag beyond which following counts as stopped. Absent without `--follow`, and in older versions. */
+  /** The lag beyond which following counts as stopped. Absent without `--follow`. */
   readonly maxLagMilliseconds?: number;
 }
 

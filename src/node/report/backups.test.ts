@@ -3,8 +3,9 @@ import { expect, test } from "vitest";
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import { nodeId } from "../../core/ids.ts";
 import { backupMetrics } from "../../server/http/metrics/backup-metrics.ts";
-import { type CatalogKeyspace, EMPTY_CATALOG } from "../catalog/state.ts";
-import { BackupProgress, FAILED_TOPIC, REACHED_TOPIC, UNRECORDED_TOPIC } from "../cluster/backup/progress.ts";
+import { recordsAfter } from "../catalog/backups.ts";
+import { type Catalog, type CatalogKeyspace, EMPTY_CATALOG } from "../catalog/state.ts";
+import { BackupProgress, FAILED_TOPIC, REACHED_TOPIC } from "../cluster/backup/progress.ts";
 import { Inquiries } from "../network/peers/inquiries.ts";
 import { type BackupReport, judgeBackups } from "./backups.ts";
 
@@ -14,11 +15,10 @@ const DAY = 24 * HOUR;
 
 type News = readonly [time: number, topic: string, details?: object];
 
-const finished = (time: number, details: object = {}): News => [
-  time,
-  UNRECORDED_TOPIC,
-  { tested: false, follows: false, interval: null, ...details },
-];
+const FINISHED = "finished";
+const ONCE = { tested: false, follows: false, interval: null };
+
+const finished = (time: number, details: object = {}): News => [time, FINISHED, details];
 const following = finished(0, { follows: true, interval: HOUR });
 const moment = (time: number, resolution = 1000): News => [time, REACHED_TOPIC, { resolution }];
 const failure = (time: number, details: object = {}): News => [
@@ -30,10 +30,9 @@ const trouble = (time: number): News => failure(time, { of: "following" });
 const CARTS = { keyspaces: ["carts"] };
 const BOTH = { keyspaces: ["carts", "orders"] };
 
-/** The report of a node whose catalog has no record, as under a held upgrade. */
 function reportAt(now: number, news: readonly News[]): BackupReport {
   const inquiries = new Inquiries({ self: () => nodeId(1), peers: () => null });
-  const catalog = { ...EMPTY_CATALOG, keyspaces: KEYSPACES as CatalogKeyspace[] };
+  let catalog: Catalog = { ...EMPTY_CATALOG, keyspaces: KEYSPACES as CatalogKeyspace[] };
   let wall = 0;
   const progress = new BackupProgress(
     inquiries,
@@ -42,7 +41,9 @@ function reportAt(now: number, news: readonly News[]): BackupReport {
   );
   for (const [time, topic, details] of news) {
     wall = time;
-    inquiries.answer({ topic, question: { keyspaces: [], time, ...details } });
+    const question = { keyspaces: [], time, ...details };
+    if (topic !== FINISHED) inquiries.answer({ topic, question });
+    else catalog = { ...catalog, backups: recordsAfter(catalog, { ...ONCE, ...question }) };
   }
   wall = now;
   return { ...progress.describe(), keyspaces: KEYSPACES as KeyspaceInfo[] };
@@ -61,7 +62,6 @@ test.each<[string, number, News[], string[]]>([
   ["following has stopped", 40_000, [following, moment(5000)], ["backup-lagging"]],
   ["following has stopped before its first moment", 40_000, [following], ["backup-lagging"]],
   ["moments are a minute apart", 70_000, [following, moment(0, 60_000)], []],
-  ["following has stopped after the node's restart", 40_000, [moment(5000)], ["backup-lagging"]],
   ["a short schedule has stopped", 50_000, [finished(0, { interval: 5000 })], ["backup-overdue"]],
   ["a daily run was missed", 27 * HOUR, [finished(0)], ["backup-overdue"]],
   ["an attempt has failed", HOUR, [finished(0, { interval: HOUR }), failure(HOUR)], ["backup-failing"]],

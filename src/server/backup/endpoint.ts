@@ -65,12 +65,11 @@ export const cursorSchema = z
       .meta({ description: "Sets of keyspaces that are restored only to a common moment." }),
     scope: z
       .object({ cluster: z.string(), keyspaces: z.array(z.string()) })
-      .exactOptional()
-      .meta({ description: "What was asked for. Absent: the cluster is too old to copy shards." }),
+      .meta({ description: "What was asked for." }),
     takesCopies: z
       .boolean()
       .exactOptional()
-      .meta({ description: "Set by a reader that stores outlines and copies, if there is a scope." }),
+      .meta({ description: "The reader sets it, to say that it stores outlines and copies." }),
   })
   .meta({ description: "How far a feed has come. With it, any node can continue the feed." });
 
@@ -81,7 +80,7 @@ export const cutSchema = momentSchema.extend({
       commandNumber: z.int(),
       shards: z.array(part),
       origins: z
-        .array(z.object({ group: z.int(), part: part.nullable() }))
+        .array(z.object({ group: z.int(), part }))
         .exactOptional()
         .meta({
           description: "For each shard that is followed: what its changes build on, besides its keys.",
@@ -236,24 +235,16 @@ export const unfinishedSchema = z
 export const targetSchema = z.object({
   spec: specSchema.nullable().meta({ description: "Null: there is no such keyspace." }),
   hasKeys: z.boolean(),
-  closes: z.boolean().exactOptional().meta({ description: "The cluster can close keys, and arm alarms." }),
-  matches: z.boolean().exactOptional().meta({ description: "The cluster can close keys by patterns." }),
   closedPatterns: z
     .array(z.string())
     .exactOptional()
     .meta({ description: "The patterns of unfinished restores in the keyspace." }),
-  hasDenseSerials: z
-    .boolean()
-    .exactOptional()
-    .meta({ description: "The cluster has fencing tokens for floors above 2^40." }),
   isClosed: z
     .literal(true)
     .exactOptional()
     .meta({ description: "A restore of some of these keys is unfinished." }),
   replacedWith,
-  unfinished: unfinishedSchema
-    .exactOptional()
-    .meta({ description: "Those restores. Absent: the cluster is too old to give closed keys an owner." }),
+  unfinished: unfinishedSchema.meta({ description: "Those restores." }),
   others: z
     .array(z.string())
     .exactOptional()
@@ -338,17 +329,14 @@ export interface BackupEndpoint {
   cut(request: CutRequest): Promise<Cut>;
   /** Reads a chunk. Request each index once, in order. The result is empty after the last chunk. */
   chunk(cut: string, part: number, index: number): Promise<Uint8Array>;
-  /**
-   * Advances the feed to a new moment. The previous step's parts must have been read. Without a cursor, a
-   * failure invalidates the feed.
-   */
-  changes(feed: string, cursor?: Cursor): Promise<Changes>;
+  /** Advances the feed to a new moment. The previous step's parts must have been read. */
+  changes(feed: string, cursor: Cursor): Promise<Changes>;
   /** Reads the copy of a shard, like `chunk`, but through any node. The last request may be repeated. */
   copy(request: CopyRequest): Promise<Uint8Array>;
   release(cut: string): Promise<void>;
 }
 
-/** Tells the cluster what is safely stored. A cluster that is not yet upgraded ignores it. */
+/** Tells the cluster what is safely stored. */
 export interface ReportEndpoint {
   finished(backup: FinishedBackup): Promise<void>;
   reached(moment: FollowedMoment): Promise<void>;
@@ -356,8 +344,8 @@ export interface ReportEndpoint {
 }
 
 export interface RestoreEndpoint {
-  /** The keys of all unfinished restores. Null: the cluster is too old to give them an owner. */
-  unfinished(): Promise<readonly ClosedKeys[] | null>;
+  /** The keys of all unfinished restores. */
+  unfinished(): Promise<readonly ClosedKeys[]>;
   /**
    * `prefix`: of whole keys, as a binary string. `regions`: the pin of the keyspace to create. Throws if the
    * keyspace is missing and the cluster cannot meet that.

@@ -7,7 +7,7 @@ const DAY = 86_400_000;
 const COMMANDS_PER_DAY = 100 * DAY;
 
 const floorAt = (now: number, counts: readonly Count[], more: Partial<Fencing> = {}): number =>
-  floorOf({ counts, now, tokens: [], isSource: false, hasDenseSerials: true, ...more });
+  floorOf({ counts, now, tokens: [], isSource: false, ...more });
 
 test.each([0, 2 ** 39, 2 ** 40])(
   "from command %i on, a century of nightly drills leaves every backup able to outrun the cluster",
@@ -36,28 +36,25 @@ test("a restore begins above what a later backup has seen, and above a drill of 
   expect(floorAt(90 * DAY, [old, recent])).toBeGreaterThan(floorAt(90 * DAY, [old], { isSource: true }));
 });
 
-test.each([true, false])("the newest backup alone outruns a drill (dense serials: %s)", (hasDenseSerials) => {
+test("the newest backup alone outruns a drill", () => {
   const old = { time: 0, commandNumber: 5 };
   for (const commandNumber of [5, 9]) {
     const newest = { time: 90 * DAY, commandNumber };
-    const drill = floorAt(90 * DAY, [old, newest], { isSource: true, hasDenseSerials });
-    expect(floorAt(90 * DAY + 1000, [newest], { hasDenseSerials })).toBeGreaterThan(drill);
+    const drill = floorAt(90 * DAY, [old, newest], { isSource: true });
+    expect(floorAt(90 * DAY + 1000, [newest])).toBeGreaterThan(drill);
   }
 });
 
-test.each([true, false])(
-  "a backup outruns drills of its later moments (dense serials: %s)",
-  (hasDenseSerials) => {
-    const backup = { time: 0, commandNumber: 5 };
-    let moment: Count = backup;
-    for (let time = 1000; time <= 100_000; time += 1000)
-      moment = {
-        time,
-        commandNumber: floorAt(time, [backup], { moment, isSource: true, hasDenseSerials }) + 10,
-      };
-    expect(floorAt(101_000, [backup], { hasDenseSerials })).toBeGreaterThan(moment.commandNumber);
-  },
-);
+test("a backup outruns drills of its later moments", () => {
+  const backup = { time: 0, commandNumber: 5 };
+  let moment: Count = backup;
+  for (let time = 1000; time <= 100_000; time += 1000)
+    moment = {
+      time,
+      commandNumber: floorAt(time, [backup], { moment, isSource: true }) + 10,
+    };
+  expect(floorAt(101_000, [backup])).toBeGreaterThan(moment.commandNumber);
+});
 
 test("a restore begins no lower than its moment, and in another cluster skips from there", () => {
   const counts = [{ time: 0, commandNumber: 5 }];
@@ -76,23 +73,18 @@ test.each([3e10, 2 ** 40 + 1, 1e15])(
 
 test("a restore without room for its skip is refused, unless the highest tokens are named", () => {
   const counts = [{ time: 0, commandNumber: 2 ** 40 - 2e10 }];
-  expect(() => floorAt(DAY, counts, { hasDenseSerials: false })).toThrow("no room");
-  expect(floorAt(DAY, counts, { hasDenseSerials: false, tokens: [2 ** 40] })).toBe(2 ** 40);
   expect(() => floorAt(100_000 * DAY, counts)).toThrow("no room");
   expect(floorAt(100_000 * DAY, counts, { tokens: [2 ** 41] })).toBe(2 ** 41);
   expect(() => floorAt(0, [], { tokens: [Number.MAX_SAFE_INTEGER] })).toThrow("no room");
 });
 
-test.each([true, false])(
-  "the last backup outruns drills of an old stream (dense serials: %s)",
-  (hasDenseSerials) => {
-    const stream = { time: 0, commandNumber: 5 };
-    for (const commandNumber of [5, 1e11]) {
-      const last = { time: 90 * DAY, commandNumber };
-      const source = { isSource: true, lastBackup: last.time, original: commandNumber + 1, hasDenseSerials };
-      const drill = floorAt(last.time, [stream], source);
-      expect(drill).toBeGreaterThan(commandNumber);
-      expect(floorAt(last.time + 1000, [last], { hasDenseSerials })).toBeGreaterThan(drill);
-    }
-  },
-);
+test("the last backup outruns drills of an old stream", () => {
+  const stream = { time: 0, commandNumber: 5 };
+  for (const commandNumber of [5, 1e11]) {
+    const last = { time: 90 * DAY, commandNumber };
+    const source = { isSource: true, lastBackup: last.time, original: commandNumber + 1 };
+    const drill = floorAt(last.time, [stream], source);
+    expect(drill).toBeGreaterThan(commandNumber);
+    expect(floorAt(last.time + 1000, [last])).toBeGreaterThan(drill);
+  }
+});

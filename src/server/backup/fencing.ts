@@ -7,7 +7,6 @@
  */
 import { RECOVERY_LEAP } from "../../core/replication/recovery-leap.ts";
 import { commandAtSerial, firstSerialOf, MAX_COMMAND_NUMBER } from "../../data/types/directory/serials.ts";
-import { sparseFloorOf } from "../compat/sparse-floors.ts";
 import { BackupError } from "./errors.ts";
 import type { Count } from "./repository/manifest.ts";
 
@@ -42,8 +41,6 @@ export interface Fencing {
   readonly lastBackup?: number;
   /** For a copy beside its original: above all that the original has counted. */
   readonly original?: number;
-  /** As in `Target`. */
-  readonly hasDenseSerials: boolean;
   readonly now: number;
 }
 
@@ -51,22 +48,20 @@ const furthestFirst = (a: Count, b: Count): number => b.commandNumber - a.comman
 
 /** Throws if there is no room above the tokens that may have been issued. */
 export function floorOf(fencing: Fencing): number {
-  const { counts, moment, tokens, isSource, lastBackup = 0, original = 0, hasDenseSerials, now } = fencing;
+  const { counts, moment, tokens, isSource, lastBackup = 0, original = 0, now } = fencing;
   // A drill must not skip by the age of an old backup: once that is pruned, no later restore would get as far.
   // Nor from a moment, which may include the last drill's skip: a restore of an earlier moment does not see it.
   const all = moment === undefined ? counts : [...counts, moment];
   const bases = isSource ? counts.toSorted(furthestFirst).slice(0, 1) : all;
   // The same holds if the later backup is in another place, as with streams.
   const ageOf = (time: number): number => (isSource && lastBackup > time ? 0 : Math.max(now - time, 0));
+  const skip = isSource ? skipInSource : skipElsewhere;
   // The source may also have been recovered since, which lifts all keyspaces above the highest.
-  const estimate = (skip: (ageMs: number) => number): number =>
-    bases.reduce(
-      (floor, { commandNumber, time }) =>
-        Math.max(floor, commandNumber + RECOVERY_LEAP + skip(ageOf(time) + MIN_AGE_MS)),
-      Math.max(moment?.commandNumber ?? 0, original),
-    );
-  if (!hasDenseSerials) return sparseFloorOf(estimate, tokens);
-  const estimated = estimate(isSource ? skipInSource : skipElsewhere);
+  const estimated = bases.reduce(
+    (floor, { commandNumber, time }) =>
+      Math.max(floor, commandNumber + RECOVERY_LEAP + skip(ageOf(time) + MIN_AGE_MS)),
+    Math.max(moment?.commandNumber ?? 0, original),
+  );
   const named = tokens.map((token) => floorAbove(token, estimated));
   // Without room for the estimate, the operator's tokens say how far the source has counted.
   const known =

@@ -1,6 +1,6 @@
 /**
- * Copies the changes after one cut into its change log, moment by moment. With a cursor, it repeats a step that
- * was interrupted. It stops on anything that might leave a hole; continuing then takes a new cut.
+ * Copies the changes after one cut into its change log, moment by moment. It repeats a step that was
+ * interrupted. It stops on anything that might leave a hole; continuing then takes a new cut.
  *
  * The interval between moments stretches so that writes pause for at most a tenth of the time on average, or a
  * fifth while the next backup is copied. No moment is recorded while the command is stopped, cannot write, or
@@ -23,15 +23,13 @@ const TIME_PER_PAUSE = 10;
 /** So much rest can be saved up, so that the one long pause of a failover does not delay the next moments. */
 const MAX_SAVED_MS = 5000;
 const RETRY_MS = 250;
-/** After this long without a moment, a log that takes no copies is less likely to go on than a new cut. */
-const GIVE_UP_MS = 60_000;
 
-const notesOf = (cursor: Cursor | undefined): string[] => [
-  ...(cursor?.halfRestored ?? []).map(halfRestoredNote),
-  ...(cursor?.incomplete ?? []).map(incompleteNote),
+const notesOf = (cursor: Cursor): string[] => [
+  ...cursor.halfRestored.map(halfRestoredNote),
+  ...(cursor.incomplete ?? []).map(incompleteNote),
 ];
 
-const restoresOnlyIn = (one: Cursor | undefined, other: Cursor | undefined): string[] =>
+const restoresOnlyIn = (one: Cursor, other: Cursor): string[] =>
   notesOf(one).filter((note) => !notesOf(other).includes(note));
 
 export class ChangeFollower {
@@ -41,10 +39,10 @@ export class ChangeFollower {
   readonly outdated: Promise<string>;
   #onOutdated!: (why: string) => void;
   #isOutdated = false;
-  #cursor: Cursor | undefined;
+  #cursor: Cursor;
   readonly #endpoint: BackupEndpoint;
   readonly #log: Log;
-  readonly #outlines: Log | null;
+  readonly #outlines: Log;
   /** The keyspaces of the last moment, as JSON. */
   #outline: string;
   readonly #copier: ShardCopier;
@@ -68,7 +66,7 @@ export class ChangeFollower {
   ): Promise<ChangeFollower> {
     const log = await begin();
     try {
-      const outlines = cut.cursor?.scope === undefined ? null : await begin(OUTLINES_FILE);
+      const outlines = await begin(OUTLINES_FILE);
       return new ChangeFollower(endpoint, cut, { log, outlines, begin }, resolution);
     } catch (error) {
       await log.close();
@@ -79,7 +77,7 @@ export class ChangeFollower {
   private constructor(
     endpoint: BackupEndpoint,
     cut: Cut,
-    { log, outlines, begin }: { readonly log: Log; readonly outlines: Log | null; readonly begin: BeginFile },
+    { log, outlines, begin }: { readonly log: Log; readonly outlines: Log; readonly begin: BeginFile },
     resolution: number,
   ) {
     this.#endpoint = endpoint;
@@ -88,14 +86,14 @@ export class ChangeFollower {
     this.#outline = JSON.stringify(firstOutline(cut.keyspaces));
     this.#copier = new ShardCopier(endpoint, begin, this.#stop.signal);
     this.#feed = cut.feed!;
-    this.#cursor = outlines === null ? cut.cursor : { ...cut.cursor!, takesCopies: true };
+    this.#cursor = { ...cut.cursor!, takesCopies: true };
     this.outdated = new Promise((resolve) => (this.#onOutdated = resolve));
     this.reached = this.complete = cut.time;
     this.ended = this.#run(resolution)
       .finally(async () => {
         this.#stop.abort();
         await this.#copier.ended;
-        await Promise.all([log.close(), outlines?.close(), releaseCut(endpoint, this.#feed)]);
+        await Promise.all([log.close(), outlines.close(), releaseCut(endpoint, this.#feed)]);
       })
       .then(
         () => null,
@@ -118,24 +116,19 @@ export class ChangeFollower {
   }
 
   async #run(resolution: number): Promise<void> {
-    let failingSince: number | null = null;
     let restUntil = -Infinity;
     for (let wait = resolution; await sleepUnlessAborted(wait, this.#stop.signal);) {
       const start = performance.now();
       try {
-        const cursor = this.#cursor && this.#copier.withoutLost(this.#cursor);
-        const changes = await this.#endpoint.changes(this.#feed, cursor);
+        const changes = await this.#endpoint.changes(this.#feed, this.#copier.withoutLost(this.#cursor));
         const pausedAt = performance.now() - changes.pauseMilliseconds;
         restUntil = Math.max(restUntil, pausedAt - MAX_SAVED_MS) + TIME_PER_PAUSE * changes.pauseMilliseconds;
-        if (changes.time !== null) await this.#store(changes.time, changes);
-        else if (cursor !== undefined)
+        if (changes.time === null)
           throw new Interruption(changes.troubles?.[0]?.reason ?? "the shards come to no common moment");
-        failingSince = null;
+        await this.#store(changes.time, changes);
         wait = Math.max(start + resolution, restUntil) - performance.now();
       } catch (error) {
-        failingSince ??= performance.now();
-        if (!(error instanceof Interruption) || this.#cursor === undefined) throw error;
-        if (this.#outlines === null && performance.now() - failingSince > GIVE_UP_MS) throw error;
+        if (!(error instanceof Interruption)) throw error;
         this.trouble = `no changes are kept: ${error.message}`;
         wait = Math.max(RETRY_MS, restUntil - performance.now());
       }
@@ -143,20 +136,18 @@ export class ChangeFollower {
   }
 
   async #store(time: number, changes: Changes): Promise<void> {
-    const { parts, cursor, notes = [], keyspaces } = changes;
+    const { parts, notes = [] } = changes;
+    const cursor = changes.cursor!;
     // Fetch everything first: the next attempt would not complete half a step of a keyspace that is gone by then.
     const chunks = await inParallel(parts, SHARDS_AT_ONCE, (part) => this.#fetch(part));
     // A clock may be set back.
     const moment = Math.max(time, this.reached + 1);
-    if (cursor !== undefined) await this.#copier.begin({ ...cursor, time: moment });
-    // Outlines tell what these notes do, and for each keyspace.
-    const told = this.#outlines === null ? notes : [];
+    await this.#copier.begin({ ...cursor, time: moment });
     const noted = [
-      ...[...told, ...restoresOnlyIn(cursor, this.#cursor)].map((note): Change => ["", note, null]),
+      ...restoresOnlyIn(cursor, this.#cursor).map((note): Change => ["", note, null]),
       ...restoresOnlyIn(this.#cursor, cursor).map((note): Change => [WITHDRAWN, note, null]),
     ];
-    if (keyspaces !== undefined && (await this.#storeOutline(moment, keyspaces)))
-      noted.push([OUTLINE, String(moment), null]);
+    if (await this.#storeOutline(moment, changes.keyspaces!)) noted.push([OUTLINE, String(moment), null]);
     chunks.push([...encodeChanges(NOTES, noted)]);
     await inParallel(chunks, SHARDS_AT_ONCE, async (ofShard) => {
       for (const chunk of ofShard) await this.#log.add(chunk);
@@ -172,15 +163,15 @@ export class ChangeFollower {
   async #storeOutline(time: number, keyspaces: OutlinedKeyspace[]): Promise<boolean> {
     const outline = JSON.stringify(keyspaces);
     if (outline === this.#outline) return false;
-    await this.#outlines!.add(encodeOutline({ after: this.reached, time, keyspaces }));
-    await this.#outlines!.moment(time);
+    await this.#outlines.add(encodeOutline({ after: this.reached, time, keyspaces }));
+    await this.#outlines.moment(time);
     this.#outline = outline;
     return true;
   }
 
-  #advance(moment: number, cursor: Cursor | undefined): void {
+  #advance(moment: number, cursor: Cursor): void {
     this.#kept = new Map(
-      cursor?.followed.map(({ name, time, shards }) => {
+      cursor.followed.map(({ name, time, shards }) => {
         const isKept = time === undefined && shards.every((shard) => this.#copier.isStored(shard));
         return [name, isKept ? moment : (this.#kept.get(name) ?? this.reached)];
       }),
@@ -190,9 +181,9 @@ export class ChangeFollower {
     this.#cursor = cursor;
   }
 
-  #troubleOf({ troubles = [], cursor }: Changes): string | null {
+  #troubleOf({ troubles = [] }: Changes): string | null {
     const { problem } = this.#copier;
-    const uncopied = (cursor?.followed ?? []).flatMap(({ name, shards }) =>
+    const uncopied = this.#cursor.followed.flatMap(({ name, shards }) =>
       problem === null || shards.every((each) => this.#copier.isStored(each))
         ? []
         : { name, reason: problem },

@@ -62,7 +62,7 @@ export const isOfCommand = ({ owner }: ClosedKeys, { command, time }: RestoreRun
  */
 export function checkUnfinished(
   keys: ClosedKeys,
-  { replacedWith, closedPatterns = [], unfinished = [] }: Target,
+  { replacedWith, closedPatterns = [], unfinished }: Target,
   how: { readonly replaces: boolean; readonly merges: boolean },
   run: RestoreRun,
 ): void {
@@ -97,12 +97,4 @@ export function checkUnfinished(
     `keys of ${name} are being replaced with those of ${timeText(replacedWith)}; nothing was restored`,
     `Finish that with --replace --at ${timeText(replacedWith)}, or give it up: kvorum keyspace reopen ${name}`,
   );
-}
-
-export function checkMatches(matches: boolean | undefined): void {
-  if (matches !== true)
-    throw new BackupError(
-      "this cluster cannot restore by patterns yet",
-      "Finish its upgrade to release 1.1 first, or repeat --object.",
-    );
 }

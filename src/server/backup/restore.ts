@@ -32,7 +32,7 @@ import {
   type Target,
 } from "./endpoint.ts";
 import { BackupError, Interruption, RestoreStopped } from "./errors.ts";
-import { checkKeyLength, checkMatches, checkUnfinished, isOfCommand } from "./replacing.ts";
+import { checkKeyLength, checkUnfinished, isOfCommand } from "./replacing.ts";
 import { chunksOf, type Manifest, type SavedKeyspace, type Spec } from "./repository/manifest.ts";
 import type { Repository } from "./repository/repository.ts";
 import { type Demand, lackOfRoom } from "./room.ts";
@@ -171,11 +171,8 @@ export class Restore {
   #transfers: Transfer[];
   /** Prefixes of the backup's keys that belong to a keyspace which is not to be replaced. */
   readonly #leftOut: Transfer[] = [];
-  /** Null until `close`. False: the cluster is too old to close keys. */
-  #closes: boolean | null = null;
+  #hasClosed = false;
   readonly #run: RestoreRun;
-  /** Set by `close`, unless the cluster is too old to give closed keys an owner. */
-  #owned: Pick<ClosedKeys, "owner"> = {};
   /** The transfers whose destinations have only what an earlier run of the same command has restored. */
   readonly #continued = new Set<Transfer>();
   readonly #hints = new Map<string, Alarms["hints"]>();
@@ -276,8 +273,7 @@ export class Restore {
   async #checkRoom(): Promise<void> {
     const targets = await this.#inspectAll();
     const transfers = this.#transfers.filter(
-      ({ isDiverted }, at) =>
-        this.#replaces || (targets[at]!.closes === true && !targets[at]!.hasKeys && !isDiverted),
+      ({ isDiverted }, at) => this.#replaces || (!targets[at]!.hasKeys && !isDiverted),
     );
     const lack = async () =>
       lackOfRoom(await inParallel(transfers, 1, (transfer) => this.#demandOf(transfer)), this.#replaces);
@@ -400,12 +396,6 @@ export class Restore {
       this.#endpoint.inspect(into.name, renamed(transfer, prefix), into.regions),
     );
     const { spec } = target;
-    if (match !== undefined) checkMatches(target.matches);
-    if (this.#replaces && target.closes !== true)
-      throw new BackupError(
-        "this cluster cannot replace keys yet",
-        "Finish its upgrade to release 0.4 first.",
-      );
     checkUnfinished(
       keysOf(transfer),
       target,
@@ -435,7 +425,7 @@ export class Restore {
   }
 
   /** Once this run has closed the keys, the target no longer shows what came before it. */
-  #isContinued(transfer: Transfer, { unfinished = [] }: Target): boolean {
+  #isContinued(transfer: Transfer, { unfinished }: Target): boolean {
     if (!ownersOf(unfinished).includes(this.#run.id)) {
       const isLeft = unfinished.some(
         (each) => each.wasEmpty && isOfCommand(each, this.#run) && covers(each, keysOf(transfer)),
@@ -497,17 +487,15 @@ export class Restore {
    */
   async close(): Promise<void> {
     const targets = await this.#inspectAll();
-    this.#closes = targets.every(({ closes }) => closes === true);
-    if (!this.#closes) return;
-    const unfinished = targets.flatMap((target) => target.unfinished ?? []);
-    if (targets.every((target) => target.unfinished !== undefined)) this.#owned = { owner: this.#run };
+    this.#hasClosed = true;
+    const unfinished = targets.flatMap((target) => target.unfinished);
     const keys = this.#replaces
       ? this.#replacedKeys()
       : this.#transfers.flatMap((transfer, at) => this.#addedKeys(transfer, targets[at]!));
-    const claims = keys.map((each) => {
-      const succeeds = ownersOf(unfinished.filter((closed) => overlaps(each, closed)));
-      return { ...each, ...(each.owner && { succeeds }) };
-    });
+    const claims = keys.map((each) => ({
+      ...each,
+      succeeds: ownersOf(unfinished.filter((closed) => overlaps(each, closed))),
+    }));
     try {
       await this.#withRetries(() => this.#endpoint.close(claims));
       // A client may have written, or created a keyspace, just before.
@@ -526,10 +514,10 @@ export class Restore {
   #addedKeys(transfer: Transfer, { hasKeys }: Target): ClosedKeys[] {
     const keys = keysOf(transfer);
     const wasEmpty = !hasKeys || this.#continued.has(transfer);
-    if (wasEmpty) return [{ ...keys, ...this.#owned, ...(this.#owned.owner && { wasEmpty }) }];
+    if (wasEmpty) return [{ ...keys, owner: this.#run, wasEmpty }];
     const isClosed = this.#plan.closesAll === true || transfer.match !== undefined;
     const all = isClosed ? [keys] : [{ ...keys, inUse: true as const }, ...objectsAmong(keys)];
-    return all.map((each) => ({ ...each, ...this.#owned }));
+    return all.map((each) => ({ ...each, owner: this.#run }));
   }
 
   #replacedKeys(): ClosedKeys[] {
@@ -537,7 +525,7 @@ export class Restore {
   }
 
   #ownKeys(): ClosedKeys[] {
-    return this.#transfers.map((transfer) => ({ ...keysOf(transfer), ...this.#owned }));
+    return this.#transfers.map((transfer) => ({ ...keysOf(transfer), owner: this.#run }));
   }
 
   /** Returns how many keys were removed for each transfer. */
@@ -572,7 +560,7 @@ export class Restore {
   async #setAlarms(): Promise<Alarms[]> {
     const waiting: Alarms[] = [];
     for (const [keyspace, hints] of this.#hints) {
-      const closed = (await this.#withRetries(() => this.#endpoint.unfinished())) ?? this.#ownKeys();
+      const closed = await this.#withRetries(() => this.#endpoint.unfinished());
       const index = keyPrefixOf(keyspace) + ALARMS_KEY;
       const closure = closed.find(
         (each) => each.keyspace === keyspace && !each.inUse && selectorOf(each)(index),
@@ -591,10 +579,10 @@ export class Restore {
   /** The cluster forgets a restore when its keys open, so one request has all that is left (BK26). */
   async #finish(): Promise<string[]> {
     const { manifest, users, leastToken: below = 0 } = this.#plan;
-    const alarms = this.#closes ? await this.#setAlarms() : [];
+    const alarms = await this.#setAlarms();
     const finish = {
       users: users ? manifest.users : [],
-      keys: this.#closes ? this.#ownKeys() : [],
+      keys: this.#ownKeys(),
       alarms,
       recalls: below > 0 ? [...this.#settled].map((keyspace) => ({ keyspace, below })) : [],
     };
@@ -612,9 +600,7 @@ export class Restore {
     const { manifest, code } = this.#plan;
     const transfers = this.#transfers;
     const notes = [...manifest.notes, ...this.#limitNotes];
-    if (this.#closes === null) await this.close();
-    if (!this.#closes)
-      notes.push("clients could use the keys while they were restored: not all nodes are upgraded");
+    if (!this.#hasClosed) await this.close();
     const keyspaces: Restored["keyspaces"] = [];
     for (const name of this.keyspaces) {
       const { into } = this.#transfersInto(name)[0]!;
@@ -666,14 +652,7 @@ export class Restore {
 
   async #keyspace(transfers: readonly Transfer[]): Promise<Tally> {
     const { saved, into } = transfers[0]!;
-    const { manifest } = this.#plan;
-    const destination = {
-      keyspace: into.name,
-      floor: this.#plan.floor,
-      token: this.#owned.owner
-        ? RUN_TOKEN + this.#run.id
-        : `${manifest.id}/${manifest.time}/${saved.spec.name}`,
-    };
+    const destination = { keyspace: into.name, floor: this.#plan.floor, token: RUN_TOKEN + this.#run.id };
     const total = emptyTally();
     await this.#withRetries(() => this.#endpoint.settle(destination));
     this.#settled.add(into.name);

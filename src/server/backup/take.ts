@@ -112,7 +112,7 @@ export async function takeBackup(
       saved.push({ ...keyspace, ...size, shards, ...followed });
     }
     const code = await copyPart(cut, cut.code);
-    return { ...cut, keyspaces: saved, code, ...(cursor?.scope && { hasOutlines: true }) };
+    return { ...cut, keyspaces: saved, code, ...(cursor && { hasOutlines: true }) };
   }
 
   const manifest = await withRetries(supervision, async (attempt) => {

@@ -42,7 +42,7 @@ async function start() {
     const written: Buffer[] = [];
     const login = logsIn && { KVORUM_USER: "root", KVORUM_PASSWORD: PASSWORD };
     const { run, err } = fakeProcess({
-      env: { KVORUM_URL: node.addresses.http!, XDG_STATE_HOME: root, ...login },
+      env: { KVORUM_URL: node.addresses.http!, ...login },
       input: line.startsWith("restore - ") ? readFileSync(stream) : PASSWORD,
       stdout: { write: (data) => void written.push(Buffer.from(data)), isTTY: false, columns: 120, rows: 8 },
     });

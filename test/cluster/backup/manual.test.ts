@@ -15,10 +15,9 @@ import { join } from "node:path";
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { fakeProcess } from "../../../src/cli/shared/context.testkit.ts";
 import { RECOVERY_LEAP } from "../../../src/core/replication/recovery-leap.ts";
-import { SINCE } from "../../../src/core/versions.ts";
-import * as catalogState from "../../../src/node/catalog/state.ts";
+import { Node } from "../../../src/node/node.ts";
 import { Restores } from "../../../src/server/backup/cluster/restores.ts";
-import { emptyTally } from "../../../src/server/backup/endpoint.ts";
+import { type Cut, emptyTally } from "../../../src/server/backup/endpoint.ts";
 import { BackupError } from "../../../src/server/backup/errors.ts";
 import {
   examplesOf,
@@ -475,27 +474,52 @@ test("a backup that has caught the restore of one prefix still restores another"
   expect(await cli("restore backups-t --prefix flags:b --merge")).toContain("1 key restored");
 });
 
-test("a cluster whose keys have no owner continues by the bookmark, unless they were reopened", async () => {
+test("keys that a release up to 1.1.0 has left closed are finished only from a moment that is named", async () => {
+  const readied = vi.spyOn(Node.prototype, "whenReady");
   const { cli, send } = await start();
-  const version = vi.spyOn(catalogState, "clusterVersion").mockReturnValue(SINCE.ownedRestores - 1);
-  onTestFinished(() => version.mockRestore());
+  const node = readied.mock.contexts.at(-1) as Node;
+  readied.mockRestore();
   const line = "restore backups-b --keyspace flags";
   const { id } = await backUp("backups-b --keyspace flags");
-  const interrupt = (command: string): Promise<unknown> => {
-    vi.spyOn(Restores.prototype, "open").mockRejectedValueOnce(new BackupError("the disk is full", ""));
-    return expect(cli(command)).rejects.toThrow("incomplete");
-  };
-  await interrupt(line);
+  await cli(line);
+  await send("del flags:b");
+  await new Restores(node).close([{ keyspace: "flags", prefix: "" }]);
   await backUp("backups-b --keyspace flags");
-  expect(await cli(line)).toMatch(new RegExp(`${id}[^]*2 already there`));
-  for (const _ of [1, 2]) await interrupt(`${line} --merge`);
+  for (const flags of ["", " --merge"])
+    await expect(cli(line + flags)).rejects.toThrow(/does not know its moment[^]*--merge and --at/);
+  expect(await cli(`${line} --merge --at ${id}`)).toContain("1 key restored, 1 already there");
   expect(await send("get flags:b")).toBe("1");
-  await cli("keyspace reopen flags");
-  await interrupt(`${line} --replace`);
-  await cli("keyspace reopen flags");
-  const newest = await backUp("backups-b --keyspace flags");
-  expect(await cli(`${line} --replace`)).toContain(newest.id);
-  expect(await send("get flags:b")).toBe("1");
+});
+
+test("commands up to 1.1.0 are told to upgrade, and those of 1.4.0 see what they look for", async () => {
+  const post = async (path: string, body: unknown): Promise<unknown> => {
+    const isChunk = body instanceof Uint8Array;
+    const answer = await fetch(`http://${source.env.KVORUM_URL}/v1/${path}`, {
+      method: "POST",
+      headers: { "content-type": isChunk ? "application/octet-stream" : "application/json" },
+      body: isChunk ? Buffer.from(body) : JSON.stringify(body),
+    });
+    return answer.status === 204 ? null : answer.json();
+  };
+  const cut = { keyspaces: ["carts"], attempt: 1, follow: true };
+  const { id, feed, cursor } = (await post("backup/cut", cut)) as Required<Cut>;
+  const { scope: _scope, ...unscoped } = cursor;
+  for (const [path, body] of [
+    ["backup/changes", { feed }],
+    ["backup/changes", { feed, cursor }],
+    ["backup/changes", { feed, cursor: unscoped }],
+    ["restore/close", [{ keyspace: "flags", prefix: "" }]],
+    ["restore/settle", { keyspace: "flags", floor: 0, token: `${id}/1/flags` }],
+    [`restore/keys?keyspace=flags&floor=0&token=${id}`, new Uint8Array(1)],
+  ] as const)
+    expect(await post(path, body)).toMatchObject({ error: { hint: expect.stringContaining("Install") } });
+  for (const each of [id, feed]) await post("backup/release", { cut: each });
+  expect(await post("restore/inspect", { keyspace: "flags", prefix: "flags:" })).toMatchObject({
+    closes: true,
+    matches: true,
+    hasDenseSerials: true,
+    unfinished: [],
+  });
 });
 
 test("a restore whose backup is removed in spite of its pin says so, and its advice works", async () => {

@@ -38,7 +38,7 @@ export async function start(region: string | null = null) {
     () => redis.disconnect(),
     () => node.close(),
   );
-  const env = { KVORUM_URL: node.addresses.http!, XDG_STATE_HOME: join(root, "state") };
+  const env = { KVORUM_URL: node.addresses.http! };
   async function cli(line: string, user?: string): Promise<string> {
     const words = wordsOf(line);
     const [sign, file] = / [<>] /.test(line) ? words.splice(-2) : [];

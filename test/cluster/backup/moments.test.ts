@@ -36,12 +36,13 @@ test("each restore point of --follow equals a backup taken then, even after a ke
     elements: [{ id: "b", value: Buffer.alloc(0) }],
     header: newCollectionHeader(SET, 1, 2),
   };
-  const stage = (piece: Piece) =>
-    fetch(`http://${env.KVORUM_URL}/v1/restore/keys?keyspace=default&floor=0&token=t`, {
-      method: "POST",
-      headers: { "content-type": "application/octet-stream" },
-      body: Buffer.from(encodeChunk([piece])),
-    }).then((answer) => answer.json());
+  const post = (path: string, body: Uint8Array | string) =>
+    fetch(`http://${env.KVORUM_URL}/v1/restore/${path}`, { method: "POST", body: Buffer.from(body) });
+  const stage = async (piece: Piece) =>
+    (await post("keys?keyspace=default&floor=0&token=run/r", encodeChunk([piece]))).json();
+  const owner = { id: "r", command: "", backup: "", time: 0, startedAt: 0 };
+  const keys = { keyspace: "default", prefix: "staged", owner };
+  await post("close", JSON.stringify([{ ...keys, succeeds: [] }]));
   await stage(half);
 
   const { run, printed, signal, err } = fakeProcess({ env });
@@ -63,6 +64,7 @@ test("each restore point of --follow equals a backup taken then, even after a ke
   };
   const moments: { at: string; id: string }[] = [];
   expect(await stage(other)).toMatchObject({ restored: 1 });
+  await post("open", JSON.stringify([keys]));
   for (const step of [
     () =>
       sendAll(...STORIES.map(([write]) => write).filter((write) => !/flags:|directory|ledger/.test(write))),

@@ -116,7 +116,7 @@ export class Site {
     });
     await new Promise<void>((done) => proxy.listen(0, "127.0.0.1", done));
     const url = `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-    const process = fakeProcess({ env: { KVORUM_URL: url, XDG_STATE_HOME: this.folder } });
+    const process = fakeProcess({ env: { KVORUM_URL: url } });
     const exitCode = process.run(...line.split(" ")).finally(() => proxy.close());
     return {
       process,

@@ -334,7 +334,7 @@ describe.skipIf(lacks("seaweedfs"))("S3", () => {
   });
 
   async function cli(env: S3Environment, line: string): Promise<string> {
-    const { run, out, err } = fakeProcess({ env: { ...env, XDG_STATE_HOME: root } });
+    const { run, out, err } = fakeProcess({ env });
     if ((await run(...line.split(" "))) !== 0) throw new Error(err());
     return out();
   }

@@ -56,9 +56,7 @@ async function untilCaughtUp(cluster: TestCluster): Promise<void> {
 
 /** Starts a command. `failure` resolves to its error output, or to null if it succeeds. */
 function launch(node: TestNode, ...args: string[]) {
-  const child = spawn(process.execPath, [MAIN, ...args, `--url=http://127.0.0.1:${node.ports.http}`], {
-    env: { ...process.env, XDG_STATE_HOME: `${node.directory}.cli` },
-  });
+  const child = spawn(process.execPath, [MAIN, ...args, `--url=http://127.0.0.1:${node.ports.http}`], {});
   onTestFinished(() => void child.kill("SIGKILL"));
   const ended = Promise.all([once(child, "exit"), text(child.stderr)]);
   return { stdout: child.stdout, failure: ended.then(([[code], said]) => (code === 0 ? null : said)) };

@@ -38,7 +38,6 @@ export class Cluster {
     const addresses = this.#nodes.map(({ resp }) => `${HOST}:${resp}`);
     this.#env = {
       NODE_ENV: "production",
-      XDG_STATE_HOME: folder,
       YEAR_AGE_MS: "0",
       KVORUM_URL: `kvorum://${addresses.join()}`,
     };

@@ -32,7 +32,7 @@ afterEach(async () => {
 
 const settings = () => ({
   cwd: folder,
-  env: { ...process.env, KVORUM_URL: `http://127.0.0.1:${port + 1}`, XDG_STATE_HOME: folder },
+  env: { ...process.env, KVORUM_URL: `http://127.0.0.1:${port + 1}` },
 });
 
 /** Rejects unless it succeeds. */

@@ -157,7 +157,6 @@ export class Deployment {
     const env = {
       NODE_ENV: "production",
       NODE_EXTRA_CA_CERTS: authority,
-      XDG_STATE_HOME: this.folder,
       YEAR_AGE_MS: String(this.#ageMs),
       ...(!NODES.includes(name) && {
         KVORUM_URL: `kvorums://127.0.0.1:${this.#ports[0]!.resp}`,

@@ -45,7 +45,7 @@ test("keyspaces are dropped and restored: clients go on, whether they have seen 
     rmSync(root, { recursive: true });
   });
   const cli = async (...words: string[]): Promise<void> => {
-    const { run, err } = fakeProcess({ env: { KVORUM_URL: node.addresses.http!, XDG_STATE_HOME: root } });
+    const { run, err } = fakeProcess({ env: { KVORUM_URL: node.addresses.http! } });
     if ((await run(...words)) !== 0) throw new Error(err());
   };
   await node.ready();

@@ -59,7 +59,7 @@ const open = () =>
 async function cli(line: string, user: string | null = "read"): Promise<string> {
   const login = user !== null && { KVORUM_USER: user, KVORUM_PASSWORD_FILE: passwordFile };
   const { run, out, err } = fakeProcess({
-    env: { KVORUM_URL: node.url, XDG_STATE_HOME: directory, ...login },
+    env: { KVORUM_URL: node.url, ...login },
   });
   if ((await run(...line.split(" "))) !== 0) throw new Error(out() + err());
   return out() + err();

@@ -70,7 +70,7 @@ const httpUrl = (): string => `http://127.0.0.1:${cluster.nodes[0]!.ports.http}`
 /** One at a time: the command line keeps its login in a module. */
 async function attempt(user: string, ...words: string[]) {
   const login = { KVORUM_USER: user, KVORUM_PASSWORD_FILE: join(directory, "password") };
-  const env = { KVORUM_URL: httpUrl(), XDG_STATE_HOME: directory, ...(hasUsers && login) };
+  const env = { KVORUM_URL: httpUrl(), ...(hasUsers && login) };
   const { run, out, err } = fakeProcess({ env });
   return { code: await run(...words), out: out(), err: err() };
 }

@@ -49,7 +49,7 @@ async function backUpIn(application: Application, keyspaces: string[]): ReturnTy
   const { manifest } = await takeBackup(backups, keyspaces, chunks, supervision);
   return async (selection) => {
     const counts = [countOf(manifest)];
-    const floor = floorOf({ counts, tokens: [], isSource: true, hasDenseSerials: true, now: Date.now() });
+    const floor = floorOf({ counts, tokens: [], isSource: true, now: Date.now() });
     const transfers = transfersOf(manifest, selection);
     const plan = { manifest, transfers, floor, code: false, users: false, merges: false, replaces: true };
     const restore = new Restore(restores, chunks, plan, supervision);

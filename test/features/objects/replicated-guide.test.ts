@@ -97,7 +97,7 @@ test("an open copy goes back to what a backup had", async () => {
     rmSync(root, { recursive: true });
   });
   const cli = async (...words: string[]): Promise<void> => {
-    const { run, err } = fakeProcess({ env: { KVORUM_URL: node.addresses.http!, XDG_STATE_HOME: root } });
+    const { run, err } = fakeProcess({ env: { KVORUM_URL: node.addresses.http! } });
     if ((await run(...words)) !== 0) throw new Error(err());
   };
   const writer = await db.boards.open("shopping");

@@ -134,7 +134,7 @@ test("a tenant is backfilled, removed and restored, and an erased person's bytes
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const [old, fresh] = await Promise.all([startCluster(), startCluster()]);
   async function shell(lines: string): Promise<string> {
-    const { run, out, err } = fakeProcess({ env: { KVORUM_URL: old.url, XDG_STATE_HOME: directory } });
+    const { run, out, err } = fakeProcess({ env: { KVORUM_URL: old.url } });
     for (const line of lines.trim().split("\n")) {
       const words = line.replace("$OLD", old.url).replace("$NEW", fresh.url).replaceAll("'", "").split(" ");
       const args = words

@@ -42,7 +42,7 @@ test("polls keep their count through three versions and a restore", async () => 
     rmSync(root, { recursive: true });
   });
   const cli = async (...words: string[]): Promise<void> => {
-    const { run, err } = fakeProcess({ env: { KVORUM_URL: node.addresses.http!, XDG_STATE_HOME: root } });
+    const { run, err } = fakeProcess({ env: { KVORUM_URL: node.addresses.http! } });
     if ((await run(...words)) !== 0) throw new Error(err());
   };
   const errors: string[] = [];

@@ -209,7 +209,7 @@ describe.skipIf(lacksPostgres())("effects in PostgreSQL", () => {
     const { outbox, inbox, jobs, session, column, effects, url } = await given();
     const directory = mkdtempSync(join(tmpdir(), "kvorum-postgres-restore-"));
     onTestFinished(() => rmSync(directory, { recursive: true }));
-    const { run, err } = fakeProcess({ env: { KVORUM_URL: url, XDG_STATE_HOME: directory } });
+    const { run, err } = fakeProcess({ env: { KVORUM_URL: url } });
     const kvorum = async (command: string, ...flags: string[]): Promise<void> => {
       const code = await run(command, join(directory, "backups"), "--keyspace", "jobs", ...flags);
       if (code !== 0) throw new Error(err());

@@ -160,7 +160,6 @@ export class WatchedCluster {
   kvorum(...args: readonly string[]): Promise<{ failure: Error | null; stdout: string }> {
     const env = {
       KVORUM_URL: `127.0.0.1:${this.cluster.nodes.at(-1)!.ports.http}`,
-      XDG_STATE_HOME: this.folder,
     };
     return new Promise((done) =>
       execFile(process.execPath, [MAIN, ...args], { env }, (failure, stdout) => done({ failure, stdout })),

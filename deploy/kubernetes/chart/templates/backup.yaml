@@ -42,8 +42,6 @@ spec:
             - { name: KVORUM_CA, value: /etc/kvorum/ca.crt }
             - { name: KVORUM_USER, value: admin }
             - { name: KVORUM_PASSWORD_FILE, value: /etc/kvorum/admin.password }
-            # For `kvorum restore` in this pod.
-            - { name: XDG_STATE_HOME, value: /tmp/state }
             {{- with $backup.webIdentity.roleArn }}
             - { name: AWS_ROLE_ARN, value: {{ quote . }} }
             - { name: AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/kvorum/web-identity.token }

@@ -22,13 +22,11 @@ export interface Point {
   readonly isInGap: boolean;
 }
 
-export type EarlierRun = Pick<RestoreRun, "backup" | "time" | "startedAt">;
-
 /**
  * The point of an unfinished restore, which its command continues although "10m ago" has moved on and newer backups
  * may exist. Once its pin has expired, the same command is more likely to mean another restore.
  */
-export async function pointOfRun(repository: Repository, run: EarlierRun | undefined): Promise<Point | null> {
+export async function pointOfRun(repository: Repository, run: RestoreRun | undefined): Promise<Point | null> {
   if (run === undefined || Date.now() - run.startedAt > PIN_LIFETIME_MS) return null;
   if (!(await repository.ids()).includes(run.backup)) return null;
   return { manifest: await repository.manifest(run.backup), time: run.time, shortfall: 0, isInGap: false };

@@ -1,7 +1,6 @@
 /** A client of a cluster's backup routes, which fails over to another node of the same cluster. */
 import { Agent } from "node:http";
 import { Agent as SecureAgent } from "node:https";
-import { SINCE } from "../../../core/versions.ts";
 import { inParallel } from "../../../server/backup/attempts.ts";
 import type {
   BackupEndpoint,
@@ -10,7 +9,6 @@ import type {
   TargetHistory,
 } from "../../../server/backup/endpoint.ts";
 import { BackupError, Interruption, RestoreStopped } from "../../../server/backup/errors.ts";
-import { finishInSteps } from "../../compat/finish-in-steps.ts";
 import { whyUnreachable } from "../../shared/remote/endpoint-probe.ts";
 import { checkLogin, fetchStatus, reachNode, urlOfHost, countKeys } from "../../shared/remote/http-client.ts";
 import { requestJson } from "../../shared/remote/http-request.ts";
@@ -22,10 +20,7 @@ const COUNTS_AT_ONCE = 32;
 
 export interface Cluster extends BackupEndpoint, ReportEndpoint, RestoreEndpoint {
   id(): Promise<string>;
-  /** Null: the node is older than 1.0.0. */
-  history(keyspace: string): Promise<TargetHistory | null>;
-  /** Their keyspaces when the command began, as any release tells them. Null: the cluster is too old to close keys. */
-  readonly restoring: readonly string[] | null;
+  history(keyspace: string): Promise<TargetHistory>;
 }
 
 export async function withCluster<T>(
@@ -57,7 +52,7 @@ export async function withCluster<T>(
     return new Interruption(reason);
   }
 
-  async function post<Answer>(path: string, body: unknown, { isOptional = false } = {}): Promise<Answer> {
+  async function post<Answer>(path: string, body: unknown): Promise<Answer> {
     const url = current;
     const answer = await withLogin(() =>
       requestJson("POST", `${url}/v1/${path}`, TIMEOUT_MS, body, remote(), agent).then(
@@ -68,9 +63,6 @@ export async function withCluster<T>(
       ),
     );
     if (answer.ok) return answer.body as Answer;
-    if (isOptional && answer.status === 404) return null as Answer;
-    if (answer.status === 404)
-      throw new BackupError(`${url} runs a version without online backups`, "Upgrade all nodes first.");
     const {
       code,
       message = `HTTP status ${answer.status}`,
@@ -96,10 +88,9 @@ export async function withCluster<T>(
         return counts.includes(undefined) ? undefined : counts.reduce((sum: number, keys) => sum + keys!, 0);
       },
       changes: (feed, cursor) => post("backup/changes", { feed, cursor }),
-      finished: (backup) => post("backup/finished", backup, { isOptional: true }),
-      reached: ({ resolution = 0, ...moment }) =>
-        post(`backup/reached?resolution=${resolution}`, moment, { isOptional: true }),
-      failed: (backup) => post("backup/failed", backup, { isOptional: true }),
+      finished: (backup) => post("backup/finished", backup),
+      reached: ({ resolution = 0, ...moment }) => post(`backup/reached?resolution=${resolution}`, moment),
+      failed: (backup) => post("backup/failed", backup),
       cut: (request) => post("backup/cut", request),
       chunk: (cut, part, index) => post("backup/chunk", { cut, part, index }),
       copy: (request) => post("backup/copy", request),
@@ -107,25 +98,21 @@ export async function withCluster<T>(
       inspect: (keyspace, prefix, regions) =>
         post("restore/inspect", { keyspace, prefix, ...(regions && { regions }) }),
       disks: (keyspace, prefix) => post("restore/disks", { keyspace, prefix }),
-      history: (keyspace) => post("restore/history", { keyspace }, { isOptional: true }),
-      unfinished: () => post("restore/unfinished", {}, { isOptional: true }),
-      restoring:
-        (status.upgrade?.clusterVersion ?? 0) < SINCE.closedRestores ? null : (status.restoring ?? []),
+      history: (keyspace) => post("restore/history", { keyspace }),
+      unfinished: () => post("restore/unfinished", {}),
       create: (spec) => post("restore/create", spec),
       close: (keys) => post("restore/close", keys),
       open: (keys) => post("restore/open", keys),
       converge: (keyspace) => post("restore/converge", { keyspace }),
       find: (selection) => post("restore/find", selection),
-      recall: (recall) => post("restore/recall", recall, { isOptional: true }),
+      recall: (recall) => post("restore/recall", recall),
       clear: (selection) => post("restore/clear", selection),
       alarms: (alarms) => post("restore/alarms", alarms),
       settle: (destination) => post("restore/settle", destination),
       keys: (to, chunk) =>
         post(`restore/keys?${new URLSearchParams({ ...to, floor: String(to.floor) }).toString()}`, chunk),
       code: (chunk) => post("restore/code", chunk),
-      finish: async (finish) =>
-        (await post<string[] | null>("restore/finish", finish, { isOptional: true })) ??
-        finishInSteps(post, finish),
+      finish: (finish) => post("restore/finish", finish),
     });
   } finally {
     agent.destroy();

@@ -1,6 +1,6 @@
 /** `kvorum restore`: a backup, or a part of it, into a running cluster. */
 import type { Command } from "commander";
-import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { type ClosedKeys, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
 import { RestoreStopped } from "../../../server/backup/errors.ts";
 import { floorOf, leastTokenOf } from "../../../server/backup/fencing.ts";
@@ -8,9 +8,8 @@ import { withPoint } from "../../../server/backup/point.ts";
 import { checkComplete, halfRestoredNote, incompleteNote } from "../../../server/backup/replacing.ts";
 import { countOf, sha256, timeText } from "../../../server/backup/repository/manifest.ts";
 import type { Repository } from "../../../server/backup/repository/repository.ts";
-import { Restore, type Restored } from "../../../server/backup/restore.ts";
+import { Restore, type Restored, type Transfer } from "../../../server/backup/restore.ts";
 import type { PendingWork } from "../../../server/backup/schedules.ts";
-import { keyPrefixOf } from "../../../server/backup/selection.ts";
 import { parseNumber } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
@@ -18,7 +17,6 @@ import { addHelp, selector } from "../../shared/help.ts";
 import { duration, plural } from "../../shared/text/units.ts";
 import { choosePinned, choosePoint, endsOfEarlierClusters, type Point, pointOfRun } from "./choose.ts";
 import { identityOf, KEY_OPTION, type KeyFlag, S3_HELP, withSource } from "./places.ts";
-import { Bookmark } from "../../compat/bookmarks.ts";
 import { checkedSelection, chosenOf, maySelect, type SelectingFlags, transfersOf } from "./selecting.ts";
 import { type ClusterFlags, failureOf, inSession, type Session, withClusterOptions } from "./session.ts";
 
@@ -104,6 +102,19 @@ const adviceFor = (ends: readonly number[]): string =>
 const onlyOfReplacement = (ends: readonly number[]): CliError =>
   new CliError(`no key was restored: ${OF_REPLACEMENT}`, adviceFor(ends));
 
+/** Releases up to 1.1.0 did not record the moment of a restore. The newest one might mix two in the same keys. */
+function checkOwned(closed: readonly ClosedKeys[], transfers: readonly Transfer[]): void {
+  const left = closed.find(
+    ({ keyspace, owner, replacedWith }) =>
+      (owner ?? replacedWith) === undefined && transfers.some(({ into }) => into.name === keyspace),
+  );
+  if (left === undefined) return;
+  throw new CliError(
+    `a restore of ${left.keyspace} is unfinished, and the cluster does not know its moment; nothing was restored`,
+    `Finish it with --merge and --at that moment (kvorum backup list), or give it up: kvorum keyspace reopen ${left.keyspace}`,
+  );
+}
+
 const run = (source: string, flags: Flags, context: CliContext, session: Session): Promise<void> =>
   session.withCluster((cluster) =>
     withSource(source, flags, context, session, async (repository) => {
@@ -124,10 +135,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
       );
       const isNeeded = (name: string): boolean => maySelect(flags, name);
       const closed = await withRetries(session, () => cluster.unfinished());
-      const bookmark = new Bookmark(context.env, command, closed, cluster.restoring);
-      const bookmarked = await bookmark.read((name) => (as === undefined ? isNeeded(name) : name === as));
-      const earlier =
-        closed?.find(({ owner, isStopped }) => owner?.command === command && !isStopped)?.owner ?? bookmarked;
+      const earlier = closed.find(({ owner, isStopped }) => owner?.command === command && !isStopped)?.owner;
       const unfinished = await pointOfRun(repository, earlier);
       const choose = async (): Promise<Point> =>
         unfinished ?? choosePoint(repository, keyspace ?? [], at, isNeeded);
@@ -164,28 +172,24 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             if (transfers.every(({ saved }) => saved.keys === 0)) throw onlyOfReplacement(lost);
             session.warn(`note: ${OF_REPLACEMENT}. ${adviceFor(lost)}`);
           }
+          if (at === undefined && !replace) checkOwned(closed, transfers);
           const isSource = manifest.cluster === target;
           // A shard that the object has never left counts on by itself.
           const skips = object === undefined || as !== undefined || !isSource;
           const known = skips
             ? { counts: [countOf(point.manifest), ...(await repository.counts())], moment: countOf(manifest) }
             : { counts: [] };
-          const name = transfers[0]?.into.name ?? DEFAULT_KEYSPACE;
-          const { hasDenseSerials = false } = await withRetries(session, () =>
-            cluster.inspect(name, keyPrefixOf(name)),
-          );
           const history = await withRetries(session, () =>
-            cluster.history(transfers[0]?.saved.spec.name ?? name),
+            cluster.history(transfers[0]?.saved.spec.name ?? DEFAULT_KEYSPACE),
           );
-          const lastBackup = history?.lastBackup ?? 0;
-          const original = isSource && as !== undefined ? (history?.floor ?? 0) : 0;
+          const lastBackup = history.lastBackup ?? 0;
+          const original = isSource && as !== undefined ? history.floor : 0;
           const fencing = {
             ...known,
             tokens,
             isSource,
             lastBackup,
             original,
-            hasDenseSerials,
             now: Date.now(),
           };
           const floor = floorOf(fencing);
@@ -195,7 +199,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             code: isWhole,
             users: isWhole && flags.users,
             command,
-            merges: !replace && (flags.merge === true || (unfinished !== null && earlier === bookmarked)),
+            merges: !replace && flags.merge === true,
             replaces: replace === true,
             closesAll: flags.close === true,
             floor,
@@ -232,7 +236,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
             );
           await restore.close();
           isUnfinished = true;
-          const result = await runResumably(restore, repository, bookmark, point, replace === true);
+          const result = await runResumably(restore, repository, point, replace === true);
           isUnfinished = false;
           if (
             lost.length > 0 &&
@@ -270,15 +274,13 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
     }),
   );
 
-async function runResumably(
+function runResumably(
   restore: Restore,
   repository: Repository,
-  bookmark: Bookmark,
   point: Point,
   replaces: boolean,
 ): Promise<Restored> {
-  await bookmark.write(point);
-  const result = await restore.run().catch(async (error: unknown) => {
+  return restore.run().catch(async (error: unknown) => {
     if (error instanceof RestoreStopped) throw error;
     const { message, advice, exitCode } = failureOf(error);
     if (restore.isFinishing)
@@ -310,8 +312,6 @@ async function runResumably(
       error,
     );
   });
-  await bookmark.remove();
-  return result;
 }
 
 const forecastOf = (work: readonly PendingWork[], merges: boolean): string =>

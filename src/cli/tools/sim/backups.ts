@@ -92,7 +92,6 @@ export function simulatedBackups(scene: SwarmContext): BackUp {
         counts: [countOf(manifest)],
         tokens: [],
         isSource: true,
-        hasDenseSerials: true,
         now: Date.now(),
       });
       const plan = { manifest, transfers, floor, code: false, users: false, merges: false, replaces };

@@ -5,7 +5,6 @@ import type { AdminRequest } from "../../../api/admin.ts";
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { isUnderWay } from "../../../core/replication/migration.ts";
 import type { Replication } from "../../../core/replication/replications.ts";
-import { PEER_VERSION } from "../../../core/world.ts";
 import { callIn } from "../../../data/engine/database-call.ts";
 import { MergingReplica } from "../../../node/replicas/merging/merging-replica.ts";
 import { Backups } from "../../../server/backup/cluster/backups.ts";
@@ -34,8 +33,8 @@ class Followed extends Story {
   /** The keyspaces to follow. Empty: all. */
   scope: string[] = [];
 
-  constructor(replication: Replication, seed = 1, peerVersion = PEER_VERSION, replicas = 3) {
-    super({ nodes: 3, defaultShards: 1, seed, peerVersion });
+  constructor(replication: Replication, seed = 1, replicas = 3) {
+    super({ nodes: 3, defaultShards: 1, seed });
     this.createKeyspace({ name: "p", replication, shards: 1, replicas });
   }
 
@@ -212,7 +211,7 @@ test.each([
   [3, "goes back to the last moment of all"],
   [40, "takes the latest of each"],
 ])("a keyspace that is down for %i moments costs the others none, and a restore %s", async (count) => {
-  const story = new Followed("raft", 1, PEER_VERSION, 1);
+  const story = new Followed("raft", 1, 1);
   story.do("n1", "sadd p:set 0");
   const [replayed] = await story.through(async () => {
     story.leaderOf("p:set").crash();
@@ -406,7 +405,7 @@ test("a backup log continues through automatic splits", async () => {
 });
 
 test("a backup log resumes a keyspace when its only replica is back", async () => {
-  const story = new Followed("raft", 1, PEER_VERSION, 1);
+  const story = new Followed("raft", 1, 1);
   story.do("n1", "sadd p:set 0");
   const host = story.leaderOf("p:set");
   const [replayed, taken] = await story.through(async () => {
@@ -500,19 +499,6 @@ test("lost outlines and copies are damage, and pruning removes them with their b
   });
 });
 
-test("a log of version 6 goes on when keyspaces are created and dropped, and says what it lacks", async () => {
-  const story = new Followed("raft", 1, 6);
-  const [replayed, taken] = await story.through(async () => {
-    await story.change({ type: "keyspace-create", spec: { name: "q", shards: 1 } });
-    await story.follower.outdated;
-    await story.change({ type: "keyspace-drop", name: "p" });
-  });
-  expect(contentOf(replayed, "default")).toEqual(contentOf(taken, "default"));
-  expect(contentOf(replayed, "p")).toEqual([[expect.any(Number), expect.anything()]]);
-  expect(replayed.notes.join()).toMatch(/^q was created .*,p was dropped [^,]*$/);
-  expect(story.follower.complete).toBeLessThan(story.follower.reached);
-});
-
 const REPLACED = [{ keyspace: "p", prefix: "", replacedWith: 1 }];
 
 test.each([
@@ -547,20 +533,13 @@ test("a backup and a moment are noted as half restored if a whole restore passes
     });
     const { feed, cursor, notes } = await backups.cut({ keyspaces: [], attempt: 1, follow: true });
     expect(notes).toEqual(["p was being restored, and may lack keys"]);
-    const whole = await backups.changes(feed!, cursor);
+    const whole = await backups.changes(feed!, cursor!);
     spies[1].mockImplementationOnce(function (this: Cutter, ...args) {
       return restore().then(() => this.moment(...args));
     });
-    const half = await backups.changes(feed!, whole.cursor);
+    const half = await backups.changes(feed!, whole.cursor!);
     expect([cursor, whole.cursor, half.cursor].map((each) => each!.halfRestored)).toEqual([["p"], [], ["p"]]);
   });
-});
-
-test("a log of version 6 ends when a new keyspace takes keys out of default", async () => {
-  const story = new Followed("raft", 1, 6);
-  story.do("n1", "set q:a 1");
-  const create = () => story.change({ type: "keyspace-create", spec: { name: "q", shards: 1 } });
-  await expect(story.through(create)).rejects.toThrow("q has taken keys over");
 });
 
 test("a backup log has what the source replica of a gossip keyspace learns after a partition", async () => {
@@ -583,23 +562,11 @@ test("a backup log goes on without the source replica of a gossip keyspace", asy
   expect([replayed.notes, contentOf(replayed)]).toEqual([[], contentOf(taken)]);
 });
 
-test("without the source replica of a gossip keyspace, a backup log of version 6 goes on for the others", async () => {
-  const story = new Followed("gossip", 1, 6);
-  const [replayed, taken] = await story.through(async () => story.host("n1").crash());
-  expect(contentOf(replayed, "default")).toEqual(contentOf(taken, "default"));
-  expect(replayed.notes.join()).toContain("p is as of");
-});
-
-function withPrimaryAsSource(version: number) {
-  const story = new Followed("primary", 1, version);
+test("a backup log survives its source primary, and drops the write that failover rolls back", async () => {
+  const story = new Followed("primary");
   story.do("n1", "sadd p:set 0");
   const primary = story.leaderOf("p:set");
   for (let i = 0; story.cluster.hosts[i] !== primary; i++) story.endpoints.supervision.onRetry("");
-  return { story, primary };
-}
-
-test("a backup log survives its source primary, and drops the write that failover rolls back", async () => {
-  const { story, primary } = withPrimaryAsSource(PEER_VERSION);
   const { group } = primary.node!.keyspaces().find(({ name }) => name === "p")!.shardList[0]!;
   const [replayed, taken] = await story.through(async () => {
     // Shortly before the next moment, the backups stop hearing their primary.
@@ -623,11 +590,6 @@ test("a backup log survives its source primary, and drops the write that failove
   expect([hasIt.includes(true), hasIt.at(-1)]).toEqual([true, false]);
 });
 
-test("a log of version 6 ends with the primary that supplied it, whose last writes may be lost", async () => {
-  const { story, primary } = withPrimaryAsSource(6);
-  await expect(story.through(async () => primary.crash())).rejects.toThrow("no running replica of p/0");
-});
-
 test("a cursor moves to a shard's new history only after its source node has", async () => {
   const story = new Followed("raft");
   const floors: number[] = [];
@@ -644,31 +606,28 @@ test("a cursor moves to a shard's new history only after its source node has", a
     for (const command of ["get q:a", "set q:a 1"]) {
       story.ask("n1", command);
       await story.moments(2);
-      floors.push((await backups.changes(feed!, cursor)).cursor!.followed[0]!.shards[0]!.floor);
+      floors.push((await backups.changes(feed!, cursor!)).cursor!.followed[0]!.shards[0]!.floor);
     }
   });
   expect(floors.map(Math.sign)).toEqual([0, 1]);
 });
 
-test.each([5, 6, PEER_VERSION])(
-  "a backup log follows a cluster of version %i, and shows its age and lag",
-  async (version) => {
-    const story = new Followed("raft", 1, version);
-    const [replayed, taken] = await story.through(async () => {
-      const { backups } = story.endpoints;
-      const time = story.follower.reached;
-      await backups.finished({
-        keyspaces: [],
-        time: time - 60_000,
-        tested: true,
-        follows: true,
-        interval: 1000,
-      });
-      await story.moments(1);
-      await backups.reached({ keyspaces: [], time });
+test("a cluster shows the age and the lag of a backup that follows it", async () => {
+  const story = new Followed("raft");
+  const [replayed, taken] = await story.through(async () => {
+    const { backups } = story.endpoints;
+    const time = story.follower.reached;
+    await backups.finished({
+      keyspaces: [],
+      time: time - 60_000,
+      tested: true,
+      follows: true,
+      interval: 1000,
     });
-    expect(contentOf(replayed)).toEqual(contentOf(taken));
-    const leads = story.statusOf("n3").backups?.map((each) => each.ageMilliseconds - each.lagMilliseconds!);
-    expect(leads).toEqual([60_000]);
-  },
-);
+    await story.moments(1);
+    await backups.reached({ keyspaces: [], time });
+  });
+  expect(contentOf(replayed)).toEqual(contentOf(taken));
+  const leads = story.statusOf("n3").backups?.map((each) => each.ageMilliseconds - each.lagMilliseconds!);
+  expect(leads).toEqual([60_000]);
+});

@@ -36,10 +36,6 @@ export class SimulatedFollowing implements FollowedBackup {
     this.endpoints = simulatedEndpoints(scene);
   }
 
-  get takesCopies(): boolean {
-    return this.manifest.hasOutlines === true;
-  }
-
   get ended(): Promise<Error | null> {
     return this.follower.ended;
   }

@@ -1,6 +1,6 @@
 /**
  * How far backups have come. Moments, and failures to follow, are repeated every few seconds, so each node keeps the
- * latest in memory. So it does with the outcomes of backups, for when the catalog cannot record them.
+ * latest in memory. So it does with a failed backup, for when the catalog cannot record it.
  *
  * A node that has restarted counts the lag from the last backup until it hears of a moment. A stopped schedule is
  * forgotten at the first backup after twice its interval and 10 minutes. A selection of keyspaces is no longer
@@ -10,7 +10,6 @@ import {
   type BackupFailure,
   type BackupStatus,
   type DatedFailure,
-  type FinishedBackup,
   type FollowedMoment,
   MAX_RESOLUTION_MS,
   WHOLE_CLUSTER,
@@ -19,7 +18,6 @@ import {
   backupRecords,
   maxAgeOf,
   MIN_GRACE_MS,
-  recordsAfter,
   scopeExists,
   scopesOf,
   UNSCHEDULED_MAX_AGE_MS,
@@ -29,18 +27,13 @@ import type { Inquiries } from "../../network/peers/inquiries.ts";
 
 export const REACHED_TOPIC = "backup-reached";
 export const FAILED_TOPIC = "backup-failed";
-export const UNRECORDED_TOPIC = "backup-unrecorded";
-
-/** The longest that `--every` allows. */
-const MAX_INTERVAL_MS = 86_400_000;
 
 /** Nothing else ends the alert about a backup that the operator no longer wants. */
 const GIVEN_UP_MS = 7 * 86_400_000;
 
 export class BackupProgress {
-  readonly #stored: () => Catalog;
+  readonly #catalog: () => Catalog;
   readonly #wall: () => number;
-  #unrecorded: readonly BackupRecord[] = [];
   /** The latest of each keyspace, or of `*`. */
   readonly #moments = new Map<string, FollowedMoment>();
   readonly #failures = {
@@ -49,27 +42,20 @@ export class BackupProgress {
   };
 
   constructor(inquiries: Inquiries, catalog: () => Catalog, wall: () => number) {
-    this.#stored = catalog;
+    this.#catalog = catalog;
     this.#wall = wall;
-    inquiries.serve<FinishedBackup>(UNRECORDED_TOPIC, (backup) => this.#remember(backup));
     inquiries.serve<DatedFailure>(FAILED_TOPIC, (failure) => this.#hear(this.#failures[failure.of], failure));
-    inquiries.serve<FollowedMoment>(REACHED_TOPIC, (moment) => {
-      // After a restart, only the moments show that a command follows.
-      const known = backupRecords(this.#catalog).map(({ keyspace }) => keyspace);
-      if (!scopesOf(moment.keyspaces).some((scope) => known.includes(scope)))
-        this.#remember({ ...moment, tested: false, follows: true, interval: MAX_INTERVAL_MS });
-      this.#hear(this.#moments, moment);
-    });
+    inquiries.serve<FollowedMoment>(REACHED_TOPIC, (moment) => this.#hear(this.#moments, moment));
   }
 
   describe(): { backups: BackupStatus[]; backupFailures: BackupFailure[] } {
-    const all = backupRecords(this.#catalog);
+    const all = backupRecords(this.#catalog());
     const newest = Math.max(...all.map(({ time }) => time));
     const records = all.filter(
       (record) => newest - (this.#reached(record) ?? record.time) <= maxAgeOf(record) + GIVEN_UP_MS,
     );
     const { backup, following } = this.#failures;
-    const recorded = this.#catalog.failedBackups ?? [];
+    const recorded = this.#catalog().failedBackups ?? [];
     const latest = new Map([...recorded, ...backup].sort(([, a], [, b]) => a.time - b.time));
     const backupFailures = [...latest, ...following]
       .filter(([keyspace, failure]) => this.#stands(keyspace, failure, records))
@@ -102,7 +88,7 @@ export class BackupProgress {
    * backup of the cluster, or after a day, since it may have been the only attempt.
    */
   #stands(scope: string, { of, time }: DatedFailure, records: readonly BackupRecord[]): boolean {
-    if (!scopeExists(this.#catalog, scope)) return false;
+    if (!scopeExists(this.#catalog(), scope)) return false;
     const own = records.find(({ keyspace }) => keyspace === scope);
     if (own !== undefined) return time >= Math.max(own.time, (of === "following" && this.#reached(own)) || 0);
     const whole = records.find(({ keyspace }) => keyspace === WHOLE_CLUSTER);
@@ -120,17 +106,8 @@ export class BackupProgress {
     return Math.max(0, Math.round(this.#wall() - time));
   }
 
-  get #catalog(): Catalog {
-    const catalog = this.#stored();
-    return catalog.backups === undefined ? { ...catalog, backups: this.#unrecorded } : catalog;
-  }
-
-  #remember(backup: FinishedBackup): void {
-    this.#unrecorded = recordsAfter(this.#catalog, backup);
-  }
-
   #hear<News extends FollowedMoment>(latest: Map<string, News>, news: News): void {
     for (const scope of scopesOf(news.keyspaces)) latest.set(scope, news);
-    for (const scope of latest.keys()) if (!scopeExists(this.#catalog, scope)) latest.delete(scope);
+    for (const scope of latest.keys()) if (!scopeExists(this.#catalog(), scope)) latest.delete(scope);
   }
 }

@@ -8,15 +8,12 @@ import type { FailedBackup, FinishedBackup, FollowedMoment } from "../../../api/
 import type { KeyspaceInfo, ShardInfo } from "../../../api/keyspaces.ts";
 import { type NodeId, nodeId } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { contextOfMeta } from "../../../data/merging/meta.ts";
 import { openHandovers } from "../../../node/catalog/handovers.ts";
 import { incompleteAmong, wasRestoring } from "../../../node/catalog/restoring.ts";
-import { type Catalog, clusterVersion, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
+import { type Catalog, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { BackupCommand } from "../../../node/catalog/backups.ts";
-import { FAILED_TOPIC, REACHED_TOPIC, UNRECORDED_TOPIC } from "../../../node/cluster/backup/progress.ts";
-import { FeedWithoutCursor } from "../../compat/feed-without-cursor.ts";
-import { nextWithoutCopies } from "../../compat/log-without-copies.ts";
+import { FAILED_TOPIC, REACHED_TOPIC } from "../../../node/cluster/backup/progress.ts";
 import { inParallel } from "../attempts.ts";
 import type {
   BackupEndpoint,
@@ -44,9 +41,7 @@ const MAX_CUTS = 8;
 interface OpenCut {
   /** Identifies the cut to holders, which are contacted before its time is known. */
   readonly name: string;
-  /** Null: its parts are those of snapshots, or it has a cursor. */
-  readonly feed: FeedWithoutCursor | null;
-  parts: readonly Reader[];
+  readonly parts: readonly Reader[];
   /** The number of the first part, which tells the parts of one attempt from those of another. */
   readonly firstPart?: number;
   readonly timer: NodeJS.Timeout;
@@ -86,13 +81,13 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
     const name = randomUUID().slice(0, 8);
     const parts: Reader[] = [];
     const partOf = (chunks: Chunks): number => parts.push(readerOf(oneAhead(chunks))) - 1;
-    const { cut, feed } = await this.#take(name, request, partOf).catch((error: unknown) => {
+    const cut = await this.#take(name, request, partOf).catch((error: unknown) => {
       for (const each of [name, feedOf(name)]) this.#holder.tellAll({ type: "release", cut: each });
       throw error;
     });
-    await this.#open(cut.id, { name, parts, feed: null });
+    await this.#open(cut.id, { name, parts });
     if (request.follow !== true) return cut;
-    await this.#open(feedOf(cut.id), { name: feedOf(name), parts: [], feed });
+    await this.#open(feedOf(cut.id), { name: feedOf(name), parts: [] });
     return { ...cut, feed: feedOf(cut.id) };
   }
 
@@ -103,13 +98,13 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
     return read(index);
   }
 
-  async changes(id: string, cursor?: Cursor): Promise<Changes> {
-    if (cursor !== undefined) return this.#changesAfter(id, cursor);
-    const cut = this.#use(id);
-    if (cut.feed === null) throw new BackupError(`${id} is not a feed`, "Ask for a cut with `follow`.");
-    const { changes, ...moment } = await cut.feed.next();
-    cut.parts = changes.map(readerOf);
-    return { ...moment, parts: [...changes.keys()] };
+  async changes(id: string, cursor: Cursor): Promise<Changes> {
+    const name = cutOfFeed(id);
+    if (name === undefined) throw new BackupError(`${id} is not a feed`, "Ask for a cut with `follow`.");
+    const { changes, ...moment } = await new CursorFeed(this.#holder, this.#probes, name, cursor).next();
+    const firstPart = randomBase();
+    await this.#open(id, { name: feedOf(name), parts: changes.map(readerOf), firstPart });
+    return { ...moment, parts: changes.map((_, i) => firstPart + i) };
   }
 
   async copy({ copy, at, index }: CopyRequest): Promise<Uint8Array> {
@@ -118,7 +113,6 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
   }
 
   async finished(backup: FinishedBackup): Promise<void> {
-    if (!this.#has(SINCE.backupRecords)) return this.#tellAll(UNRECORDED_TOPIC, backup);
     await this.#record({ type: "backup-finished", backup });
   }
 
@@ -137,33 +131,13 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
     const backup = { ...failure, time: this.#holder.node.wall() };
     // The backup may have failed because the catalog has no leader.
     this.#tellAll(FAILED_TOPIC, backup);
-    if (backup.of === "backup" && this.#has(SINCE.backupFailures))
-      await this.#record({ type: "backup-failed", backup });
+    if (backup.of === "backup") await this.#record({ type: "backup-failed", backup });
   }
 
   /** A node that misses this gets the next. */
   #tellAll(topic: string, news: object): void {
     const { node } = this.#holder;
     for (const { id } of node.nodes()) node.inquiries.ask(id, topic, news, () => undefined);
-  }
-
-  #has(version: number): boolean {
-    return clusterVersion(accessOf(this.#holder.node).catalog) >= version;
-  }
-
-  async #changesAfter(id: string, cursor: Cursor): Promise<Changes> {
-    const name = cutOfFeed(id);
-    if (name === undefined) throw new BackupError(`${id} is not a feed`, "Ask for a cut with `follow`.");
-    const { takesCopies = false } = cursor;
-    if (!this.#has(takesCopies ? SINCE.shardCopies : SINCE.standbyJournals))
-      throw new Interruption("the node has not completed the upgrade");
-    const feed = new CursorFeed(this.#holder, this.#probes, name, cursor);
-    const { changes, ...moment } = await (takesCopies
-      ? feed.next()
-      : nextWithoutCopies(feed, cursor, () => accessOf(this.#holder.node).catalog));
-    const firstPart = randomBase();
-    await this.#open(id, { name: feedOf(name), parts: changes.map(readerOf), firstPart, feed: null });
-    return { ...moment, parts: changes.map((_, i) => firstPart + i) };
   }
 
   async #open(id: string, cut: Omit<OpenCut, "timer" | "keptAt">): Promise<void> {
@@ -201,11 +175,10 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
     name: string,
     { keyspaces: names, attempt, follow = false }: CutRequest,
     partOf: (chunks: Chunks) => number,
-  ): Promise<{ cut: Cut; feed: FeedWithoutCursor }> {
+  ): Promise<Cut> {
     const { node } = this.#holder;
     const chosen = await this.#choose(names);
     const before = accessOf(node).catalog;
-    const hasCursor = follow && this.#has(SINCE.standbyJournals);
     if (follow && names.length > 0 && chosen.every(({ replication }) => promisesOf(replication).perKey))
       throw new BackupError(
         "the changes of paxos keyspaces cannot be followed",
@@ -252,22 +225,15 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
         if (!follow || perKey) return saved;
         const origins = keyspace.shardList.map(({ group }, i) => ({
           group,
-          part: !merges
-            ? partOf(originChunks(own[i]!))
-            : this.#has(SINCE.mergingOrigins)
-              ? partOf(changesToFirst(group, itemsOf(replicas[i]!, "items-again")))
-              : null,
+          part: partOf(
+            merges ? changesToFirst(group, itemsOf(replicas[i]!, "items-again")) : originChunks(own[i]!),
+          ),
         }));
         return { ...saved, origins };
       },
     );
-    const checkKeyspaces = async (): Promise<void> => {
-      if (shapeOf(await this.#choose(names)) !== shapeOf(chosen))
-        throw new Interruption("a keyspace was created, dropped, migrated or given more shards");
-      // Only a cursor can mark moments, and a log that began before the upgrade has none.
-      if (follow && !hasCursor) for (const keyspace of chosen) this.#checkNoNewRestore(keyspace.name, before);
-    };
-    await checkKeyspaces();
+    if (shapeOf(await this.#choose(names)) !== shapeOf(chosen))
+      throw new Interruption("a keyspace was created, dropped, migrated or given more shards");
     const halfRestored = keyspaces
       .map(({ spec }) => spec.name)
       .filter((each) => wasRestoring(accessOf(node).catalog, each, before.version));
@@ -288,14 +254,15 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
       keyspaces,
       code: home === undefined ? null : partOf(home.read({ type: "code" })),
     };
-    const feed = new FeedWithoutCursor(cutter, snapshots, merging, checkKeyspaces);
-    if (!hasCursor) return { cut, feed };
-    const scope = this.#has(SINCE.shardCopies) && { scope: { cluster: cut.cluster, keyspaces: names } };
-    const cursor = firstCursor({ time, whole, halfRestored, incomplete, ...scope }, chosen, [
-      ...snapshots,
-      ...merging,
-    ]);
-    return { cut: { ...cut, cursor }, feed };
+    if (!follow) return cut;
+    const moment = {
+      time,
+      whole,
+      halfRestored,
+      incomplete,
+      scope: { cluster: cut.cluster, keyspaces: names },
+    };
+    return { ...cut, cursor: firstCursor(moment, chosen, [...snapshots, ...merging]) };
   }
 
   async #choose(names: readonly string[]): Promise<readonly KeyspaceInfo[]> {
@@ -320,13 +287,10 @@ export class Backups implements BackupEndpoint, ReportEndpoint {
   async *#agreedChunks(shard: ShardInfo, before: Catalog): Chunks {
     yield* agreedChunks(this.#holder.node, shard);
     await currentKeyspaces(this.#holder.node);
-    this.#checkNoNewRestore(shard.keyspace, before);
-  }
-
-  #checkNoNewRestore(name: string, before: Catalog): void {
     const { catalog } = accessOf(this.#holder.node);
-    if (wasRestoring(catalog, name, before.version) && !wasRestoring(before, name, before.version))
-      throw new Interruption(`a restore of ${name} has begun`);
+    const { keyspace } = shard;
+    if (wasRestoring(catalog, keyspace, before.version) && !wasRestoring(before, keyspace, before.version))
+      throw new Interruption(`a restore of ${keyspace} has begun`);
   }
 
   /** Orders the reachable replicas: a complete one first, preferably the local one, or one that does not lag. */

@@ -23,14 +23,8 @@ import { type SourceMark, SourceReplicas } from "./source-replicas.ts";
 /** With each such time since a keyspace's last moment, writes may pause for longer. */
 const PATIENCE_MS = 5000;
 
-export interface Step {
-  /** Null: the shards came to no common moment. The changes wait for the next step. */
-  readonly time: number | null;
-  readonly pauseMilliseconds: number;
-  readonly changes: readonly Chunks[];
-}
-
-export type CursorStep = Step & Pick<Changes, "cursor" | "notes" | "keyspaces" | "troubles">;
+/** If `time` is null, the changes wait for the next step. */
+type Step = Omit<Changes, "parts"> & { readonly changes: readonly Chunks[] };
 
 /** The keyspaces that the backup covers now. */
 interface Survey {
@@ -55,7 +49,7 @@ function merged(sets: readonly (readonly string[])[]): string[][] {
 
 /** `sources`: the snapshots whose replicas have opened journals. */
 export function firstCursor(
-  moment: Omit<Cursor, "followed" | "others">,
+  moment: Omit<Cursor, "followed" | "others" | "takesCopies">,
   keyspaces: readonly KeyspaceInfo[],
   sources: readonly Snapshot[],
 ): Cursor {
@@ -73,7 +67,7 @@ export function firstCursor(
 /** One step of a feed. */
 export class CursorFeed {
   /** Why a keyspace is not part of the moment, by its name. */
-  readonly troubles = new Map<string, Error>();
+  readonly #troubles = new Map<string, Error>();
   readonly #holder: Holder;
   readonly #probes: KeyspaceProbes;
   readonly #cut: string;
@@ -92,7 +86,7 @@ export class CursorFeed {
   }
 
   /** Throws a `BackupError` if no later attempt can succeed. */
-  async next(): Promise<CursorStep> {
+  async next(): Promise<Step> {
     const survey = await this.#survey();
     const { version } = accessOf(this.#holder.node).catalog;
     const followable = survey.keyspaces.filter(isFollowable);
@@ -100,7 +94,7 @@ export class CursorFeed {
     const moment = await this.#moment(await this.#warmUp(followable));
     if ((await this.#survey()).shape !== survey.shape) throw new Interruption("the keyspaces are changing");
     const pauseMilliseconds = this.#pauseMilliseconds;
-    const troubles = [...this.troubles].map(([name, { message }]) => ({ name, reason: message }));
+    const troubles = [...this.#troubles].map(([name, { message }]) => ({ name, reason: message }));
     if (moment === null) return { time: null, pauseMilliseconds, changes: [], troubles };
 
     const { time, marks } = moment;
@@ -119,13 +113,13 @@ export class CursorFeed {
 
   async #survey(): Promise<Survey> {
     const { node } = this.#holder;
-    const { whole, scope, followed, others } = this.#cursor;
+    const { whole, scope } = this.#cursor;
     const all = await currentKeyspaces(node);
-    if (scope !== undefined && scope.cluster !== node.status().cluster)
+    if (scope.cluster !== node.status().cluster)
       throw new BackupError("the node belongs to another cluster", "Take a new backup.");
-    const names = scope?.keyspaces ?? [...followed.map(({ name }) => name), ...others];
     const keyspaces = all.filter(
-      ({ name, replication }) => (whole || names.includes(name)) && !promisesOf(replication).external,
+      ({ name, replication }) =>
+        (whole || scope.keyspaces.includes(name)) && !promisesOf(replication).external,
     );
     const { catalog } = accessOf(node);
     const handedOver = openHandovers(catalog).flatMap(({ name, phase }) => (phase === "purging" ? name : []));
@@ -151,7 +145,7 @@ export class CursorFeed {
         this.#sources.warmUp(keyspace, this.#lagOf(keyspace.name)),
       );
       if (!(outcome instanceof Error)) return outcome;
-      this.troubles.set(keyspace.name, outcome);
+      this.#troubles.set(keyspace.name, outcome);
       return [];
     });
     return outcomes.flat();
@@ -160,8 +154,8 @@ export class CursorFeed {
   /** Tries once more without the keyspaces that are in the way. Null: no keyspace is part of a moment. */
   async #moment(warm: readonly SourceMark[]): Promise<{ time: number; marks: SourceMark[] } | null> {
     for (let tries = 0; tries < 2; tries++) {
-      const left = warm.filter(({ shard }) => !this.troubles.has(shard.keyspace));
-      if (left.length === 0 && this.troubles.size > 0) break;
+      const left = warm.filter(({ shard }) => !this.#troubles.has(shard.keyspace));
+      if (left.length === 0 && this.#troubles.size > 0) break;
       const ordered = left.flatMap(({ state, ...mark }) => (state === null ? [] : { ...mark, state }));
       const lag = Math.max(1, ...ordered.map(({ shard }) => this.#lagOf(shard.keyspace)));
       try {
@@ -176,7 +170,7 @@ export class CursorFeed {
       } catch (error) {
         if (!(error instanceof NoConsistentCut)) throw error;
         this.#pauseMilliseconds += error.pauseMilliseconds;
-        for (const name of error.keyspaces) this.troubles.set(name, error);
+        for (const name of error.keyspaces) this.#troubles.set(name, error);
       }
     }
     return null;
@@ -189,12 +183,12 @@ export class CursorFeed {
       name,
       replication,
       shards: shardList.flatMap(({ group }) => reached.get(group) ?? this.#sources.storedOf(group) ?? []),
-      ...(this.troubles.has(name) && { time: this.#timeOf(name) }),
+      ...(this.#troubles.has(name) && { time: this.#timeOf(name) }),
     }));
     const others = keyspaces.flatMap((each) => (isFollowable(each) ? [] : each.name));
     const { catalog } = accessOf(this.#holder.node);
     // A keyspace that is not part of the moment stays as whole as it last was.
-    const isAbsent = (name: string): boolean => this.troubles.has(name) || others.includes(name);
+    const isAbsent = (name: string): boolean => this.#troubles.has(name) || others.includes(name);
     const halfRestored = keyspaces
       .map(({ name }) => name)
       .filter((name) =>
@@ -208,15 +202,7 @@ export class CursorFeed {
       ),
     ];
     const linked = merged([...(before.linked ?? []), ...this.#links(keyspaces, marks)]);
-    return {
-      ...before,
-      time,
-      followed,
-      others,
-      halfRestored,
-      incomplete,
-      ...(before.takesCopies && { linked }),
-    };
+    return { ...before, time, followed, others, halfRestored, incomplete, linked };
   }
 
   /** Sets of keyspaces that may share transactions, or between which keys have moved (BK19). */
@@ -235,7 +221,7 @@ export class CursorFeed {
       return hasForgotten || [...partners.groups].some((group) => !names.has(group)) ? shard.keyspace : [];
     });
     const absent = keyspaces.flatMap(({ name, replication }) =>
-      this.troubles.has(name) && promisesOf(replication).ordered ? name : [],
+      this.#troubles.has(name) && promisesOf(replication).ordered ? name : [],
     );
     // No moment will have a new keyspace that is not followed, so it would hold `default` back for good.
     const takers = keyspaces
@@ -251,7 +237,7 @@ export class CursorFeed {
   ): OutlinedKeyspace {
     const spec = specSchema.parse(keyspace);
     const linkedTo = linked.find((names) => names.includes(spec.name))?.filter((name) => name !== spec.name);
-    if (this.troubles.has(spec.name)) return { spec, shards: null, ...(linkedTo && { linkedTo }) };
+    if (this.#troubles.has(spec.name)) return { spec, shards: null, ...(linkedTo && { linkedTo }) };
     const shards = followed.find(({ name }) => name === spec.name)?.shards ?? [];
     return {
       spec,

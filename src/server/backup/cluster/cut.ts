@@ -36,10 +36,10 @@ export interface OrderedSnapshot extends Snapshot {
   readonly state: ShardState;
 }
 
-/** A mark in the journal of a feed with a cursor. */
+/** A mark in the journal of a feed. */
 export interface IndexedMark extends Snapshot {
   readonly index: number;
-  /** Null if the replicas merge, or the node is older than cluster version 7. */
+  /** Null if the replicas merge. */
   readonly partners: Partners | null;
 }
 
@@ -125,16 +125,6 @@ export class Cutter {
         return caughtUp(number, () => this.#call({ type: "take" }, shards[i]!, at));
       }),
     );
-  }
-
-  /** A later moment of the same replicas, as marks in their journals. */
-  later(earlier: readonly Snapshot[], attempt: number): Promise<Moment> {
-    const shards = earlier.map(({ shard }) => shard);
-    return this.moment(shards, attempt, (i, number) => caughtUp(number, () => this.mark(earlier[i]!)));
-  }
-
-  mark({ shard, at }: Snapshot): Promise<Snapshot> {
-    return this.#call({ type: "mark" }, shard, at);
   }
 
   /**

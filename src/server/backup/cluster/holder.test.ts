@@ -4,6 +4,7 @@ import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import { PEER_VERSION } from "../../../core/world.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
 import { type Call, Holder } from "./holder.ts";
+import { AT_SNAPSHOT } from "./journal.ts";
 
 test("backed-up changes contain no stored replies, in metadata or in records", async () => {
   const story = new Story({ defaultShards: 1, peerVersion: PEER_VERSION });
@@ -22,10 +23,10 @@ test("backed-up changes contain no stored replies, in metadata or in records", a
   });
   story.do(first, "getdel short");
   story.do(second, "getdel long");
-  expect(await call({ ...cut, type: "mark" })).toContain("secret");
+  expect(await call({ ...cut, type: "continue", after: AT_SNAPSHOT, isShared: false })).toContain("secret");
 
   const chunks: string[] = [];
-  const content = { type: "changes", withMeta: true } as const;
+  const content = { type: "changes", withMeta: true, stretch: [AT_SNAPSHOT, Infinity] } as const;
   while (chunks.at(-1) !== "")
     chunks.push(await call({ ...cut, type: "read", content, index: chunks.length }));
   holder.close();

@@ -48,16 +48,16 @@ export type Notice = { readonly cut: string } & (
 export type Wanted =
   | Content
   | Origin
-  | { readonly type: "changes"; readonly withMeta: boolean; readonly stretch?: Stretch };
+  | { readonly type: "changes"; readonly withMeta: boolean; readonly stretch: Stretch };
 
 /**
  * `take` returns the snapshot's meta, and replaces the cut's earlier snapshot of the group; `serial`
- * distinguishes them. `follow` opens a journal, and `mark` is the journal's equivalent of `take`.
- * `continue` is a `mark` that returns the index, the meta and the partners, or nothing unless `Journal.continues`.
+ * distinguishes them. `follow` opens a journal, and returns the meta at its mark. `continue` marks it again, and
+ * returns the index, the meta and the partners, or nothing unless `Journal.continues`.
  * `copy` takes the one snapshot of a copy.
  */
 export type Order =
-  | { readonly type: "take" | "follow" | "mark" }
+  | { readonly type: "take" | "follow" }
   | { readonly type: "copy"; readonly merges: boolean }
   | { readonly type: "continue"; readonly after: number; readonly isShared: boolean };
 
@@ -134,8 +134,8 @@ async function* chunksOf(group: number, { source, meta }: Held, wanted: Wanted):
   if (wanted.type === "origin" || (wanted.type === "changes" && wanted.withMeta))
     yield* encodeChanges(group, [[META, "", withoutReplies(meta)]]);
   if (source instanceof ChangeJournal) {
-    const stretch = wanted.type === "changes" ? wanted.stretch : undefined;
-    return yield* encodeChanges(group, stretch === undefined ? source.take() : source.read(stretch));
+    invariant(wanted.type === "changes", "a journal has only changes");
+    return yield* encodeChanges(group, source.read(wanted.stretch));
   }
   invariant(wanted.type !== "changes", "changes are read from a journal");
   const ranges = rangesOf(source);
@@ -287,8 +287,7 @@ export class Holder {
     }
     const records = () => this.node.backup?.records(group) ?? null;
     // Never open a second journal: it would lack the changes in the first.
-    const journal =
-      held?.source ?? (call.type === "follow" ? new ChangeJournal(records, this.#budget) : null);
+    const journal = held?.source ?? new ChangeJournal(records, this.#budget);
     if (!(journal instanceof ChangeJournal)) throw new Interruption("the changes are gone");
     this.#hold(call, journal, EMPTY);
     return this.#hold(call, journal, (await journal.mark()).meta);

@@ -38,7 +38,11 @@ test("a mark covers whole log entries, and nothing written after them", async ()
   records.isAtRest = true;
   await marked;
   write("later");
-  expect([...journal.take()].map(([, key]) => key)).toEqual(["earlier", "first half", "second half"]);
+  expect([...journal.read([AT_SNAPSHOT, 3])].map(([, key]) => key)).toEqual([
+    "earlier",
+    "first half",
+    "second half",
+  ]);
 });
 
 test("a journal continues only from what it still has, and in a new history only from what it supplied", async () => {
@@ -93,7 +97,7 @@ test.each(["waiting", "replaced"])("a journal fails after a gap, and frees its m
   write("a", why === "waiting" ? 20_000 : 1);
   if (why === "replaced") records.generation++;
   await expect(journal.mark()).rejects.toThrow(why);
-  expect(() => journal.take()).toThrow(why);
+  expect(() => journal.read([AT_SNAPSHOT, 1])).toThrow("gone");
   expect([budget.bytes, taps.size]).toEqual([10_000, 0]);
 });
 

@@ -124,12 +124,6 @@ export class ChangeJournal {
     this.#free(index);
   }
 
-  /** Hands over what is marked, for a feed without a cursor. */
-  take(): Iterable<Change> {
-    this.#check();
-    return changesIn(this.#free());
-  }
-
   release(why = "nobody asks for them"): void {
     this.#problem ??= why;
     this.#untap();
@@ -141,13 +135,11 @@ export class ChangeJournal {
   }
 
   /** Also narrows `continues`, so that freeing too much ends a log and leaves no hole in it. */
-  #free(index = Infinity): Layer[] {
+  #free(index = Infinity): void {
     this.#from = Math.max(this.#from, Math.min(index, this.#markedUpTo));
     this.#supplied = this.#supplied.filter((each) => each >= index);
     const count = this.#marked.findLastIndex(({ upTo }) => upTo <= index) + 1;
-    const layers = this.#marked.splice(0, count).map(({ layer }) => layer);
-    for (const { bytes } of layers) this.#budget.bytes += bytes;
-    return layers;
+    for (const { layer } of this.#marked.splice(0, count)) this.#budget.bytes += layer.bytes;
   }
 
   #check(): void {

@@ -11,7 +11,6 @@ import { shardOfKey } from "../../../core/placement/layout.ts";
 import { waitsForAll } from "../../../core/replication/in-sync.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { callIn } from "../../../data/engine/database-call.ts";
 import { FATE, writePiece } from "../../../data/engine/keys/backup-pieces.ts";
 import { newHeader, STRING } from "../../../data/engine/records/header.ts";
@@ -21,17 +20,10 @@ import { MAX_VACATED_KEYS } from "../../../data/shard/backup/deleted-objects.ts"
 import { internalCallOf } from "../../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import type { ClaimedKeys } from "../../../node/catalog/command-types.ts";
-import { dropsSafely, ordersHandovers } from "../../../node/catalog/handovers.ts";
 import { localityOf, maxReplicas, whyPinUnmet, withLocality } from "../../../node/catalog/locality.ts";
 import { floorAboveKeyspace } from "../../../node/catalog/numbers.ts";
 import { covers, isRunning, overlaps, RUN_TOKEN } from "../../../node/catalog/restoring.ts";
-import {
-  type ClosedKeys,
-  clusterVersion,
-  DEFAULT_KEYSPACE,
-  isPlanned,
-  storingNodes,
-} from "../../../node/catalog/state.ts";
+import { type ClosedKeys, DEFAULT_KEYSPACE, storingNodes } from "../../../node/catalog/state.ts";
 import { isAdministrator } from "../../../node/catalog/users.ts";
 import { type MeasuredDisk, shareOf } from "../../../node/catalog/planner/fit.ts";
 import { inParallel } from "../attempts.ts";
@@ -52,7 +44,7 @@ import {
   type TargetHistory,
 } from "../endpoint.ts";
 import { BackupError, Interruption, RestoreStopped } from "../errors.ts";
-import { checkKeyLength, checkMatches } from "../replacing.ts";
+import { checkKeyLength } from "../replacing.ts";
 import { type Spec, specSchema, type Users } from "../repository/manifest.ts";
 import { isOfDeletedObject, servedObjectOf } from "../schedules.ts";
 import { keyPrefixOf } from "../selection.ts";
@@ -82,14 +74,8 @@ export class Restores implements RestoreEndpoint {
         "Restore under another name with --as.",
       );
     if (keyspace === undefined && regions !== undefined) this.#checkPin(name, regions);
-    const version = clusterVersion(accessOf(this.#node).catalog);
-    const abilities = {
-      closes: version >= SINCE.closedRestores,
-      matches: this.#matches,
-      hasDenseSerials: version >= SINCE.denseSerials,
-      ...this.#unfinished(name, prefix),
-    };
-    if (keyspace === undefined && isDatabase(name)) return { spec: null, hasKeys: false, ...abilities };
+    const unfinished = this.#unfinished(name, prefix);
+    if (keyspace === undefined && isDatabase(name)) return { spec: null, hasKeys: false, ...unfinished };
     // A keyspace that the restore creates takes over what `default` has with its prefix.
     const { shardList } = keyspace ?? this.#keyspace(DEFAULT_KEYSPACE);
     const found = await inParallel(shardList, CALLS_AT_ONCE, async (shard) => {
@@ -100,41 +86,30 @@ export class Restores implements RestoreEndpoint {
     return {
       spec: keyspace === undefined ? null : specSchema.parse(keyspace),
       hasKeys: found.includes(true),
-      ...abilities,
+      ...unfinished,
       ...(name === DEFAULT_KEYSPACE && {
         others: this.#node.keyspaces().flatMap((other) => (keyPrefixOf(other.name) === "" ? [] : other.name)),
       }),
     };
   }
 
-  get #matches(): boolean {
-    return clusterVersion(accessOf(this.#node).catalog) >= SINCE.matchedRestores;
-  }
-
-  get #hasOwners(): boolean {
-    return clusterVersion(accessOf(this.#node).catalog) >= SINCE.ownedRestores;
-  }
-
-  async unfinished(): Promise<readonly ClosedKeys[] | null> {
+  async unfinished(): Promise<readonly ClosedKeys[]> {
     await currentKeyspaces(this.#node);
-    return this.#hasOwners ? (accessOf(this.#node).catalog.restoring ?? []) : null;
+    return accessOf(this.#node).catalog.restoring ?? [];
   }
 
   /** Tells a stopped run why its writes are refused. What refuses them is `whyRestoreRefuses`. */
   async #checkRunning({ token }: Pick<Destination, "token">): Promise<void> {
     const isAllowed = (): boolean =>
-      !token.startsWith(RUN_TOKEN) ||
       isRunning(accessOf(this.#node).catalog.restoring ?? [], token.slice(RUN_TOKEN.length));
     if (isAllowed()) return;
     await currentKeyspaces(this.#node);
     if (!isAllowed()) throw new RestoreStopped();
   }
 
-  /** Null where a restore leaves directories alone: there are none, or not all nodes are upgraded. */
+  /** Null if its protocol has no directories. */
   #directoriesOf(keyspace: KeyspaceInfo): Directories | null {
-    return this.#matches && promisesOf(keyspace.replication).ordered
-      ? new Directories(this.#node, keyspace)
-      : null;
+    return promisesOf(keyspace.replication).ordered ? new Directories(this.#node, keyspace) : null;
   }
 
   async find(selection: Selection): Promise<Found> {
@@ -200,13 +175,13 @@ export class Restores implements RestoreEndpoint {
     });
   }
 
-  #unfinished(keyspace: string, prefix: string): Partial<Target> {
+  #unfinished(keyspace: string, prefix: string): Omit<Target, "spec" | "hasKeys"> {
     const { restoring = [] } = accessOf(this.#node).catalog;
     const overlapping = restoring.filter((each) => overlaps(each, { keyspace, prefix }));
     const times = overlapping.flatMap(({ replacedWith }) => replacedWith ?? []);
     const closedPatterns = overlapping.flatMap(({ match = [] }) => match);
     return {
-      ...(this.#hasOwners && { unfinished: overlapping }),
+      unfinished: overlapping,
       ...(closedPatterns.length > 0 && { closedPatterns }),
       ...(overlapping.length > 0 && { isClosed: true }),
       ...(times.length > 0 && { replacedWith: Math.min(...times) }),
@@ -214,8 +189,7 @@ export class Restores implements RestoreEndpoint {
   }
 
   #checkPin(name: string, regions: readonly string[]): void {
-    const { catalog } = accessOf(this.#node);
-    const problem = isPlanned(catalog) ? whyPinUnmet(catalog, regions) : "Pins need all nodes upgraded.";
+    const problem = whyPinUnmet(accessOf(this.#node).catalog, regions);
     if (problem === null) return;
     throw new BackupError(
       `${name} is pinned to ${regions.join(", ")}; nothing was restored`,
@@ -226,11 +200,8 @@ export class Restores implements RestoreEndpoint {
   async create(spec: Spec): Promise<Spec> {
     if (!(await currentKeyspaces(this.#node)).some(({ name }) => name === spec.name)) {
       const { catalog } = accessOf(this.#node);
-      // With the planner the number is a target, which nodes that join later fill.
-      const replicas = Math.min(
-        spec.replicas,
-        isPlanned(catalog) ? maxReplicas(catalog) : storingNodes(catalog).length,
-      );
+      // The number is a target, which nodes that join later fill.
+      const replicas = Math.min(spec.replicas, maxReplicas(catalog));
       const quorum = spec.quorum && {
         ...spec.quorum,
         r: Math.min(spec.quorum.r, replicas),
@@ -242,7 +213,7 @@ export class Restores implements RestoreEndpoint {
       const sized = { ...spec, replicas, quorum, ...(minInSync !== undefined && { minInSync }) };
       // Wishes that this cluster cannot meet must not prevent a restore. A pin is no wish, and stays.
       const { survives: _survives, leaderRegion: _leaders, readReplicas: _readers, ...modest } = sized;
-      const isMet = isPlanned(catalog) && !("code" in withLocality(catalog, sized, localityOf(sized), null));
+      const isMet = !("code" in withLocality(catalog, sized, localityOf(sized), null));
       await this.#administer({ type: "keyspace-create", spec: isMet ? sized : modest });
       await currentKeyspaces(this.#node);
     }
@@ -250,7 +221,6 @@ export class Restores implements RestoreEndpoint {
   }
 
   async close(keys: readonly ClaimedKeys[]): Promise<void> {
-    if (keys.some(({ match }) => match !== undefined)) checkMatches(this.#matches);
     checkKnown(await this.#setClosed(keys, true));
   }
 
@@ -261,8 +231,6 @@ export class Restores implements RestoreEndpoint {
 
   /** Returns the names of the reachable nodes that have not learned of it in time. */
   async #setClosed(keys: readonly ClaimedKeys[], isClosed: boolean): Promise<readonly string[]> {
-    if (!this.#hasOwners && keys.some(({ owner }) => owner !== undefined))
-      throw new Interruption("the node has not completed the upgrade");
     const access = accessOf(this.#node);
     const result = await new Promise<AdminResult>((done) => access.setClosed(keys, isClosed, done));
     if (!result.ok && result.code === "fenced") throw new RestoreStopped();
@@ -320,7 +288,6 @@ export class Restores implements RestoreEndpoint {
   /** A drop cannot ask shards without a log how far they have counted, and goes by the catalog. */
   async #reportFloor({ group }: ShardInfo, floor: number): Promise<void> {
     const access = accessOf(this.#node);
-    if (!dropsSafely(access.catalog)) return;
     const result = await new Promise<AdminResult>((done) => access.reportNumber(group, floor, done));
     if (!result.ok) throw errorOf(result.code as ErrorCode, result.message);
   }
@@ -375,12 +342,7 @@ export class Restores implements RestoreEndpoint {
   /** Removes the hashes of deleted objects that exist in the backup, and notes in `tally` those that have to stay. */
   async #vacate(shard: ShardInfo, pieces: readonly EncodedPiece[], tally: Tally): Promise<Failure | null> {
     const keys = [...new Set(pieces.filter(beginsObject).map(({ piece }) => piece.key))];
-    if (
-      keys.length === 0 ||
-      !this.#matches ||
-      !promisesOf(this.#keyspace(shard.keyspace).replication).ordered
-    )
-      return null;
+    if (keys.length === 0 || !promisesOf(this.#keyspace(shard.keyspace).replication).ordered) return null;
     for (let at = 0; at < keys.length; at += MAX_VACATED_KEYS) {
       const reply = await replyOf(
         this.#node,
@@ -399,11 +361,7 @@ export class Restores implements RestoreEndpoint {
    * are kept for a take-over.
    */
   #isHidden(keyspace: string, { key }: EncodedPiece): boolean {
-    return (
-      keyspace === DEFAULT_KEYSPACE &&
-      this.#node.keyspaceOfKey(key, 0) !== DEFAULT_KEYSPACE &&
-      ordersHandovers(accessOf(this.#node).catalog)
-    );
+    return keyspace === DEFAULT_KEYSPACE && this.#node.keyspaceOfKey(key, 0) !== DEFAULT_KEYSPACE;
   }
 
   async code(chunk: Uint8Array): Promise<string[]> {

@@ -31,7 +31,7 @@ export interface SourceMark extends IndexedMark {
 type Ordered = SourceMark & { readonly state: ShardState };
 
 /** No running replica has the changes of a shard. */
-export class ChangesLost extends BackupError {
+class ChangesLost extends BackupError {
   constructor(shard: ShardInfo) {
     super(`no running replica of ${titleOf(shard)} has its changes`, "Take a new backup.");
   }
@@ -41,13 +41,11 @@ export class SourceReplicas {
   readonly #node: KvorumNode;
   readonly #cutter: Cutter;
   readonly #stored: ReadonlyMap<number, ShardCursor>;
-  readonly #takesCopies: boolean;
 
-  constructor(node: KvorumNode, cutter: Cutter, { followed, takesCopies = false }: Cursor) {
+  constructor(node: KvorumNode, cutter: Cutter, { followed }: Cursor) {
     this.#node = node;
     this.#cutter = cutter;
     this.#stored = new Map(followed.flatMap(({ shards }) => shards.map((each) => [each.group, each])));
-    this.#takesCopies = takesCopies;
   }
 
   storedOf(group: number): ShardCursor | undefined {
@@ -62,7 +60,7 @@ export class SourceReplicas {
       const stored = this.storedOf(shard.group);
       if (stored === undefined) return { shard, number, mark: null };
       const mark = await this.#mark(shard, stored, number).catch((error: unknown) => {
-        const isOverdue = error instanceof Interruption && this.#takesCopies && lagMs > COPY_AFTER_MS;
+        const isOverdue = error instanceof Interruption && lagMs > COPY_AFTER_MS;
         if (error instanceof ChangesLost || isOverdue) return null;
         throw error;
       });
@@ -140,7 +138,6 @@ export class SourceReplicas {
   }
 
   async #copy(shard: ShardInfo, commandNumber: number | null): Promise<ShardCursor> {
-    if (!this.#takesCopies) throw new ChangesLost(shard);
     const copy = randomBase();
     const nodes =
       commandNumber === null

@@ -3,7 +3,7 @@
  * backups, so it is visible to other machines and can be created on a full disk. It expires a day after it
  * was last touched: it must outlive its process, so that an interrupted restore can be resumed.
  *
- * A reader without write permission cannot pin, and earlier versions ignore pins. If the backup is then pruned,
+ * A reader without write permission cannot pin. If the backup is then pruned,
  * the restore fails and explains how to continue.
  */
 import { unlessUnavailable } from "../errors.ts";

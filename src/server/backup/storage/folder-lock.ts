@@ -1,8 +1,8 @@
 /**
  * The writer lock of a backup directory.
  *
- * On one machine, the OS lock on `chunks` decides; it is released when its process exits. Other machines and
- * earlier versions see only the file `lock`, which its owner keeps touching. It contains "PID on HOST",
+ * On one machine, the OS lock on `chunks` decides; it is released when its process exits. Other machines
+ * see only the file `lock`, which its owner keeps touching. It contains "PID on HOST",
  * followed by " [MACHINE]" if the owner also holds the OS lock: a process on that machine that acquires the
  * OS lock knows that the owner has died.
  */

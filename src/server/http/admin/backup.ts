@@ -4,6 +4,7 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { z } from "zod";
 import { MAX_RESOLUTION_MS } from "../../../api/backups.ts";
 import { CodecError } from "../../../core/bytes.ts";
+import { RUN_TOKEN } from "../../../node/catalog/restoring.ts";
 import { MAX_CHUNK_BYTES } from "../../backup/chunks.ts";
 import { Backups } from "../../backup/cluster/backups.ts";
 import type { Holder } from "../../backup/cluster/holder.ts";
@@ -17,6 +18,7 @@ import {
   cursorSchema,
   cutRequestSchema,
   cutSchema,
+  type Destination,
   destinationSchema,
   diskSchema,
   failedSchema,
@@ -55,13 +57,14 @@ interface Definition<Input> {
   /** The body; the query if the body is a chunk. */
   readonly input: z.ZodType<Input>;
   readonly takesChunk?: true;
-  /** Input that older nodes ignore there, and would refuse in the body. */
+  /** Input beside the body. */
   readonly query?: z.ZodObject;
   readonly answer: z.ZodType | "bytes" | null;
   run(parts: Parts, input: Input, chunk: Buffer, query: unknown): Promise<unknown>;
 }
 
 const NOTHING = z.strictObject({});
+const TRUE = z.literal(true);
 const RESOLUTION = z.object({
   resolution: z.coerce
     .number()
@@ -97,6 +100,21 @@ function parsed<T>(schema: z.ZodType<T>, given: unknown): T {
   return result.data;
 }
 
+/** Commands up to 1.1.0 would leave a log without copies of shards, or keys that no run of a restore owns. */
+const outdatedCommand = (): BackupError =>
+  new BackupError(
+    "this kvorum command is too old for the cluster",
+    "Install the cluster's version of the command, and repeat it.",
+  );
+
+function ofRun(destination: Destination): Destination {
+  if (destination.token.startsWith(RUN_TOKEN)) return destination;
+  throw outdatedCommand();
+}
+
+/** Commands of 1.3.0 and 1.4.0 restore without closing keys, and with too few tokens skipped, unless they see these. */
+const ABILITIES = { closes: true, matches: true, hasDenseSerials: true } as const;
+
 export const BACKUP_ROUTES: readonly Route[] = [
   post("backup/cut", {
     summary: "Take snapshots at one moment, and hold them until five minutes after the last read",
@@ -116,9 +134,12 @@ export const BACKUP_ROUTES: readonly Route[] = [
   }),
   post("backup/changes", {
     summary: "Gather what has changed since a feed's last moment, up to a new one",
-    input: z.strictObject({ feed: z.string(), cursor: cursorSchema.optional() }),
+    input: z.strictObject({ feed: z.string(), cursor: cursorSchema.partial({ scope: true }).optional() }),
     answer: changesSchema,
-    run: ({ backups }, { feed, cursor }) => backups.changes(feed, cursor),
+    run({ backups }, { feed, cursor }) {
+      if (cursor?.scope === undefined || cursor.takesCopies !== true) throw outdatedCommand();
+      return backups.changes(feed, { ...cursor, scope: cursor.scope });
+    },
   }),
   post("backup/copy", {
     summary: "Read the next chunk of a shard that a feed has begun to copy; empty after the last",
@@ -154,13 +175,16 @@ export const BACKUP_ROUTES: readonly Route[] = [
   post("restore/inspect", {
     summary: "Whether a keyspace exists, and has keys with a prefix (one character for each byte)",
     input: z.strictObject({ keyspace: z.string(), prefix: z.string(), regions: specSchema.shape.regions }),
-    answer: targetSchema,
-    run: ({ restores }, { keyspace, prefix, regions }) => restores.inspect(keyspace, prefix, regions),
+    answer: targetSchema.extend({ closes: TRUE, matches: TRUE, hasDenseSerials: TRUE }),
+    run: async ({ restores }, { keyspace, prefix, regions }) => ({
+      ...(await restores.inspect(keyspace, prefix, regions)),
+      ...ABILITIES,
+    }),
   }),
   post("restore/unfinished", {
-    summary: "The keys of all unfinished restores; null if the cluster is too old to give them an owner",
+    summary: "The keys of all unfinished restores",
     input: NOTHING,
-    answer: unfinishedSchema.nullable(),
+    answer: unfinishedSchema,
     run: ({ restores }) => restores.unfinished(),
   }),
   post("restore/disks", {
@@ -190,6 +214,7 @@ export const BACKUP_ROUTES: readonly Route[] = [
     input: claimedKeysSchema,
     answer: null,
     run({ restores, audit }, keys) {
+      if (keys.some(({ owner }) => owner === undefined)) throw outdatedCommand();
       audit({ type: "restore-close", keyspaces: keys.map(({ keyspace }) => keyspace) });
       return restores.close(keys);
     },
@@ -240,14 +265,14 @@ export const BACKUP_ROUTES: readonly Route[] = [
     summary: "Raise a keyspace's fencing tokens, and free half-restored collections",
     input: destinationSchema,
     answer: null,
-    run: ({ restores }, destination) => restores.settle(destination),
+    run: ({ restores }, destination) => restores.settle(ofRun(destination)),
   }),
   post("restore/keys", {
     summary: "Add the keys of a chunk that are absent",
     input: destinationSchema,
     takesChunk: true,
     answer: tallySchema,
-    run: ({ restores }, destination, chunk) => restores.keys(destination, chunk),
+    run: ({ restores }, destination, chunk) => restores.keys(ofRun(destination), chunk),
   }),
   post("restore/code", {
     summary: "Add the scripts and libraries of a chunk; answers why any were left out",

@@ -30,8 +30,6 @@ export interface RestoredMoment extends Pick<RestoredKeyspace, "from" | "until">
 
 /** One backup and its log. That code is the server's, which the simulator may not import. */
 export interface FollowedBackup {
-  /** False if it began before the upgrade. Such a log ends when shards change. */
-  readonly takesCopies: boolean;
   readonly ended: Promise<Error | null>;
   /** When the last moment that has all keyspaces was taken. */
   readonly lagsSince: Millis;
@@ -110,7 +108,7 @@ function write(team: Team, scene: SwarmContext): void {
   });
 }
 
-/** Resolves once a moment of the calm cluster has all keyspaces. Only an upgrade or a recovery needs a new backup. */
+/** Resolves once a moment of the calm cluster has all keyspaces. Only a recovery needs a new backup. */
 async function follow(scene: SwarmContext, newBackup: NewBackup, backups: FollowedBackup[]): Promise<void> {
   for (;;) {
     const [backup, cluster] = [newBackup(scene), scene.cluster.retired.length];
@@ -118,10 +116,10 @@ async function follow(scene: SwarmContext, newBackup: NewBackup, backups: Follow
     backups.push(backup);
     let hasEnded = false;
     void backup.ended.then(() => (hasEnded = true));
-    const isDone = (): boolean => backup.takesCopies && backup.lagsSince > scene.calmFrom;
-    await until(() => hasEnded || isDone() || (!backup.takesCopies && scene.isUpgraded));
+    const isDone = (): boolean => backup.lagsSince > scene.calmFrom;
+    await until(() => hasEnded || isDone());
     const error = await backup.stop();
-    if (error !== null && backup.takesCopies && scene.cluster.retired.length === cluster) throw error;
+    if (error !== null && scene.cluster.retired.length === cluster) throw error;
     if (isDone()) return;
   }
 }
