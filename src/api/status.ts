@@ -197,7 +197,7 @@ export interface NodeStatus {
   readonly recentRestarts?: number;
   /** Of the process's container or control group. Absent without a limit, and before 1.4.0. */
   readonly memoryLimitBytes?: number;
-  /** Absent in older versions. */
+  /** */
   readonly clock?: {
     /** How far the machine's clock is ahead of the cluster's time; negative: behind. */
     readonly skewMilliseconds: number;
@@ -211,16 +211,16 @@ export interface NodeStatus {
     /** The certificate's whole period of validity. */
     readonly lifetime: number;
   };
-  /** Absent before 1.0.0, and until the data directory has been measured. */
+  /** Absent until the data directory has been measured. */
   readonly disk?: {
     readonly freeBytes: number;
     readonly usedBytes: number;
     /** By how much the free space has been falling; 0 until the node has run for three days. */
     readonly growthBytesPerDay: number;
   };
-  /** The numbers that are closest to their end. Absent before 1.0.0. */
+  /** The numbers that are closest to their end. */
   readonly numbersUsed?: NumbersUsed;
-  /** The measured round trips to the nodes that have answered. Absent in older versions. */
+  /** The measured round trips to the nodes that have answered. */
   readonly roundTrips?: readonly { readonly node: NodeId; readonly milliseconds: number }[];
   /**
    * Only while the node reaches the system group's leader and yet gets no lease in time: for how long. It then
@@ -235,11 +235,11 @@ export interface NodeStatus {
   readonly loneFounder?: true;
   /** The cluster from which this one was recovered, while it serves too. */
   readonly livePredecessor?: OtherCluster;
-  /** Absent in older versions, and until the data directory is open. */
+  /** Absent until the data directory is open. */
   readonly quarantine?: QuarantineInfo;
   /** Only while there are any. */
   readonly stalled?: readonly StalledShard[];
-  /** The last good backups. Absent in older versions. */
+  /** The last good backups. */
   readonly backups?: readonly BackupStatus[];
   readonly backupFailures?: readonly BackupFailure[];
   /** The node was started by `kvorum dev`, or by an application under development. */
@@ -262,15 +262,15 @@ export interface NodeStatus {
   readonly restoring?: readonly string[];
   /** The patterns of `restore --match`, for the keyspaces in which no other keys are closed. */
   readonly restoringPatterns?: readonly { readonly keyspace: string; readonly pattern: string }[];
-  /** How often this process has lost its connections to all other nodes. Absent if never, and before 1.2.0. */
+  /** How often this process has lost its connections to all other nodes. Absent if never. */
   readonly isolations?: number;
-  /** Rises with every change of the catalog that this node applies. Absent in older versions. */
+  /** Rises with every change of the catalog that this node applies. */
   readonly catalogVersion?: number;
-  /** Absent before 0.4.0, and until the node has a catalog. */
+  /** Absent until the node has a catalog. */
   readonly upgrade?: UpgradeStatus;
-  /** Absent in older versions, and until the data directory is open. */
+  /** Absent until the data directory is open. */
   readonly settings?: readonly SettingInfo[];
-  /** Absent until all nodes are upgraded. */
+  /** Absent until the node has a catalog of cluster version 5 or later. */
   readonly placement?: PlacementStatus;
 }
 

@@ -133,7 +133,7 @@ function Silent({ nodes }: Pick<MetricsHistory, "nodes">): ReactNode {
   if (names.length === 0) return null;
   return (
     <Notice tone="warn" title={`No answer from ${names.join(", ")}`}>
-      Each node keeps its own history. The totals lack a node that is down, cut off or too old to keep one.
+      Each node keeps its own history. The totals lack a node that is down or cut off.
     </Notice>
   );
 }

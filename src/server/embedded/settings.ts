@@ -108,8 +108,8 @@ export interface NodeSettings {
    */
   readonly clusterId?: string | null;
   /**
-   * Holds an upgrade to this node's version until `kvorum upgrade finish`, so that nodes can go back. Prefer
-   * the variable: versions before 0.4.0 refuse the flag and the key. Default: false.
+   * Holds an upgrade to this node's version until `kvorum upgrade finish`, so that nodes can go back.
+   * Default: false.
    */
   readonly holdUpgrade?: boolean;
   /**

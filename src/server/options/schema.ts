@@ -165,7 +165,7 @@ export const schema = z.strictObject({
     }),
   holdUpgrade: toggle(
     false,
-    "Holds an upgrade to this node's version until `kvorum upgrade finish`, so that nodes can go back. Prefer the variable: versions before 0.4.0 refuse the flag and the key.",
+    "Holds an upgrade to this node's version until `kvorum upgrade finish`, so that nodes can go back.",
   ),
   defaultShards: optionalCount(
     1,

@@ -92,12 +92,11 @@ function repliesOf(outcome: Reply, count: number): readonly Reply[] {
 /** Null if nothing can go along with this command. */
 function pipelineFrom(first: BlockingOperation): Pipeline | null {
   const { connection, options, database } = first;
-  const { order, tracker, server } = connection;
+  const { order, tracker } = connection;
   // Tracking tells a client's own writes from others by when they start.
   if (order.behindBarrier(0) === undefined || tracker !== null) return null;
   // The client may be gone, which shows only once a reply is sent.
   if (connection.isLeaving) return null;
-  if ((server.node.clusterVersion ?? 1) < PIPELINE.peerVersion) return null;
   const key = first.args[0]!;
   const operations: RunningCommand[] = [];
   const args = [key];

@@ -3,7 +3,6 @@ import type { ErrorCode } from "../../core/errors.ts";
 import { databaseAt } from "../../core/keys/databases.ts";
 import type { RecordWriter } from "../../core/records.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import { copyFrom } from "../../data/commands/copy.ts";
 import { moveFrom, parseDatabase } from "../../data/commands/databases.ts";
 import type { Args, CommandCall } from "../../data/engine/contract.ts";
@@ -82,7 +81,6 @@ export function missingDatabases(
   { command, args }: Placed,
 ): Missing | null {
   const { node } = session.server;
-  if (command.name === "flushall" && (node.clusterVersion ?? 0) < SINCE.databases) return null;
   const keyless = command.kind === "ordered" ? command.databases?.(args, database) : undefined;
   const named =
     keyless ??

@@ -8,13 +8,11 @@ import { type GroupId, type NodeId, nodeId } from "../../core/ids.ts";
 import type { LoadedRange } from "../../core/records.ts";
 import { promisesOf } from "../../core/replication/replications.ts";
 import { Failure, OK, type Reply } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Args } from "../../data/engine/contract.ts";
 import { SYNTAX_ERROR } from "../../data/engine/failures.ts";
 import { elementSpace, hasDeadlines, headerVersion, typeName } from "../../data/engine/records/header.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import type { KvorumNode } from "../../node/api.ts";
-import { clusterVersion } from "../../node/catalog/state.ts";
 import type { ShardSnapshot } from "../../node/cluster/backup/access.ts";
 import { stateOf } from "../backup/cluster/holder.ts";
 import { PeerCalls } from "../backup/cluster/peer-calls.ts";
@@ -25,8 +23,6 @@ const MAX_SNAPSHOTS = 16;
 const IDLE_MS = 60_000;
 const PAGE = { limit: 5_000, bytes: 512 * 1024 };
 
-/** As older nodes answer. */
-const NOT_YET = new Failure("ERR unknown subcommand 'HSNAPSHOT' until all nodes are upgraded");
 const NO_HASH = new Failure(
   "WRONGTYPE only a hash without expiring fields, in an ordered keyspace, has snapshots",
 );
@@ -78,7 +74,6 @@ export class HashSnapshots {
 
   async #take(key: string): Promise<Reply> {
     const [node, bytes] = [this.#node, binaryBytes(key)];
-    if (clusterVersion(accessOf(node).catalog) < SINCE.hashSnapshots) return NOT_YET;
     const keyspace = node.keyspaces().find(({ name }) => name === node.keyspaceOfKey(bytes, 0));
     if (keyspace !== undefined && !promisesOf(keyspace.replication).ordered) return NO_HASH;
     const call = { ...internalCall(".header", bytes), database: 0 };

@@ -27,7 +27,7 @@ export async function whyNotDeployed(directory: string, nodes: readonly NodeInfo
   const signer = nextStep(directory) === "finish" ? authorityIn(directory).certificate.fingerprint256 : null;
   const compare = (metrics: string): string | null => {
     const { trusted, issuer } = authoritiesOf(metrics);
-    if (trusted.length === 0) return "reports no authorities: it has no TLS, or is older than 0.4.0";
+    if (trusted.length === 0) return "reports no authorities: it has no TLS";
     if (wanted.some((each) => !trusted.includes(each)))
       return "does not trust the new authority yet (ca.crt)";
     if (trusted.some((each) => !wanted.includes(each))) return "still trusts another authority (ca.crt)";

@@ -106,7 +106,7 @@ export function defineVerify(verify: Command, context: CliContext): void {
           for (const note of result.damage?.notes ?? []) context.stderr.write(`  ${note}\n`);
         }
       });
-      const catalog = keyspace === undefined ? await compareCatalog(url) : null;
+      const catalog = keyspace === undefined ? await compare(url, SYSTEM_GROUP) : null;
       // Standard output has one line for each shard, and nothing else.
       if (catalog?.equal === false)
         context.stderr.write(`${shardText("the catalog", catalog, context.style)}\n`);
@@ -140,16 +140,6 @@ export function defineVerify(verify: Command, context: CliContext): void {
     ["kvorum verify --repair --prefer n1,n2", "the same, with two replicas"],
     ["kvorum verify --json | jq 'select(.equal | not)'", "for scripts"],
   ]);
-}
-
-/** Null: not all nodes are upgraded to a version that compares it. */
-async function compareCatalog(url: string): Promise<Verification | null> {
-  try {
-    return await compare(url, SYSTEM_GROUP);
-  } catch (error) {
-    if (codeOf(error) === "bad-request") return null;
-    throw error;
-  }
 }
 
 /** An election says nothing about the data, and must not end a run over many shards. */

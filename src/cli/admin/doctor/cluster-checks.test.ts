@@ -4,39 +4,7 @@ import { type Replication, REPLICATIONS } from "../../../core/replication/replic
 import { Disaster } from "../../../node/lifecycle/recovery/recovery.testkit.ts";
 import { assembleView } from "../../../node/report/cluster-view.ts";
 import { redundancyFindings } from "../../../node/report/redundancy.ts";
-import {
-  founderProblems,
-  growthProblems,
-  type Probe,
-  probeProblems,
-  replicaProblems,
-} from "./cluster-checks.ts";
-
-const DAY = 86_400_000;
-const disk = (free: number, used: number): string =>
-  `kvorum_disk_free_bytes ${free}\nkvorum_disk_used_bytes ${used}\n`;
-const inDays = (cert: number, lifetime = 825, ca = 3000): Probe["ends"] => ({
-  cert: cert * DAY,
-  ca: ca * DAY,
-  lifetime: lifetime * DAY,
-});
-const WELL: Probe = { name: "n1", ahead: [-500, 500], ends: inDays(31), metrics: disk(2e9, 1e9) };
-
-test.each<[Partial<Probe>, string[]]>([
-  [{ ends: null }, []],
-  [{ ahead: [-20_000, 20_000] }, []],
-  [{ ahead: [-4000, -3000] }, ["The clock of n1 is at least 2.5 s ahead of that of n2."]],
-  [{ ends: inDays(10, 30) }, []],
-  [{ ends: inDays(7, 30) }, ["The certificate of n2, or its authority, expires in 7 d 0 h."]],
-  [{ ends: inDays(10, 30, 20) }, ["The certificate of n2, or its authority, expires in 20 d 0 h."]],
-  [{ ends: inDays(29) }, ["The certificate of n2, or its authority, expires in 29 d 0 h."]],
-  [{ metrics: disk(2 ** 30, 2e9) }, ["The volume of n2 has only 1 GiB free."]],
-  [{ metrics: null }, ["The disks of n2 could not be checked."]],
-])("a node with %j", (change, expected) => {
-  expect([...probeProblems([WELL, { ...WELL, name: "n2", ...change }], 0)].map(({ text }) => text)).toEqual(
-    expected,
-  );
-});
+import { founderProblems, growthProblems, replicaProblems } from "./cluster-checks.ts";
 
 test.each<[Replication, number, number[], string[]]>([
   ["raft", 3, [0, 1, 2], []],

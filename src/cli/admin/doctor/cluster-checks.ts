@@ -2,9 +2,6 @@
  * The extra checks of `kvorum doctor` on a running cluster: conditions that work today but will cause trouble
  * later.
  */
-import type { IncomingMessage } from "node:http";
-import { text } from "node:stream/consumers";
-import { TLSSocket } from "node:tls";
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import type { NodeInfo, NodeStatus } from "../../../api/status.ts";
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
@@ -13,28 +10,14 @@ import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import { type Problem, warning } from "../../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../../node/report/phrases.ts";
 import { redundancyFindings, storesData } from "../../../node/report/redundancy.ts";
-import { isRenewalDue, lowDisk, runningOut } from "../../../node/report/running-out.ts";
 import type { PrefixReport } from "../../../server/http/admin/prefixes.ts";
-import type { CertificateEnds } from "../../../server/security/authorities.ts";
 import { messageOf } from "../../shared/failure.ts";
-import { urlOfHost } from "../../shared/remote/http-client.ts";
-import { requestJson, requestWith } from "../../shared/remote/http-request.ts";
-import { duration, plural } from "../../shared/text/units.ts";
+import { fetchMetrics } from "../../shared/remote/http-client.ts";
+import { requestJson } from "../../shared/remote/http-request.ts";
+import { plural } from "../../shared/text/units.ts";
 import { authoritiesOf } from "../certs/deployed.ts";
 
 const TIMEOUT_MS = 10_000;
-const MAX_SKEW_MS = 1000;
-
-/** The result of one metrics request to a node. */
-export interface Probe {
-  readonly name: string;
-  /** Bounds of how far its clock is ahead of ours: a slow answer widens them, and so raises no alarm. */
-  readonly ahead: readonly [least: number, most: number];
-  /** Null without TLS. */
-  readonly ends: CertificateEnds | null;
-  /** Null: this user may not read them. */
-  readonly metrics: string | null;
-}
 
 export async function checkCluster(view: ClusterView): Promise<Problem[]> {
   const { nodes, askedUrl } = view;
@@ -52,22 +35,20 @@ export async function checkCluster(view: ClusterView): Promise<Problem[]> {
       );
       return [];
     };
-  const probes = await Promise.all(
-    answering.map(({ info }) => probe(info).catch(failed(`Clock, certificate and disk of ${info.name}`))),
+  const trusting = await Promise.all(
+    answering
+      .filter(({ status }) => status?.certificateMilliseconds !== undefined)
+      .map(({ info: { name, http } }) =>
+        fetchMetrics(http).then(
+          (metrics) => ({ name, trusted: authoritiesOf(metrics).trusted.join() }),
+          failed(`The authorities of ${name}`),
+        ),
+      ),
   );
   const members = nodes.map(({ info }) => info);
   const diagnosed = new Set([...redundancyFindings(view)].map(({ keyspace }) => keyspace));
-  // Nodes before 1.0.0 report neither their certificates nor their disks, so the probes still look at both.
-  const reported = new Set<string>(
-    runningOut(nodes.flatMap(({ status }) => status ?? [])).map(({ code }) => code),
-  );
   return [
-    // Nodes that compare their clocks themselves have said so more exactly.
-    ...[...probeProblems(probes.flat(), Date.now())].filter(
-      ({ code }) =>
-        !reported.has(code) &&
-        (code !== "clock-skew" || answering.some(({ status }) => status?.clock === undefined)),
-    ),
+    ...authorityProblems(trusting.flat()),
     ...replicaProblems(
       (answering[0]?.status?.keyspaces ?? []).filter(({ name }) => !diagnosed.has(name)),
       members.filter(storesData),
@@ -80,50 +61,7 @@ export async function checkCluster(view: ClusterView): Promise<Problem[]> {
   ];
 }
 
-function probe({ name, http }: NodeInfo): Promise<Probe> {
-  const sent = Date.now();
-  const read = async (response: IncomingMessage): Promise<Probe> => {
-    const { socket, headers, statusCode } = response;
-    const own = socket instanceof TLSSocket ? socket.getPeerCertificate(true) : null;
-    const ends = own && {
-      cert: Date.parse(own.valid_to),
-      ca: own.issuerCertificate ? Date.parse(own.issuerCertificate.valid_to) : Infinity,
-      lifetime: Date.parse(own.valid_to) - Date.parse(own.valid_from),
-    };
-    // The header has whole seconds.
-    const date = Date.parse(headers.date ?? "");
-    const ahead = [date - Date.now(), date + 1000 - sent] as const;
-    const body = await text(response);
-    return { name, ahead, ends, metrics: statusCode === 200 ? body : null };
-  };
-  return requestWith(read, "GET", `${urlOfHost(http)}/metrics`, TIMEOUT_MS);
-}
-
-export function* probeProblems(probes: readonly Probe[], now: number): Iterable<Problem> {
-  const [fast] = probes.toSorted((a, b) => b.ahead[0] - a.ahead[0]);
-  const [slow] = probes.toSorted((a, b) => a.ahead[1] - b.ahead[1]);
-  if (fast !== undefined && slow !== undefined && fast.ahead[0] - slow.ahead[1] > MAX_SKEW_MS)
-    yield warning(
-      "clock-skew",
-      `The clock of ${fast.name} is at least ${duration(fast.ahead[0] - slow.ahead[1])} ahead of that of ${slow.name}`,
-      "Run NTP on all machines: expiry, the leases of locks and the order of merging writes depend on it.",
-    );
-  for (const { name, ends, metrics } of probes) {
-    const due =
-      ends && (["cert", "ca"] as const).find((file) => isRenewalDue(file, ends[file] - now, ends.lifetime));
-    if (ends && due)
-      yield warning(
-        "certificate-expiring",
-        `The certificate of ${name}, or its authority, expires in ${duration(ends[due] - now)}`,
-        "Make a new one with `kvorum certs issue`, and replace the files: the node reloads them. For a new authority, see `kvorum certs rotate --help`.",
-      );
-    const gauge = (metric: string): number =>
-      Number(new RegExp(`^kvorum_${metric} (.+)$`, "m").exec(metrics ?? "")?.[1]);
-    yield* diskProblems(name, gauge("disk_free_bytes"), gauge("disk_used_bytes"));
-  }
-  const trusting = probes
-    .map(({ name, metrics }) => ({ name, trusted: authoritiesOf(metrics ?? "").trusted.join() }))
-    .filter(({ trusted }) => trusted !== "");
+function* authorityProblems(trusting: readonly { name: string; trusted: string }[]): Iterable<Problem> {
   const sides = alike(trusting, ({ trusted }) => trusted).map((same) => listOf(same.map(({ name }) => name)));
   if (sides.length > 1)
     yield warning(
@@ -131,17 +69,7 @@ export function* probeProblems(probes: readonly Probe[], now: number): Iterable<
       `The nodes trust different authorities: ${sides.join(" versus ")}`,
       "Give all the same ca.crt. `kvorum certs check` says which are behind.",
     );
-  const closed = probes.filter(({ metrics }) => metrics === null).map(({ name }) => name);
-  if (closed.length > 0)
-    yield warning(
-      "unchecked",
-      `The disks of ${listOf(closed)} could not be checked`,
-      "Log in as a user with the grant `read:_cluster`.",
-    );
 }
-
-export const diskProblems = (owner: string, free: number, used: number): Problem[] =>
-  lowDisk(owner, free, used).map(({ code, text: words, advice }) => warning(code, words, advice));
 
 const ADD_NODES = "Let further nodes join: `kvorum node add NAME` says how.";
 
@@ -160,9 +88,7 @@ const RISKS = {
 } as const satisfies Record<string, readonly [string, (first: Placed) => string]>;
 
 const toThree = ({ name, replicas }: Placed): string =>
-  replicas >= 3
-    ? ADD_NODES
-    : `With three upgraded nodes, run \`kvorum keyspace alter ${name} --replicas 3\`.`;
+  replicas >= 3 ? ADD_NODES : `With three nodes, run \`kvorum keyspace alter ${name} --replicas 3\`.`;
 
 type Placed = Pick<KeyspaceInfo, "name" | "replication" | "replicas" | "shardList">;
 
@@ -246,7 +172,7 @@ export const founderProblems = (statuses: readonly NodeStatus[]): Problem[] =>
 
 async function prefixesAt(url: string): Promise<Problem[]> {
   const { status, body } = await requestJson("GET", `${url}/v1/prefixes`, TIMEOUT_MS);
-  // Older nodes cannot tell, only administrators may ask, and an outage is a finding of its own.
+  // Only administrators may ask, and an outage is a finding of its own.
   return status === 200 ? [...prefixProblems(body as PrefixReport)] : [];
 }
 

@@ -35,7 +35,6 @@ export const SCRATCH_OPTION: [string, string] = [
   "where the working copies of the directories go (default: the system's temporary folder)",
 ];
 
-/** Releases up to 0.3 do not lock their copies, and name them otherwise. */
 const COPIES = "kvorum-copies-locked-";
 const PARTS = ["identity.json", FENCE_FILE, "log", "state"];
 /** For the store's own reserve, and for the log that is applied to it. */

@@ -11,8 +11,8 @@ import { promised } from "../../../node/lifecycle/recovery/offline-records.ts";
 import type { Survivor } from "../../../node/lifecycle/recovery/survivor.ts";
 import { critical, type Problem, warning } from "../../../node/report/diagnosis.ts";
 import { listOf } from "../../../node/report/phrases.ts";
+import { lowDisk } from "../../../node/report/running-out.ts";
 import { CliError, codeOf, messageOf } from "../../shared/failure.ts";
-import { diskProblems } from "./cluster-checks.ts";
 import { contentsOf, freeBytes, type OpenCopy, sizeOf } from "./directories.ts";
 
 interface Holdings {
@@ -39,7 +39,9 @@ export async function checkDirectory(directory: string, open: OpenCopy): Promise
     problems.push(
       ...permissions(directory),
       ...leftovers(directory),
-      ...diskProblems(directory, await freeBytes(directory), sizeOf(directory)),
+      ...lowDisk(directory, await freeBytes(directory), sizeOf(directory)).map(({ code, text, advice }) =>
+        warning(code, text, advice),
+      ),
     );
     const survivor = await open(directory);
     if (survivor === null)

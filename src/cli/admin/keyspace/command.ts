@@ -184,8 +184,6 @@ function addCreate(keyspace: Command, context: CliContext): void {
       const request = { type: "keyspace-create", spec: { ...declared, ...limits } } as const;
       if (flags.dryRun === true) return showPlan(context, reached, request);
       await send(context, url, request);
-      if (declared.shards === undefined && (status.upgrade?.state ?? "none") !== "none")
-        await warnOfKeyGroups(context, url, name);
       return warnOfShortfalls(context, url, name);
     });
   addHelp(create, [
@@ -202,14 +200,6 @@ function addCreate(keyspace: Command, context: CliContext): void {
     ["kvorum keyspace create tiny --max-value-bytes 4KiB", ""],
     ["redis-cli -p 7410 set carts:42 milk", "a key in it"],
   ]);
-}
-
-/** During an upgrade, a keyspace is created as the older release would create it. */
-async function warnOfKeyGroups(context: CliContext, url: string, name: string): Promise<void> {
-  const { status } = await reachNode([url], name);
-  const created = status.keyspaces.find((each) => each.name === name);
-  if (created?.shards === 1)
-    context.stderr.write(reshardingWarnings(created, 1, [status]).map(warningLine).join(""));
 }
 
 /** Contradictory settings are left for the cluster to reject, since it gives the reason. */
@@ -376,7 +366,7 @@ function addChange(keyspace: Command, context: CliContext): void {
   const spread = command(keyspace, "spread <name>")
     .description(
       "Spread the shards of a keyspace evenly over all present nodes while it serves. " +
-        "Once all nodes are upgraded, this happens by itself.",
+        "The cluster also does this by itself.",
     )
     .option(...DRY_RUN_OPTION)
     .option(...URL_OPTION)

@@ -10,16 +10,12 @@ const recentCommands: readonly RecentCommands[] = [
 ];
 
 test.each([
-  [2, false, 8, /25% .* would cross shards\. Another 25% are scripts.*MGET.*DBSIZE/],
-  [4, false, 8, /50% .* 25% would fail/],
-  ["auto", false, 8, /key groups at once/],
-  [1, true, 7, /Until the upgrade is finished/],
-  [1, true, 8, /^$/],
-] as const)(
-  "--shards %s, with key groups %s in version %i, says %s",
-  (shards, hasKeyGroups, clusterVersion, said) => {
-    const keyspace = { name: "k", shards: 1, hasKeyGroups } as KeyspaceInfo;
-    const status = { recentCommands, upgrade: { clusterVersion } } as NodeStatus;
-    expect(reshardingWarnings(keyspace, shards, [status]).join(" ")).toMatch(said);
-  },
-);
+  [2, false, /25% .* would cross shards\. Another 25% are scripts.*MGET.*DBSIZE/],
+  [4, false, /50% .* 25% would fail/],
+  ["auto", false, /key groups at once/],
+  [1, true, /^$/],
+] as const)("--shards %s, with key groups %s, says %s", (shards, hasKeyGroups, said) => {
+  const keyspace = { name: "k", shards: 1, hasKeyGroups } as KeyspaceInfo;
+  const status = { recentCommands } as NodeStatus;
+  expect(reshardingWarnings(keyspace, shards, [status]).join(" ")).toMatch(said);
+});

@@ -3,7 +3,6 @@ import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import type { NodeStatus } from "../../../api/status.ts";
 import { KEY_GROUPS } from "../../../core/placement/hash-slot.ts";
 import { ACROSS_SHARDS } from "../../../core/text/across-shards.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { crossingText } from "../../../node/report/shard-advice.ts";
 
 /** `statuses`: of all nodes that answer, from before the change. */
@@ -12,15 +11,7 @@ export function reshardingWarnings(
   shards: number | "auto",
   statuses: readonly NodeStatus[],
 ): string[] {
-  if (shards === 1) {
-    const isOld = statuses.some(
-      ({ upgrade }) => (upgrade?.clusterVersion ?? Infinity) < SINCE.splitsOnRequest,
-    );
-    return hasKeyGroups && isOld
-      ? [`Until the upgrade is finished, scripts and batches of ${name} are still held to one key group.`]
-      : [];
-  }
-  if (shards === present || (shards === "auto" && splits === "always")) return [];
+  if (shards === 1 || shards === present || (shards === "auto" && splits === "always")) return [];
   const cost =
     present === 1 ? ` ${crossingText(statuses, name, shards === "auto" ? KEY_GROUPS : shards)}` : "";
   const lines = [`Programs that use ${name} may notice.${cost}`, ACROSS_SHARDS];

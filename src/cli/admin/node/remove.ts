@@ -141,7 +141,7 @@ async function confirmLosses(
   throw new CliError(`${node.name} was not removed`, "Add a node first: kvorum node add NAME");
 }
 
-/** Needs no planner, so it also warns in a cluster with older nodes. */
+/** Needs no planner, so it also warns before an upgrade is finished. */
 function lostReplicas({ nodes, keyspaces }: NodeStatus, node: NodeInfo): string[] {
   const staying = nodes.filter((info) => info.id !== node.id && storesData(info) && info.lost !== true);
   const short = keyspaces.flatMap(({ name, replicas, regions, shardList }) => {

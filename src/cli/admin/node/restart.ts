@@ -99,7 +99,7 @@ async function requireRestartable(info: NodeInfo): Promise<void> {
     );
   if (info.http === "") throw refusal("it has no HTTP port");
   await runOf(info).catch((error: unknown) => {
-    throw refusal(codeOf(error) === "not-found" ? "it runs an older version" : messageOf(error));
+    throw refusal(messageOf(error));
   });
 }
 

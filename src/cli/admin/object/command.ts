@@ -5,8 +5,7 @@ import { migrationsText } from "../../../api/objects/migrations.ts";
 import { upkeepText } from "../../../api/objects/tables.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { DataAnswers } from "../../../server/http/data/routes.ts";
-import type { CliContext, Output } from "../../shared/context.ts";
-import { CliError } from "../../shared/failure.ts";
+import type { CliContext } from "../../shared/context.ts";
 import { type ReportFlags, selector, subcommands } from "../../shared/help.ts";
 import { count } from "../../shared/input/count.ts";
 import { withProgress } from "../../shared/progress/progress.ts";
@@ -86,10 +85,9 @@ export function defineObject(parent: Command, context: CliContext): void {
     "Show its state, and its background work, timers and messages or its log.",
   ).action(async (name: string, flags: Flags) => {
     const reached = await reachCurrent(flags.url, { env, stderr });
-    const object = await showObject(reached, name, stderr);
+    const object = await showObject(reached, name);
     stdout.write(flags.json ? jsonText(object) : objectText(object, style));
-    // Nodes before 1.0.0 do not tell.
-    if (flags.json || object.way !== "served" || object.waitingSince === undefined) return;
+    if (flags.json || object.way !== "served") return;
     for (const each of await listWaiting(reached, `${object.keyspace}:${object.name}`, 1))
       stdout.write(`\n${style.bold("WAITING IN")} ${waitingText(each, style)}`);
   });
@@ -175,15 +173,13 @@ const figure = (value: number | null): string => value?.toLocaleString("en-US") 
 /** A stored time can be any number. */
 const moment = (time: number): string => new Date(time).toJSON() ?? "-";
 
-/** Nodes before 0.5.0 do not tell. */
-const crashLines = ({ keyspace, name, crashing = [] }: ListedObject, style: Style): string[] =>
+const crashLines = ({ keyspace, name, crashing }: ListedObject, style: Style): string[] =>
   crashing.map(({ work, crashes, pausedUntil }) => {
     const text = `${work} of ${wholeKey(keyspace, name)} ${pauseText(crashes, moment(pausedUntil))}`;
     return `${style.red(oneLine(text))}\n`;
   });
 
-/** Nodes before 0.6.0 do not tell. */
-const upkeepLines = ({ keyspace, name, upkeep = [] }: ListedObject, style: Style): string[] =>
+const upkeepLines = ({ keyspace, name, upkeep }: ListedObject, style: Style): string[] =>
   upkeep.map((each) => `${style.yellow(oneLine(`${wholeKey(keyspace, name)}: ${upkeepText(each)}`))}\n`);
 
 const waitingLines = ({ keyspace, name, waitingSince }: ListedObject, style: Style): string[] =>
@@ -283,7 +279,6 @@ function scheduleParts(object: Partial<Schedule>, style: Style): string[] {
 
 function objectText(object: ShownObject, style: Style): string {
   const parts = [objectsText([object], style), `${stateLines(object, style)}\n`];
-  // A node of an earlier release leaves them out.
   for (const { name, rows, bytes: size, indexes, last } of object.tables ?? []) {
     const indexed = indexes.map(
       ({ field, built }) => `, indexed by ${oneLine(field)}${built ? "" : " (being built)"}`,
@@ -346,20 +341,12 @@ function locate({ url, status }: Reached, whole: string) {
   return { keyspace, name, data: new RemoteData(url, keyspace) };
 }
 
-async function showObject(reached: Reached, whole: string, stderr: Output): Promise<ShownObject> {
+async function showObject(reached: Reached, whole: string): Promise<ShownObject> {
   const { keyspace, name, data } = locate(reached, whole);
   const query = { keyEncoding: "base64url" };
   const object = { keyspace, ...(await data.get("/objects/{name}", query, name)) };
   if (object.way !== "served" || object.problem !== null) return object;
-  try {
-    return { ...object, ...(await data.get("/objects/{name}/schedule", query, name)) };
-  } catch (error) {
-    if (!(error instanceof CliError)) throw error;
-    stderr.write(
-      `Its timers and messages, which nodes list from 1.1.0 on, are left out: ${oneLine(error.message)}\n`,
-    );
-    return object;
-  }
+  return { ...object, ...(await data.get("/objects/{name}/schedule", query, name)) };
 }
 
 /** The first `most` rows, and the cursor that follows them. */

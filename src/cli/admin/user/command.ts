@@ -251,7 +251,6 @@ function grantsOf(flags: GrantFlags): Pick<UserPut, "grants" | "channels"> {
   const given = (flags.grant ?? []).map(parseGrant);
   const grants = given.filter((grant) => "keyspace" in grant);
   const channels = given.filter((grant) => "pattern" in grant);
-  // Nodes before 0.4 refuse the field `channels`.
   return {
     grants: flags.admin === true ? [EVERYTHING, ...grants] : grants,
     ...(channels.length > 0 && { channels }),

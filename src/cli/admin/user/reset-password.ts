@@ -55,7 +55,7 @@ export async function resetPassword(directory: string, name: string, password: s
   if (untaken !== null && withdraw(request))
     throw new CliError(
       untaken,
-      "Nothing was changed. The node must be running, with version 0.4.0 or later, and you must be its user or root.",
+      "Nothing was changed. The node must be running, and you must be its user or root.",
       EXIT.unreachable,
     );
   const file = join(directory, RESET_ANSWER);

@@ -66,7 +66,7 @@ type Peer = Pick<NodeLayout, "name" | "host" | "peer">;
 /** How a node is started: as a founder with the others, or into a cluster that exists. */
 export type Entry = { readonly initial: readonly Peer[] } | { readonly join: readonly Peer[] };
 
-/** The arguments of `kvorum serve` that every launched node needs. Released versions understand them too. */
+/** The arguments of `kvorum serve` that every launched node needs. Tests pass them to earlier releases too. */
 export function serveArguments(node: Ports & Pick<NodeLayout, "name" | "dataDir">): string[] {
   return [
     ["serve"],

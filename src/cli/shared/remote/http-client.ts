@@ -220,7 +220,7 @@ export async function administer(url: string, request: AdminInput): Promise<stri
   return (await carryOut(url, request, movesKeys ? HANDOVER_TIMEOUT_MS : ADMIN_TIMEOUT_MS)).detail;
 }
 
-/** A status shows the change from `catalogVersion` on. That is 0 until all nodes are upgraded. */
+/** A status shows the change from `catalogVersion` on. */
 export async function requestChange(
   url: string,
   request: AlterRequest,
@@ -252,7 +252,7 @@ async function carryOut(url: string, request: AdminInput, timeoutMs: number) {
 }
 
 /**
- * Estimates the key count for a progress bar. Returns undefined if the node is too old or cannot tell now.
+ * Estimates the key count for a progress bar. Returns undefined if the node cannot tell now.
  */
 export async function countKeys(url: string, keyspace: string): Promise<number | undefined> {
   const path = `/v1/keyspaces/${encodeURIComponent(keyspace)}/size`;

@@ -1,4 +1,4 @@
-/** Keeps an import from filling the disks of a cluster. A Redis, or an older node, is taken to have room. */
+/** Keeps an import from filling the disks of a cluster. A Redis is taken to have room. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ROOM_ADVICE, ROOM_POLL_MS, ROOM_WAIT_MS } from "../../../node/catalog/planner/fit.ts";
 import { CliError } from "../../shared/failure.ts";

@@ -12,7 +12,6 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { databaseOfKeyspace, DATABASES, isDatabase } from "../../../core/keys/databases.ts";
-import { Failure } from "../../../core/reply.ts";
 import { compileGlob } from "../../../data/engine/arguments/glob.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, usage } from "../../shared/failure.ts";
@@ -338,10 +337,7 @@ async function withKeys(
 
 /** By keyspace: how many of the wanted keys no command can read. */
 async function hiddenKeys({ link }: Server, flags: Flags): Promise<ReadonlyMap<string, number>> {
-  const [reply] = await link.all([["KVORUM", "HIDDEN", matchOf(flags)]]);
-  // An older node cannot tell.
-  if (reply instanceof Failure && /unknown subcommand/i.test(reply.message)) return new Map();
-  const words = listOf(link.accepted(reply, "KVORUM HIDDEN"));
+  const words = listOf(await link.call("KVORUM", "HIDDEN", matchOf(flags)));
   const counts = words.flatMap((word, at) =>
     at % 2 === 0 ? [[textOf(word), Number(words[at + 1])] as const] : [],
   );

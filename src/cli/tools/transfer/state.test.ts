@@ -14,12 +14,8 @@ test("an import counts as running while it holds its folder, even if its process
   await expect(second.open("a to b")).rejects.toThrow(`process ${process.pid} runs the import`);
   await first.close();
 
-  // An earlier version leaves only its id.
+  // It was killed, and another process has its id now.
   writeFileSync(join(folder, "pid"), String(process.ppid));
-  await expect(second.open("a to b")).rejects.toThrow(`process ${process.ppid} runs the import`);
-
-  // This version was killed, and another process has its id now.
-  writeFileSync(join(folder, "locked"), String(process.ppid));
   await expect(second.requestSwitch({} as TransferReport)).rejects.toThrow("no import is running");
   await second.open("a to b");
   await second.close();

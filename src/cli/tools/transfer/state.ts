@@ -6,8 +6,6 @@
  *   pid      the process that runs it
  *   switch   present while a switch is wanted; `outcome` is the answer
  *   life     the run id of Redis and about how many keys it had
- *   locked   the same as `pid`, if that process holds the system's lock on the folder; earlier versions
- *            take none
  */
 import {
   appendFileSync,
@@ -22,7 +20,6 @@ import {
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type FolderLock, tryLockFolder } from "../../../io/world/platform/folder-lock.ts";
-import { isAnotherProcess } from "../../../io/world/platform/process-ids.ts";
 import { renameSync } from "../../../io/world/platform/rename.ts";
 import { CliError, codeOf, messageOf, usage } from "../../shared/failure.ts";
 import type { Incarnation } from "./incarnation.ts";
@@ -30,6 +27,7 @@ import { BATCH_KEYS } from "./items.ts";
 import { linesOf } from "./json-file.ts";
 import type { TransferReport } from "./report.ts";
 
+/** `locked` is only in folders of imports up to 1.4.0. */
 type File = "about" | "keys" | "life" | "locked" | "pid" | "switch" | "outcome";
 const VERSION = "version 1";
 const POLL_MS = 50;
@@ -88,20 +86,18 @@ export class State {
     const earlier = this.#read("about");
     if (earlier === null && readdirSync(this.folder).some((name) => name !== "outcome"))
       throw usage(`${this.folder} holds other files`, elsewhere);
-    if (this.#lock === null || this.#runsWithoutLock()) {
+    if (this.#lock === null) {
       const pid = this.#read("pid");
       throw usage(
         `${pid === null ? "another process" : `process ${pid}`} runs the import of ${this.folder}`,
-        this.#lock === null
-          ? "Stop it first, or name another folder with --state."
-          : `If it does not, remove ${this.#path("pid")}.`,
+        "Stop it first, or name another folder with --state.",
       );
     }
     if (this.begun && earlier !== `${about}, ${VERSION}`)
       throw usage(`${this.folder} belongs to another import: ${earlier}`, elsewhere);
     this.#remove("switch", "outcome");
     if (!this.begun) writeFileSync(this.#path("about"), `${about}, ${VERSION}`, { flush: true });
-    for (const file of ["locked", "pid"] as const) writeFileSync(this.#path(file), String(process.pid));
+    writeFileSync(this.#path("pid"), String(process.pid));
   }
 
   /** Before the keys are written. The full stop tells a whole line from one that a crash has torn. */
@@ -175,13 +171,7 @@ export class State {
       throw error;
     });
     await lock?.release();
-    return lock === null || this.#runsWithoutLock();
-  }
-
-  /** An import of an earlier version: only its process id tells. */
-  #runsWithoutLock(): boolean {
-    const pid = this.#read("pid");
-    return pid !== this.#read("locked") && isAnotherProcess(Number(pid));
+    return lock === null;
   }
 
   #path(file: File): string {

@@ -345,7 +345,7 @@ function sentenceOf(code: ErrorCode, detail: string): string {
 
 /**
  * Group numbers are never reused, so those of a dropped keyspace match nothing. The entry of the system
- * group, which is never watched, holds the cluster's tag. Older versions ignore it and do not write it.
+ * group, which is never watched, holds the cluster's tag. An id may lack it.
  */
 type Positions = ReadonlyMap<GroupId, number>;
 

@@ -54,7 +54,7 @@ const history = z.looseObject({
   nodes: z.array(
     z.looseObject({
       name: z.string(),
-      answered: z.boolean().meta({ description: "False: it is down, slow, or of an older version." }),
+      answered: z.boolean().meta({ description: "False: it is down or slow." }),
       series: series
         .nullable()
         .meta({ description: `Null also among more than ${MAX_COMPARED_NODES} nodes.` }),

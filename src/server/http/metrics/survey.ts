@@ -72,8 +72,8 @@ export async function survey<Stats>(
         ),
       );
       if (!(reply instanceof Failure)) return reply;
-      // The key has become something else, or the cluster cannot have this type yet.
-      if (reply.code === null || reply.code === "upgrade-pending") return null;
+      // The key has become something else.
+      if (reply.code === null) return null;
     }
     failed.add(shard);
     incomplete.add(shard.keyspace);

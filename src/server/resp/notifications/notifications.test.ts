@@ -1,6 +1,5 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { cutOffDetail } from "../../../core/reasons.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { type Argument, type RunningServer, startServer, type TestClient } from "../client.testkit.ts";
 import { FakeNode } from "../fake-node.testkit.ts";
@@ -29,12 +28,11 @@ async function events(...command: readonly Argument[]): Promise<readonly string[
 }
 
 test.each([
-  ["holds at this node during an upgrade", SINCE.settings - 1, {}, "+OK", "AE"],
-  ["holds at this node", SINCE.settings, {}, "+OK", "AE"],
-  ["accepts the cluster's value", SINCE.settings, { notifyKeyspaceEvents: "AE" }, "+OK", "AE"],
-  ["refuses another value", SINCE.settings, { notifyKeyspaceEvents: "xK" }, "Not ready", "xK"],
-])("CONFIG SET without a majority %s", async (_, version, settings, reply, flags) => {
-  const node: KvorumNode = Object.defineProperty(new FakeNode(), "clusterVersion", { value: version });
+  ["holds at this node", {}, "+OK", "AE"],
+  ["accepts the cluster's value", { notifyKeyspaceEvents: "AE" }, "+OK", "AE"],
+  ["refuses another value", { notifyKeyspaceEvents: "xK" }, "Not ready", "xK"],
+])("CONFIG SET without a majority %s", async (_, settings, reply, flags) => {
+  const node: KvorumNode = new FakeNode();
   node.catalog.settings = () => settings;
   node.admin = (_request, done) => done({ ok: false, code: "no-leader", message: "Not ready." });
   const server = await startServer({ node });

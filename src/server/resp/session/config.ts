@@ -1,7 +1,6 @@
 /** CONFIG: answers the queries that clients send on connect with this node's actual values. */
 import type { SettingChange } from "../../../api/settings.ts";
 import { Failure, MapReply, OK, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { compileGlob, refuseGlobs } from "../../../data/engine/arguments/glob.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { SYNTAX_ERROR } from "../../../data/engine/failures.ts";
@@ -108,9 +107,6 @@ function setParameters(session: Session, args: Args): Reply {
   return wanted instanceof Failure ? wanted : applyHere(session, wanted);
 }
 
-const isForCluster = ({ server }: Session, { setting }: Parameter): boolean =>
-  setting !== undefined && (server.node.clusterVersion ?? 0) >= SINCE.settings;
-
 function applyHere(session: Session, wanted: Wanted): Reply {
   for (const [parameter, value] of wanted.values()) parameter.apply(value, session);
   return OK;
@@ -133,9 +129,9 @@ async function setSettings(session: Session, wanted: Wanted): Promise<Reply> {
   const { server, access, address } = session;
   const own = new Map(wanted);
   for (const [name, [parameter, value]] of wanted) {
-    if (!isForCluster(session, parameter)) continue;
+    if (parameter.setting === undefined) continue;
     const by = { access, address, endpoint: "resp" } as const;
-    const change = parameter.setting!(value);
+    const change = parameter.setting(value);
     const result = await administer(server.node, server.security, by, change);
     if (result.ok) own.delete(name);
     else if (!canApplyHere(session, change)) return refused(name, result.message);

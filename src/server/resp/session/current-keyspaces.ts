@@ -5,7 +5,6 @@
 import { binaryString } from "../../../core/bytes.ts";
 import { isDatabase } from "../../../core/keys/databases.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { failureReply } from "../../../data/engine/failures.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
@@ -50,7 +49,6 @@ export function withCurrentKeyspaces(command: OrderedCommand): OrderedCommand {
     const isAsked =
       isLinearizable &&
       command.databases?.(args, database).includes(0) !== false &&
-      (node.clusterVersion ?? 0) >= SINCE.prefixes &&
       session.access?.in(DEFAULT_KEYSPACE, "read") === true;
     const home = isAsked ? node.groupOfKey(new Uint8Array(0), 0) : null;
     if (home === null) return command.run(session, args, done, database);

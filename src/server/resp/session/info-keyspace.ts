@@ -3,7 +3,6 @@ import { databaseOfKeyspace } from "../../../core/keys/databases.ts";
 import { listingShards } from "../../../core/placement/layout.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { commandNamed } from "../../../data/shard/command-table.ts";
 import type { KvorumNode } from "../../../node/api.ts";
 import { onEach } from "../../../node/calls/on-each.ts";
 import { ALL_DATABASES } from "../endpoint.ts";
@@ -59,7 +58,6 @@ function withExpiryIndex(
   node: KvorumNode,
   portions: readonly Portion[],
 ): readonly Pick<Portion, "keyspace" | "group" | "share">[] {
-  if ((node.clusterVersion ?? 0) < commandNamed(".expiring").peerVersion) return [];
   return node.keyspaces().flatMap((keyspace) => {
     const { ordered, external } = promisesOf(keyspace.replication);
     const own = portions.filter((portion) => portion.keyspace === keyspace.name);

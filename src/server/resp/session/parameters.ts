@@ -17,7 +17,7 @@ export interface Parameter {
   apply(value: string, session: Session): void;
   /** Set for a parameter that the catalog stores: the change that an accepted value asks for. */
   limit?(value: string): Partial<SizeLimit>;
-  /** Set for a setting of the cluster. It takes the place of `apply` once all nodes are upgraded. */
+  /** Set for a setting of the cluster. `apply` is then only for a node that cannot change the catalog. */
   setting?(value: string): SettingChange;
 }
 

@@ -3,9 +3,7 @@ import type { KeyspaceInfo, KeyspaceLimits } from "../../../api/keyspaces.ts";
 import { keyspaceOfDatabase } from "../../../core/keys/databases.ts";
 import { EVICTION_POLICIES } from "../../../core/keys/eviction.ts";
 import type { Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { SizeReport } from "../../../data/shard/eviction/commands.ts";
-import { isBounded } from "../../../node/catalog/keyspace.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { shareOf } from "../../../node/replicas/eviction/share.ts";
 import { onEach } from "../../../node/calls/on-each.ts";
@@ -79,8 +77,6 @@ export function changeSizeLimit(
 ): void {
   const { server, access, address } = session;
   const { node, security } = server;
-  // Clients send the defaults to any server, also to a cluster that is not upgraded yet.
-  if (!isBounded(change) && (node.clusterVersion ?? 0) < SINCE.eviction) return done(null);
   const request = { type: "keyspace-alter", name: nameOf(database), limits: change } as const;
   const alter = async (): Promise<void> => {
     const result = await administer(node, security, { access, address, endpoint: "resp" }, request);

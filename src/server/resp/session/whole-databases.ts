@@ -2,7 +2,6 @@
 import { databaseOfKeyspace, DATABASES, isDatabase } from "../../../core/keys/databases.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
 import { Failure, OK } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { NO_SUCH_DATABASE } from "../../../data/commands/databases.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { callIn, type DatabaseCall } from "../../../data/engine/database-call.ts";
@@ -27,8 +26,7 @@ function shardsOf(node: KvorumNode, what: string, databases: readonly number[]):
   if (keyspaces.length === 0) return NO_SHARDS;
   const unfit = keyspaces.find(({ name, replication, layout }) => {
     const { ordered, external } = promisesOf(replication);
-    const mayHaveMoved =
-      layout?.bySlot && name !== DEFAULT_KEYSPACE && (node.clusterVersion ?? 0) >= SINCE.autoSplit;
+    const mayHaveMoved = layout?.bySlot && name !== DEFAULT_KEYSPACE;
     return !ordered || external === true || (layout !== undefined && !mayHaveMoved);
   });
   if (unfit !== undefined) {

@@ -313,7 +313,6 @@ export class ObjectReader {
     const refusal = reply instanceof Failure ? reply.message : "";
     if (refusal.startsWith("NOSNAPSHOT ")) throw new Superseded(refusal.slice("NOSNAPSHOT ".length));
     check(!refusal.startsWith("WRONGTYPE"), "its key has another type");
-    check(!/unknown subcommand/i.test(refusal), "at its size, that needs all nodes upgraded");
     return this.#link.accepted(reply, "to read an object");
   }
 }

@@ -3,7 +3,6 @@ import { z } from "zod";
 import { NO_BYTES, textOf } from "../../../../api/objects/messages.ts";
 import { servedKey } from "../../../../api/objects/served.ts";
 import { scanElements } from "../../../../api/types/key/calls.ts";
-import { SINCE } from "../../../../core/versions.ts";
 import { HttpProblem } from "../../problems.ts";
 import type { Incoming } from "../route.ts";
 import { OwnerRequests, parsed, resultOf } from "./owner.ts";
@@ -66,8 +65,7 @@ export async function storedTimers(keys: Keys, name: string): Promise<Activity["
 }
 
 export async function activityOf(incoming: Incoming, keys: Keys, object: Summary): Promise<Activity> {
-  const readsRanges = (incoming.node.clusterVersion ?? 1) >= SINCE.tables;
-  const work = readsRanges ? (await workOf(keys, object.name)).work : [];
+  const { work } = await workOf(keys, object.name);
   let problem: string | null = null;
   if (object.owner !== null) {
     const request = { object: object.name, method: "", args: NO_BYTES, timeout: OWNER_TIMEOUT_MS };

@@ -18,8 +18,7 @@ interface Position extends Entry {
   readonly offset: number;
 }
 
-/** A bare number, as nodes of 1.0.0 give it, starts the listing over. */
-export const CURSOR = /^\d{1,12}(?:~(\d{1,16}(?:\.\d+)?)~([\w-]*))?$/;
+export const CURSOR = /^\d{1,12}~(\d{1,16}(?:\.\d+)?)~([\w-]*)$/;
 
 const cursorOf = ({ offset, score, member }: Position): string =>
   `${offset}~${score}~${Buffer.from(member).toString("base64url")}`;
