@@ -119,7 +119,7 @@ test.each(KINDS)("%s: a page that moves to a lagging gateway gets no older view 
   }),
 );
 
-test("a stream produces items only as the page reads them, and stops when it is cancelled or the connection ends", () =>
+test("a stream produces items only as the page reads them, and stops when it is cancelled or the page stays away", () =>
   scene({}, async ({ sim, logIn, errors }) => {
     const page = await logIn("ada", "tellers");
     page.send(page.request("count", [1e6]));
@@ -137,8 +137,7 @@ test("a stream produces items only as the page reads them, and stops when it is 
     page.send(page.request("count", [1e6, 50]));
     await sim.until("the stream runs", () => progress.produced > 2);
     page.listener.onClose();
-    await sim.sleep(500);
-    expect(progress.hasEnded).toBe(true);
+    await sim.until("the stream has waited for its page in vain", () => progress.hasEnded);
     expect(errors).toHaveLength(1);
   }));
 

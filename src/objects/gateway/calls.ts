@@ -170,7 +170,6 @@ export class IncomingCalls {
         request.stamp > core.clusterClock.now() + MAX_STAMP_WAIT_MS
       )
         throw new Refusal("bad-request", "The call's stamp or acknowledgement lies in the future.");
-      const credit = session.link.isOneWay ? Infinity : STREAM_WINDOW;
       const isStream = exposed.definition.isStream(request.method);
       const call: OpenCall = {
         request,
@@ -180,7 +179,7 @@ export class IncomingCalls {
         stream: isStream
           ? {
               controller: new AbortController(),
-              credit,
+              credit: STREAM_WINDOW,
               resume: null,
               lastItemAt: -Infinity,
               callerFields: [],
@@ -252,8 +251,7 @@ export class IncomingCalls {
 
   /** So that the calls of a slow object do not hold up those of the others. */
   #hasSpareRoom(key: string): boolean {
-    const { core, link } = this.#session;
-    if (!link.features.hasSpareCalls || this.#open.size >= 2 * core.settings.limits.openCalls) return false;
+    if (this.#open.size >= 2 * this.#session.core.settings.limits.openCalls) return false;
     return [...this.#open.values()].every((call) => call.key !== key);
   }
 
@@ -320,8 +318,7 @@ export class IncomingCalls {
       if (call.request.release !== undefined)
         await exposed.releases.checkKeptCall(call.request.release, core.settings.release);
       const given = call.request.args.map((wire) => parseValue(wire, core.settings.limits.depth));
-      const written =
-        session.link.features.meansAllArguments && call.request.callback !== true ? given.length : 0;
+      const written = call.request.callback === true ? 0 : given.length;
       const { args, signature } = await this.#encode(exposed, call, given, written);
       call.creation = await this.#checkCreation(exposed, call);
       if (session.link.isRevoked() || call.stream?.controller.signal.aborted === true) return;
@@ -415,7 +412,7 @@ export class IncomingCalls {
       call.creation?.();
       mayHaveRun = outcome.ok || stream !== null;
       if (!outcome.ok) throw errorOf(outcome.error);
-      const value = exposed.wireOf(outcome.result, this.#session.link.features.hasGetters);
+      const value = exposed.wireOf(outcome.result);
       this.#settle(call, { type: "result", sequence: request.sequence, value }, outcome.position);
     } catch (error) {
       if (stream?.controller.signal.aborted === true) return;
@@ -436,7 +433,7 @@ export class IncomingCalls {
     while (await core.failsEverywhere(exposed, request.name, error)) {
       const left = deadline - core.clock.now();
       const isAwaited = this.#open.has(request.sequence) && !link.isEnded;
-      if (left <= 0 || !isAwaited || link.isLocal || link.isOneWay) return true;
+      if (left <= 0 || !isAwaited || link.isLocal) return true;
       await core.driver.sleep(Math.min(left, GATEWAY_CHECK_MS));
     }
     return false;
@@ -463,9 +460,7 @@ export class IncomingCalls {
       this.#predicted.has(request.sequence) &&
       session.core.clock.now() - predicted.startedAt < MAX_VIEW_WAIT_MS &&
       this.#views.subscriptionOf(view)?.shows(predicted.position) === false;
-    const resume = session.link.features.resumesStreams
-      ? { from: request.received ?? 0, epoch: Math.ceil(session.core.clusterClock.now()) }
-      : undefined;
+    const resume = { from: request.received ?? 0, epoch: Math.ceil(session.core.clusterClock.now()) };
     const items = exposed.access.stream!({ ...made, signal, resume }, (fields, caller) => {
       stream.callerFields = fields;
       if (caller !== undefined && caller !== call.caller!.encoded)
@@ -489,7 +484,7 @@ export class IncomingCalls {
         session.link.send({
           type: "item",
           sequence: request.sequence,
-          value: exposed.wireOf(next.value, session.link.features.hasGetters),
+          value: exposed.wireOf(next.value),
         });
     }
     return null;

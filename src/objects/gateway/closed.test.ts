@@ -117,6 +117,17 @@ test("a malformed frame ends its connection, and leaves nothing open", () =>
     expect(errors).toEqual([]);
   }));
 
+test("a page whose hello names no revision is told to reload, and its calls do not run", () =>
+  scene({}, async ({ sim, app, logIn }) => {
+    const [ada, old] = [await logIn("ada"), new RawPage(sim, app)];
+    old.send({ ...HELLO, revision: undefined, token: "bob" }, ada.request("say", ["x"]));
+    expect(old.messages).toMatchObject([
+      { type: "bye", error: { code: "outdated", message: expect.stringContaining("reload") }, retry: false },
+    ]);
+    await sim.sleep(500);
+    expect(await ada.call("say", ["y"])).toBe(1);
+  }));
+
 test("messages with any value in any field cause no error of the gateway", () =>
   scene({ board: { presence: { state: z.any(), events: z.any() } } }, async ({ sim, app, logIn, errors }) => {
     const kinds = fc.constantFrom("old", "bytes", "bigint", "map", "object", "date", "constructor");

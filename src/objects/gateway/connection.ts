@@ -10,13 +10,12 @@ import { captureContext } from "../../client/process/contexts.ts";
 import { inTime, notify } from "../../client/user-code.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import type { TimerHandle } from "../../core/world.ts";
-import { featuresOf, type PageFeatures } from "../compat/gateway/old-pages.ts";
 import { contained } from "../state/calls/floating.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import type { Deltas } from "../views/diff.ts";
 import type { GatewayCore } from "./core.ts";
 import { PageDispatcher } from "./dispatcher.ts";
-import { failure, hiddenFailure, Refusal, UNREACHABLE } from "./failures.ts";
+import { failure, hiddenFailure, OLD_PAGE, Refusal, UNREACHABLE } from "./failures.ts";
 import { type Arrival, EXPIRED, LocalArrival, type Login, logIn, REVOKED } from "./login.ts";
 import { parseFrame } from "./parse.ts";
 import {
@@ -25,6 +24,7 @@ import {
   type Hello,
   type PageMessage,
   PROTOCOL,
+  REVISION,
 } from "../protocol/messages.ts";
 import { Parts } from "../protocol/parts.ts";
 import { openRateOf, type Quotas } from "./quota.ts";
@@ -51,12 +51,10 @@ interface ConnectionOwner {
 }
 
 export class Connection implements SocketListener {
-  readonly isOneWay: boolean;
   readonly isLocal: boolean;
   readonly idempotencyKey: string | undefined;
   readonly quotas: Quotas;
   readonly #inRequest = captureContext();
-  features: PageFeatures = featuresOf(0);
   readonly #sender: Sender;
   readonly #owner: ConnectionOwner;
   readonly #core: GatewayCore;
@@ -82,7 +80,6 @@ export class Connection implements SocketListener {
 
   constructor(core: GatewayCore, owner: ConnectionOwner, socket: PageSocket, arrival: Arrival) {
     this.#sender = new Sender(socket, core.clusterClock.now);
-    this.isOneWay = socket.isOneWay === true;
     this.#core = core;
     this.#owner = owner;
     this.#socket = socket;
@@ -152,13 +149,13 @@ export class Connection implements SocketListener {
         this.end(failure("unreachable", "The page has not said hello."), true);
       return;
     }
-    if (!this.isOneWay && now - this.#heardAt > MAX_SILENCE_MS)
+    if (now - this.#heardAt > MAX_SILENCE_MS)
       return this.end(failure("unreachable", "The page has not answered pings."), true);
     const { calls } = this.#dispatcher;
     // A page keeps its calls for another gateway. A streamed reply would be lost, so one that still flows may stay.
     if (this.#core.isStalled && calls.size > 0 && !calls.hasStreamedSince(now - FLOWING_MS))
       return this.end(UNREACHABLE, true);
-    const isAwaited = this.features.expectsBusyPings && (calls.size > 0 || this.#isUploading);
+    const isAwaited = calls.size > 0 || this.#isUploading;
     if (now >= this.#pingAt || (isAwaited && now - this.#sentAt >= BUSY_PING_MS)) {
       this.#pingAt = Math.max(now, Math.min(now, this.#pingAt) + HEARTBEAT_MS);
       this.#sender.ping();
@@ -190,7 +187,6 @@ export class Connection implements SocketListener {
     }
     this.#sender.flush();
     if (this.#sender.isOverrun) this.end(failure("overloaded", "The page does not read its answers."), true);
-    else if (this.isOneWay && this.#dispatcher?.isIdle === true) this.#close(true);
   }
 
   end(error: Failure, mayRetry: boolean, release?: "elsewhere" | "ended"): void {
@@ -219,14 +215,13 @@ export class Connection implements SocketListener {
     this.#earlyBytes += bytes;
     if (this.#early !== null) return messages.forEach((message) => this.#early!.push(message));
     const [hello, ...others] = messages;
-    if (hello === undefined && !this.isOneWay) return;
+    if (hello === undefined) return;
     if (hello?.type !== "hello") throw new Refusal("unauthenticated", "The first message has to be hello.");
     if (hello.protocol !== PROTOCOL) {
       const problem = `The page speaks protocol ${hello.protocol}, and this gateway ${PROTOCOL}.`;
       return this.end(failure("outdated", problem), hello.protocol > PROTOCOL);
     }
-    this.features = featuresOf(hello.revision);
-    this.#sender.hasParts = this.features.hasParts;
+    if (!hello.revision) return this.end(OLD_PAGE, false);
     this.#early = others;
     this.guard(() => this.#begin(hello));
   }
@@ -243,13 +238,12 @@ export class Connection implements SocketListener {
     if (!this.#adopt(login)) return;
     const session = new Session(core, this, login.identity, hello);
     const dispatcher = (this.#dispatcher = new PageDispatcher(session));
-    const visitor = login.identity.visitor.id;
     const { frameBytes, openCalls, rate, bytesPerSecond } = this.quotas.limits;
     const limits = { frameBytes, openCalls, rate, openRate: openRateOf(rate), bytesPerSecond };
     this.send({
       type: "welcome",
-      revision: this.features.revision,
-      visitor,
+      revision: REVISION,
+      visitor: login.identity.visitor.id,
       byToken: login.byToken,
       key: session.key,
       time: core.clusterClock.now(),
@@ -260,7 +254,7 @@ export class Connection implements SocketListener {
     this.#pingAt = core.clock.now() + core.driver.random.next() * HEARTBEAT_MS;
     const [early, bytes] = [this.#early!, this.#earlyBytes];
     [this.#early, this.#earlyBytes] = [null, 0];
-    this.#receive(dispatcher, (hello.visitor ?? visitor) === visitor ? early : [], bytes);
+    this.#receive(dispatcher, early, bytes);
   }
 
   /** The page keeps trying, since a deploy or a rollback may yet bring its release. */

@@ -141,7 +141,7 @@ export class PageDispatcher {
       exposed.checkName(request.name);
       checkInput(request.input);
       // Without whatever else the page has put into the message.
-      const { type, id, keyspace, name, view, input, rows, previousRows, waits = false } = request;
+      const { type, id, keyspace, name, view, input, rows, previousRows } = request;
       const subscription = new ViewSubscription(this.session, this, exposed, {
         type,
         id,
@@ -151,7 +151,6 @@ export class PageDispatcher {
         input,
         rows,
         previousRows,
-        waits,
       });
       this.session.checkQueue(subscription.key);
       this.#counts[limit]++;

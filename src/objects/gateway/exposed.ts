@@ -140,7 +140,7 @@ export class Exposed {
   }
 
   /** A result or an item, as its page gets it. Throws what a `toJSON` throws, and if the gateway lacks one. */
-  wireOf(encoded: string, hasGetters: boolean): Wire {
+  wireOf(encoded: string): Wire {
     const { classes } = this.definition;
     const value = decodeValue(encoded, classes);
     if (!encoded.includes('{"class":')) return toWire(value);
@@ -150,7 +150,7 @@ export class Exposed {
           "bad-request",
           `The result has an instance of ${name}, whose toJSON the gateway lacks. List that class in the option classes here too.`,
         );
-    return (hasGetters ? wireWithGetters : toWire)(this.copy(value));
+    return wireWithGetters(this.copy(value));
   }
 
   readonly copy = (value: unknown) => contained("toJSON", this.#report, () => this.instances.copy(value));

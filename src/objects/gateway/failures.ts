@@ -56,6 +56,12 @@ export const failure = (code: ErrorCode, message: string): Failure => ({ code, m
 
 export const UNREACHABLE = failure("unreachable", "The gateway cannot reach its cluster.");
 
+/** For a page of Kvorum 0.4.0, whose `hello` has no `revision`. */
+export const OLD_PAGE = failure(
+  "outdated",
+  "This page has a Kvorum library that is too old for this gateway. Build it with the current one, and reload it.",
+);
+
 /** For what a schema says about a value that the page itself has sent. */
 export function invalid({ message, issues }: Pick<InvalidValueError, "message" | "issues">): Refusal {
   const shown = issues.slice(0, MAX_ISSUES).map((issue) => ({

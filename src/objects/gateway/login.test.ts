@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { LoginRequest } from "../../entries/gateway.ts";
-import { HELLO, RawPage, scene } from "./scene.testkit.ts";
+import { scene } from "./scene.testkit.ts";
 
 /** In the shape of a JWT. */
 function tokenOf(id: string, seconds: number): string {
@@ -98,12 +98,3 @@ test("a login that is revoked while authenticate runs is refused", () => {
     expect((await page).messages).toMatchObject([ended("revoked", false)]);
   });
 });
-
-test("calls sent with hello are dropped if the login is not the visitor whom the page expects", () =>
-  scene({}, async ({ sim, app, logIn }) => {
-    const ada = await logIn("ada");
-    const call = ada.request("say", ["x"]);
-    new RawPage(sim, app).send({ ...HELLO, token: "bob", visitor: "ada" }, call);
-    await sim.sleep(500);
-    expect(await ada.ask(call)).toEqual([1]);
-  }));

@@ -38,7 +38,6 @@ const FIELDS: {
     revision: optionalCount,
     session: secret,
     token: optionalText,
-    visitor: optionalText,
     release,
   },
   token: { token: optionalText },

@@ -77,11 +77,10 @@ export class Quotas {
   }
 
   /** Counts a connection of the visitor. Throws a `Refusal`. */
-  acquire(visitor: string, isOneWay: boolean): Quota {
+  acquire(visitor: string): Quota {
     const quota = this.#active.get(visitor) ?? this.#idle.get(visitor) ?? new Quota(this.limits);
-    const { connections, openCalls } = this.limits;
-    // A page with one-way sockets needs one for each open call.
-    if (quota.connections >= connections + (isOneWay ? openCalls : 0))
+    const { connections } = this.limits;
+    if (quota.connections >= connections)
       throw new Refusal("throttled", `This visitor has reached limits.connections (${connections}).`);
     quota.connections++;
     this.#idle.delete(visitor);

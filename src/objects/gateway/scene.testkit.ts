@@ -12,7 +12,8 @@ import {
 } from "../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../entries/testing.ts";
 import { applyDelta } from "../protocol/delta.ts";
-import { type Call, type GatewayMessage, PROTOCOL } from "../protocol/messages.ts";
+import { type Call, type GatewayMessage, PROTOCOL, REVISION } from "../protocol/messages.ts";
+import { Parts } from "../protocol/parts.ts";
 import type { Wire } from "../protocol/values.ts";
 
 export class Board {
@@ -79,7 +80,12 @@ type Options = Partial<Omit<GatewayOptions<Visitor, never>, "objects">> & {
 };
 type Message<Type> = Extract<GatewayMessage, { type: Type }>;
 
-export const HELLO = { type: "hello", protocol: PROTOCOL, session: "the same for all pages" } as const;
+export const HELLO = {
+  type: "hello",
+  protocol: PROTOCOL,
+  revision: REVISION,
+  session: "the same for all pages",
+} as const;
 
 export class RawPage {
   readonly frames: string[] = [];
@@ -93,6 +99,7 @@ export class RawPage {
   token: (() => string) | undefined;
   readonly listener: SocketListener;
   readonly #sim: Pick<Sim, "until">;
+  readonly #parts = new Parts();
   #sequence = 0;
 
   constructor(sim: Pick<Sim, "until">, app: Gateway, headers: Handshake["headers"] = {}) {
@@ -150,7 +157,9 @@ export class RawPage {
     return this.all("closed").find((closed) => closed.id === id)?.error.code;
   }
 
-  #receive(frame: string): void {
+  #receive(part: string): void {
+    const frame = this.#parts.add(part);
+    if (frame === undefined) return;
     this.frames.push(frame);
     for (const message of JSON.parse(frame) as GatewayMessage[]) {
       this.messages.push(message);

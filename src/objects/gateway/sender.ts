@@ -14,8 +14,6 @@ const FRAME_COST_BYTES = 2 * 1024;
 const MAX_EXCESS_BYTES = 4 * 1024 * 1024;
 
 export class Sender {
-  /** Whether the page takes long frames in parts. */
-  hasParts = false;
   readonly #socket: PageSocket;
   readonly #time: () => number;
   /** The next frame, without its last bracket. */
@@ -66,13 +64,11 @@ export class Sender {
     this.#frame = "";
     this.#excess = this.#behind() > WINDOW_BYTES ? this.#excess + frame.length : 0;
     this.#sent += frame.length + FRAME_COST_BYTES;
-    if (this.hasParts) sendInParts(frame, this.#socket);
-    else this.#socket.send(frame);
+    sendInParts(frame, this.#socket);
   }
 
   /** A page may confirm what it has not read, so the socket's own buffer counts too. */
   #behind(): number {
-    const { bufferedAmount, isOneWay } = this.#socket;
-    return isOneWay === true ? bufferedAmount : Math.max(bufferedAmount, this.#sent - this.#confirmed);
+    return Math.max(this.#socket.bufferedAmount, this.#sent - this.#confirmed);
   }
 }

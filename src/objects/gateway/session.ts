@@ -5,7 +5,6 @@ import { encodeText } from "../../client/calls/utf8.ts";
 import { readable } from "../../client/user-code.ts";
 import { isTransient } from "../../client/watch/waiting.ts";
 import { binaryString } from "../../core/bytes.ts";
-import type { PageFeatures } from "../compat/gateway/old-pages.ts";
 import type { VisitorIdentity } from "../views/identity.ts";
 import type { GatewayCore } from "./core.ts";
 import type { Creation, Exposed } from "./exposed.ts";
@@ -18,12 +17,10 @@ const SPARE_QUEUED_REQUESTS = 256;
 
 /** What a session needs of its connection. */
 export interface PageLink {
-  readonly isOneWay: boolean;
   /** The server itself acts for the visitor, and has no other gateway to turn to. */
   readonly isLocal: boolean;
   readonly idempotencyKey: string | undefined;
   readonly quotas: Quotas;
-  readonly features: PageFeatures;
   /** Whether views, results and items have to wait. */
   readonly isCongested: boolean;
   readonly isEnded: boolean;
@@ -62,7 +59,7 @@ export class Session {
     this.link = link;
     this.origin = this.originOf(secret);
     this.key = this.#digestOf(secret).slice(22, 38);
-    this.quota = link.quotas.acquire(identity.visitor.id, link.isOneWay);
+    this.quota = link.quotas.acquire(identity.visitor.id);
   }
 
   /** Identifies the calls of this visitor's page with that secret. */

@@ -7,8 +7,6 @@ export interface PageSocket {
   close(): void;
   /** The bytes that were sent and are still in this process. */
   readonly bufferedAmount: number;
-  /** The page sends one frame and then only listens: it answers no pings, and has no presence. */
-  readonly isOneWay?: boolean;
 }
 
 /** What the owner of a socket tells the gateway. */

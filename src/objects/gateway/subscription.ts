@@ -17,7 +17,6 @@ import { KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { NOT_ALLOWED } from "../classes/allow.ts";
 import { encodeValue } from "../classes/encoding.ts";
-import { treeFor } from "../compat/gateway/old-pages.ts";
 import { recordOf } from "../state/errors.ts";
 import { utf8Length } from "../state/values/storable.ts";
 import type { Deltas } from "../views/diff.ts";
@@ -210,11 +209,10 @@ export class ViewSubscription implements Viewer {
         creation = await session.checkCreation(this.#exposed, this.request.name);
       if (isOver()) return;
       this.#enter("");
-      if (visits && !session.link.isOneWay) {
+      if (visits) {
         this.#member = this.#object!.room.join(session.key, session.identity.visitor);
         await this.#member.joined;
-      } else if (join !== undefined)
-        throw new Refusal("forbidden", "This object has a join method, so opening it needs a WebSocket.");
+      }
       if (isOver()) return;
       // Only now, since the view may need what the join has stored.
       if (this.request.view !== undefined) this.#watch(this.request.view);
@@ -351,7 +349,7 @@ export class ViewSubscription implements Viewer {
       if (view === undefined) return;
       if (this.#send("view", deltas, this.#view, view)) this.#owner.calls.onView(this.viewKey);
       this.#owner.calls.endPredictions(this.viewKey, object.follower?.lastCallOf(session.origin) ?? 0);
-      if (!session.link.isLocal && !session.link.isOneWay)
+      if (!session.link.isLocal)
         this.#unlist ??= session.core.listPage(
           this.#exposed,
           this.request.name,
@@ -417,7 +415,7 @@ export class ViewSubscription implements Viewer {
     const session = this.#session;
     const error = shownFailure(thrown);
     const isNews = !this.#isWaiting();
-    if (isNews && (error === null || this.request.waits !== true)) this.#fail(what, thrown);
+    if (isNews && error === null) this.#fail(what, thrown);
     else {
       if (isNews)
         session.link.send({ type: "closed", id: this.request.id, error: error!, retry: false, waits: true });
@@ -490,10 +488,9 @@ export class ViewSubscription implements Viewer {
     return clock.now() - this.#openedAt < MAX_FIRST_VIEW_WAIT_MS && this.#owner.calls.isRepeating(this.key);
   }
 
-  /** Returns whether they differ for this page. */
+  /** Returns whether they differ. */
   #send(type: "view" | "present", deltas: Deltas, old: Tree | undefined, next: Tree): boolean {
-    const { features } = this.#session.link;
-    const delta = deltas.between(old === undefined ? old : treeFor(features, old), treeFor(features, next));
+    const delta = deltas.between(old, next);
     if (delta !== undefined)
       this.#session.link.send(`{"type":"${type}","id":${this.request.id},"delta":${delta}}`);
     return delta !== undefined;

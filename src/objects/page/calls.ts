@@ -1,5 +1,4 @@
 /** The unanswered calls of a page. Each is sent, in order, on one connection after another until it settles. */
-import { MAX_UNREAD_ITEMS } from "../compat/page/request-socket.ts";
 import { type Call, type GatewayMessage, STREAM_WINDOW } from "../protocol/messages.ts";
 import { fromWire, toWire, type Wire } from "../protocol/values.ts";
 import type { GatewayLink } from "./connection.ts";
@@ -181,19 +180,16 @@ export class OutgoingCalls {
   }
 
   write(frames: Frames): void {
-    const { limits, revision } = frames.welcome;
-    const { openCalls, frameBytes } = limits;
+    const { openCalls, frameBytes } = frames.welcome.limits;
     const ready = this.#keeper?.ready();
     for (const call of this.#unsent) {
       if (ready?.has(call) === false) continue;
-      if (this.underWay >= (revision ? 2 : 1) * openCalls || !frames.hasRoom("requests")) return;
+      if (this.underWay >= 2 * openCalls || !frames.hasRoom("requests")) return;
       const { sequence, object, method, args, prediction, stamp = this.#connection.time } = call;
       const [acknowledged = sequence] = object.calls;
       // The calls of a slow object must not hold up those of the others.
       if (this.underWay >= openCalls && acknowledged !== sequence) continue;
       const { received } = call.reply;
-      // A gateway of 0.4.0 cannot resume a stream.
-      if (received && !revision) continue;
       const message: Call = {
         type: "call",
         ...object.address,
@@ -231,8 +227,6 @@ export class OutgoingCalls {
       this.#keeper?.onItem(call);
       call.timer?.cancel();
       call.reply.push(fromWire(message.value));
-      if (call.reply.items.length > MAX_UNREAD_ITEMS)
-        this.#cancel(call, definite("overloaded", "The streamed reply was read too slowly."));
     }
   }
 

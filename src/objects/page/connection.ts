@@ -229,6 +229,9 @@ export class GatewayLink {
   }
 
   #onMessage(message: GatewayMessage): void {
+    // A gateway of 0.4.0 would take the kept calls of an earlier page for new ones.
+    if (message.type === "welcome" && !message.revision)
+      return this.#retry(definite("outdated", "The gateway is too old for this page. Upgrade its Kvorum."));
     this.#listener.onMessage(message);
     if ("time" in message) this.#offset = message.time - this.#heardAt;
     const { type } = message;
@@ -269,12 +272,11 @@ export class GatewayLink {
   }
 
   #checkLater(checks = 0): void {
-    const { heartbeat, revision } = this.welcome!;
+    const { heartbeat } = this.welcome!;
     this.#after(CHECK_MS, () => {
       // Only now, so that a gateway that welcomes and then hangs up meets a growing pause.
       if (++checks > 2) this.#failures = 0;
-      // Only from this revision on does a gateway ping more often while it has calls.
-      this.#silentChecks = revision && this.#listener.callsUnderWay() > 0 ? this.#silentChecks + 1 : 0;
+      this.#silentChecks = this.#listener.callsUnderWay() > 0 ? this.#silentChecks + 1 : 0;
       if (this.#loseIfSilent()) return;
       if (this.#clock.now() - this.#pongedAt > 1.1 * heartbeat) this.#pong();
       this.#checkLater(checks);

@@ -71,7 +71,6 @@ export class Frames {
     if (this.#texts.length === 0) return;
     const frame = `[${this.#texts.splice(0).join()}]`;
     this.#bytes = 1;
-    if (this.welcome.revision) sendInParts(frame, this.#socket);
-    else this.#socket.send(frame);
+    sendInParts(frame, this.#socket);
   }
 }

@@ -6,11 +6,10 @@
  * focus among them, and the others ask for news three times a second. At an `http://` address other than
  * localhost, all of them ask.
  */
-import { REFUSALS, requestSocket } from "../compat/page/request-socket.ts";
-import { MAX_UPLOAD_LENGTH, NDJSON, type ResponseHead, type RequestHead } from "../protocol/http.ts";
+import { MAX_UPLOAD_LENGTH, type ResponseHead, type RequestHead } from "../protocol/http.ts";
 import { PART_LENGTH } from "../protocol/parts.ts";
 import type { Socket, SocketEvents } from "./options.ts";
-import { endedEarly, linesOf, post } from "./post.ts";
+import { isOfGateway, linesOf, post } from "./post.ts";
 import type { Runtime } from "./runtime.ts";
 
 /** A request has this long, plus twice what the last answer took. The balancer may have chosen a dead gateway. */
@@ -24,6 +23,8 @@ const CLOSE_BYTES = 32_768;
 const MAX_FAILURES = 8;
 const RETRY_MS = 20;
 const POLL_MS = 300;
+/** With these, a gateway sends a `bye` that says why it will never take the page. */
+const REFUSALS = [400, 403, 415];
 
 export function httpSocket(url: string, listener: SocketEvents, runtime: Runtime): Socket {
   const { clock } = runtime;
@@ -38,7 +39,6 @@ export function httpSocket(url: string, listener: SocketEvents, runtime: Runtime
   /** How much the next upload may carry. */
   let uploadLength = PART_LENGTH;
   let home: string | undefined;
-  let older: Socket | undefined;
   let isSending = false;
   let isClosed = false;
 
@@ -64,13 +64,13 @@ export function httpSocket(url: string, listener: SocketEvents, runtime: Runtime
     if (!isDownload) uploadLength = PART_LENGTH;
     requests.add(request);
     try {
-      const response = await post(runtime, url, NDJSON, {
+      const response = await post(runtime, url, {
         body,
         keepalive,
         signal: request.signal,
       });
-      if (!home && !isClosed && REFUSALS.includes(response.status))
-        return (older = requestSocket(url, listener, runtime)).send(frames[0]!);
+      if (!home && REFUSALS.includes(response.status) && isOfGateway(response))
+        listener.onMessage(await response.text());
       if (response.ok)
         for await (const line of linesOf(response)) {
           if (isAnswered) {
@@ -92,7 +92,7 @@ export function httpSocket(url: string, listener: SocketEvents, runtime: Runtime
               Math.max(PART_LENGTH, (UPLOAD_MS * body.length) / took),
             );
         }
-      throw endedEarly(response);
+      throw new Error(`The response, with status ${response.status}, has ended early.`);
     } catch (error) {
       if (!isAnswered && (!home || ++failures > MAX_FAILURES)) listener.onClose(error);
     } finally {
@@ -109,8 +109,7 @@ export function httpSocket(url: string, listener: SocketEvents, runtime: Runtime
     const isListening = await mayListen(url, request.signal, giveWay);
     if (isClosed) return request.abort();
     await exchange(isListening ? "listen" : "poll", request);
-    if (!isClosed && !older)
-      clock.setTimer(isListening ? RETRY_MS * (1 + failures) : POLL_MS, () => void download());
+    if (!isClosed) clock.setTimer(isListening ? RETRY_MS * (1 + failures) : POLL_MS, () => void download());
   }
 
   async function upload(): Promise<void> {
@@ -126,14 +125,12 @@ export function httpSocket(url: string, listener: SocketEvents, runtime: Runtime
       return unconfirmed.join("").length;
     },
     send(frame) {
-      if (older) return older.send(frame);
       unconfirmed.push(frame);
       if (!home) void download();
       else if (!isSending) void upload();
     },
     close() {
       isClosed = true;
-      older?.close();
       requests.forEach((request) => request.abort());
       if (home) void exchange("close");
     },

@@ -95,7 +95,7 @@ export function loginsOf(options: PageOptions): Logins {
       // What was made before belongs to this visitor only if no other was known. What is made from now on does.
       attempt!.id ??= visitor;
       first ??= attempt;
-      proof = (welcome.byToken ?? attempt!.token) ? attempt!.token : null;
+      proof = welcome.byToken ? attempt!.token : null;
       attempt = { id: visitor };
     },
     onLost(mayChange) {

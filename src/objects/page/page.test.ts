@@ -77,7 +77,16 @@ function scene(options: PageOptions = {}) {
     async welcome(visitor = "ada", limits = LIMITS, byToken = false) {
       sockets.at(-1)!.events.onOpen();
       await settle();
-      await say({ type: "welcome", visitor, byToken, key: "me", time: now, heartbeat: 5000, limits });
+      await say({
+        type: "welcome",
+        revision: 1,
+        visitor,
+        byToken,
+        key: "me",
+        time: now,
+        heartbeat: 5000,
+        limits,
+      });
     },
     async lose() {
       sockets.at(-1)!.events.onClose();
@@ -250,8 +259,20 @@ test("after reconnect, the next visitor makes calls and does not see the view of
   expect([list.view, page.visitor, sent("call").length]).toEqual([undefined, "bob", 1]);
 });
 
+test("a page sends nothing to a gateway that names no revision, and keeps its calls for another", async () => {
+  const { page, list, welcome, sent, pass, sockets } = scene();
+  void list.call.add(1);
+  await settle();
+  sockets[0]!.events.onMessage(JSON.stringify([{ type: "welcome", visitor: "ada", limits: LIMITS }]));
+  await settle();
+  expect([page.status, page.error?.code, sent("call")]).toEqual(["offline", "outdated", []]);
+  await pass(1000);
+  await welcome();
+  expect(sent("call")).toHaveLength(1);
+});
+
 test("queued calls are sent within the gateway's limits, and one that cannot be sent does not fail the others", async () => {
-  const { list, welcome, sent, pass, sockets } = scene({ maxPending: 101 });
+  const { list, welcome, say, sent, pass, sockets } = scene({ maxPending: 101 });
   const refused = [list.call.add(() => 1), list.call.add("é".repeat(500))];
   for (let i = 0; i < 100; i++) void list.call.add(i);
   const errors = Promise.all([...refused, list.call.add(1)].map(outcome));
@@ -262,7 +283,10 @@ test("queued calls are sent within the gateway's limits, and one that cannot be 
     { code: "overloaded" },
   ]);
   expect(sent("call")).toHaveLength(16);
-  await pass(10_000);
+  for (let second = 0; second < 10; second++) {
+    await say({ type: "ping", mark: 0, time: 1000 * second });
+    await pass(1000);
+  }
   expect(sent("call")).toHaveLength(64);
   expect(sockets[0]!.frames.filter(({ length }) => length > LIMITS.frameBytes)).toEqual([]);
 });

@@ -3,32 +3,25 @@ import { NDJSON } from "../protocol/http.ts";
 import { definite } from "./errors.ts";
 import type { Runtime } from "./runtime.ts";
 
-export async function post(
-  runtime: Runtime,
-  url: string,
-  type: string,
-  init: RequestInit,
-): Promise<Response> {
+/** A proxy or a login may answer in its place. */
+export const isOfGateway = ({ headers }: Response): boolean =>
+  !!headers.get("content-type")?.startsWith(NDJSON);
+
+export async function post(runtime: Runtime, url: string, init: RequestInit): Promise<Response> {
   const response = await (runtime.fetch ?? fetch)(url, {
     method: "POST",
-    headers: { "content-type": type },
+    headers: { "content-type": NDJSON },
     credentials: "include",
     ...init,
   });
   // A login in front of the gateway has answered in its place.
-  if (
-    response.status === 401 ||
-    (response.redirected && !response.headers.get("content-type")?.startsWith(NDJSON))
-  )
+  if (response.status === 401 || (response.redirected && !isOfGateway(response)))
     throw definite(
       "unauthenticated",
       `The request for ${url} got status ${response.status} from ${response.url}.`,
     );
   return response;
 }
-
-export const endedEarly = ({ status }: Response): Error =>
-  new Error(`The response, with status ${status}, has ended early.`);
 
 /** The whole lines. A last one that is cut off is left out. */
 export async function* linesOf(response: Response): AsyncGenerator<string> {

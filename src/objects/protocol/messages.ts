@@ -11,7 +11,10 @@ import type { Wire } from "./values.ts";
 
 export const PROTOCOL = 1;
 
-/** Counts the additions to the protocol. Those hold that both `hello` and `welcome` name. */
+/**
+ * Counts the additions to the protocol. Those hold that both `hello` and `welcome` name. A page or a gateway that names
+ * none is refused as `outdated`.
+ */
 export const REVISION = 1;
 
 /** The items of a streamed reply that are sent before the page has asked for `more`. */
@@ -31,8 +34,6 @@ export interface Hello {
   readonly session: string;
   /** Fetched anew for each connection. */
   readonly token?: string;
-  /** Whose calls follow in this frame. If another visitor is logged in, the rest of the frame is dropped. */
-  readonly visitor?: string;
   /** The release of the application. A gateway that names another one refuses the page. */
   readonly release?: string | undefined;
 }
@@ -50,7 +51,7 @@ export interface Open extends ViewName {
   readonly id: number;
   readonly keyspace: string;
   readonly name: string;
-  /** The page understands `waits` in `closed`. */
+  /** Always sent, since a gateway of 1.4.0 says `waits` in `closed` only then. */
   readonly waits?: boolean;
   /** For a list that the page has had: how many rows it wants at least. */
   readonly rows?: number | undefined;
@@ -124,11 +125,11 @@ export interface Failure {
 
 export interface Welcome {
   readonly type: "welcome";
-  readonly revision?: number | undefined;
+  readonly revision: number;
   /** The visitor's id. If it is not that of the last connection, the page fails its unsettled calls. */
   readonly visitor: string;
   /** Whether the token alone has decided who the visitor is, and no cookie. */
-  readonly byToken?: boolean;
+  readonly byToken: boolean;
   /** This page's `key` among those present. */
   readonly key: string;
   /** The cluster's time. */

@@ -30,6 +30,7 @@ const WELCOME = {
   type: "welcome",
   revision: 1,
   visitor: "ada",
+  byToken: false,
   key: "k",
   time: 0,
   heartbeat: 5000,

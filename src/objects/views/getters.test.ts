@@ -1,5 +1,4 @@
 import { beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { featuresOf, treeFor } from "../compat/gateway/old-pages.ts";
 import { ownCopy } from "../gateway/read-view.ts";
 import { withOriginals } from "../page/originals.ts";
 import { applyDelta } from "../protocol/delta.ts";
@@ -176,10 +175,6 @@ test("differences keep getters current, also after the page has reused parts of 
 
 /** Equal to the view, but with parts of its own. */
 const structuredCopy = <T>(view: T): T => new Instances({ declaresGetters: false }).copy(view) as T;
-
-test("a page of 0.4.0 gets only the fields", () => {
-  expect(diff(undefined, treeFor(featuresOf(0), treeOf([new Line(1)])))).toEqual(["=", [{ cents: 1 }]]);
-});
 
 test("a view that the server has read can be changed, and keeps its getters when it is serialized", () => {
   const lines = ownCopy(withOriginals(received([new Line(1), new Refund(2)]))).reverse();

@@ -233,14 +233,14 @@ test("foreign origins, forms, other methods and large frames are refused", async
   const server = createServer();
   const app = start().attach(server);
   const url = `${await urlOf(server)}/kvorum`;
-  const json = { "content-type": "application/json" };
+  const ndjson = { "content-type": "application/x-ndjson" };
   const large = " ".repeat(263_000);
   const cases: [RequestInit, number, string | null][] = [
-    [{ method: "POST", headers: { ...json, origin: "https://other.example" }, body: "[]" }, 403, null],
+    [{ method: "POST", headers: { ...ndjson, origin: "https://other.example" }, body: "[]" }, 403, null],
     [{ method: "OPTIONS", headers: { origin: FRIEND } }, 204, FRIEND],
     [{ method: "POST", body: "[]" }, 415, null],
-    [{ method: "POST", headers: json, body: Uint8Array.of(0xff) }, 400, null],
-    [{ method: "POST", headers: json, body: large }, 413, null],
+    [{ method: "POST", headers: ndjson, body: Uint8Array.of(0xff) }, 400, null],
+    [{ method: "POST", headers: ndjson, body: large }, 413, null],
     [{ method: "GET" }, 405, null],
   ];
   for (const [init, ...expected] of cases)

@@ -1,7 +1,6 @@
 /** What a request without a WebSocket needs, whichever server has received it. */
-import { serveOneWay } from "../../compat/gateway/old-pages.ts";
 import type { PageConnections } from "../connections.ts";
-import { failure } from "../failures.ts";
+import { failure, OLD_PAGE } from "../failures.ts";
 import { parseRequestHead } from "../parse.ts";
 import { MAX_REQUEST_BYTES, NDJSON } from "../../protocol/http.ts";
 import type { Failure, GatewayMessage } from "../../protocol/messages.ts";
@@ -14,6 +13,11 @@ export interface HttpAnswer {
   readonly serve?: (response: PageSocket) => ResponseListener;
   readonly body?: string;
 }
+
+const REFUSED_ON_THE_WAY = failure(
+  "unreachable",
+  `The page's request was refused or damaged on its way to the gateway. Let proxies pass the content type ${NDJSON}.`,
+);
 
 export const statusOf = ({ code }: Failure): number => (code === "forbidden" ? 403 : 503);
 
@@ -31,8 +35,8 @@ export async function examine(
     "x-accel-buffering": "no",
     vary: "origin",
   };
-  const refuse = (status: number, error: Failure): HttpAnswer => {
-    const bye: GatewayMessage = { type: "bye", error, retry: status === 503 };
+  const refuse = (status: number, error: Failure, retry = status === 503): HttpAnswer => {
+    const bye: GatewayMessage = { type: "bye", error, retry };
     return { status, headers, body: `${JSON.stringify([bye])}\n` };
   };
   const refusal = connections.refusalOf(handshake);
@@ -57,15 +61,14 @@ export async function examine(
   }
   // A form of another site cannot send these types.
   if (!isNdjson && !/^application\/json\s*(;|$)/i.test(String(type)))
-    return refuse(415, failure("bad-request", "The content type has to be application/json."));
+    return refuse(415, failure("bad-request", `The content type has to be ${NDJSON}.`));
 
-  const maxBytes = isNdjson ? MAX_REQUEST_BYTES : connections.core.settings.limits.frameBytes;
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let [text, bytes] = ["", 0];
   try {
     for await (const chunk of body ?? []) {
-      if ((bytes += chunk.length) > maxBytes)
-        return refuse(413, failure("too-large", `The request exceeds ${maxBytes} bytes.`));
+      if ((bytes += chunk.length) > MAX_REQUEST_BYTES)
+        return refuse(413, failure("too-large", `The request exceeds ${MAX_REQUEST_BYTES} bytes.`));
       text += decoder.decode(chunk, { stream: true });
     }
     text += decoder.decode();
@@ -75,8 +78,10 @@ export async function examine(
       failure("bad-request", "The body is cut off, is not UTF-8, or has been read already."),
     );
   }
+  // Only earlier pages send JSON. One of 1.4.0 does so, with revision 0, to learn why its request was refused. The checks
+  // above have repeated any reason of the gateway's own.
   if (!isNdjson)
-    return { status: 200, headers, serve: (response) => serveOneWay(connections, handshake, text, response) };
+    return text.includes('"revision":0') ? refuse(415, REFUSED_ON_THE_WAY, true) : refuse(415, OLD_PAGE);
 
   const [head = "", ...frames] = text.split("\n");
   const request = parseRequestHead(head);

@@ -18,6 +18,7 @@ const MAX_PAUSE_MS = 1_000;
 
 export type RoomItem =
   | readonly [type: "open" | "have" | "close", room: string]
+  /** Gateways of 1.4.0 leave the getters out of `present`, and repeat it with them. */
   | readonly [type: "set", room: string, since: number, present: Wire, withGetters?: Wire]
   | readonly [type: "delete", room: string, key: string]
   | readonly [type: "event", room: string, key: string, data: Wire];
@@ -219,10 +220,7 @@ export class SharedRoom implements Room {
   }
 
   #itemOf({ since, present }: Entry): RoomItem {
-    // Gateways of 0.4.0 cannot read getters.
-    const [plain, full] = [toWire(present), wireWithGetters(present)];
-    const hasGetters = JSON.stringify(plain) !== JSON.stringify(full);
-    return hasGetters ? ["set", this.#name, since, plain, full] : ["set", this.#name, since, plain];
+    return ["set", this.#name, since, wireWithGetters(present)];
   }
 
   #share(item: RoomItem): void {

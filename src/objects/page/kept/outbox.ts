@@ -153,14 +153,13 @@ export class CallOutbox implements Keeper {
 
   ready(): ReadonlyMap<OpenCall, Partial<Call>> {
     const ready = new Map(Array.from(this.#streams, ({ call, fields }) => [call, fields!]));
-    const { limits, revision } = this.#connection.welcome!;
+    const { limits } = this.#connection.welcome!;
     for (const queue of this.#queues.values()) {
       const [first] = queue;
       let [room, isBlocked] = [limits.openCalls, false];
       for (const entry of queue) {
-        // An object orders the calls of one session only. A gateway of 0.4.0 would take them for this page's.
+        // An object orders the calls of one session only.
         if (room-- === 0 || entry.restored?.session !== first!.restored?.session) break;
-        if (entry.restored && !revision) break;
         if (entry.stamp === undefined) {
           entry.stamp = this.#connection.time;
           this.#save(entry);

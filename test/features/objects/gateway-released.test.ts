@@ -1,0 +1,173 @@
+/** Pages and gateways of the last release beside today's, on real sockets. */
+import { once } from "node:events";
+import { mkdtemp, rm } from "node:fs/promises";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { WebSocket } from "ws";
+import { z } from "zod";
+import * as client from "../../../src/entries/client.ts";
+import * as gateways from "../../../src/entries/gateway.ts";
+import { createNode } from "../../../src/entries/index.ts";
+import * as pages from "../../../src/entries/page.ts";
+import { distOf, hasRelease, LAST_RELEASE, RELEASE_IN_HISTORY } from "../../cluster/released.testkit.ts";
+import { missing } from "../../requirements.ts";
+
+class Price {
+  cents = 150;
+
+  get euros(): number {
+    return this.cents / 100;
+  }
+}
+
+class Room {
+  lines: string[] = [];
+
+  say(text: string): number {
+    return this.lines.push(text);
+  }
+  async *count(): AsyncGenerator<number> {
+    for (let item = 0; item < 100; item++) yield await Promise.resolve(item);
+  }
+}
+
+const dataDir = await mkdtemp(join(tmpdir(), "kvorum-released-pages-"));
+const node = await createNode({ dataDir, peerPort: 0, respPort: 0, defaultShards: 1 });
+await node.ready();
+afterAll(async () => {
+  await node.close();
+  await rm(dataDir, { recursive: true });
+});
+
+const TODAY = { ...client, ...gateways, ...pages };
+type Build = typeof TODAY;
+
+/** The tests use only what has kept its types since. */
+async function released(): Promise<Build> {
+  const entries = ["client", "gateway", "page"].map(
+    (entry) => import(pathToFileURL(join(distOf(LAST_RELEASE), `import/${entry}.js`)).href),
+  );
+  return Object.assign({}, ...(await Promise.all(entries))) as Build;
+}
+
+const BUILDS = { "today's": () => Promise.resolve(TODAY), "the released": released };
+let names = 0;
+
+/** A gateway that also serves the objects. */
+async function start({ connect, served, gateway }: Build) {
+  const rooms = served(Room, { shards: 1, schemas: { say: z.tuple([z.string()]) } });
+  const db = await connect(`kvorum://${node.addresses.resp}`, { keyspaces: { rooms }, ensure: true });
+  await db.rooms.serve();
+  const app = gateway(db, {
+    authenticate: ({ token }) => ({ id: token }),
+    objects: {
+      rooms: {
+        expose: ["say", "count"],
+        allow: () => true,
+        view: ({ lines }) => lines,
+        presence: { show: () => ({ price: new Price() }) },
+      },
+    },
+    onError: () => undefined,
+  });
+  const server = createServer();
+  app.attach(server);
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(async () => {
+    await app.close();
+    server.close().closeAllConnections();
+    await db.close();
+  });
+  return { app, url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/kvorum` };
+}
+
+function open({ connectPage }: Build, url: string, options: pages.PageOptions) {
+  vi.stubGlobal("WebSocket", WebSocket);
+  const page = connectPage<Awaited<ReturnType<typeof start>>["app"]>(url, { token: "ada", ...options });
+  page.subscribe(() => undefined);
+  onTestFinished(() => (page.close(), void vi.unstubAllGlobals()));
+  return page;
+}
+
+describe.skipIf(missing(RELEASE_IN_HISTORY, !hasRelease()))("beside the last release", () => {
+  describe.each([
+    ["the released", "today's"],
+    ["today's", "the released"],
+    ["today's", "today's"],
+  ] as const)("%s page at %s gateway", (ofPage, ofGateway) => {
+    async function pageWith(options: pages.PageOptions) {
+      const { url } = await start(await BUILDS[ofGateway]());
+      return open(await BUILDS[ofPage](), url, options);
+    }
+
+    test.each(["websocket", "http"] as const)("calls, streams and follows over %s", async (transport) => {
+      const room = (await pageWith({ transport })).rooms.get(`room ${++names}`);
+      room.subscribe(() => undefined);
+      await room.read();
+      const long = "é".repeat(30_000);
+      expect(await Promise.all([room.call.say(long), room.call.say("next")])).toEqual([1, 2]);
+      expect(room.view).toEqual([long, "next"]);
+      let sum = 0;
+      for await (const item of room.call.count()) sum += item;
+      expect(sum).toBe(4950);
+    });
+
+    test.each([
+      ["a foreign origin", { origin: "https://other.example" }, undefined, "forbidden", /other\.example/],
+      ["a body that is not UTF-8", {}, Uint8Array.of(0xff), "bad-request", /UTF-8/],
+      ["another content type", { "content-type": "text/plain" }, undefined, "bad-request", /content type/],
+    ])("learns that it is refused for %s", async (_reason, headers, body, code, message) => {
+      const page = await pageWith({
+        transport: "http",
+        fetch: (url, init) =>
+          fetch(url, {
+            ...init,
+            ...(body && { body }),
+            headers: { ...(init.headers as object), ...headers },
+          }),
+      });
+      await expect.poll(() => page.status).toBe("closed");
+      expect(page.error).toMatchObject({ code, message: expect.stringMatching(message) });
+    });
+  });
+
+  test.each([
+    ["the released", /Let proxies pass/],
+    ["today's", /cannot be reached/],
+  ] as const)("%s page goes on trying while a proxy refuses its requests", async (ofPage, message) => {
+    let isRefusing = true;
+    const page = open(await BUILDS[ofPage](), (await start(TODAY)).url, {
+      transport: "http",
+      fetch: (url, init) =>
+        isRefusing && new Headers(init.headers).get("content-type") !== "application/json"
+          ? Promise.resolve(new Response("Blocked\n", { status: 403 }))
+          : fetch(url, init),
+    });
+    await expect.poll(() => page.error?.message).toMatch(message);
+    isRefusing = false;
+    expect(await page.rooms.get(`room ${++names}`).call.say("now")).toBe(1);
+  });
+
+  test("gateways of both builds tell each other who is present, with their getters", async () => {
+    const name = `room ${++names}`;
+    const sites = [await start(TODAY), await start(await released())];
+    const rooms = sites.map(({ url }, at) => open(TODAY, url, { token: `${at}` }).rooms.get(name));
+    for (const room of rooms) room.subscribe(() => undefined);
+    await expect
+      .poll(() => rooms.flatMap(({ present }) => present.map(({ visitor }) => visitor.price.euros)))
+      .toEqual([1.5, 1.5, 1.5, 1.5]);
+  });
+});
+
+test("a page that posts a hello without a revision is told to reload", async () => {
+  const response = await fetch((await start(TODAY)).url, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify([{ type: "hello", protocol: 1, session: "x".repeat(32) }]),
+  });
+  expect(await response.json()).toMatchObject([{ type: "bye", error: { code: "outdated" }, retry: false }]);
+});
