@@ -1,6 +1,7 @@
 /** The work of served objects that does not get done, with buttons that retry or discard it. */
 import type { ReactNode } from "react";
-import { type Action, ageText } from "../../../src/api/objects/waiting.ts";
+import type { Action } from "../../../src/api/objects/waiting.ts";
+import { formatAge } from "../../../src/core/text/quantities.ts";
 import { call, type Output, useApi } from "../api/index.ts";
 import { Line, REFRESH } from "../listing/index.ts";
 import { ActionButton, Card, type Column, href, Notice, notify, plural, Table } from "../ui/index.ts";
@@ -69,7 +70,7 @@ const columnsOf = (keyspace: string): Column<Row>[] => [
       </div>
     ),
   },
-  { header: "Waiting for", end: true, cell: ({ ageMilliseconds }) => ageText(ageMilliseconds) },
+  { header: "Waiting for", end: true, cell: ({ ageMilliseconds }) => formatAge(ageMilliseconds) },
   {
     header: "Actions",
     cell: ({ object, id }) => id !== null && <Buttons keyspace={keyspace} objects={[object]} id={id} />,

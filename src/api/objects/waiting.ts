@@ -1,5 +1,4 @@
 /** The work of served objects that does not get done, as operators see it (src/objects/served/schedule/SPEC.md). */
-import { plural } from "../../core/text/plural.ts";
 
 /** Begins the fields of an object's hash that each hold a `Waiting`. */
 export const WAITING_PREFIX = "d";
@@ -52,14 +51,6 @@ export interface WaitingSummary {
     readonly remedy: string;
     readonly ageMilliseconds: number;
   };
-}
-
-export function ageText(milliseconds: number): string {
-  const seconds = Math.floor(milliseconds / 1000);
-  if (seconds < 120) return plural(seconds, "second");
-  if (seconds < 7200) return plural(Math.floor(seconds / 60), "minute");
-  const hours = Math.floor(seconds / 3600);
-  return hours < 48 ? plural(hours, "hour") : plural(Math.floor(hours / 24), "day");
 }
 
 export const timerText = ({ name, method }: { readonly name: string; readonly method: string }): string =>

@@ -180,7 +180,7 @@ describe("requests through one node", () => {
     story.pass(20_000);
     expect(leading(story)).toEqual([0, 8, 0]);
     expect(explained(story, "n2").map(({ text }) => text)).toContainEqual(
-      expect.stringMatching(/more until recently: the leadership stays for \d+ s, then moves to n[13]\./),
+      expect.stringMatching(/more until recently: the leadership stays for [\d.]+ s, then moves to n[13]\./),
     );
     expect(settled(story, before, 20_000)).toBe(before);
   });

@@ -2,11 +2,12 @@
  * Diagnoses a cluster's problems and gives advice. Uses only the statuses of the nodes that answer, so it
  * needs no majority.
  */
-import { ageText, type WaitingSummary } from "../../api/objects/waiting.ts";
+import type { WaitingSummary } from "../../api/objects/waiting.ts";
 import type { NodeStatus } from "../../api/status.ts";
 import { SYSTEM_GROUP } from "../../core/ids.ts";
 import { isExternal } from "../../core/replication/replications.ts";
 import { plural } from "../../core/text/plural.ts";
+import { formatAge } from "../../core/text/quantities.ts";
 import { MAX_LEAD_MS } from "../../data/engine/state/rewinds.ts";
 import { MAX_SKEW_MS } from "../options.ts";
 import { ROOM_ADVICE } from "../catalog/planner/fit.ts";
@@ -178,7 +179,7 @@ function waitingProblem({ keyspace, objects, oldest }: WaitingSummary): Problem 
   return warning(
     "work-waits",
     `Work waits in ${plural(objects, "object")} of ${keyspace}, ` +
-      `in ${JSON.stringify(object)} for ${ageText(ageMilliseconds)}. ${what}: ${reason}`,
+      `in ${JSON.stringify(object)} for ${formatAge(ageMilliseconds)}. ${what}: ${reason}`,
     `${remedy} See \`kvorum object waiting ${keyspace}\`.`,
   );
 }

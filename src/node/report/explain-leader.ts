@@ -2,7 +2,7 @@
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import type { LeadershipInfo } from "../../api/status.ts";
 import type { NodeId } from "../../core/ids.ts";
-import type { Millis } from "../../core/replication/machine.ts";
+import { formatDuration } from "../../core/text/quantities.ts";
 
 /** One shard of a keyspace, and its leader as far as it could be asked. */
 export interface ExplainedLeader {
@@ -42,11 +42,11 @@ function leaderText(info: LeadershipInfo, nameOf: (node: NodeId) => string): str
   const { restsForMilliseconds: rests } = info;
   const rest =
     info.follows && rests > 0 && info.reason !== "lingering"
-      ? `, and can move in ${duration(rests)} at the earliest`
+      ? `, and can move in ${formatDuration(rests)} at the earliest`
       : "";
   // These reasons are about another node.
   const who = info.reason === "busy" || info.reason === "unfit" ? nameOf(info.leader) : "It";
-  return `${reasonText(info, nameOf)}${off} ${who} has led for ${duration(info.leadsForMilliseconds)}${rest}.`;
+  return `${reasonText(info, nameOf)}${off} ${who} has led for ${formatDuration(info.leadsForMilliseconds)}${rest}.`;
 }
 
 function reasonText(info: LeadershipInfo, nameOf: (node: NodeId) => string): string {
@@ -74,7 +74,7 @@ function reasonText(info: LeadershipInfo, nameOf: (node: NodeId) => string): str
       return preferred === null ? `${why}, and no node is preferred.` : `${why}: the preferred node leads.`;
     }
     case "lingering":
-      return `Few requests now (${perSecond(info.rate)}), but there were more until recently: the leadership stays for ${duration(info.restsForMilliseconds)}, then moves to ${nameOf(ideal)}.`;
+      return `Few requests now (${perSecond(info.rate)}), but there were more until recently: the leadership stays for ${formatDuration(info.restsForMilliseconds)}, then moves to ${nameOf(ideal)}.`;
     case "busy":
       return `${nameOf(ideal)} should lead${costs.length === 0 ? "" : `, as the requests come ${through}`}, but is much busier than the others.`;
     case "unfit":
@@ -83,14 +83,7 @@ function reasonText(info: LeadershipInfo, nameOf: (node: NodeId) => string): str
 }
 
 const moves = ({ movesInMilliseconds }: LeadershipInfo): string =>
-  `moves in ${duration(movesInMilliseconds ?? 0)}`;
-
-const duration = (time: Millis): string =>
-  time < 1000
-    ? `${Math.round(time)} ms`
-    : time < 120_000
-      ? `${Math.round(time / 1000)} s`
-      : `${Math.round(time / 60_000)} min`;
+  `moves in ${formatDuration(movesInMilliseconds ?? 0)}`;
 
 const percent = (share: number): string => `${Math.round(share * 100)}%`;
 

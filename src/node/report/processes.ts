@@ -1,6 +1,6 @@
 /** Notes on how a node's process is run: under too low a limit on CPU, or restarted again and again. */
 import type { NodeStatus } from "../../api/status.ts";
-import { bytes } from "../../core/text/byte-size.ts";
+import { formatBytes } from "../../core/text/quantities.ts";
 import type { Finding } from "./in-sync.ts";
 
 /** As in the alert KvorumNodeRestarting. It allows for an upgrade, its rollback and a second attempt. */
@@ -18,7 +18,7 @@ export function processNotes(status: NodeStatus): Finding[] {
     });
   if (recentRestarts > MAX_RESTARTS && development !== true) {
     const limit =
-      memoryLimitBytes === undefined ? "" : `, under a memory limit of ${bytes(memoryLimitBytes)}`;
+      memoryLimitBytes === undefined ? "" : `, under a memory limit of ${formatBytes(memoryLimitBytes)}`;
     notes.push({
       code: "node-restarting",
       text: `${name} has restarted ${recentRestarts} times within an hour${limit}.`,

@@ -4,7 +4,7 @@
  */
 import type { NodeStatus, NumbersUsed } from "../../api/status.ts";
 import { NODES_IN_REPLICA_IDS } from "../../core/ids.ts";
-import { bytes } from "../../core/text/byte-size.ts";
+import { formatBytes } from "../../core/text/quantities.ts";
 import { SINCE } from "../../core/versions.ts";
 import { maxCommandNumberAt } from "../../data/types/directory/old-data/sparse-serials.ts";
 import { type Catalog, clusterVersion } from "../catalog/state.ts";
@@ -75,8 +75,8 @@ export function lowDisk(owner: string, free: number, used: number, growthPerDay 
   const left = (free / growthPerDay) * DAY_MS;
   const isFilling = left < WARN_WITHIN_MS;
   const text =
-    `The volume of ${owner} has only ${bytes(free)} free` +
-    (isFilling ? `, and will be full in ${roughly(left)} at ${bytes(growthPerDay)} a day` : "");
+    `The volume of ${owner} has only ${formatBytes(free)} free` +
+    (isFilling ? `, and will be full in ${roughly(left)} at ${formatBytes(growthPerDay)} a day` : "");
   const advice =
     "Enlarge it or delete data: a node that repairs itself needs as much room again as its data takes.";
   return isFilling || free < MIN_FREE_BYTES || free < used ? [{ code: "disk-low", text, advice }] : [];

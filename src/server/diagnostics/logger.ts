@@ -4,6 +4,7 @@
  * redacted.
  */
 import pino from "pino";
+import { styleText } from "node:util";
 import type { Logger } from "../../core/world.ts";
 import type { LogLevel } from "./log-levels.ts";
 
@@ -66,21 +67,23 @@ function safeError(error: Error, depth: number): Record<string, unknown> {
 }
 
 const NAMES: Readonly<Record<number, string>> = { 20: "debug", 30: "info ", 40: "warn ", 50: "error" };
-const COLOURS: Readonly<Record<number, number>> = { 20: 2, 30: 36, 40: 33, 50: 31 };
+type Colour = "dim" | "cyan" | "yellow" | "red";
+const COLOURS: Readonly<Record<number, Colour>> = { 20: "dim", 30: "cyan", 40: "yellow", 50: "red" };
 
 /** One JSON line as text for people: time, level, message, fields. */
 export function prettyLine(line: string, colour: boolean): string {
   const { level, time, node, msg, ...fields } = JSON.parse(line) as Record<string, unknown>;
-  const paint = (code: number, text: string) => (colour ? `\u001b[${code}m${text}\u001b[0m` : text);
+  const paint = (format: Colour, text: string) =>
+    colour ? styleText(format, text, { validateStream: false }) : text;
   const clock = String(time).slice(11, 23);
-  const name = paint(COLOURS[Number(level)] ?? 0, NAMES[Number(level)] ?? String(level));
+  const name = paint(COLOURS[Number(level)] ?? "red", NAMES[Number(level)] ?? String(level));
   const rest = Object.entries(fields)
     .map(
       ([key, value]) =>
         ` ${key}=${typeof value === "string" && !/\s/.test(value) ? value : JSON.stringify(value)}`,
     )
     .join("");
-  return `${paint(2, clock)} ${name} ${String(node)}  ${String(msg)}${paint(2, rest)}\n`;
+  return `${paint("dim", clock)} ${name} ${String(node)}  ${String(msg)}${paint("dim", rest)}\n`;
 }
 
 /** A `Logger` over pino. */

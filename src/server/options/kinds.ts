@@ -1,8 +1,9 @@
 /** The kinds of value that options have. Each accepts text (flags, environment) and typed values (YAML). */
 import { isIP } from "node:net";
 import { z } from "zod";
+import { parseBytes, parseDuration, parseNumber } from "../../core/text/quantities.ts";
 import type { Address } from "../../core/world.ts";
-import { parseAddress, parseBoolean, parseBytes, parseDuration, parseNumber, parsePath } from "./notation.ts";
+import { parseAddress, parseBoolean, parsePath } from "./notation.ts";
 
 /** A founding member: a node's name and where its peers reach it. */
 export interface NamedAddress extends Address {

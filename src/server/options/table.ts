@@ -3,7 +3,7 @@
  * file, `--explain-config` and docs/reference/configuration.md are derived.
  */
 import { z } from "zod";
-import { ambiguity } from "./notation.ts";
+import { ambiguity } from "../../core/text/quantities.ts";
 import { info, type OptionInfo } from "./kinds.ts";
 import { type ServerOptions, schema } from "./schema.ts";
 

@@ -72,7 +72,7 @@ test("the command line shows, configures, and waits for a drain", async () => {
   );
   expect((await cli("show jobs:roms")).err).toContain("Did you mean jobs:rooms?");
   expect((await cli("drain jobs:rooms c")).err).toContain("no server named 'c'");
-  expect((await cli("configure jobs:rooms --churn 5% --shun-for 2m")).out).toMatch(/up to 5% .*for 2 m/s);
+  expect((await cli("configure jobs:rooms --churn 5% --shun-for 2m")).out).toMatch(/up to 5% .*for 2 min/s);
   const before = await orders(leases.b, 0);
   const draining = cli("drain jobs:rooms b");
   expect(await orders(leases.b, before.cursor)).toMatchObject({ status: "draining" });

@@ -640,7 +640,7 @@ test("object show lists background work, timers and messages, also without a ser
   await expect.poll(() => cli("object show plans:a")).toMatch(/plans:b .* refused +refuse\(\)/);
   await server.drain();
   const text = await cli("object show plans:a");
-  expect(text).toMatch(/every 1 h 0 m +0 +add\(7\)/);
+  expect(text).toMatch(/every 1 h +0 +add\(7\)/);
   expect(text).toMatch(/BACKGROUND WORK.*\n.* 1 +_think\("hard"\)/);
   expect(text).toContain("0 9 29 2 * (Europe/Oslo)");
   expect(text).toMatch(/unserved:c .* undelivered +add\(98\)\nand 501 more/);

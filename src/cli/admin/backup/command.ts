@@ -7,6 +7,8 @@ import {
   DEFAULT_RESOLUTION_MS,
   MAX_RESOLUTION_MS,
 } from "../../../api/backups.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { formatBytes, formatDuration, parseNumber } from "../../../core/text/quantities.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
 import type { BackupEndpoint, Cut, ReportEndpoint } from "../../../server/backup/endpoint.ts";
 import { BackupError } from "../../../server/backup/errors.ts";
@@ -15,13 +17,11 @@ import { chunksOf, type Manifest, timeText } from "../../../server/backup/reposi
 import type { Repository, Sink } from "../../../server/backup/repository/repository.ts";
 import { streamSink } from "../../../server/backup/repository/stream.ts";
 import { takeBackup } from "../../../server/backup/take.ts";
-import { parseNumber } from "../../../server/options/notation.ts";
 import type { CliContext, Output } from "../../shared/context.ts";
 import { CliError, EXIT, messageOf, usage } from "../../shared/failure.ts";
 import { addHelp, command, examplesOf, selector } from "../../shared/help.ts";
 import { durationOf } from "../../shared/input/duration-flag.ts";
 import { table } from "../../shared/text/table.ts";
-import { bytes, duration, plural } from "../../shared/text/units.ts";
 import { choosePinned, choosePoint } from "./choose.ts";
 import {
   existingRepository,
@@ -145,8 +145,8 @@ async function take(
   const start = performance.now();
   const { manifest, addedBytes } = await takeBackup(endpoint, flags.keyspace ?? [], sink, session, onCut);
   const summary = summaryOf(manifest);
-  const content = `${plural(summary.keys, "key")} in ${plural(summary.keyspaces.length, "keyspace")}, ${bytes(summary.bytes)}`;
-  const cost = `${bytes(addedBytes)} written in ${duration(performance.now() - start)}, writes paused for ${summary.pauseMilliseconds} ms`;
+  const content = `${plural(summary.keys, "key")} in ${plural(summary.keyspaces.length, "keyspace")}, ${formatBytes(summary.bytes)}`;
+  const cost = `${formatBytes(addedBytes)} written in ${formatDuration(performance.now() - start)}, writes paused for ${summary.pauseMilliseconds} ms`;
   const encryptedWith = sink.key?.fingerprint;
   const encryption = encryptedWith === undefined ? "" : `; encrypted with key ${encryptedWith}`;
   session.say(
@@ -360,7 +360,7 @@ const list = (source: string, flags: Flags, context: CliContext, session: Sessio
       each.time,
       each.until === each.time ? "-" : each.until,
       String(each.keys),
-      bytes(each.bytes),
+      formatBytes(each.bytes),
       each.whole ? "(all)" : each.keyspaces.join(" "),
     ]);
     context.stdout.write(

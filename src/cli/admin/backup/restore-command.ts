@@ -1,5 +1,7 @@
 /** `kvorum restore`: a backup, or a part of it, into a running cluster. */
 import type { Command } from "commander";
+import { plural } from "../../../core/text/plural.ts";
+import { formatDuration, parseNumber } from "../../../core/text/quantities.ts";
 import { type ClosedKeys, DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import { withRetries } from "../../../server/backup/attempts.ts";
 import { RestoreStopped } from "../../../server/backup/errors.ts";
@@ -10,11 +12,9 @@ import { countOf, sha256, timeText } from "../../../server/backup/repository/man
 import type { Repository } from "../../../server/backup/repository/repository.ts";
 import { Restore, type Restored, type Transfer } from "../../../server/backup/restore.ts";
 import type { PendingWork } from "../../../server/backup/schedules.ts";
-import { parseNumber } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
 import { addHelp, selector } from "../../shared/help.ts";
-import { duration, plural } from "../../shared/text/units.ts";
 import { choosePinned, choosePoint, endsOfEarlierClusters, type Point, pointOfRun } from "./choose.ts";
 import { identityOf, KEY_OPTION, type KeyFlag, S3_HELP, withSource } from "./places.ts";
 import { checkedSelection, chosenOf, maySelect, type SelectingFlags, transfersOf } from "./selecting.ts";
@@ -154,7 +154,7 @@ const run = (source: string, flags: Flags, context: CliContext, session: Session
         if (point.isInGap || point.shortfall > NEAR_MS)
           session.warn(
             `note: ${point.isInGap ? "no changes were recorded at that time, so " : ""}` +
-              `the last moment kept is ${duration(point.shortfall)} before the time asked for`,
+              `the last moment kept is ${formatDuration(point.shortfall)} before the time asked for`,
           );
 
         const isWhole = (keyspace ?? prefix ?? match ?? as) === undefined;

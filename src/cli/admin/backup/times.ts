@@ -2,8 +2,8 @@
  * Parses the times that `--at` takes. Ambiguous times are rejected: the wrong reading may be after the
  * accident.
  */
+import { parseDuration } from "../../../core/text/quantities.ts";
 import { timeText } from "../../../server/backup/repository/manifest.ts";
-import { parseDuration } from "../../../server/options/notation.ts";
 import { usage } from "../../shared/failure.ts";
 
 const DAY_MS = 86_400_000;

@@ -264,7 +264,7 @@ describe("kvorum keyspace", () => {
     for (const node of nodes) node.state = merging(node.state);
     const described = fakeProcess();
     await described.run("keyspace", "describe", "default", "--url", url);
-    expect(described.out()).toMatch(/^ +0 +1 +n1  n2 catching up  n3 unreachable +equal +-  7.0 s  -$/m);
+    expect(described.out()).toMatch(/^ +0 +1 +n1  n2 catching up  n3 unreachable +equal +- +7 s  -$/m);
     expect(described.out()).toMatch(/^ +1 +2 +n1  n2 catching up  n3 unreachable +differ/m);
     const status = fakeProcess();
     await status.run("status", "--url", url);

@@ -5,6 +5,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
+import { plural } from "../../../core/text/plural.ts";
 import type { Done } from "../../../core/world.ts";
 import type { LostWrite } from "../../../node/replicas/log/lost-writes.ts";
 import { lostFilesIn } from "../../../server/diagnostics/lost-folder.ts";
@@ -22,7 +23,6 @@ import {
   urlOfHost,
 } from "../../shared/remote/http-client.ts";
 import { quote } from "../../shared/resp/format-reply.ts";
-import { plural } from "../../shared/text/units.ts";
 
 interface LostFlags extends ReportFlags {
   readonly data?: string;

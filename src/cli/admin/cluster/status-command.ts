@@ -1,9 +1,10 @@
 /** `kvorum status`: the state of a cluster, once or again and again. */
 import type { Command } from "commander";
+import { plural } from "../../../core/text/plural.ts";
+import { ambiguity, parseDuration } from "../../../core/text/quantities.ts";
 import { within } from "../../../io/world/retry.ts";
 import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import { diagnose, removedNode } from "../../../node/report/diagnosis.ts";
-import { ambiguity, parseDuration } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
 import { addHelp, type ReportFlags, selector, URL_OPTION } from "../../shared/help.ts";
@@ -13,7 +14,6 @@ import { nodeUrls, reachNode } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
 import { printable } from "../../shared/text/printable.ts";
 import { statusText } from "../../shared/text/status.ts";
-import { plural } from "../../shared/text/units.ts";
 import { noSuchKeyspace } from "../keyspace/names.ts";
 import { untilClusterSettled } from "../keyspace/settling.ts";
 

@@ -5,6 +5,7 @@ import type { KeyFinding, RepairOrder, Verification } from "../../../api/admin.t
 import { reasonOfAdminDetail } from "../../../core/reasons.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../../core/ids.ts";
 import { isExternal } from "../../../core/replication/replications.ts";
+import { plural } from "../../../core/text/plural.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, codeOf, usage } from "../../shared/failure.ts";
 import { addHelp, type ReportFlags, selector, URL_OPTION } from "../../shared/help.ts";
@@ -12,7 +13,6 @@ import { withProgress } from "../../shared/progress/progress.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import { verifyShard } from "../../shared/remote/http-client.ts";
 import type { Style } from "../../shared/text/style.ts";
-import { plural } from "../../shared/text/units.ts";
 
 const POLL_MS = 100;
 /** Elections back off after terms without a leader, so on slow disks one can take several seconds. */

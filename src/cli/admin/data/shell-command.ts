@@ -3,6 +3,7 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
 import { Failure, type Reply } from "../../../core/reply.ts";
+import { plural } from "../../../core/text/plural.ts";
 import { splitLine } from "../../../core/text/split-line.ts";
 import type { Address } from "../../../core/world.ts";
 import { formatAddress } from "../../../server/options/notation.ts";
@@ -14,7 +15,6 @@ import { connectFirst, respAddresses } from "../../shared/remote/resp-client.ts"
 import type { RespConnection } from "../../shared/remote/resp-connection.ts";
 import { formatReply } from "../../shared/resp/format-reply.ts";
 import { printable } from "../../shared/text/printable.ts";
-import { plural } from "../../shared/text/units.ts";
 
 export function defineShell(shell: Command, context: CliContext): void {
   shell

@@ -2,6 +2,8 @@
 import type { Command } from "commander";
 import type { DirectorySettings } from "../../../api/types/directory/limits.ts";
 import type { DirectoryInfo, Placement, ServerInfo } from "../../../api/types/directory/replies.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { formatDuration } from "../../../core/text/quantities.ts";
 import { retry } from "../../../io/world/retry.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, usage } from "../../shared/failure.ts";
@@ -13,7 +15,6 @@ import { jsonText, okLine } from "../../shared/text/output.ts";
 import { oneLine } from "../../shared/text/printable.ts";
 import type { Style } from "../../shared/text/style.ts";
 import { type Column, right, table } from "../../shared/text/table.ts";
-import { duration, plural } from "../../shared/text/units.ts";
 import { listDirectories, type NamedDirectory, RemoteDirectory } from "./remote.ts";
 
 type Flags = Readonly<
@@ -235,7 +236,7 @@ function directoryText({ servers, keys, moving, parked, settings }: DirectoryInf
     oneLine(zone) || "-",
     status === "up" ? status : style.yellow(status),
     ...[server.weight, server.keys, server.load, server.suspicion].map(figure),
-    duration(server.ttl),
+    formatDuration(server.ttl),
   ]);
   const titles = columns(
     ["SERVER", "URL", "ZONE", "STATUS"],
@@ -246,8 +247,9 @@ function directoryText({ servers, keys, moving, parked, settings }: DirectoryInf
 }
 
 function settingsText({ rebalanceEvery, churn, tolerance, shunAt, shunFor }: DirectorySettings): string {
-  const when = rebalanceEvery === 0 ? "on request" : `every ${duration(rebalanceEvery)}`;
-  const shuns = shunAt === 0 ? "no server" : `a server for ${duration(shunFor)} at a suspicion of ${shunAt}`;
+  const when = rebalanceEvery === 0 ? "on request" : `every ${formatDuration(rebalanceEvery)}`;
+  const shuns =
+    shunAt === 0 ? "no server" : `a server for ${formatDuration(shunFor)} at a suspicion of ${shunAt}`;
   return `rebalances ${when}: up to ${figure(100 * churn)}% of the keys, if a server is ${figure(100 * tolerance)}% off its share\nshuns ${shuns}\n`;
 }
 

@@ -6,6 +6,7 @@ import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import type { NodeInfo, NodeStatus } from "../../../api/status.ts";
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
 import { promisesOf } from "../../../core/replication/replications.ts";
+import { plural } from "../../../core/text/plural.ts";
 import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import { type Problem, warning } from "../../../node/report/diagnosis.ts";
 import { alike, listOf } from "../../../node/report/phrases.ts";
@@ -14,7 +15,6 @@ import type { PrefixReport } from "../../../server/http/admin/prefixes.ts";
 import { messageOf } from "../../shared/failure.ts";
 import { fetchMetrics } from "../../shared/remote/http-client.ts";
 import { requestJson } from "../../shared/remote/http-request.ts";
-import { plural } from "../../shared/text/units.ts";
 import { authoritiesOf } from "../certs/deployed.ts";
 
 const TIMEOUT_MS = 10_000;

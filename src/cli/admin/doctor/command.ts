@@ -1,6 +1,7 @@
 /** `kvorum doctor`: what is wrong with a cluster or a data directory, and what to do. */
 import { tmpdir } from "node:os";
 import type { Command } from "commander";
+import { plural } from "../../../core/text/plural.ts";
 import { diagnose, type Problem } from "../../../node/report/diagnosis.ts";
 import { listOf } from "../../../node/report/phrases.ts";
 import type { CliContext } from "../../shared/context.ts";
@@ -12,7 +13,6 @@ import { nodeUrls } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
 import { printable } from "../../shared/text/printable.ts";
 import type { Style } from "../../shared/text/style.ts";
-import { plural } from "../../shared/text/units.ts";
 import { writeReport } from "./bug-report/report.ts";
 import { checkCluster } from "./cluster-checks.ts";
 import { nodeDirectories, SCRATCH_OPTION, withCopies } from "./directories.ts";

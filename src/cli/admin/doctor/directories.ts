@@ -5,6 +5,7 @@
 import { constants, existsSync, readdirSync, realpathSync, rmSync, type Stats, statSync } from "node:fs";
 import { chmod, copyFile, mkdir, mkdtemp, lstat, readdir, rm } from "node:fs/promises";
 import { basename, dirname, join, resolve, sep } from "node:path";
+import { formatBytes } from "../../../core/text/quantities.ts";
 import { DiskError } from "../../../core/world.ts";
 import { holdDirectory } from "../../../io/storage/directory.ts";
 import { NodeDisk } from "../../../io/storage/disk/node-disk.ts";
@@ -28,7 +29,6 @@ import { processDirectory } from "../../../server/options/process-plan.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, codeOf, messageOf, usage } from "../../shared/failure.ts";
 import { typedPath } from "../../shared/input/text-file.ts";
-import { bytes } from "../../shared/text/units.ts";
 
 export const SCRATCH_OPTION: [string, string] = [
   "--scratch <path>",
@@ -181,7 +181,7 @@ async function copyOf(directory: string, root: string): Promise<string> {
   const [needed, free] = [2 * sizeOf(directory) + HEADROOM_BYTES, await freeBytes(root)];
   if (free < needed)
     throw new CliError(
-      `a working copy of ${directory} needs up to ${bytes(needed)}, and ${dirname(root)} has ${bytes(free)}`,
+      `a working copy of ${directory} needs up to ${formatBytes(needed)}, and ${dirname(root)} has ${formatBytes(free)}`,
       "Name a folder with more room with --scratch.",
     );
   const copy = await mkdtemp(join(root, basename(directory)));

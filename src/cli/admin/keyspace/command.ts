@@ -10,11 +10,12 @@ import {
 import type { Command } from "commander";
 import { type KeyspaceDeclaration, type KeyspaceInfo, PLACEMENTS } from "../../../api/keyspaces.ts";
 import type { NodeInfo } from "../../../api/status.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { ambiguity, formatBytes, formatDuration, parseBytes } from "../../../core/text/quantities.ts";
 import { summaryOf } from "../../../node/catalog/keyspace.ts";
 import { explainKeyspace } from "../../../node/report/explain.ts";
 import { SYSTEM_KEYSPACE } from "../../../node/report/phrases.ts";
 import type { AdminInput } from "../../../server/security/administer.ts";
-import { ambiguity, parseBytes } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { clusterView } from "../../shared/remote/cluster-status.ts";
 import type { ShardView } from "../../../node/report/cluster-view.ts";
@@ -29,7 +30,6 @@ import { administer, nodeUrls, reachNode, requestChange } from "../../shared/rem
 import { addHelp, command, type ReportFlags, selector, URL_OPTION, type UrlFlag } from "../../shared/help.ts";
 import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
-import { bytes, duration, plural } from "../../shared/text/units.ts";
 import { wrap } from "../../shared/text/wrap.ts";
 import { rootsText, shardCountText } from "../../shared/text/shards.ts";
 import { migrate } from "./migrate.ts";
@@ -508,8 +508,8 @@ function listText(keyspaces: readonly KeyspaceInfo[], context: CliContext): stri
     info.replication,
     String(info.replicas),
     String(info.shards),
-    bytes(info.limits.maxValueBytes),
-    bytes(info.limits.maxKeyBytes),
+    formatBytes(info.limits.maxValueBytes),
+    formatBytes(info.limits.maxKeyBytes),
   ]);
   return table(columns, rows, context.style);
 }
@@ -539,7 +539,10 @@ async function describeText(
     ["reads", promise.reads.text],
     ["survives", promise.survives.text],
     ["shards", shardCountText(info)],
-    ["limits", `values ${bytes(info.limits.maxValueBytes)}, keys ${bytes(info.limits.maxKeyBytes)}`],
+    [
+      "limits",
+      `values ${formatBytes(info.limits.maxValueBytes)}, keys ${formatBytes(info.limits.maxKeyBytes)}`,
+    ],
     ...(promise.size ? [["size", promise.size.text]] : []),
   ];
   const lines = facts
@@ -570,7 +573,7 @@ function leaderlessTable(shards: readonly ShardView[], style: Style): string {
     String(group),
     replicas.map(({ node, role }) => (role === "holder" ? node : `${node} ${style.yellow(role)}`)).join("  "),
     equal === null ? "-" : rootsText(equal, style),
-    replicas.map(({ exchanged }) => (exchanged === null ? "-" : duration(exchanged))).join("  "),
+    replicas.map(({ exchanged }) => (exchanged === null ? "-" : formatDuration(exchanged))).join("  "),
   ]);
   // Only replicas that merge have roots and exchanges.
   const shown = shards.some(({ merging }) => merging) ? columns.length : -2;

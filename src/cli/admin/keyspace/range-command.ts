@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import type { RangeRequest } from "../../../api/admin.ts";
+import { formatBytes } from "../../../core/text/quantities.ts";
 import type { JsonBytes } from "../../../server/http/data/inputs.ts";
 import type { ListedRanges, ScannedPage } from "../../../server/http/data/ranges.ts";
 import type { CliContext } from "../../shared/context.ts";
@@ -14,7 +15,6 @@ import { administer, nodeUrls, reachNode } from "../../shared/remote/http-client
 import { jsonText, okLine } from "../../shared/text/output.ts";
 import { printable } from "../../shared/text/printable.ts";
 import { right, table } from "../../shared/text/table.ts";
-import { bytes } from "../../shared/text/units.ts";
 import { requireKeyspace } from "./names.ts";
 
 interface ChangeFlags extends ReportFlags {
@@ -113,7 +113,7 @@ function listText(ranges: ListedRanges["ranges"], { style }: CliContext): string
     from === "" ? style.dim("(start)") : textOf(from),
     String(shard),
     String(keys ?? "?"),
-    size === null ? "?" : bytes(size),
+    size === null ? "?" : formatBytes(size),
     String(load ?? "?"),
     moving !== null ? `moving to shard ${moving.shard}` : pinned ? "pinned" : "",
   ]);

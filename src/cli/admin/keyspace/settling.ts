@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { NodeStatus } from "../../../api/status.ts";
 import type { Amount } from "../../../core/amount.ts";
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
+import { plural } from "../../../core/text/plural.ts";
 import { changesOf } from "../../../node/report/changes.ts";
 import { listOf } from "../../../node/report/phrases.ts";
 import { shortfallsOf, storesData } from "../../../node/report/redundancy.ts";
@@ -13,7 +14,6 @@ import { withProgress } from "../../shared/progress/progress.ts";
 import { type Reached, reachNode, urlOfHost } from "../../shared/remote/http-client.ts";
 import { okLine, warningLine } from "../../shared/text/output.ts";
 import { shortfallLine } from "../../shared/text/plan.ts";
-import { plural } from "../../shared/text/units.ts";
 
 interface Work {
   readonly task: string;

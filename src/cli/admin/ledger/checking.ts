@@ -7,8 +7,8 @@ import {
   sameHead,
 } from "../../../api/types/ledger/verify.ts";
 import { type JsonEntry, rawEntry, type Receipt, verifyReceipt } from "../../../client/ledger/receipts.ts";
+import { plural } from "../../../core/text/plural.ts";
 import { CliError, usage } from "../../shared/failure.ts";
-import { plural } from "../../shared/text/units.ts";
 import { FORMAT, type Found } from "./export-file.ts";
 import type { RemoteLedger } from "./remote.ts";
 

@@ -8,7 +8,7 @@ import { MAX_ENTRIES, MAX_ENTRY_BYTES } from "../../../api/types/ledger/limits.t
 import type { Appended } from "../../../api/types/ledger/replies.ts";
 import { headText, type LedgerHead, parseHead } from "../../../api/types/ledger/verify.ts";
 import { verifyReceipt } from "../../../client/ledger/receipts.ts";
-import { ambiguity, parseNumber } from "../../../server/options/notation.ts";
+import { ambiguity, parseNumber } from "../../../core/text/quantities.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, codeOf, messageOf, usage } from "../../shared/failure.ts";
 import { type ReportFlags, selector, subcommands } from "../../shared/help.ts";

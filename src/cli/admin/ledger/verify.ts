@@ -1,11 +1,11 @@
 /** `kvorum ledger verify`: of a file, of a ledger in a cluster, or of one against the other. */
 import { headText, type LedgerHead } from "../../../api/types/ledger/verify.ts";
+import { plural } from "../../../core/text/plural.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError } from "../../shared/failure.ts";
 import { inputName, textPieces } from "../../shared/input/text-stream.ts";
 import { type Progress, withProgress } from "../../shared/progress/progress.ts";
 import { oneLine } from "../../shared/text/printable.ts";
-import { plural } from "../../shared/text/units.ts";
 import { type CheckedFile, checkedPages, DoesNotFit, misfit, openChecked } from "./checking.ts";
 import { objectsIn } from "./export-file.ts";
 import type { RemoteLedger } from "./remote.ts";

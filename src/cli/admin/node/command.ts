@@ -2,6 +2,7 @@
 import { Argument, type Command } from "commander";
 import type { NodeInfo, NodeStatus } from "../../../api/status.ts";
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
+import { plural } from "../../../core/text/plural.ts";
 import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, messageOf, usage } from "../../shared/failure.ts";
@@ -12,7 +13,6 @@ import { administer, nodeUrls, notJoined } from "../../shared/remote/http-client
 import { jsonText, okLine } from "../../shared/text/output.ts";
 import { departureText, siteColumns } from "../../shared/text/sites.ts";
 import { type Column, right, table } from "../../shared/text/table.ts";
-import { plural } from "../../shared/text/units.ts";
 import { requireNode } from "./names.ts";
 import { addRemove } from "./remove.ts";
 import { addRestart } from "./restart.ts";

@@ -1,6 +1,8 @@
 /** `kvorum members`: who is alive, by the membership that nodes keep from peer to peer. */
 import type { Command } from "commander";
 import type { MembershipInfo, NodeInfo } from "../../../api/status.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { formatDuration } from "../../../core/text/quantities.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError } from "../../shared/failure.ts";
 import { addHelp, type ReportFlags, URL_OPTION } from "../../shared/help.ts";
@@ -10,7 +12,6 @@ import { jsonText } from "../../shared/text/output.ts";
 import { siteColumns } from "../../shared/text/sites.ts";
 import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
-import { duration, plural } from "../../shared/text/units.ts";
 
 export function defineMembers(members: Command, context: CliContext): void {
   members
@@ -62,7 +63,7 @@ export function membersText(
     ...sites.cells(nodes.find(({ id }) => id === member.id) ?? {}),
     String(member.id),
     memberState(member.state, style),
-    duration(member.milliseconds),
+    formatDuration(member.milliseconds),
     String(member.incarnation),
     member.peer,
     member.suspectedBy === null ? "-" : nameOf(member.suspectedBy),

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import type { NodeInfo, NodeStatus } from "../../../api/status.ts";
 import { SYSTEM_GROUP } from "../../../core/ids.ts";
+import { formatDuration } from "../../../core/text/quantities.ts";
 import { observeProgress } from "../../../node/report/caught-up.ts";
 import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import { whyBehind, whyNeeded } from "../../../node/report/maintenance.ts";
@@ -15,7 +16,6 @@ import { clusterView } from "../../shared/remote/cluster-status.ts";
 import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import { change, listUsers, lookUp, reachNode, urlOfHost } from "../../shared/remote/http-client.ts";
 import { okLine } from "../../shared/text/output.ts";
-import { duration } from "../../shared/text/units.ts";
 import { requireNode } from "./names.ts";
 import { urlsBeside, waitFor } from "./waiting.ts";
 
@@ -154,7 +154,7 @@ async function restartNode(info: NodeInfo, job: Job): Promise<void> {
   );
   if (blocker !== null) throw new CliError(`${name} is not back: ${blocker}`, HALTED, EXIT.unreachable);
   context.stdout.write(
-    okLine(context.style, `${name} restarted and caught up in ${duration(performance.now() - start)}`),
+    okLine(context.style, `${name} restarted and caught up in ${formatDuration(performance.now() - start)}`),
   );
 }
 

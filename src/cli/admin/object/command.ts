@@ -3,6 +3,8 @@ import type { Command } from "commander";
 import { pauseText } from "../../../api/objects/crashes.ts";
 import { migrationsText } from "../../../api/objects/migrations.ts";
 import { upkeepText } from "../../../api/objects/tables.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { formatBytes, formatDuration } from "../../../core/text/quantities.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { DataAnswers } from "../../../server/http/data/routes.ts";
 import type { CliContext } from "../../shared/context.ts";
@@ -24,7 +26,6 @@ import { jsonText } from "../../shared/text/output.ts";
 import { oneLine } from "../../shared/text/printable.ts";
 import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
-import { bytes, duration, plural } from "../../shared/text/units.ts";
 import { type CallFlags, callObject } from "./call.ts";
 import { summaryText, sumUp } from "./waiting-summary.ts";
 import { act, type ActionFlags, listWaiting, waitingText } from "./waiting.ts";
@@ -210,7 +211,7 @@ function objectsText(objects: readonly ListedObject[], style: Style): string {
     problem === null ? way : style.red("unreadable"),
     oneLine(owner ?? "-"),
     figure(version),
-    size === null ? "-" : bytes(size),
+    size === null ? "-" : formatBytes(size),
     figure(calls),
     figure(entries),
   ]);
@@ -236,7 +237,7 @@ function rowsText(rows: readonly { readonly key: string; readonly value: string 
 function repeatsText(schedule: Schedule["timers"][number]["schedule"]): string {
   if (schedule === undefined) return "no";
   if ("every" in schedule)
-    return `every ${schedule.every < 1000 ? `${schedule.every} ms` : duration(schedule.every)}`;
+    return `every ${schedule.every < 1000 ? `${schedule.every} ms` : formatDuration(schedule.every)}`;
   return `${schedule.cron} (${schedule.timeZone ?? "UTC"})`;
 }
 
@@ -283,7 +284,7 @@ function objectText(object: ShownObject, style: Style): string {
     const indexed = indexes.map(
       ({ field, built }) => `, indexed by ${oneLine(field)}${built ? "" : " (being built)"}`,
     );
-    const heading = `${style.bold(`TABLE ${oneLine(name)}`)}: ${plural(rows, "row")}, ${bytes(size)}`;
+    const heading = `${style.bold(`TABLE ${oneLine(name)}`)}: ${plural(rows, "row")}, ${formatBytes(size)}`;
     parts.push(`${heading}${indexed.join("")}\n${rows > 0 ? rowsText(last, style) : ""}`);
   }
   if (object.tables?.some(({ rows, last }) => rows > last.length))

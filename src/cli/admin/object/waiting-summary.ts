@@ -1,8 +1,8 @@
 /** `kvorum object waiting --summary`: waiting work, counted by keyspace, method and reason. */
-import { ageText } from "../../../api/objects/waiting.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { formatAge } from "../../../core/text/quantities.ts";
 import { oneLine } from "../../shared/text/printable.ts";
 import type { Style } from "../../shared/text/style.ts";
-import { plural } from "../../shared/text/units.ts";
 import type { Listed } from "./waiting.ts";
 
 /** Errors that name their object would each take a line. */
@@ -63,5 +63,5 @@ export function summaryText(summary: MethodSummary, style: Style): string {
     );
   if (reasons.length > REASONS_SHOWN)
     lines.push(`  and ${plural(reasons.length - REASONS_SHOWN, "other reason")}, which --json lists`);
-  return `${style.bold(title)}: ${count}, for up to ${ageText(oldestAgeMilliseconds)}\n${lines.join("\n")}\n`;
+  return `${style.bold(title)}: ${count}, for up to ${formatAge(oldestAgeMilliseconds)}\n${lines.join("\n")}\n`;
 }

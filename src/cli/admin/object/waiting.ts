@@ -1,5 +1,7 @@
 /** `kvorum object waiting`, `retry` and `discard`: the work of served objects that does not get done. */
-import { type Action, ageText } from "../../../api/objects/waiting.ts";
+import type { Action } from "../../../api/objects/waiting.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { formatAge } from "../../../core/text/quantities.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { WaitingObject } from "../../../server/http/data/objects/waiting.ts";
 import type { CliContext } from "../../shared/context.ts";
@@ -12,7 +14,6 @@ import type { Reached } from "../../shared/remote/http-client.ts";
 import { jsonText } from "../../shared/text/output.ts";
 import { oneLine } from "../../shared/text/printable.ts";
 import type { Style } from "../../shared/text/style.ts";
-import { plural } from "../../shared/text/units.ts";
 
 export interface ActionFlags extends ReportFlags {
   readonly all?: true;
@@ -64,7 +65,7 @@ export async function listWaiting(
 
 export function waitingText({ keyspace, name, work, hasMore }: Listed, style: Style): string {
   const lines = work.flatMap(({ id, what, ageMilliseconds, reason, remedy, repeats }) => [
-    `  ${what} has waited for ${ageText(ageMilliseconds)}.`,
+    `  ${what} has waited for ${formatAge(ageMilliseconds)}.`,
     ...(id === null ? [] : [`    id:     ${id}`]),
     `    reason: ${reason}`,
     `    remedy: ${remedy}`,

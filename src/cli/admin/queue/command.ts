@@ -1,6 +1,7 @@
 /** `kvorum queue`: ls, peek, retry, drain, pause, resume. */
 import type { Command } from "commander";
 import { JOB_STATES, type JobState, MAX_JOBS_PER_COMMAND } from "../../../api/types/queue/limits.ts";
+import { plural } from "../../../core/text/plural.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, oneOf, usage } from "../../shared/failure.ts";
 import { type ReportFlags, subcommands } from "../../shared/help.ts";
@@ -9,7 +10,6 @@ import { reachCurrent } from "../../shared/remote/current-catalog.ts";
 import { orderedKeyspaces } from "../../shared/remote/data.ts";
 import { jsonText, okLine } from "../../shared/text/output.ts";
 import { oneLine } from "../../shared/text/printable.ts";
-import { plural } from "../../shared/text/units.ts";
 import { requireKeyspace } from "../keyspace/names.ts";
 import { findQueue, type Found, listQueues, type QueueAdmin } from "./remote.ts";
 import { jobsText, jobText, queuesText } from "./text.ts";

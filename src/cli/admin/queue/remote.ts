@@ -2,6 +2,7 @@
 import { DEFAULT_QUEUE } from "../../../api/types/queue/calls.ts";
 import type { JobState } from "../../../api/types/queue/limits.ts";
 import type { QueueStats, Round } from "../../../api/types/queue/replies.ts";
+import { plural } from "../../../core/text/plural.ts";
 import { DEFAULT_KEYSPACE } from "../../../node/catalog/state.ts";
 import type { JsonJob } from "../../../server/http/data/queues/schemas.ts";
 import { CliError } from "../../shared/failure.ts";
@@ -16,7 +17,6 @@ import {
 } from "../../shared/remote/data.ts";
 import type { Reached } from "../../shared/remote/http-client.ts";
 import { didYouMean } from "../../shared/text/suggest.ts";
-import { plural } from "../../shared/text/units.ts";
 
 export interface NamedQueue extends QueueStats {
   /** Its whole key, as Redis clients write it. */

@@ -1,13 +1,15 @@
 /** Queues and jobs for a terminal. */
 import { JOB_STATES, type JobState } from "../../../api/types/queue/limits.ts";
 import type { QueueStats } from "../../../api/types/queue/replies.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { formatDuration } from "../../../core/text/quantities.ts";
 import type { JsonBytes } from "../../../server/http/data/inputs.ts";
 import type { JsonJob } from "../../../server/http/data/queues/schemas.ts";
 import { textOf } from "../../shared/remote/data.ts";
 import { oneLine, printable } from "../../shared/text/printable.ts";
-import { type Style, width } from "../../shared/text/style.ts";
+import { type Style } from "../../shared/text/style.ts";
 import { table } from "../../shared/text/table.ts";
-import { duration, plural } from "../../shared/text/units.ts";
+import { width } from "../../shared/text/width.ts";
 
 function cut(text: string, room: number): string {
   const letters = [...oneLine(text.slice(0, 2 * room + 2))];
@@ -28,7 +30,7 @@ export function queuesText(
       const count = queue[state].toLocaleString("en-US");
       return state === "dead" && queue.dead > 0 ? style.red(count) : count;
     }),
-    queue.waiting === 0 ? "-" : duration(queue.oldestAge),
+    queue.waiting === 0 ? "-" : formatDuration(queue.oldestAge),
     notesOf(queue, style),
   ]);
   return table(["QUEUE", ...figures, ""], rows, style);
@@ -38,7 +40,7 @@ function notesOf({ paused, concurrency, rate, schedules }: QueueStats, style: St
   return [
     paused && style.yellow("paused"),
     concurrency !== null && `${concurrency} at a time`,
-    rate !== null && `${rate.max} in ${rate.per < 1000 ? `${rate.per} ms` : duration(rate.per)}`,
+    rate !== null && `${rate.max} in ${rate.per < 1000 ? `${rate.per} ms` : formatDuration(rate.per)}`,
     schedules > 0 && plural(schedules, "schedule"),
   ]
     .filter((note) => note !== false)
@@ -61,7 +63,7 @@ export function jobsText(jobs: readonly JsonJob[], state: JobState, lineWidth: n
   const [timeTitle, time] = TIMES[state];
   const now = Date.now();
   const relative = (at: number): string =>
-    at > now ? `in ${duration(at - now)}` : `${duration(now - at)} ago`;
+    at > now ? `in ${formatDuration(at - now)}` : `${formatDuration(now - at)} ago`;
   const columnsOf = (all: Readonly<Record<string, (job: JsonJob) => JsonBytes | null>>) =>
     Object.entries(all)
       .map(([title, of]) => ({ title, cells: jobs.map((job) => textOf(of(job) ?? "")) }))

@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { plural } from "../../../core/text/plural.ts";
 import { type Address, DiskError, PEER_VERSION } from "../../../core/world.ts";
 import { lockDirectory } from "../../../io/storage/directory.ts";
 import { type Fence, FENCE_FILE, readFence, writeFence } from "../../../io/storage/fence.ts";
@@ -21,7 +22,6 @@ import { CliError, EXIT, messageOf, usage } from "../../shared/failure.ts";
 import { addHelp, wordList } from "../../shared/help.ts";
 import { loadOptions } from "../../shared/options/load.ts";
 import { printable } from "../../shared/text/printable.ts";
-import { plural } from "../../shared/text/units.ts";
 import {
   nodeDirectories,
   offlineWorldAt,

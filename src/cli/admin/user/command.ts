@@ -8,8 +8,8 @@ import {
   type Role,
   ROLES,
 } from "../../../api/users.ts";
+import { parseBytes, parseNumber } from "../../../core/text/quantities.ts";
 import { describeGrants, describeLimits } from "../../../node/catalog/users.ts";
-import { parseBytes, parseNumber } from "../../../server/options/notation.ts";
 import type { UserPut } from "../../../server/security/administer.ts";
 import { newSecret, tokenOf } from "../../../server/security/token.ts";
 import type { CliContext } from "../../shared/context.ts";

@@ -1,8 +1,9 @@
 /** `kvorum dev`: a whole cluster on this machine, each node a process of its own. */
 import type { Command } from "commander";
+import { plural } from "../../../core/text/plural.ts";
+import { ambiguity, parseNumber } from "../../../core/text/quantities.ts";
 import type { ClusterView } from "../../../node/report/cluster-view.ts";
 import { LOG_LEVELS } from "../../../server/diagnostics/log-levels.ts";
-import { ambiguity, parseNumber } from "../../../server/options/notation.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, usage } from "../../shared/failure.ts";
 import { addHelp, choice, command } from "../../shared/help.ts";
@@ -12,7 +13,6 @@ import { DELAY_OPTION, delayOf, regionOf, regionsOf } from "../../shared/launch/
 import { loadOptions } from "../../shared/options/load.ts";
 import { waitingLine } from "../../shared/progress/waiting.ts";
 import { nearest } from "../../shared/text/suggest.ts";
-import { plural } from "../../shared/text/units.ts";
 import { DevCluster } from "./cluster.ts";
 import type { DevNodeView } from "./cluster.ts";
 import type { ConsoleServer } from "./console-server.ts";

@@ -4,10 +4,10 @@
  */
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { plural } from "../../../core/text/plural.ts";
 import { renameSync } from "../../../io/world/platform/rename.ts";
 import { CliError, messageOf, usage } from "../../shared/failure.ts";
 import { DEFAULT_DELAY_MS, regionInTurn } from "../../shared/launch/regions.ts";
-import { plural } from "../../shared/text/units.ts";
 
 /** The control socket's name in the directory. */
 export const SOCKET = "dev.sock";

@@ -1,11 +1,12 @@
 /** Formats the output of `kvorum dev`. */
+import { plural } from "../../../core/text/plural.ts";
+import { formatDuration } from "../../../core/text/quantities.ts";
 import { FOLLOW_FILE } from "../../../io/world/platform/files.ts";
 import { leadership, type ClusterView } from "../../../node/report/cluster-view.ts";
 import { HOST, type NodeLayout } from "../../shared/launch/layout.ts";
 import type { ExitInfo } from "../../shared/launch/node-process.ts";
 import type { Style } from "../../shared/text/style.ts";
 import { right, table } from "../../shared/text/table.ts";
-import { duration, plural } from "../../shared/text/units.ts";
 import type { DevEvent, DevNodeView } from "./cluster.ts";
 import { DEFAULT_BASE_PORT, DEFAULT_DIRECTORY } from "./directory.ts";
 
@@ -29,7 +30,7 @@ export function summaryText(summary: Summary, style: Style): string {
       ? `${plural(nodes.length, "node")} ready`
       : `${ready.length} of ${nodes.length} nodes ready`;
   const paint = ready.length === nodes.length ? style.green : style.yellow;
-  const head = `${style.bold(`kvorum ${summary.version}`)}  ${paint(count)} ${style.dim(`after ${duration(summary.tookMs)}, data in ${summary.directory}`)}`;
+  const head = `${style.bold(`kvorum ${summary.version}`)}  ${paint(count)} ${style.dim(`after ${formatDuration(summary.tookMs)}, data in ${summary.directory}`)}`;
   const ports = ready.map(({ node }) => node.resp);
   const first = ports[0] ?? nodes[0]!.node.resp;
   const writer = ports[1] ?? first;
@@ -88,11 +89,11 @@ function stateText(entry: DevNodeView, style: Style): string {
       if (entry.isCut) return style.yellow("cut off");
       return entry.status?.ready === true ? style.green("ready") : style.yellow("starting");
     case "paused":
-      return style.yellow(`paused ${duration(entry.ageMs)}`);
+      return style.yellow(`paused ${formatDuration(entry.ageMs)}`);
     case "stopped":
-      return style.dim(`stopped ${duration(entry.ageMs)}`);
+      return style.dim(`stopped ${formatDuration(entry.ageMs)}`);
     case "died":
-      return style.red(`${exitText(entry.exit)} ${duration(entry.ageMs)} ago`);
+      return style.red(`${exitText(entry.exit)} ${formatDuration(entry.ageMs)} ago`);
   }
 }
 
@@ -124,7 +125,7 @@ export function eventText(event: DevEvent, style: Style): string {
     case "started":
       return `${event.node.name} started ${style.dim(`(pid ${event.pid ?? "?"})`)}\n`;
     case "ready":
-      return `${style.green(`${event.node.name} ready`)} ${style.dim(`after ${duration(event.afterMs)}`)}\n`;
+      return `${style.green(`${event.node.name} ready`)} ${style.dim(`after ${formatDuration(event.afterMs)}`)}\n`;
     case "paused":
       return `${style.yellow(`${event.node.name} paused`)}\n`;
     case "resumed":
@@ -142,10 +143,10 @@ export function eventText(event: DevEvent, style: Style): string {
         .map(({ info }) => ({ name: info.name, ...leadership(event.view, info.name) }))
         .filter(({ shards, system }) => shards > 0 || system)
         .map(({ name, shards, system }) => `${name} ${shards}${system ? "+system" : ""}`);
-      return `all shards have a leader ${style.dim(`(within ${duration(event.afterMs)}: ${leaders.join(", ")})`)}\n`;
+      return `all shards have a leader ${style.dim(`(within ${formatDuration(event.afterMs)}: ${leaders.join(", ")})`)}\n`;
     }
     case "leaderless":
-      return `${style.red(`${plural(event.groups, "group")} without a leader`)} for ${duration(event.afterMs)}: a majority of the nodes has to run\n`;
+      return `${style.red(`${plural(event.groups, "group")} without a leader`)} for ${formatDuration(event.afterMs)}: a majority of the nodes has to run\n`;
   }
 }
 

@@ -1,10 +1,10 @@
 /** Reports a node's startup progress to the terminal, or to the supervisor of several processes. */
+import { formatDuration } from "../../../core/text/quantities.ts";
 import type { ServerOptions } from "../../../server/options/table.ts";
 import type { Supervision } from "../../../server/processes/supervision.ts";
 import type { RunningServer } from "../../../server/start-server.ts";
 import type { CliContext } from "../../shared/context.ts";
 import { waitingLine } from "../../shared/progress/waiting.ts";
-import { duration } from "../../shared/text/units.ts";
 
 export interface Notices {
   waiting(reason: string): void;
@@ -44,6 +44,6 @@ export function readyLine(
   tookMs: number,
   { style }: CliContext,
 ): string {
-  const took = style.dim(`(after ${duration(tookMs)})`);
+  const took = style.dim(`(after ${formatDuration(tookMs)})`);
   return `${style.bold(name)} is ready ${took}  redis ${resp}  ${cluster === null ? "" : `redis cluster ${cluster}  `}${encrypted ? "https" : "http"}://${http}  peers ${peer}\n`;
 }

@@ -1,4 +1,4 @@
-import { ambiguity, parseNumber } from "../../../server/options/notation.ts";
+import { ambiguity, parseNumber } from "../../../core/text/quantities.ts";
 import { usage } from "../failure.ts";
 
 /** Parses a flag that takes a positive whole number. */

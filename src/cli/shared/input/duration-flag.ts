@@ -1,5 +1,5 @@
 /** Parses flags that take a duration. */
-import { ambiguity, parseDuration } from "../../../server/options/notation.ts";
+import { ambiguity, parseDuration } from "../../../core/text/quantities.ts";
 import { usage } from "../failure.ts";
 
 const MAX_DURATION_MS = 86_400_000;

@@ -1,7 +1,7 @@
 /** Regions for the nodes of `kvorum dev` and `kvorum chaos`: their flags, and the links between them. */
+import { parseDuration } from "../../../core/text/quantities.ts";
 import { formatAddress } from "../../../io/transport/address.ts";
 import { identifier } from "../../../server/options/kinds.ts";
-import { parseDuration } from "../../../server/options/notation.ts";
 import { usage } from "../failure.ts";
 import { hostOf } from "./layout.ts";
 import type { NodeProcess } from "./node-process.ts";

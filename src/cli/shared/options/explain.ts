@@ -1,10 +1,10 @@
 /** `--explain-config`: every option, its value, where that came from, and what it means. */
 import { resolve } from "node:path";
+import { exactDuration, formatBytes } from "../../../core/text/quantities.ts";
 import { formatAddress } from "../../../server/options/notation.ts";
 import type { NamedAddress, OptionLeaf } from "../../../server/options/table.ts";
 import { printable } from "../text/printable.ts";
 import type { Style } from "../text/style.ts";
-import { bytes } from "../text/units.ts";
 import type { LoadedOptions } from "./load.ts";
 import { flagOf, pathOf, variableOf } from "./names.ts";
 
@@ -31,21 +31,10 @@ export function showOption(leaf: OptionLeaf, value: unknown): string {
   if (value === null && fallback !== undefined) return fallback;
   // The names of options say what is counted.
   if (unit !== "ms" && unit !== "bytes" && unit !== "percent") return showValue(value);
-  if (unit === "bytes" && typeof value === "number") return bytes(value);
-  if (unit === "ms" && typeof value === "number") return milliseconds(value);
+  if (unit === "bytes" && typeof value === "number") return formatBytes(value);
+  if (unit === "ms" && typeof value === "number") return exactDuration(value);
   return `${showValue(value)} ${unit}`;
 }
-
-const milliseconds = (count: number): string => {
-  const [size, unit] = DURATIONS.find(([size]) => count > 0 && count % size === 0) ?? [1, "ms"];
-  return `${count / size} ${unit}`;
-};
-
-const DURATIONS = [
-  [3_600_000, "h"],
-  [60_000, "min"],
-  [1_000, "s"],
-] as const;
 
 /** A value as it may be written in YAML or in a flag. */
 function showValue(value: unknown): string {

@@ -320,7 +320,7 @@ it("allows a non-loopback address if insecure is set explicitly", () => {
 
 it("explains every value, its source and its meaning", () => {
   const text = explainOptions(load({ initial: "n1=a:1", "limits.requestTimeout": "2s" }), createStyle(false));
-  expect(text).toContain("limits.requestTimeout = 2 s  (--limits-request-timeout, default 5 s)");
+  expect(text).toContain("limits.requestTimeout = 2s  (--limits-request-timeout, default 5s)");
   expect(text).toContain("initial = n1=a:1  (--initial, default none)");
   expect(text).toContain("name = n1  (default)\n    The node's name");
   expect(text).toContain("KVORUM_RAFT_ELECTION_TIMEOUT_MIN");

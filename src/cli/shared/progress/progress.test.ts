@@ -49,7 +49,7 @@ it("estimates by the recent pace", () => {
 it.each([undefined, 100])("counts without a bar where the total is %s", (total) => {
   const { context, err } = fakeProcess({ isTTY: true });
   copy(new Progress(context), seconds(2, 500), total);
-  expect(lastLine(err())).toBe("copying  1,000 keys  500/s  2.0 s so far");
+  expect(lastLine(err())).toBe("copying  1,000 keys  500/s  2 s so far");
 });
 
 it.each([20, 45, 60, 80])("never wraps in %d columns", (columns) => {

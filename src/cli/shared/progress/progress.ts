@@ -7,13 +7,14 @@
  * seconds, without the bar. Short work stays silent.
  */
 import type { Amount } from "../../../core/amount.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { formatBytes, formatDuration } from "../../../core/text/quantities.ts";
 import type { CliContext, Output } from "../context.ts";
 import { printable } from "../text/printable.ts";
-import { width } from "../text/style.ts";
-import { bytes, duration, plural } from "../text/units.ts";
+import { cut, width } from "../text/width.ts";
+import { elapsedText, QUIET_MS, RedrawnLine } from "./redrawn-line.ts";
 
 const TICK_MS = 200;
-const QUIET_MS = 400;
 const PLAIN_EVERY_MS = 5_000;
 /** The rate is that of this much of the recent past, so that the estimate follows a change of pace. */
 const RATE_WINDOW_MS = 20_000;
@@ -29,16 +30,17 @@ interface Sample {
 export class Progress {
   readonly #output: Output;
   readonly #redraws: boolean;
+  readonly #line: RedrawnLine;
   #task = "";
   #amount: Amount | undefined;
   #samples: Sample[] = [];
   #timer: NodeJS.Timeout | undefined;
   #startedAt = 0;
   #printedAt = 0;
-  #shown = "";
 
   constructor({ stderr, env }: Pick<CliContext, "stderr" | "env">) {
     this.#output = stderr;
+    this.#line = new RedrawnLine(stderr);
     this.#redraws = stderr.isTTY && env["TERM"] !== "dumb";
   }
 
@@ -58,8 +60,7 @@ export class Progress {
 
   /** Makes room for other output; the line comes back below it. */
   erase(): void {
-    if (this.#shown !== "") this.#output.write("\r\u001b[K");
-    this.#shown = "";
+    this.#line.erase();
   }
 
   stop(): void {
@@ -83,13 +84,11 @@ export class Progress {
       this.#output.write(`${task}: ${facts.join(", ")}\n`);
       return;
     }
-    const line = fitted(task, share, facts, this.#output.columns - 1);
-    if (line !== this.#shown) this.#output.write(`\r${line}\u001b[K`);
-    this.#shown = line;
+    this.#line.draw(fitted(task, share, facts, this.#output.columns - 1));
   }
 
   #figures(now: number): { readonly share: number | null; readonly facts: readonly string[] } {
-    const elapsed = `${duration(now - this.#startedAt)} so far`;
+    const elapsed = `${elapsedText(now - this.#startedAt)} so far`;
     if (this.#amount === undefined) return { share: null, facts: [elapsed] };
     const { done, total = 0, unit } = this.#amount;
     const first = this.#samples[0]!;
@@ -121,12 +120,12 @@ export async function withProgress<T>(
 }
 
 const figure = (count: number, unit: string): string =>
-  unit === "byte" ? bytes(count) : count.toLocaleString("en-US");
+  unit === "byte" ? formatBytes(count) : count.toLocaleString("en-US");
 const counted = (count: number, unit: string): string =>
-  unit === "byte" ? bytes(count) : plural(count, unit).replace(/^\d+/, figure(count, unit));
+  unit === "byte" ? formatBytes(count) : plural(count, unit).replace(/^\d+/, figure(count, unit));
 
 /** An estimate has no tenths of a second. */
-const timeLeft = (ms: number): string => (ms < 10_000 ? `${Math.ceil(ms / 1_000)} s` : duration(ms));
+const timeLeft = (ms: number): string => formatDuration(Math.ceil(ms / 1_000) * 1_000);
 
 /** A line that wraps could not be redrawn. The bar shrinks first, then the task is cut. */
 function fitted(task: string, share: number | null, facts: readonly string[], columns: number): string {
@@ -138,6 +137,3 @@ function fitted(task: string, share: number | null, facts: readonly string[], co
   const bar = hasBar ? `${"█".repeat(filled)}${"░".repeat(barWidth - filled)}  ` : "";
   return cut(`${cut(task, Math.max(room - bar.length, MIN_BAR_WIDTH))}  ${bar}${figures}`, columns);
 }
-
-const cut = (text: string, columns: number): string =>
-  width(text) > columns ? `${[...text].slice(0, Math.max(columns - 1, 0)).join("")}…` : text;

@@ -4,10 +4,9 @@
  */
 import type { Output } from "../context.ts";
 import type { Style } from "../text/style.ts";
-import { width } from "../text/style.ts";
-import { duration } from "../text/units.ts";
+import { cut } from "../text/width.ts";
+import { elapsedText, QUIET_MS, RedrawnLine } from "./redrawn-line.ts";
 
-const QUIET_MS = 400;
 /** In a file: a new reason at most this often, the same one again after five seconds. */
 const CHANGE_MS = 1_000;
 const REPEAT_MS = 5_000;
@@ -27,7 +26,7 @@ export function waitingLine(
   prefix = "waiting for ",
 ): WaitingLine {
   const start = now();
-  let shown = "";
+  const line = new RedrawnLine(output);
   let printed: { reason: string; at: number } | null = null;
 
   return {
@@ -38,20 +37,13 @@ export function waitingLine(
         const quiet = printed === null ? 0 : printed.reason === reason ? REPEAT_MS : CHANGE_MS;
         if (printed !== null && now() - printed.at < quiet) return;
         printed = { reason, at: now() };
-        output.write(`${prefix}${reason} (${duration(waited)})\n`);
+        output.write(`${prefix}${reason} (${elapsedText(waited)})\n`);
         return;
       }
-      const time = ` (${duration(waited)})`;
+      const time = ` (${elapsedText(waited)})`;
       const room = Math.max(output.columns - time.length - prefix.length - 1, 20);
-      const short = width(reason) > room ? `${reason.slice(0, room - 1)}…` : reason;
-      const line = style.dim(`${prefix}${short}${time}`);
-      if (line === shown) return;
-      shown = line;
-      output.write(`\r${line}\u001b[K`);
+      line.draw(style.dim(`${prefix}${cut(reason, room)}${time}`));
     },
-    clear() {
-      if (shown !== "") output.write("\r\u001b[K");
-      shown = "";
-    },
+    clear: () => line.erase(),
   };
 }

@@ -1,9 +1,9 @@
 /** Where a keyspace's migration stands, in a line. */
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import type { NodeInfo } from "../../../api/status.ts";
+import { plural } from "../../../core/text/plural.ts";
 import { protocolText } from "../../../node/catalog/keyspace.ts";
 import { printable } from "./printable.ts";
-import { plural } from "./units.ts";
 
 export function migrationText(
   { name, migration, shardList }: KeyspaceInfo,

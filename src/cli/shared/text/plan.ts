@@ -2,12 +2,12 @@
 import type { KeyspaceInfo, Resharding } from "../../../api/keyspaces.ts";
 import type { Move, MoveReason, PlacementStatus, Plan, PlannedMove, Shortfall } from "../../../api/plan.ts";
 import { SLOTS } from "../../../core/placement/hash-slot.ts";
+import { plural } from "../../../core/text/plural.ts";
 import { alike, sentence } from "../../../node/report/phrases.ts";
 import { warningLine } from "./output.ts";
 import { printable } from "./printable.ts";
 import type { Style } from "./style.ts";
 import { right, table } from "./table.ts";
-import { plural } from "./units.ts";
 
 const MAX_ROWS = 30;
 const MAX_RUNS = 4;

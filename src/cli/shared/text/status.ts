@@ -4,6 +4,8 @@
  */
 import { describeBackup } from "../../../api/backups.ts";
 import { isUnderWay } from "../../../core/replication/migration.ts";
+import { plural } from "../../../core/text/plural.ts";
+import { formatBytes, formatDuration } from "../../../core/text/quantities.ts";
 import { FAR_MS } from "../../../node/network/peers/round-trips.ts";
 import { latestBackups } from "../../../node/report/backups.ts";
 import { changesOf } from "../../../node/report/changes.ts";
@@ -32,9 +34,9 @@ import {
   worstFirst,
 } from "./shards.ts";
 import { departureText, siteColumns } from "./sites.ts";
-import { type Style, width } from "./style.ts";
+import { type Style } from "./style.ts";
 import { right, table, titleOf } from "./table.ts";
-import { bytes, duration, plural } from "./units.ts";
+import { width } from "./width.ts";
 import { wrap } from "./wrap.ts";
 
 export interface Screen {
@@ -216,7 +218,7 @@ function noteLines(view: ClusterView): string[] {
       ({ keyspace, text, done, total, unit }) =>
         `${keyspace}: ${text} (${done} of ${plural(total, unit)} done)`,
     ),
-    ...latestBackups(reports).map((backup) => describeBackup(backup, duration)),
+    ...latestBackups(reports).map((backup) => describeBackup(backup, formatDuration)),
     ...diagnose(view).notes.map(({ text }) => `${printable(text)} See: kvorum doctor`),
     ...keyspaces
       .filter(({ migration }) => isUnderWay(migration))
@@ -262,8 +264,8 @@ function nodeTable(view: ClusterView, nodes: readonly NodeView[], style: Style, 
       info.resp,
       info.http,
       info.peer,
-      status === null ? "-" : duration(status.uptimeMilliseconds),
-      status === null ? "-" : bytes(status.storage.logBytes),
+      status === null ? "-" : formatDuration(status.uptimeMilliseconds),
+      status === null ? "-" : formatBytes(status.storage.logBytes),
       status === null ? "-" : `${status.loopLagMilliseconds.toFixed(1)} ms`,
     ];
   });

@@ -1,4 +1,5 @@
 /** Terminal colours, and when to use them. */
+import { styleText } from "node:util";
 import type { Environment } from "../input/environment.ts";
 
 export interface Style {
@@ -10,8 +11,6 @@ export interface Style {
   cyan(text: string): string;
 }
 
-const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, cyan: 36 } as const;
-
 /** Colours on a terminal, unless NO_COLOR (https://no-color.org) or TERM=dumb; FORCE_COLOR overrides. */
 export function wantsColour(isTTY: boolean, env: Environment): boolean {
   if ((env["NO_COLOR"] ?? "") !== "") return false;
@@ -21,21 +20,15 @@ export function wantsColour(isTTY: boolean, env: Environment): boolean {
 }
 
 export function createStyle(colour: boolean): Style {
-  const paint = (code: number) => (text: string) => (colour ? `\u001b[${code}m${text}\u001b[0m` : text);
+  // By itself, `styleText` would go by standard output, also for text on standard error.
+  const paint = (format: keyof Style) => (text: string) =>
+    colour ? styleText(format, text, { validateStream: false }) : text;
   return {
-    bold: paint(CODES.bold),
-    dim: paint(CODES.dim),
-    red: paint(CODES.red),
-    green: paint(CODES.green),
-    yellow: paint(CODES.yellow),
-    cyan: paint(CODES.cyan),
+    bold: paint("bold"),
+    dim: paint("dim"),
+    red: paint("red"),
+    green: paint("green"),
+    yellow: paint("yellow"),
+    cyan: paint("cyan"),
   };
 }
-
-/** Columns that a text takes on the screen, without its colours. */
-export function width(text: string): number {
-  return [...text.replaceAll(ESCAPES, "")].length;
-}
-
-// oxlint-disable-next-line no-control-regex -- colours are control characters
-const ESCAPES = /\u001b\[[0-9;]*m/g;

@@ -1,6 +1,6 @@
 /** Aligned tables for terminals: a dim header, two spaces between columns, nothing at the ends of lines. */
 import type { Style } from "./style.ts";
-import { width } from "./style.ts";
+import { width } from "./width.ts";
 
 /** A title alone is a column that is aligned to the left. */
 export type Column = string | { readonly title: string; readonly align?: "left" | "right" };

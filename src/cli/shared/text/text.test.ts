@@ -1,9 +1,10 @@
 import { describe, expect, it } from "vitest";
+import { plural } from "../../../core/text/plural.ts";
 import { nearest } from "./suggest.ts";
-import { createStyle, wantsColour, width } from "./style.ts";
+import { createStyle, wantsColour } from "./style.ts";
 import { table } from "./table.ts";
-import { bytes, duration, plural } from "./units.ts";
 import { waitingLine } from "../progress/waiting.ts";
+import { cut, width } from "./width.ts";
 
 const plain = createStyle(false);
 const colour = createStyle(true);
@@ -30,9 +31,16 @@ describe("tables", () => {
       ],
       plain,
     );
-    expect(text.split("\n")[1]).toBe("\u001b[31mxx\u001b[0m  1");
+    expect(text.split("\n")[1]).toBe("\u001b[31mxx\u001b[39m  1");
     expect(text.split("\n")[2]).toBe("y   2");
     expect(width(colour.bold("…é"))).toBe(2);
+  });
+
+  it("line up with wide characters, emoji and combining accents", () => {
+    const rows = ["日本語", "한글", "👨‍👩‍👧", "e\u0301"].map((name) => [name, "1"]);
+    expect(table(["A", "B"], rows, plain)).toBe(
+      "A       B\n日本語  1\n한글    1\n👨‍👩‍👧      1\ne\u0301       1\n",
+    );
   });
 
   it("show only the header when there are no rows", () => {
@@ -54,22 +62,11 @@ it.each([
 );
 
 it.each([
-  [0, "0.0 s"],
-  [1_449, "1.4 s"],
-  [12_400, "12 s"],
-  [59_700, "1 m 0 s"],
-  [125_000, "2 m 5 s"],
-  [7_500_000, "2 h 5 m"],
-  [90_000_000, "1 d 1 h"],
-])("%i ms is %s", (milliseconds, text) => expect(duration(milliseconds)).toBe(text));
-
-it.each([
-  [0, "0 B"],
-  [1_023, "1023 B"],
-  [1_536, "1.5 KiB"],
-  [16_777_216, "16 MiB"],
-  [3_221_225_472, "3 GiB"],
-])("%i is %s", (count, text) => expect(bytes(count)).toBe(text));
+  ["abcdef", "abcdef"],
+  ["abcdefg", "abcde…"],
+  ["日本語です", "日本…"],
+  ["abc𠮷𠮷", "abc…"],
+])("%s in six columns is %s", (text, short) => expect(cut(text, 6)).toBe(short));
 
 it("counts in words", () => {
   expect([plural(1, "shard"), plural(0, "shard")]).toEqual(["1 shard", "0 shards"]);
@@ -101,7 +98,7 @@ describe("the waiting line", () => {
     expect(printed).toEqual([]);
     at(500);
     line.update("a quorum");
-    expect(printed).toEqual(["waiting for a quorum (0.5 s)\n"]);
+    expect(printed).toEqual(["waiting for a quorum (500 ms)\n"]);
   });
 
   it("in a file repeats itself every five seconds, and tells a new reason sooner", () => {
@@ -111,9 +108,9 @@ describe("the waiting line", () => {
       line.update(ms < 2_000 ? "a" : "b");
     }
     expect(printed.map((text) => text.trim())).toEqual([
-      "waiting for a (0.5 s)",
-      "waiting for b (2.0 s)",
-      "waiting for b (7.0 s)",
+      "waiting for a (500 ms)",
+      "waiting for b (2 s)",
+      "waiting for b (7 s)",
     ]);
   });
 
@@ -122,7 +119,7 @@ describe("the waiting line", () => {
     at(1_000);
     line.update("x".repeat(100));
     expect(width(printed[0]!.replace("\r", "").replace("\u001b[K", ""))).toBeLessThan(60);
-    expect(printed[0]).toMatch(/^\rwaiting for x+… \(1\.0 s\)/);
+    expect(printed[0]).toMatch(/^\rwaiting for x+… \(1 s\)/);
     line.update("x".repeat(100));
     expect(printed).toHaveLength(1);
     line.clear();

@@ -10,9 +10,9 @@ import type { CliContext } from "../../shared/context.ts";
 import { CliError, EXIT, messageOf, usage } from "../../shared/failure.ts";
 import { addHelp, URL_OPTION } from "../../shared/help.ts";
 import { readTextFile } from "../../shared/input/text-file.ts";
+import { Progress } from "../../shared/progress/progress.ts";
 import { nodeUrls } from "../../shared/remote/http-client.ts";
 import { namedCluster } from "../../shared/remote/target.ts";
-import { createStyle, wantsColour } from "../../shared/text/style.ts";
 import { clusterAt, respTargets, serversAt } from "./cluster.ts";
 import { type BenchFlags, settingsOf } from "./flags.ts";
 import { type Baseline, compare, parseBaseline } from "./generator/compare.ts";
@@ -23,7 +23,6 @@ import { type BenchSettings, DEFAULT_SETTINGS, WORKLOAD_NAMES } from "./generato
 import type { BenchSummary } from "./generator/summary.ts";
 import { BenchRun } from "./run.ts";
 import { countText } from "./terminal/figures.ts";
-import { ProgressLine } from "./terminal/progress.ts";
 import { comparisonText, headline, summaryText, workloadList } from "./terminal/summary-text.ts";
 
 /** Under npm one Ctrl-C arrives several times, so only a signal after this long means "stop at once". */
@@ -110,10 +109,10 @@ async function runBench(workload: string | undefined, flags: BenchFlags, context
   const where = cluster.nodes.map(({ name }) => name).join(", ");
   const quiet = flags.json === true;
   if (!quiet) stdout.write(`${style.bold("kvorum bench")} ${headline(settings, where)}\n\n`);
-  const progress = new ProgressLine(
-    quiet && !stderr.isTTY ? { ...stderr, write: () => undefined } : stderr,
-    createStyle(wantsColour(stderr.isTTY, context.env)),
-  );
+  const progress = new Progress({
+    stderr: quiet && !stderr.isTTY ? { ...stderr, write: () => undefined } : stderr,
+    env: context.env,
+  });
   const run = new BenchRun(settings, cluster, progress);
   const release = interruptOnSignals(run, context);
   // Without the password that may stand in the URL.

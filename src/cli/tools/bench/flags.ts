@@ -1,5 +1,5 @@
 /** Parses and validates the options of `kvorum bench`. */
-import { ambiguity, parseBytes } from "../../../server/options/notation.ts";
+import { ambiguity, parseBytes } from "../../../core/text/quantities.ts";
 import { usage } from "../../shared/failure.ts";
 import { durationOf } from "../../shared/input/duration-flag.ts";
 import { numberOf, wholeOf } from "../sim/flags.ts";

@@ -3,6 +3,7 @@ import { isMerging } from "../../../core/replication/replications.ts";
 import { performance } from "node:perf_hooks";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { CliError } from "../../shared/failure.ts";
+import type { Progress } from "../../shared/progress/progress.ts";
 import type { LoadedCluster } from "./cluster.ts";
 import { arrivalsOf } from "./generator/arrivals.ts";
 import { chanceFor } from "./generator/chance.ts";
@@ -21,8 +22,7 @@ import { encoderFor } from "./lanes/encode.ts";
 import { RespLane } from "./lanes/resp-lane.ts";
 import { type TypedLane, typedLane } from "./lanes/typed-lane.ts";
 import { MetronomeClock } from "./load-clock.ts";
-import { countText } from "./terminal/figures.ts";
-import type { ProgressLine } from "./terminal/progress.ts";
+import { progressText } from "./terminal/figures.ts";
 
 /** Longer than the deadline of the typed client's calls, and than that of nodes. */
 const GRACE_PERIOD_MS = 10_000;
@@ -34,14 +34,14 @@ const BUSY_SLOTS = 128;
 export class BenchRun {
   readonly #settings: BenchSettings;
   readonly #cluster: LoadedCluster;
-  readonly #progress: ProgressLine;
+  readonly #progress: Progress;
   readonly #clock = new MetronomeClock();
   readonly #written: KeySet;
   #lanes: readonly TypedLane[] = [];
   #running: LoadGenerator | null = null;
   #interruptions = 0;
 
-  constructor(settings: BenchSettings, cluster: LoadedCluster, progress: ProgressLine) {
+  constructor(settings: BenchSettings, cluster: LoadedCluster, progress: Progress) {
     this.#settings = settings;
     this.#cluster = cluster;
     this.#progress = progress;
@@ -113,7 +113,7 @@ export class BenchRun {
       recorder.closeUntil(now);
       const interval = recorder.intervals.at(-1) ?? null;
       const warming = now < measuredFrom;
-      this.#progress.show({ elapsed: now - start, warming, interval, errors: recorder.failed });
+      this.#progress.update(progressText(interval, recorder.failed, warming));
     }, PROGRESS_MS);
     const busy = new BusyMeter();
     const observer: Observer = {
@@ -129,7 +129,7 @@ export class BenchRun {
     const end = await this.#run(load, observer);
     stopProbing();
     clearInterval(ticker);
-    this.#progress.clear();
+    this.#progress.stop();
     recorder.unanswered(end.unanswered);
     recorder.finish(end.finished);
     return summarise(recorder, end, { ...facts, settings, utilisation: busy.share() });
@@ -206,11 +206,7 @@ export class BenchRun {
         }),
     }));
     const ticker = setInterval(
-      () =>
-        this.#progress.note(
-          `${what}: ${countText(finished)} of ${countText(count)}`,
-          this.#clock.now() - start,
-        ),
+      () => this.#progress.update(what, { done: finished, total: count, unit: "key" }),
       PROGRESS_MS,
     );
     const load: Load = {
@@ -226,7 +222,7 @@ export class BenchRun {
     };
     await this.#run(load, counted);
     clearInterval(ticker);
-    this.#progress.clear();
+    this.#progress.stop();
     return first;
   }
 

@@ -18,6 +18,7 @@ import {
   type Replication,
   REPLICATIONS,
 } from "../../../core/replication/replications.ts";
+import { plural } from "../../../core/text/plural.ts";
 import { DEFAULT_REPLICAS } from "../../../node/catalog/state.ts";
 import {
   isWorkloadName,
@@ -39,7 +40,6 @@ import {
 } from "../../shared/input/front-end-flags.ts";
 import { DEFAULT_DELAY_MS, DELAY_OPTION, delayOf, regionsOf } from "../../shared/launch/regions.ts";
 import { table } from "../../shared/text/table.ts";
-import { plural } from "../../shared/text/units.ts";
 import { numberOf, refuseMisfit, wholeOf } from "../sim/flags.ts";
 import {
   CHAOS_FAULT_NAMES,

@@ -1,7 +1,7 @@
 /** The summary that `kvorum chaos` prints at the end of a run. */
+import { formatDuration } from "../../../core/text/quantities.ts";
 import { formatVerdict } from "../../../sim/checkers/verdict.ts";
 import type { Style } from "../../shared/text/style.ts";
-import { duration } from "../../shared/text/units.ts";
 import type { ChaosOptions, ChaosResult } from "./run.ts";
 
 /** Shows each violation with the operations that contradict each other, and names what was `wanted` but never happened. */
@@ -26,7 +26,7 @@ export function summaryOf(
     `changes     ${listed(changed)}`,
     ...(skipped === "" ? [] : [`skipped     ${skipped}`]),
     `longest time without an acknowledged operation: ${(gap.milliseconds / 1000).toFixed(2)} s ` +
-      `(from ${duration(gap.at)} on)`,
+      `(from ${formatDuration(gap.at)} on)`,
   ];
   for (const { property, verdict } of judgements) {
     const mark =

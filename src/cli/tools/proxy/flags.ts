@@ -2,15 +2,10 @@
 import { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { parseBytes, parseDuration, parseNumber } from "../../../core/text/quantities.ts";
 import type { Address } from "../../../core/world.ts";
 import { LOG_LEVELS, type LogLevel } from "../../../server/diagnostics/log-levels.ts";
-import {
-  formatAddress,
-  parseAddress,
-  parseBytes,
-  parseDuration,
-  parseNumber,
-} from "../../../server/options/notation.ts";
+import { formatAddress, parseAddress } from "../../../server/options/notation.ts";
 import { messageOf, usage } from "../../shared/failure.ts";
 import { choice, URL_OPTION } from "../../shared/help.ts";
 import { readTextFile } from "../../shared/input/text-file.ts";

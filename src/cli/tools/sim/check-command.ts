@@ -2,6 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { buffer as readStream } from "node:stream/consumers";
 import { Command } from "commander";
+import { plural } from "../../../core/text/plural.ts";
 import { decodeText, TextError } from "../../../core/text/text.ts";
 import { checkLinearizability } from "../../../sim/checkers/consistency/linearizability.ts";
 import { checkSequential } from "../../../sim/checkers/consistency/sequential.ts";
@@ -13,7 +14,6 @@ import type { CliContext } from "../../shared/context.ts";
 import { messageOf } from "../../shared/failure.ts";
 import { choice } from "../../shared/help.ts";
 import { printable } from "../../shared/text/printable.ts";
-import { plural } from "../../shared/text/units.ts";
 
 export const CHECK_EXIT_CODES = { ok: 0, violated: 1, badInput: 2, undecided: 3 } as const;
 

@@ -9,6 +9,7 @@ import {
   promisesOf,
   REPLICATIONS,
 } from "../../../core/replication/replications.ts";
+import { plural } from "../../../core/text/plural.ts";
 import { READER_MODES } from "../../../sim/actors/reader-changer.ts";
 import {
   type Chosen,
@@ -43,7 +44,6 @@ import {
 } from "../../shared/input/front-end-flags.ts";
 import type { Style } from "../../shared/text/style.ts";
 import { table } from "../../shared/text/table.ts";
-import { plural } from "../../shared/text/units.ts";
 import { explainFailure } from "./explain.ts";
 import { crashOf, faultsOf, momentOf, numberOf, rangeOf, refuseMisfit, strikesOf, wholeOf } from "./flags.ts";
 import { SimulationPool } from "./pool.ts";

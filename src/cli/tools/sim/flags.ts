@@ -1,6 +1,6 @@
 /** Parses and validates the options of `kvorum sim`. */
 import { promisesOf, type Replication } from "../../../core/replication/replications.ts";
-import { ambiguity, parseNumber } from "../../../server/options/notation.ts";
+import { ambiguity, parseNumber } from "../../../core/text/quantities.ts";
 import { FAULT_NAMES, type FaultName, isFaultName } from "../../../sim/faults/table.ts";
 import { CRASH_MOMENTS, type CrashMoment } from "../../../sim/simulated-host.ts";
 import { type WorkloadName, workloadsFor } from "../../../sim/workloads/workloads.ts";

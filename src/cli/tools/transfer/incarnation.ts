@@ -1,6 +1,6 @@
 /** Distinguishes a Redis that restarted without its data from one whose keys were deleted. */
+import { plural } from "../../../core/text/plural.ts";
 import { CliError } from "../../shared/failure.ts";
-import { plural } from "../../shared/text/units.ts";
 import { textOf } from "./link.ts";
 import { infoField, type Server } from "./server.ts";
 

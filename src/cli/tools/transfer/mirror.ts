@@ -19,8 +19,8 @@
  *   library is loaded. These changes are copied at the switch.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import { plural } from "../../../core/text/plural.ts";
 import { CliError } from "../../shared/failure.ts";
-import { plural } from "../../shared/text/units.ts";
 import type { Changes } from "./changes.ts";
 import { ahead, BATCH_KEYS, type Item, quoted } from "./items.ts";
 import { LiveComparison } from "./live-comparison.ts";

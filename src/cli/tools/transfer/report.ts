@@ -1,11 +1,11 @@
 /** Reports a transfer's progress on standard error, since standard output may carry the data. */
 import type { Amount } from "../../../core/amount.ts";
+import { plural } from "../../../core/text/plural.ts";
 import type { CliContext, Output } from "../../shared/context.ts";
 import { Progress } from "../../shared/progress/progress.ts";
 import { type WaitingLine, waitingLine } from "../../shared/progress/waiting.ts";
 import { printable } from "../../shared/text/printable.ts";
 import { createStyle } from "../../shared/text/style.ts";
-import { plural } from "../../shared/text/units.ts";
 import { quoted } from "./items.ts";
 import { NameSet } from "./name-set.ts";
 

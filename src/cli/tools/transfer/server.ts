@@ -2,6 +2,7 @@
 import type { KeyspaceInfo } from "../../../api/keyspaces.ts";
 import { isMerging, isMonotonic, promisesOf } from "../../../core/replication/replications.ts";
 import { Failure } from "../../../core/reply.ts";
+import { formatBytes } from "../../../core/text/quantities.ts";
 import type { Address } from "../../../core/world.ts";
 import { nearestDouble } from "../../../data/types/sorted-set/scores.ts";
 import { hasExpiringFields, hasReleased, stringsOf } from "../../../data/types/value.ts";
@@ -13,7 +14,6 @@ import { whyUnreachable } from "../../shared/remote/endpoint-probe.ts";
 import { loginFromFile, type Remote } from "../../shared/remote/login.ts";
 import { connectResp, type RespConnection, type Words } from "../../shared/remote/resp-connection.ts";
 import { loginOf } from "../../shared/remote/target.ts";
-import { bytes } from "../../shared/text/units.ts";
 import { binaryOf, type Piece } from "./items.ts";
 import { PipelineSender, passes, textOf } from "./link.ts";
 import type { TransferReport } from "./report.ts";
@@ -178,9 +178,10 @@ export function whyUnfit(server: Server, { key, value, expiresAt }: Piece): stri
       : null;
   const { name, replication, limits, conflicts } = keyspace;
   const where = `the ${replication} keyspace ${name}`;
-  if (key.length > limits.maxKeyBytes) return `${where} takes keys of up to ${bytes(limits.maxKeyBytes)}`;
+  if (key.length > limits.maxKeyBytes)
+    return `${where} takes keys of up to ${formatBytes(limits.maxKeyBytes)}`;
   if (stringsOf(value).some(({ length }) => length > limits.maxValueBytes))
-    return `${where} takes values of up to ${bytes(limits.maxValueBytes)}`;
+    return `${where} takes values of up to ${formatBytes(limits.maxValueBytes)}`;
   const { ordered, merges } = promisesOf(replication);
   if (ordered) return null;
   if (value.type === "string")

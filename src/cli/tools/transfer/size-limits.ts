@@ -1,9 +1,9 @@
 /** Compares what a transfer brings with the size limits of its keyspaces, and with their disks. */
 import { marginOf } from "../../../core/keys/eviction.ts";
+import { formatBytes } from "../../../core/text/quantities.ts";
 import { stringsOf } from "../../../data/types/value.ts";
 import { DiskEstimate } from "../../../server/backup/disk-estimate.ts";
 import { CliError } from "../../shared/failure.ts";
-import { bytes } from "../../shared/text/units.ts";
 import { bytesOf, countOf, type Piece } from "./items.ts";
 import { checkRoom } from "./room.ts";
 import { keyspaceOf, type Server } from "./server.ts";
@@ -61,8 +61,8 @@ export class SizeLimits {
       // An older node does not tell.
       const used = typeof answer === "number" ? answer : null;
       const staying = eviction === "noeviction" && areNew ? (used ?? 0) : 0;
-      const usage = used === null ? "" : `, of which ${bytes(used)} are used`;
-      const facts = `the keys for ${name} take at least ${bytes(least)}, and it has a size limit of ${bytes(maxBytes)}${usage}`;
+      const usage = used === null ? "" : `, of which ${formatBytes(used)} are used`;
+      const facts = `the keys for ${name} take at least ${formatBytes(least)}, and it has a size limit of ${formatBytes(maxBytes)}${usage}`;
       // The copy of a full cache may be over its limit by the margin.
       if (staying + least > maxBytes + marginOf(maxBytes))
         throw new CliError(

@@ -3,9 +3,9 @@
  * created, or was told to replace.
  */
 import { KEYSPACE_NAME } from "../../../core/text/keyspace-name.ts";
+import { plural } from "../../../core/text/plural.ts";
 import { CliError } from "../../shared/failure.ts";
 import type { Words } from "../../shared/remote/resp-connection.ts";
-import { plural } from "../../shared/text/units.ts";
 import { compare } from "./comparison.ts";
 import { ahead, inBatches, type Item, type Items, type Piece, quoted, type Source } from "./items.ts";
 import { KeyQueue } from "./key-queue.ts";

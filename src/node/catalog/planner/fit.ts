@@ -3,6 +3,7 @@
  * writes: what they may take is the node's *spare* space (`Space.spareAt`).
  */
 import type { GroupId, NodeId } from "../../../core/ids.ts";
+import { formatBytes } from "../../../core/text/quantities.ts";
 
 export interface Need {
   /** Its name. */
@@ -43,8 +44,6 @@ export const ROOM_ADVICE = "Enlarge the volume or delete data.";
 
 export const fits = (bytes: number, spare: number): boolean => bytes <= spare;
 
-const mebibytes = (bytes: number): string => `${(Math.max(0, bytes) / 2 ** 20).toFixed(1)} MiB`;
-
 /** Null: everything fits. */
 export function whyNoRoom(needs: readonly Need[]): string | null {
   const short = needs.find(({ bytes, spare }) => !fits(bytes, spare));
@@ -52,7 +51,7 @@ export function whyNoRoom(needs: readonly Need[]): string | null {
   const { node, spare, bytes } = short;
   return bytes === 0
     ? `the disk of ${node} has no room to spare`
-    : `the disk of ${node} has ${mebibytes(spare)} to spare, and the copy needs about ${mebibytes(bytes)}`;
+    : `the disk of ${node} has ${formatBytes(Math.max(0, spare))} to spare, and the copy needs about ${formatBytes(bytes)}`;
 }
 
 /** The part of a keyspace's shards that the node holds, as a voter or as a read replica. */

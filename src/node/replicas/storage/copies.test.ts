@@ -41,7 +41,7 @@ test("a migration is refused unless every holder has room for a second copy", ()
   const story = new Scene();
   story.fill("c:");
   story.leaveSpare("n3", 400_000);
-  expect(story.start("gossip")).toMatchObject(refusal("the disk of n3 has 0.4 MiB to spare"));
+  expect(story.start("gossip")).toMatchObject(refusal("the disk of n3 has 391 KiB to spare"));
   expect(story.migrate("chain").phase).toBe("done");
   story.leaveSpare("n3", 4_000_000);
   expect(story.migrate("gossip").phase).toBe("done");

@@ -2,31 +2,14 @@
 import { z } from "zod";
 import { orNull } from "../../../core/caught.ts";
 import { ACKS } from "../../../core/replication/replications.ts";
-
-const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
-const DURATION = /^(\d{1,12})(ms|s|m|h|d)?$/;
-
-/** Milliseconds, as `1500`, `1500ms`, `30s`, `5m`, `2h` or `7d`. */
-export function parseDuration(given: string): number | null {
-  const match = DURATION.exec(given);
-  const milliseconds = match === null ? Number.NaN : Number(match[1]) * UNITS[match[2] ?? "ms"]!;
-  return Number.isSafeInteger(milliseconds) ? milliseconds : null;
-}
-
-/** With the largest unit that says it exactly: `30s`, `1500ms`. */
-export function formatDuration(milliseconds: number): string {
-  const units = Object.entries(UNITS).filter(([, size]) => milliseconds % size === 0);
-  const [unit, size] = units.at(-1)!;
-  return `${milliseconds / size}${unit}`;
-}
+import { parseSimpleDuration } from "../../../core/text/quantities.ts";
 
 const DURATION_EXPECTED = "expected a duration such as 1500, 1500ms, 30s, 5m, 2h or 7d";
 
 export const duration = z
   .string()
-  .refine((given) => parseDuration(given) !== null, DURATION_EXPECTED)
-  .transform((given) => parseDuration(given)!)
+  .refine((given) => parseSimpleDuration(given) !== null, DURATION_EXPECTED)
+  .transform((given) => parseSimpleDuration(given)!)
   .refine((milliseconds) => milliseconds > 0, "expected a duration above 0");
 
 /** In JSON a number of milliseconds will do as well. */

@@ -5,6 +5,7 @@ import * as keyCalls from "../../../api/types/key/calls.ts";
 import * as stringCalls from "../../../api/types/string/calls.ts";
 import { isMerging } from "../../../core/replication/replications.ts";
 import type { Reply } from "../../../core/reply.ts";
+import { exactDuration } from "../../../core/text/quantities.ts";
 import type { CommandCall } from "../../../data/engine/contract.ts";
 import { JSON_TYPE, typeOf } from "../body.ts";
 import { type HttpProblem, httpProblem, problem } from "../problems.ts";
@@ -20,7 +21,7 @@ import {
   transact,
   write,
 } from "./calls.ts";
-import { duration, formatDuration, jsonDuration, READING, WRITING } from "./inputs.ts";
+import { duration, jsonDuration, READING, WRITING } from "./inputs.ts";
 import { type Answer, answering, type Checked, type DataRoute, route } from "./route.ts";
 
 // Entity tags. A key's tag is its version, which changes with every write, even across deletion, and never
@@ -204,7 +205,7 @@ export const registerRoutes: readonly DataRoute[] = [get, put, remove, expire];
 
 /** Echoes how a duration was parsed: one without a unit is in milliseconds, which surprises people. */
 const expiresIn = (ttl: number | null | undefined): Readonly<Record<string, string>> =>
-  ttl === null || ttl === undefined ? {} : { "kvorum-expires-in": formatDuration(ttl) };
+  ttl === null || ttl === undefined ? {} : { "kvorum-expires-in": exactDuration(ttl, "m") };
 
 /** Does the calls on `key` if the version that the caller expects is the present one. */
 async function conditionally(

@@ -1,4 +1,5 @@
 /** Formats the figures of a run for display. */
+import type { Interval } from "../generator/recorder.ts";
 
 /** Three figures or so: `0.482 ms`, `4.82 ms`, `48.2 ms`, `482 ms`, `4.82 s`. */
 export function latencyText(milliseconds: number | null): string {
@@ -16,3 +17,16 @@ export const countText = (count: number): string =>
   (count >= 10 || Number.isInteger(count) ? Math.round(count) : Math.round(count * 10) / 10).toLocaleString(
     "en",
   );
+
+/** For the progress line. `interval`: the latest that is complete. */
+export function progressText(interval: Interval | null, errors: number, warming: boolean): string {
+  const rates =
+    interval === null
+      ? []
+      : [
+          `${countText((1_000 * interval.ok) / (interval.to - interval.from)).padStart(8)}/s`,
+          `p50 ${latencyText(interval.p50)}`,
+          `p99 ${latencyText(interval.p99)}`,
+        ];
+  return [...rates, `${countText(errors)} errors`, ...(warming ? ["(warming up)"] : [])].join("  ");
+}

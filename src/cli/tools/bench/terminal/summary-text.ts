@@ -1,7 +1,8 @@
 /** Formats a run's summary for a terminal. */
+import { plural } from "../../../../core/text/plural.ts";
+import { formatBytes, formatDuration } from "../../../../core/text/quantities.ts";
 import type { Style } from "../../../shared/text/style.ts";
 import { right, table } from "../../../shared/text/table.ts";
-import { bytes, duration, plural } from "../../../shared/text/units.ts";
 import { wrap } from "../../../shared/text/wrap.ts";
 import type { Comparison } from "../generator/compare.ts";
 import { wholeIntervals } from "../generator/recorder.ts";
@@ -12,7 +13,7 @@ import { countText, latencyText } from "./figures.ts";
 export function summaryText(summary: BenchSummary, style: Style, columns: number): string {
   const { ok, seconds, throughput, settings, intervals, curves } = summary;
   const parts: string[] = [
-    `${style.bold("throughput")}  ${style.bold(`${countText(throughput)}/s`)}, ${countText(ok)} requests in ${duration(seconds * 1_000)}${settings.rate === null ? "" : `, ${countText(settings.rate)}/s asked for`}\n`,
+    `${style.bold("throughput")}  ${style.bold(`${countText(throughput)}/s`)}, ${countText(ok)} requests in ${formatDuration(seconds * 1_000)}${settings.rate === null ? "" : `, ${countText(settings.rate)}/s asked for`}\n`,
   ];
   const measured = wholeIntervals(intervals).filter(({ from }) => from >= 0);
   const rates = measured.map(({ from, to, ok: done }) => (1_000 * done) / (to - from));
@@ -64,7 +65,7 @@ export function headline(settings: BenchSettings, where: string): string {
       : `${shared === "" ? "" : `${shared} connections`}, RESP`;
   const loop = rate === null ? "closed loop" : `open loop, ${countText(rate)}/s ${settings.arrivals}`;
   const deep = pipeline === 1 ? "" : `, ${pipeline} requests each`;
-  return `${workload}${reads} on ${keyspace}${at} at ${where}: ${plural(clients, "caller")}${over}${deep}, ${loop}, ${bytes(settings.valueSize)} values, ${countText(settings.keys)} keys ${settings.distribution}`;
+  return `${workload}${reads} on ${keyspace}${at} at ${where}: ${plural(clients, "caller")}${over}${deep}, ${loop}, ${formatBytes(settings.valueSize)} values, ${countText(settings.keys)} keys ${settings.distribution}`;
 }
 
 export const workloadList = (): string =>

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { createStyle, width } from "../../../shared/text/style.ts";
+import { createStyle } from "../../../shared/text/style.ts";
+import { width } from "../../../shared/text/width.ts";
 import { commandOf } from "../command.ts";
 import { type BenchFlags, settingsOf } from "../flags.ts";
 import { fakeRun } from "../generator/load.testkit.ts";
 import { DEFAULT_SETTINGS } from "../generator/settings.ts";
-import { countText, latencyText } from "./figures.ts";
-import { ProgressLine } from "./progress.ts";
+import { countText, latencyText, progressText } from "./figures.ts";
 import { headline, latencyPlot, sparkline, summaryText } from "./summary-text.ts";
 
 const plain = createStyle(false);
@@ -59,7 +59,7 @@ describe("the summary", () => {
     const settings = { rate: 1_000, duration: 5_000 };
     const { summary } = fakeRun(settings, { takes: 1, stall: { from: 2_000, to: 2_500 }, failEvery: 500 });
     const text = summaryText(summary, plain, 100);
-    expect(text).toMatch(/^throughput {2}99\d\/s, 4,9\d\d requests in 5\.0 s, 1,000\/s asked for$/m);
+    expect(text).toMatch(/^throughput {2}99\d\/s, 4,9\d\d requests in 5 s, 1,000\/s asked for$/m);
     expect(text).toMatch(/^latency +4,9\d\d /m);
     expect(text).toMatch(/^ {2}once sent +4,9\d\d /m);
     expect(text).toMatch(/^no-leader +\d+ +surely none +none$/m);
@@ -68,37 +68,10 @@ describe("the summary", () => {
   });
 });
 
-describe("the progress", () => {
+it("the progress tells the latest rate and latencies, once there are any", () => {
   const interval = { from: 0, to: 500, ok: 500, failed: 0, p50: 1.5, p99: 4, max: 5 };
-  const scene = (isTTY: boolean) => {
-    const printed: string[] = [];
-    const output = {
-      write: (text: string | Uint8Array) => void printed.push(String(text)),
-      isTTY,
-      columns: 40,
-      rows: 24,
-    };
-    const line = new ProgressLine(output, plain);
-    for (let elapsed = 0; elapsed <= 3_000; elapsed += 250)
-      line.show({ elapsed, warming: elapsed < 1_000, interval, errors: 0 });
-    line.clear();
-    return printed;
-  };
-
-  it("on a terminal is one line that is written again, never longer than the terminal", () => {
-    const printed = scene(true);
-    expect(printed).toHaveLength(14);
-    for (const text of printed) expect(text).not.toContain("\n");
-    expect(printed[5]!.startsWith("\r  1.3 s     1,000/s  p50 1.50 ms")).toBe(true);
-    expect(printed[5]!.replace(/^\r/, "").replace("\u001b[K", "").length).toBeLessThan(40);
-    expect(printed.at(-1)).toBe("\r\u001b[K");
-  });
-
-  it("without a terminal is one plain line per second", () => {
-    const printed = scene(false);
-    expect(printed).toHaveLength(3);
-    for (const text of printed) expect(text.split(/[\r\n]/)).toEqual([expect.stringContaining("/s"), ""]);
-  });
+  expect(progressText(null, 0, true)).toBe("0 errors  (warming up)");
+  expect(progressText(interval, 2, false)).toBe("   1,000/s  p50 1.50 ms  p99 4.00 ms  2 errors");
 });
 
 describe("options", () => {

@@ -2,8 +2,8 @@
 import { isKeyOfServers, isSideKey, prefixIn } from "../../../../api/objects/keys.ts";
 import { ALARMS_KEY, SERVERS_KEY, SIGNATURES_KEY } from "../../../../api/objects/served.ts";
 import { CodecError } from "../../../../core/bytes.ts";
+import { plural } from "../../../../core/text/plural.ts";
 import { printable } from "../../../shared/text/printable.ts";
-import { plural } from "../../../shared/text/units.ts";
 import { binaryOf } from "../items.ts";
 import { textOf } from "../link.ts";
 import { Findings, type TransferReport } from "../report.ts";

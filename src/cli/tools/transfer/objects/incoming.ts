@@ -4,6 +4,7 @@ import type { ClassOutline } from "../../../../api/objects/published.ts";
 import type { Alarm } from "../../../../api/objects/served.ts";
 import { rowText, type StoredTable, type StoredTables, tableField } from "../../../../api/objects/tables.ts";
 import type { VisitRecord } from "../../../../api/objects/visitors.ts";
+import { plural } from "../../../../core/text/plural.ts";
 import { check } from "../../../../data/commands/rdb/input.ts";
 import {
   checkedName as checkReplicatedName,
@@ -21,7 +22,6 @@ import {
 } from "../../../../objects/served/tables/catalog.ts";
 import { checkedKey, entriesOf } from "../../../../objects/served/tables/order.ts";
 import { beginPass } from "../../../../objects/served/tables/passes.ts";
-import { plural } from "../../../shared/text/units.ts";
 import { binaryOf } from "../items.ts";
 import { NameSet } from "../name-set.ts";
 import { type Address, titleOf } from "./address.ts";

@@ -2,12 +2,13 @@
 import { z } from "zod";
 import { JOB_STATES, MAX_ADDED_JOBS, TOP_PRIORITY, TOTALS } from "../../../../api/types/queue/limits.ts";
 import type { JobInfo } from "../../../../api/types/queue/replies.ts";
-import { bounded, bytesOut, counts, type JsonBytes, jsonOf, parseDuration, text } from "../inputs.ts";
+import { parseSimpleDuration } from "../../../../core/text/quantities.ts";
+import { bounded, bytesOut, counts, type JsonBytes, jsonOf, text } from "../inputs.ts";
 import { bytes } from "../../../schemas/fields.ts";
 
 /** A duration that may be 0. */
 export const span = z.union(
-  [z.int().min(0), z.string().transform(parseDuration).pipe(z.int())],
+  [z.int().min(0), z.string().transform(parseSimpleDuration).pipe(z.int())],
   "expected milliseconds, or a duration such as 30s, 5m, 2h or 7d",
 );
 
