@@ -179,14 +179,15 @@ describe("nodes that are started at other addresses", () => {
 
 test("a keyspace with one replica is spread over a node that joined, while it is written to, and nothing is lost", () => {
   const story = new Story({ nodes: 1 });
+  const alter = { type: "keyspace-alter", name: "default", limits: {}, replicas: 1 } as const;
+  expect(story.admin("n1", alter)).toMatchObject({ ok: true });
   const keys = Array.from({ length: 40 }, (_, i) => `key-${i}`);
   for (const key of keys) story.do("n1", `set ${key} first`);
   story.cluster.addHost("n2").start();
   story.ready();
   const heldBy = (name: string) =>
     story.statusOf(name).replicas.filter((replica) => replica.keyspace === "default").length;
-  expect([heldBy("n1"), heldBy("n2")]).toEqual([8, 0]);
-  expect(story.admin("n2", { type: "keyspace-spread", name: "default" })).toMatchObject({ ok: true });
+  expect(heldBy("n1")).toBeGreaterThan(4);
   for (const key of keys) expect(story.do("n1", `set ${key} second`)).toBe("OK");
   story.until("half of the shards to have moved", () => heldBy("n1") === 4 && heldBy("n2") === 4);
   for (const key of keys) expect(story.do("n2", `get ${key}`)).toBe("second");
@@ -283,8 +284,8 @@ describe("keyspaces", () => {
     story.until("every node to know it", () =>
       story.cluster.hosts.every((host) => host.node!.keyspaces().length === 2),
     );
-    // Keys of that name were in `default`; from now on they are looked for in their own keyspace.
-    expect(story.do("n3", "get users:1")).toBe(null);
+    // Keys of that name were in `default`, and have moved to their own keyspace.
+    expect(story.do("n3", "get users:1")).toBe("before");
     expect(story.do("n3", "set users:1 after")).toBe("OK");
     expect(story.do("n1", "get users:1")).toBe("after");
   });

@@ -95,14 +95,12 @@ describe("a damaged directory, when the others have everything", () => {
     expect(host.node!.status().id).toBe(5);
   });
 
-  test("an older copy of the directory: the node notices that it lacks what it had acknowledged", () => {
+  test("a copy of the directory that is too recent for marks: the node notices that it lacks what it had acknowledged", () => {
     const story = new Story();
     const host = story.host("n2");
-    host.crash("process");
-    const restore = host.copyDirectory();
-    host.start();
-    story.ready();
     fill(story);
+    const restore = host.copyDirectory();
+    for (let i = 0; i < 5; i++) expect(story.do("n1", `set later-${i} 1`)).toBe("OK");
     host.crash("process");
     restore();
     host.start();

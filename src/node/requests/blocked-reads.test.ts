@@ -1,6 +1,5 @@
 /** Readers that wait for streams, in virtual time. */
 import { expect, test } from "vitest";
-import { PEER_VERSION } from "../../core/world.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
 import { entriesOf } from "../../api/types/stream/replies.ts";
 import { plain, Story } from "../../sim/stories.testkit.ts";
@@ -56,9 +55,9 @@ test("a consumer is told when its group or its stream goes; other readers stay, 
   );
   const [ahead, alone] = [..."9$"].map((id) => block(story, "n2", `xread block 0 streams l ${id}`));
   story.do("n1", "xgroup destroy l h");
-  expect(h!.answer(200)).toMatch(/^NOGROUP .* no longer exists/);
+  expect(h!.answer(200)).toMatch(/^NOGROUP No such key 'l' or consumer group 'h'/);
   story.do("n1", "set l text");
-  expect(g!.answer(200)).toBe("UNBLOCKED the stream key no longer exists");
+  expect(g!.answer(200)).toMatch(/^WRONGTYPE/);
   story.do("n1", "del l");
   story.do("n1", "xadd l 1 f v");
   expect(plain((alone!.answer(200) as MapReply).pairs as Reply)).toEqual([["l", [["1-0", ["f", "v"]]]]]);
@@ -69,8 +68,8 @@ test.each([
   ["del l", /^NOGROUP No such key 'l' or consumer group 'g'/],
   ["xgroup destroy l g", /^NOGROUP No such key 'l' or consumer group 'g'/],
   ["set l text", /^WRONGTYPE/],
-])("in an upgraded cluster, %s gives a blocked consumer the error of Redis 8", (command, error) => {
-  const story = new Story({ nodes: 1, defaultShards: 1, peerVersion: PEER_VERSION });
+])("%s gives a blocked consumer the error of Redis 8", (command, error) => {
+  const story = new Story({ nodes: 1, defaultShards: 1 });
   story.do("n1", "xgroup create l g $ mkstream");
   const consumer = block(story, "n1", "xreadgroup group g ann block 0 streams l >");
   story.do("n1", command);

@@ -81,11 +81,6 @@ test("a failure shows where the request was stuck", () => {
   expect(tree(leader.name, "set secret 2")).toBe("SET!no-leader(shard!no-leader(wait for leader!no-leader))");
 });
 
-test("no trace context is sent while a node may run an older version", () => {
-  const { tree, entry } = traced({});
-  expect(tree(entry.name, "set secret 1")).toBe("SET(shard(forward))");
-});
-
 test.each([
   [0, true, undefined, false],
   [1, true, undefined, true],

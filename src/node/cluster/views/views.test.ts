@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import type { Ack } from "../../../core/replication/machine.ts";
 import type { TimeAlone } from "../../../core/replication/ordered.ts";
 import { call } from "../../../data/data.testkit.ts";
+import { MAX_LEAD_MS } from "../../../data/engine/state/rewinds.ts";
 import type { ClusterOptions } from "../../../sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../../../sim/simulated-host.ts";
 import { Story } from "../../../sim/stories.testkit.ts";
@@ -209,7 +210,8 @@ test("with ack all, a key that was read as expired stays gone after a failover",
   const story = withPrimary("primary", 3, { maxClockSkew: Infinity });
   const primary = story.leaderOf("c:a");
   const others = story.othersThan(primary);
-  for (const { clock } of others) clock!.jumpWall(-60_000);
+  // Were they further behind, the next primary would set the log time back, and the key would expire there too.
+  for (const { clock } of others) clock!.jumpWall(-MAX_LEAD_MS + 100);
   expect(story.do(primary.name, "set c:a brief px 50", { ack: "all" })).toBe("OK");
   story.isolate(primary);
   story.pass(60);

@@ -1,6 +1,6 @@
 /** Migrations between ordered protocols: stories of whole clusters, in virtual time. */
 import { expect, test } from "vitest";
-import { type Asked, Story } from "../../../sim/stories.testkit.ts";
+import type { Asked } from "../../../sim/stories.testkit.ts";
 import { link } from "../../../sim/world/network-faults.ts";
 import { ShardApplier } from "../../replicas/shard-applier.ts";
 import { MigrationStory, refusal } from "./migration.testkit.ts";
@@ -153,5 +153,4 @@ test("an impossible migration is refused with the reason", () => {
   const request = { type: "migration-start", name: "c", to: { replication: "chain", ack: "all" } } as const;
   expect(story.admin("n1", request)).toMatchObject(refusal("ack cannot be chosen with chain"));
   expect(new MigrationStory({ replication: "gossip" }).start("raft")).toMatchObject(refusal("no common log"));
-  expect(new Story({ defaultShards: 1 }).admin("n1", request)).toMatchObject(refusal("upgrade"));
 });

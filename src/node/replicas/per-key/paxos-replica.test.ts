@@ -355,9 +355,3 @@ test("in a version 5 cluster, a key refuses idempotency keys beyond its limit", 
   expect(story.do("n2", "incr p:n", keyed(MAX_RECEIPTS))).toMatch(/Too many replies/);
   expect(story.slots()).toEqual([1, 1, 1]);
 });
-
-test("paxos is refused until all nodes have committed to a version that supports it", () => {
-  const spec = { name: "p", replication: "paxos" } as const;
-  const result = new Story({ defaultShards: 1 }).admin("n1", { type: "keyspace-create", spec });
-  expect(!result.ok && result.message).toMatch(/replication paxos has to wait .* upgrade/);
-});
