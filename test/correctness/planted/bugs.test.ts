@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { PLANTED_BUGS } from "./bugs.ts";
 import { readCatches } from "./catches.ts";
 import { locate } from "./locate.ts";
+import { SAFEGUARDS } from "./safeguards.ts";
 import { sampleOf } from "./sample.ts";
 import { withSwitches } from "./schemata.ts";
 import { readSources } from "./sources.ts";
@@ -10,8 +11,8 @@ import { checkSyntax } from "./syntax.ts";
 
 const SOURCES = readSources();
 
-test("every bug can be planted", () => {
-  const patched = withSwitches(PLANTED_BUGS, SOURCES);
+test("every bug can be planted, and every safeguard switched off", () => {
+  const patched = withSwitches([...PLANTED_BUGS, ...SAFEGUARDS], SOURCES);
   expect(() => patched.forEach((text, path) => checkSyntax(path, text))).not.toThrow();
 });
 

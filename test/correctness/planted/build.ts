@@ -3,6 +3,7 @@ import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 import { build } from "rolldown";
 import type { Patch } from "./bug.ts";
+import { SAFEGUARDS } from "./safeguards.ts";
 import { withSwitches } from "./schemata.ts";
 import type { Source } from "./sources.ts";
 
@@ -16,7 +17,10 @@ export async function buildWorker(
 ): Promise<string> {
   const header = `import { plantedBug } from ${JSON.stringify(resolve(FOLDER, "switch.ts"))};`;
   const patched = new Map(
-    [...withSwitches(bugs, sources)].map(([path, text]) => [resolve(path), header + text]),
+    [...withSwitches([...bugs, ...SAFEGUARDS], sources)].map(([path, text]) => [
+      resolve(path),
+      header + text,
+    ]),
   );
   await build({
     input: [resolve(FOLDER, "worker.ts"), resolve(FOLDER, "watchdog.ts")],

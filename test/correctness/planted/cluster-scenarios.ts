@@ -5,6 +5,7 @@
 import type { FaultName } from "../../../src/sim/faults/table.ts";
 import type { SimulationOptions } from "../../../src/sim/simulate.ts";
 import type { WorkloadName } from "../../../src/sim/workloads/workloads.ts";
+import type { SafeguardName } from "./safeguards.ts";
 
 export interface Scenario {
   readonly meaning: string;
@@ -21,6 +22,8 @@ export interface Scenario {
   /** How long they last, as a part of what is usual. */
   readonly lasts: number;
   readonly cluster?: NonNullable<SimulationOptions["cluster"]>;
+  /** A safeguard that would hide the bugs for which the scenario is made. */
+  readonly without?: SafeguardName;
   /** Default: raft. */
   readonly replication?: SimulationOptions["replication"];
   readonly quorum?: NonNullable<SimulationOptions["quorum"]>;
@@ -101,9 +104,6 @@ const OVER_SHARDS = {
   lasts: 0.3,
   cluster: { limits: SHORT_LOGS, network: { delayMin: 1, delayMax: 10 } },
 } as const;
-
-/** Nodes of version 4 do not number writes, so nothing hides a write that comes twice. */
-const UNNUMBERED = { peerVersion: 4 };
 
 export const SCENARIOS = {
   partitions: {
@@ -248,12 +248,11 @@ export const SCENARIOS = {
   },
   wipes: {
     ...USUAL,
-    meaning: "machines of version 5 that lose their disks, and others that are cut off",
+    meaning: "machines without marks that lose their disks, and others that are cut off",
     duration: 6000,
     faults: ["wipe", "isolate", "power-off"],
     lasts: 0.3,
-    // From version 6 on, the marks of its peers also stop a node whose log has gone back.
-    cluster: { peerVersion: 5 },
+    without: "marks",
   },
   counters: {
     ...USUAL,
@@ -264,11 +263,12 @@ export const SCENARIOS = {
   },
   "unnumbered-counters": {
     ...USUAL,
-    meaning: "counters at nodes of version 4, with crashes, partitions and frames that come twice",
+    meaning: "counters without numbered writes, with crashes, partitions and frames that come twice",
     workload: "counters",
     faults: [...CRASHES, "isolate", "halves"],
     lasts: 0.2,
-    cluster: { ...UNNUMBERED, network: { duplicateProbability: 0.05 } },
+    without: "numbered-writes",
+    cluster: { network: { duplicateProbability: 0.05 } },
   },
   connections: {
     ...USUAL,
@@ -291,7 +291,7 @@ export const SCENARIOS = {
   moves: { ...OVER_SHARDS, meaning: "commands over several shards; crashes, partitions", workload: "moves" },
   migrating: MIGRATING,
   "migrating-appends": { ...MIGRATING, workload: "appends" },
-  "unnumbered-migrating-appends": { ...MIGRATING, workload: "appends", cluster: UNNUMBERED },
+  "unnumbered-migrating-appends": { ...MIGRATING, workload: "appends", without: "numbered-writes" },
   prefixes: {
     ...USUAL,
     meaning: "keyspaces are created over keys in use, and dropped; partitions, pauses",
@@ -503,8 +503,8 @@ export const SCENARIOS = {
   },
   "chains-over-a-broken-link": {
     ...LASTING,
-    meaning: "chains, and a link that stays broken between nodes too old to relay",
-    cluster: { peerVersion: 5 },
+    meaning: "chains, and a link that stays broken between nodes that do not relay",
+    without: "bridges",
     replication: "chain",
     nodes: 5,
     shards: 10,
@@ -548,11 +548,12 @@ export const SCENARIOS = {
   },
   "unnumbered-list-pops": {
     ...USUAL,
-    meaning: "list-pops at nodes of version 4, whose links break all the time",
+    meaning: "list-pops without numbered writes, on links that break all the time",
     workload: "list-pops",
     faults: ["lossy"],
     shards: 1,
-    cluster: { ...UNNUMBERED, network: { delayMin: 1, delayMax: 10, resetProbability: 0.02 } },
+    without: "numbered-writes",
+    cluster: { network: { delayMin: 1, delayMax: 10, resetProbability: 0.02 } },
   },
   streams: {
     ...USUAL,

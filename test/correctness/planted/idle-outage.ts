@@ -1,5 +1,4 @@
 /** A shard is partitioned while nobody uses it. No request stalls, so health can tell only from the links. */
-import { PEER_VERSION } from "../../../src/core/world.ts";
 import {
   admitsOutage,
   claimsHealth,
@@ -17,7 +16,6 @@ export function runIdleOutage(seed: number): readonly string[] {
     seed,
     nodes: 5,
     defaultShards: 1,
-    peerVersion: PEER_VERSION,
   });
   story.createKeyspace({ name: "p", replication: "paxos", shards: 1, replicas: 3 });
   story.until("a healthy cluster", () =>

@@ -44,6 +44,7 @@ import { COMPUTED_SCENARIOS } from "./computed-scenarios.ts";
 import { OWNER_SCENARIOS } from "./owner-scenarios.ts";
 import { PAGE_SCENARIOS } from "./page-scenarios.ts";
 import { runPipelines } from "./pipelines.ts";
+import type { SafeguardName } from "./safeguards.ts";
 import { runTwoLeaders, type TwoLeaders } from "./two-leaders.ts";
 
 /** What the world is like stands in the scenarios. */
@@ -165,6 +166,10 @@ export function briefOf(name: ScenarioName): ScenarioName | null {
 function scenarioOf(name: ScenarioName): Scenario {
   const full: Scenario = SCENARIOS[fullOf(name) as keyof typeof SCENARIOS];
   return name === fullOf(name) ? full : { ...full, duration: full.duration * BRIEF_SHARE };
+}
+
+export function missingSafeguardOf(name: ScenarioName): SafeguardName | null {
+  return Object.hasOwn(SCENARIOS, fullOf(name)) ? (scenarioOf(name).without ?? null) : null;
 }
 
 export function describeScenario(name: ScenarioName): string {

@@ -2,7 +2,7 @@
  * Mutant schemata: all bugs in one program, each behind a switch. The innermost function around a quotation
  * gets a patched copy of its body in front of its own:
  *
- *   function f() { if (plantedBug.active === "name") { PATCHED BODY; return; } BODY }
+ *   function f() { if (plantedBug.isOn("name")) { PATCHED BODY; return; } BODY }
  */
 import type { ESTree } from "rolldown/utils";
 import type { Patch } from "./bug.ts";
@@ -42,7 +42,7 @@ function switchFor({ name, replace }: Patch, place: Place, program: ESTree.Progr
   if (!body) throw new Error(`${name}: its quotation is not within the body of a function in ${source.path}`);
   const { text } = source;
   const patched = `${text.slice(body.start, start)} ${replace.trim()} ${text.slice(end, body.end)}`;
-  const isActive = `plantedBug.active === ${JSON.stringify(name)}`;
+  const isActive = `plantedBug.isOn(${JSON.stringify(name)})`;
   // The node and the fuzzers catch exceptions and report them as violations, so the switch sees them first.
   const watched = (block: string): string => `try ${block} catch (error) { throw plantedBug.note(error); }`;
   return body.type === "BlockStatement"

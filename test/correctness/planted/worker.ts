@@ -3,7 +3,7 @@ import { Worker } from "node:worker_threads";
 import { optimiseLightly } from "../../../src/sim/campaign/light-optimising.ts";
 import { cpuTimeMs } from "./cpu-time.ts";
 import type { History, Outcome, Request } from "./history.ts";
-import { runScenario } from "./scenarios.ts";
+import { missingSafeguardOf, runScenario } from "./scenarios.ts";
 import { plantedBug } from "./switch.ts";
 
 optimiseLightly();
@@ -18,6 +18,7 @@ process.on("message", (request: Request) => {
 async function run(request: Request): Promise<Outcome> {
   const startedAtMs = cpuTimeMs();
   plantedBug.active = request.bug;
+  plantedBug.without = missingSafeguardOf(request.scenario);
   plantedBug.staleName = null;
   const problems = await problemsOf(request);
   if (plantedBug.staleName !== null) return { type: "stale", error: String(plantedBug.staleName) };
