@@ -6,7 +6,6 @@ import { ClientDriver } from "../src/client/driver.ts";
 import { invariant } from "../src/core/assert.ts";
 import { binaryBytes } from "../src/core/bytes.ts";
 import type { Mesh } from "../src/core/replication/mesh.ts";
-import { PEER_VERSION } from "../src/core/world.ts";
 import type { Stage } from "../src/node/replicas/quarantine/black-box.ts";
 import { SimulatedCluster } from "../src/sim/simulated-cluster.ts";
 import { NO_CLIENT_FAULTS } from "../src/sim/typed/client-network.ts";
@@ -49,7 +48,6 @@ export function runOutbreak({ nodes, mesh, quarantine, command, stage, kill }: O
     seed: 1,
     nodes,
     defaultShards: 1,
-    peerVersion: PEER_VERSION,
     quarantine: { enabled: quarantine },
     siteOf: (host) => (mesh === "proxy" && Number(host.slice(1)) % PROXY_EVERY === 0 ? { mesh } : {}),
     killer: (operation, host, reached) => {

@@ -2,7 +2,6 @@
 import type { KeyspaceDeclaration } from "../src/api/keyspaces.ts";
 import { invariant } from "../src/core/assert.ts";
 import type { Millis } from "../src/core/replication/machine.ts";
-import { PEER_VERSION } from "../src/core/world.ts";
 import { type ClusterOptions, SimulatedCluster } from "../src/sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../src/sim/simulated-host.ts";
 
@@ -12,7 +11,7 @@ export function startCluster(
   keyspaces: readonly KeyspaceDeclaration[],
   settle: Millis,
 ): SimulatedCluster {
-  const cluster = new SimulatedCluster({ peerVersion: PEER_VERSION, ...options });
+  const cluster = new SimulatedCluster(options);
   cluster.start();
   invariant(cluster.untilReady(30_000), "the cluster starts");
   for (const spec of keyspaces)

@@ -6,7 +6,6 @@ import type { KeyspaceDeclaration } from "../src/api/keyspaces.ts";
 import { invariant } from "../src/core/assert.ts";
 import type { Millis } from "../src/core/replication/machine.ts";
 import { Failure } from "../src/core/reply.ts";
-import { SINCE } from "../src/core/versions.ts";
 import { DEFAULT_NODE_LIMITS } from "../src/node/options.ts";
 import type { SimulatedCluster } from "../src/sim/simulated-cluster.ts";
 import type { SimulatedHost } from "../src/sim/simulated-host.ts";
@@ -40,8 +39,6 @@ const { compactAtBytes, compactForcedAtBytes } = DEFAULT_NODE_LIMITS;
 const CLUSTER = {
   seed: 1,
   nodes: 3,
-  // From this version on, the slow node would give way during the trial.
-  peerVersion: SINCE.slowNodes - 1,
   defaultShards: 1,
   network: SETTINGS.oneWay,
   disk: { syncLatency: SETTINGS.sync },
@@ -53,6 +50,8 @@ const CLUSTER = {
 export function runTailTrial(protocol: Protocol, trouble: Trouble, writes: number): Sample {
   const cluster = startCluster(CLUSTER, [{ name: "t", shards: 1, ...protocol }], 1500);
   const { scheduler, hosts } = cluster;
+  // A node that hears of no faster one does not give way, which would end the trouble during the trial.
+  for (const { node } of hosts) node!.running!.slow.onReport = () => undefined;
   const byRole = {
     leader: hosts.filter((host) => leads(host, "t")),
     other: hosts.filter((host) => !leads(host, "t")),

@@ -16,8 +16,6 @@ import {
   promisesOf,
 } from "../core/replication/replications.ts";
 import { internalCallOf } from "../data/shard/internal-call.ts";
-import { SINCE } from "../core/versions.ts";
-import { PEER_VERSION } from "../core/world.ts";
 import { keysOf } from "../node/requests/transactions/rounds.ts";
 import { Clients } from "./actors/clients.ts";
 import { Migrator } from "./actors/migrator.ts";
@@ -248,12 +246,8 @@ export function* phasesOf(
   // The default keyspace is unused, so give it a single shard.
   const clusterOptions = {
     defaultShards: 1,
-    peerVersion: PEER_VERSION,
     realLink: options.realLink ?? false,
     ...world,
-    // A cluster of version 4 refuses replicated objects, which would leave nothing to check.
-    ...(options.application !== undefined &&
-      options.application !== "served-objects" && { peerVersion: PEER_VERSION }),
     ...(scales && {
       siteOf: siteOfScaled,
       placement: { ...world.placement, replaceAfter: REPLACE_AFTER_MS },
@@ -305,9 +299,7 @@ export function* phasesOf(
   if (companion) yield wait(scheduler.now() + START_LIMIT_MS, () => companion.isReady);
   sample();
   const watchers = new Watchers(cluster, groupsOf(cluster), prefixes ?? []);
-  // Only upgraded clusters have a plan.
-  const placed =
-    scales && clusterOptions.peerVersion >= SINCE.planner ? new PlacementChecker(cluster, KEYSPACE) : null;
+  const placed = scales ? new PlacementChecker(cluster, KEYSPACE) : null;
   placed?.start();
   const oracle: Oracle | null = Oracle.start(cluster, nemesis, {
     keyspace: KEYSPACE,
@@ -517,7 +509,6 @@ function circumstancesOf(
     // Scaling loses a disk only while three replicas count, whatever W is in the end.
     damage: { lostDisks: Math.min(1, lostDisks), copies: Math.min(w, isScaling(schedule) ? 2 : w) },
     fresh: !sloppy && r + w > (keyspace?.replicas ?? 1),
-    peerVersion: Math.min(...cluster.hosts.map(({ peerVersion }) => peerVersion ?? 1)),
     clocksApart: (at) => clocksApart(schedule) + at * CLOCK_DRIFT + early,
     lateness: (at) => clocksApart(schedule) + at * CLOCK_DRIFT + late,
   };

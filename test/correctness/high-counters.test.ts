@@ -9,7 +9,6 @@ import { pathToFileURL } from "node:url";
 import { build } from "rolldown";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { promisesOf, REPLICATIONS } from "../../src/core/replication/replications.ts";
-import { PEER_VERSION } from "../../src/core/world.ts";
 import { commandAtSerial, FIRST_DENSE_SERIAL } from "../../src/data/types/directory/serials.ts";
 import type { Disaster } from "../../src/node/lifecycle/recovery/recovery.testkit.ts";
 import { raftOptions } from "../../src/sim/seeded/seeded.testkit.ts";
@@ -118,7 +117,6 @@ describe.each([2 ** 31, 2 ** 32, commandAtSerial(FIRST_DENSE_SERIAL)])(
       const options = raftOptions(edge % 97, {
         ...changes,
         duration: 3000,
-        cluster: { peerVersion: PEER_VERSION },
         ...(isOrdered && { countFrom: edge - 30 }),
       });
       const { problems, acknowledged } = options.application

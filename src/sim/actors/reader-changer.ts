@@ -3,7 +3,6 @@
  * operator may keep dropping, adding, promoting and demoting them.
  */
 import type { Locality } from "../../api/keyspaces.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import type { ClusterOptions, SimulatedCluster } from "../simulated-cluster.ts";
 import { KeyspaceOperator } from "./keyspace-operator.ts";
 
@@ -21,8 +20,7 @@ export const WITH_READERS: Locality = { leaderRegion: "home", readReplicas: { fa
 const regionOf = (host: string): string =>
   (Number(host.slice(1)) - 1) % NODES_WITH_READERS < VOTERS ? "home" : "far";
 
-export const READER_LAYOUT: Pick<ClusterOptions, "peerVersion" | "siteOf" | "reachOf"> = {
-  peerVersion: PEER_VERSION,
+export const READER_LAYOUT: Pick<ClusterOptions, "siteOf" | "reachOf"> = {
   siteOf: (host) => ({ region: regionOf(host) }),
   reachOf: (random) => ({ region: random.pick(["home", "far", "far"]) }),
 };

@@ -115,10 +115,6 @@ export const KNOBS = {
     meaning: "a connection on which nothing is heard is never given up",
     turn: () => ({ network: { silenceCloses: false } }),
   },
-  "released-version": {
-    meaning: "the cluster has not been upgraded from version 4: what waits for a later one is not in force",
-    turn: () => ({ peerVersion: 4 }),
-  },
   "restless-leaders": {
     meaning: "leaderships follow requests from node to node several times a second",
     turn: (random) => ({

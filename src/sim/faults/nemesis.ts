@@ -7,7 +7,6 @@ import { fewestDisks } from "../../core/replication/availability.ts";
 import { majorityOf } from "../../core/replication/in-sync.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { isMerging, promisesOf } from "../../core/replication/replications.ts";
-import { SINCE } from "../../core/versions.ts";
 import { shardSpecOf } from "./shard-spec.ts";
 import type { Scheduler } from "../scheduler.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
@@ -237,8 +236,7 @@ export class Nemesis {
         fail();
         return;
       case "rollback": {
-        if (!mayFail || hosts.some(({ peerVersion }) => (peerVersion ?? 1) < SINCE.marks)) return;
-        if (!this.admitDiskLoss()) return;
+        if (!mayFail || !this.admitDiskLoss()) return;
         const restore = host.copyDirectory();
         this.#failFor(host, MIN_SNAPSHOT_AGE_MS + amount, () => {
           // Only nodes that have heard from it since the snapshot can tell this from a crash.
@@ -415,8 +413,8 @@ export class Nemesis {
         host.clock?.setWallOffset(host.leap + amount);
         return;
       case "clock-leap":
-        // True time is unknowable if most clocks are wrong, and nodes compare clocks only from version 5 on.
-        if (hosts.some(({ leap, peerVersion }) => leap !== 0 || (peerVersion ?? 1) < SINCE.rewinding)) return;
+        // True time is unknowable if most clocks are wrong.
+        if (hosts.some(({ leap }) => leap !== 0)) return;
         note(`${host.name} by ${Math.round(leapOf(amount) / 1000)} s`);
         host.leapBy(leapOf(amount));
         scheduler.after(lasts, () => host.leapBy(0));

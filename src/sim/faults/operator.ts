@@ -8,12 +8,7 @@ const RETRY_MS = 200;
 /** The node that was asked may have died. */
 const GIVE_UP_MS = 4000;
 /** The refusals that a repetition would get as well. */
-const REFUSALS: ReadonlySet<string> = new Set([
-  "contradiction",
-  "bad-request",
-  "unknown-keyspace",
-  "upgrade-pending",
-]);
+const REFUSALS: ReadonlySet<string> = new Set(["contradiction", "bad-request", "unknown-keyspace"]);
 
 /** The catalogs of the running nodes. */
 export const catalogsOf = ({ hosts }: SimulatedCluster): readonly Catalog[] =>

@@ -71,8 +71,6 @@ export interface Circumstances {
   readonly damage: Damage;
   /** Whether every read sees all previously acknowledged writes: R + W > N, without stand-ins. */
   readonly fresh: boolean;
-  /** The oldest version that a node has run. Default: the present one. */
-  readonly peerVersion?: number;
   /** The maximum skew between two wall clocks at this time, in milliseconds. */
   clocksApart(at: Millis): Millis;
   /** How late a deadline at this time may fire in true time, in milliseconds. */

@@ -6,15 +6,12 @@ import { type NodeId, SYSTEM_GROUP } from "../../core/ids.ts";
 import { type Connectivity, hasLinkedSet } from "../../core/replication/availability.ts";
 import { majorityOf } from "../../core/replication/in-sync.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Catalog } from "../../node/catalog/state.ts";
 import type { Running } from "../../node/running/running.ts";
 import type { Nemesis } from "../faults/nemesis.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
 import { type DirectedLink, link } from "../world/network-faults.ts";
-
-const relays = ({ peerVersion }: SimulatedHost): boolean => (peerVersion ?? 1) >= SINCE.bridges;
 
 export class GroundTruth {
   readonly #cluster: SimulatedCluster;
@@ -112,7 +109,7 @@ export class GroundTruth {
   relayedHosts(since: Millis): readonly SimulatedHost[] {
     const { up, linked } = this.connectivity(since);
     const { hosts } = this.#cluster;
-    if (!this.areLinksWatched || !hosts.every(relays)) return [];
+    if (!this.areLinksWatched) return [];
     const connected = new Set(up.slice(0, 1));
     for (const node of connected) for (const other of up) if (linked(node, other)) connected.add(other);
     if (connected.size < hosts.filter(({ isUp }) => isUp).length) return [];
@@ -125,8 +122,7 @@ export class GroundTruth {
     const neighboursOf = (from: string): readonly SimulatedHost[] =>
       hosts.filter((to) => to.isUp && !network.isBlocked(from, to.name) && !network.isBlocked(to.name, from));
     const reached = new Set(neighboursOf(name));
-    for (const host of reached)
-      if (relays(host)) for (const next of neighboursOf(host.name)) reached.add(next);
+    for (const host of reached) for (const next of neighboursOf(host.name)) reached.add(next);
     return [...reached];
   }
 

@@ -5,7 +5,7 @@
 import type { NodeStatus } from "../../api/status.ts";
 import { getOrInsert } from "../../core/algorithms/maps.ts";
 import { type GroupId, SYSTEM_GROUP } from "../../core/ids.ts";
-import { type Access, hasOldViews, mustServe, type ShardSpec } from "../../core/replication/availability.ts";
+import { type Access, mustServe, type ShardSpec } from "../../core/replication/availability.ts";
 import type { Ack, Millis } from "../../core/replication/machine.ts";
 import type { Catalog } from "../../node/catalog/state.ts";
 import type { Node } from "../../node/node.ts";
@@ -112,9 +112,7 @@ export class ServiceChecker {
           `replicas: ${shard.replicas.map((id) => this.#catalog.nodes.find((node) => node.id === id)!.name).join(" ")}`,
         ]),
       );
-    // Before version 5, nodes do not report why a view cannot serve.
-    const isTold = !hasOldViews(shardSpecOf(this.#catalog, group));
-    const isKnowable = isTold && this.#truth.areLinksWatched && now - this.#truth.changedAt >= GRACE_MS;
+    const isKnowable = this.#truth.areLinksWatched && now - this.#truth.changedAt >= GRACE_MS;
     // Even where the cause cannot be known, the nodes see that their requests fail.
     const silent = healthReports(this.#cluster).find((report) =>
       isKnowable ? !admitsOutage(report, group) : claimsHealth(report, GRACE_MS),

@@ -6,9 +6,8 @@ import type { GroupId, NodeId } from "../../core/ids.ts";
 import { shardAt } from "../../core/placement/layout.ts";
 import { majorityOf } from "../../core/replication/in-sync.ts";
 import type { Millis } from "../../core/replication/machine.ts";
-import { SINCE } from "../../core/versions.ts";
 import { allowsRegion } from "../../node/catalog/planner/rules.ts";
-import { type Catalog, type CatalogGroup, clusterVersion, keyspaceNamed } from "../../node/catalog/state.ts";
+import { type Catalog, type CatalogGroup, keyspaceNamed } from "../../node/catalog/state.ts";
 import { catalogsOf } from "../faults/operator.ts";
 import type { SimulatedCluster } from "../simulated-cluster.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
@@ -77,7 +76,7 @@ export class ToleranceChecker {
       if (was?.replicas.join() !== group.replicas.join()) this.#began.set(key, now);
       const keyspace = keyspaceNamed(after, group.keyspace)!;
       if (was !== undefined) this.#judge("a change of replicas", was, group, this.#began.get(key) ?? 0);
-      else if (clusterVersion(before) >= SINCE.downNodes) {
+      else {
         const settled = before.nodes.flatMap(({ id, region }) => (allowsRegion(keyspace, region) ? id : []));
         this.#judge("its founding", { ...group, settled }, group, now);
       }

@@ -3,7 +3,6 @@ import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import type { NodeId } from "../../core/ids.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { Failure } from "../../core/reply.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { callIn } from "../../data/engine/database-call.ts";
 import { internalCall } from "../../data/shard/internal-call.ts";
 import { keyspaceSpec } from "../../node/catalog/keyspace.ts";
@@ -59,7 +58,6 @@ export class World {
     this.cluster = new SimulatedCluster({
       seed,
       nodes,
-      peerVersion: PEER_VERSION,
       network: { delayMin: slowest, delayMax: slowest },
       raft: {
         electionTimeoutMax: DEFAULT_TIMINGS.electionTimeoutMin + electionSpread,

@@ -5,7 +5,6 @@ import { measure as measureMesh, render as renderMesh } from "../../../experimen
 import { measure as measureRegions, Regions, render as renderRegions } from "../../../experiments/regions.ts";
 import { extent, seeds } from "../../../test/extent.ts";
 import { MESHES } from "../../core/replication/mesh.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { optionsOfSeed } from "../campaign/campaign.ts";
 import { compareReplicas } from "../oracle/compare-replicas.ts";
 import { Story } from "../stories.testkit.ts";
@@ -75,7 +74,6 @@ test("leaderless calls stay in their zone, also via a proxy; one call waits for 
 test("a proxy gets no replicas, a node that becomes one loses none, and one that no longer is gets some", () => {
   const story = new Story({
     nodes: 4,
-    peerVersion: PEER_VERSION,
     siteOf: (host) => (host === "n1" ? { mesh: "proxy" } : {}),
   });
   const holders = (name: string): number => {

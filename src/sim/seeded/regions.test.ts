@@ -2,7 +2,6 @@
 import { expect, test } from "vitest";
 import { extent, seeds } from "../../../test/extent.ts";
 import { type Replication, REPLICATIONS } from "../../core/replication/replications.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import type { Strike } from "../faults/schedule.ts";
 import { checkRegionsSurvived } from "../oracle/survival.ts";
 import { Story } from "../stories.testkit.ts";
@@ -44,7 +43,7 @@ test.each(cases)(
 );
 
 test("a Raft keyspace that is pinned to a region goes on there while the region is cut off", () => {
-  const story = new Story({ nodes: 5, peerVersion: PEER_VERSION, defaultShards: 1, ...threeRegions(40) });
+  const story = new Story({ nodes: 5, defaultShards: 1, ...threeRegions(40) });
   story.createKeyspace({ name: "site", shards: 1, replicas: 2, regions: ["eu"] });
   expect(story.do("n2", "incr site:a")).toBe(1);
   story.cluster.network.block(partitions.halves(["n1", "n4"], ["n2", "n3", "n5"]));
@@ -53,7 +52,7 @@ test("a Raft keyspace that is pinned to a region goes on there while the region 
 });
 
 test("the check of placement notices a shard with a majority in one region", () => {
-  const story = new Story({ nodes: 4, peerVersion: PEER_VERSION, defaultShards: 1, ...threeRegions(1) });
+  const story = new Story({ nodes: 4, defaultShards: 1, ...threeRegions(1) });
   story.createKeyspace({ name: "far", shards: 2, survives: "region" });
   expect(checkRegionsSurvived(story.cluster)).toEqual([]);
   // The two nodes of eu hold one shard each, and n2 holds both.

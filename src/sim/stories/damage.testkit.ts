@@ -2,7 +2,6 @@
 import type { AdminResult } from "../../api/admin.ts";
 import type { GroupId } from "../../core/ids.ts";
 import type { Replication } from "../../core/replication/replications.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { Story } from "../stories.testkit.ts";
 
 const KEYS = 40;
@@ -30,7 +29,7 @@ export const DAMAGE_STORIES = {
 
 /** What went wrong, in sentences. */
 export function tryDamageStory(name: DamageStory, seed: number): readonly string[] {
-  const story = new Story({ seed, peerVersion: PEER_VERSION, integrity: { compareEvery: 0 } });
+  const story = new Story({ seed, integrity: { compareEvery: 0 } });
   return DAMAGE_STORIES[name].tell(story).map((problem) => `damage: ${problem}`);
 }
 

@@ -8,7 +8,6 @@ import type { ReplicaStatus } from "../../api/status.ts";
 import { invariant } from "../../core/assert.ts";
 import type { Seen } from "../../core/replication/seen.ts";
 import { MapReply, SetReply } from "../../core/reply.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { DEFAULT_GOSSIP_OPTIONS } from "../../protocols/gossip/index.ts";
 import { DEFAULT_QUORUM_OPTIONS } from "../../protocols/quorum/index.ts";
 import type { ClusterOptions } from "../simulated-cluster.ts";
@@ -108,7 +107,7 @@ const SOON_MS = 200;
 
 export class MergingCluster extends Story {
   constructor(declaration: Omit<KeyspaceDeclaration, "name" | "shards">, options: Partial<ClusterOptions>) {
-    super({ defaultShards: 1, peerVersion: PEER_VERSION, ...options });
+    super({ defaultShards: 1, ...options });
     const result = this.admin("n1", {
       type: "keyspace-create",
       spec: { name: "m", shards: 1, ...declaration },

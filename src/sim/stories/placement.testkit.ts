@@ -1,5 +1,4 @@
 /** Stories of the planner that need a certain order, for any seed (src/node/catalog/planner/SPEC.md). */
-import { PEER_VERSION } from "../../core/world.ts";
 import type { CatalogGroup } from "../../node/catalog/state.ts";
 import { ToleranceChecker } from "../oracle/tolerance.ts";
 import type { SimulatedHost } from "../simulated-host.ts";
@@ -38,7 +37,6 @@ function tellOnlyCopy(seed: number): readonly string[] {
   const story = new Story({
     seed,
     defaultShards: 1,
-    peerVersion: PEER_VERSION,
     node: { defaultKeyspace: { replicas: 1 } },
   });
   const source = holdersIn(story)[0]!;
@@ -60,7 +58,6 @@ function tellFullDisk(seed: number): readonly string[] {
     seed,
     nodes: 5,
     defaultShards: 1,
-    peerVersion: PEER_VERSION,
     placement: { replaceAfter: 1000 },
   });
   const holders = holdersIn(story);
@@ -76,7 +73,7 @@ function tellFullDisk(seed: number): readonly string[] {
 
 /** P12. */
 function tellShrinking(seed: number): readonly string[] {
-  const story = new Story({ seed, nodes: 6, defaultShards: 2, peerVersion: PEER_VERSION });
+  const story = new Story({ seed, nodes: 6, defaultShards: 2 });
   const checker = new ToleranceChecker(story.cluster, () => false);
   checker.start();
   const [asked, , victim] = holdersIn(story);

@@ -14,7 +14,6 @@ import {
 import { passing } from "../../client/cluster.testkit.ts";
 import { ClientStory } from "../../client/simulated.testkit.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { served, servedContext } from "../../entries/client.ts";
 import { ask } from "../../node/network/call-relay/context.ts";
 import { NodeCaller, type NodeRequest } from "../../node/network/call-relay/node-caller.ts";
@@ -47,7 +46,7 @@ const ONLY_CALLS: NonNullable<RelayClient["login"]> = {
 
 class RelayStory extends ClientStory {
   constructor(options: Partial<ClusterOptions> = {}) {
-    super({ defaultShards: 1, peerVersion: PEER_VERSION, ...options });
+    super({ defaultShards: 1, ...options });
     this.createKeyspace({ name: "tallies", shards: 1 });
   }
 
@@ -128,19 +127,14 @@ test(
   }),
 );
 
-test.each([
-  ["through the relay", PEER_VERSION, 1000],
-  ["by mail, on nodes of 0.3.0", 5, 4500],
-])("the objects of a killed server answer again %s", (_how, peerVersion, limit) =>
-  play(
-    async (story) => {
-      const { call, owner } = await story.begin();
-      owner.kill();
-      expect(await story.timed(call.add())).toBeLessThan(limit);
-      expect(await call.add()).toBe(3);
-    },
-    { peerVersion },
-  )(),
+test(
+  "the objects of a killed server answer again within a second",
+  play(async (story) => {
+    const { call, owner } = await story.begin();
+    owner.kill();
+    expect(await story.timed(call.add())).toBeLessThan(1000);
+    expect(await call.add()).toBe(3);
+  }),
 );
 
 test(
@@ -313,24 +307,20 @@ test(
 );
 
 test(
-  "calls run once while the nodes are upgraded from 0.3.0 one by one",
-  play(
-    async (story) => {
-      const { call } = await story.begin();
-      let count = 1;
-      for (const host of story.cluster.hosts) {
-        host.crash("process");
-        host.peerVersion = PEER_VERSION;
-        host.start();
-        for (let round = 0; round < 8; round++) {
-          expect(await call.add()).toBe(++count);
-          await story.sleep(400);
-        }
+  "calls run once while the nodes are restarted one by one",
+  play(async (story) => {
+    const { call } = await story.begin();
+    let count = 1;
+    for (const host of story.cluster.hosts) {
+      host.crash("process");
+      host.start();
+      for (let round = 0; round < 8; round++) {
+        expect(await call.add()).toBe(++count);
+        await story.sleep(400);
       }
-      expect(await story.callAt("n1")).toBe(String(count + 1));
-    },
-    { peerVersion: 5 },
-  ),
+    }
+    expect(await story.callAt("n1")).toBe(String(count + 1));
+  }),
 );
 
 test(

@@ -2,7 +2,6 @@
 import type { KeyspaceInfo } from "../../api/keyspaces.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { shardOfKey } from "../../core/placement/layout.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
 import type { CallOptions } from "../../node/api.ts";
 import { type Asked, plain, Story } from "../stories.testkit.ts";
@@ -31,7 +30,7 @@ export const RESHARDING_STORIES = {
 
 /** What went wrong, in sentences. */
 export function tryReshardingStory(name: ReshardingStory, seed: number): readonly string[] {
-  const story = new Story({ seed, defaultShards: 1, peerVersion: PEER_VERSION });
+  const story = new Story({ seed, defaultShards: 1 });
   story.pass(1500);
   story.createKeyspace({ name: "k", shards: 2 });
   story.pass(500);

@@ -7,7 +7,6 @@ import { DATABASES, keyspaceOfDatabase } from "../../core/keys/databases.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 import { isUnderWay } from "../../core/replication/migration.ts";
 import type { Reply } from "../../core/reply.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { internalCallOf } from "../../data/shard/internal-call.ts";
 import { type Catalog, DEFAULT_KEYSPACE, sameNodes } from "../../node/catalog/state.ts";
 import { checkedChoice } from "../checkers/checked-choice.ts";
@@ -52,6 +51,8 @@ export class SwarmOperator {
   readonly #faults: MachineFaults;
   readonly #backUp: BackUp;
   readonly #random: SimulatedRandom;
+  /** Actions that replace keyspaces or machines wait for it. */
+  #isUpgraded: boolean;
   #lastDatabase = 1;
   /** The highest version of the catalog that any node was seen with. */
   #version = 0;
@@ -61,6 +62,7 @@ export class SwarmOperator {
     this.#faults = faults;
     this.#backUp = backUp;
     this.#random = scene.cluster.random.fork("operator");
+    this.#isUpgraded = !scene.has("upgrade");
   }
 
   /** Creates the keyspaces that exist from the start. */
@@ -92,7 +94,7 @@ export class SwarmOperator {
   async #replaceKeyspaces(databases: Team | undefined): Promise<void> {
     const scene = this.#scene;
     if (scene.has("create")) await this.#rest().then(() => this.#createFirst());
-    await until(() => scene.isUpgraded);
+    await until(() => this.#isUpgraded);
     const actions = {
       drop: () => this.#dropForAWhile(this.#random.pick(KEYSPACES)),
       restore: () => this.#rollBack("a").then(() => databases && this.#copyDatabase(databases)),
@@ -113,7 +115,7 @@ export class SwarmOperator {
 
   /** A creation loses nothing, so the recovery may come in the middle of it. */
   async #createFirst(): Promise<void> {
-    const isCutShort = this.#scene.has("recover") && this.#scene.isUpgraded && this.#random.chance(0.5);
+    const isCutShort = this.#scene.has("recover") && this.#isUpgraded && this.#random.chance(0.5);
     await Promise.all([
       this.#do("create", () => this.#create("b")),
       isCutShort &&
@@ -279,33 +281,26 @@ export class SwarmOperator {
     return (await this.#bestInformed()).node!.keyspaces().find((each) => each.name === name);
   }
 
+  /** The last release has the same cluster version, so its upgrade is a series of restarts. */
   async #upgrade(): Promise<void> {
     const scene = this.#scene;
     const { hosts } = scene.cluster;
     const from = scene.now;
-    const switchTo = async (version: number, some: typeof hosts): Promise<void> => {
-      for (const host of some) {
-        await until(() => !this.#faults.nemesis.isFaulty(host));
-        host.peerVersion = version;
-        host.crash("process");
-        host.start();
-        await until(() => host.node?.ready === true || !hosts.includes(host));
-      }
-    };
     while (!(await this.#ask({ type: "upgrade-hold" })).ok) await sleep(RETRY_MS);
-    await switchTo(PEER_VERSION, hosts);
-    for (const version of [PEER_VERSION - 1, PEER_VERSION]) await switchTo(version, hosts.slice(0, 1));
-    const committed = hosts.flatMap(({ node }) => node?.status().upgrade?.committed ?? []);
-    if (committed.length > 0 || hosts.some(({ node }) => node?.clusterVersion === PEER_VERSION))
-      throw new Error("a node has committed to the new version while the upgrade was held");
+    // The first node goes back, and forward again.
+    for (const host of [...hosts, hosts[0]!, hosts[0]!]) {
+      await until(() => !this.#faults.nemesis.isFaulty(host));
+      host.crash("process");
+      host.start();
+      await until(() => host.node?.ready === true || !hosts.includes(host));
+    }
     while (!(await this.#ask({ type: "upgrade-finish" })).ok) await sleep(RETRY_MS);
-    await until(() => hosts.every(({ node }) => node?.clusterVersion === PEER_VERSION));
-    scene.upgradedAt = scene.now;
+    this.#isUpgraded = true;
     scene.done("upgrade", scene.keyspaces, from);
   }
 
   async #joinOnce(): Promise<void> {
-    await until(() => this.#scene.isUpgraded);
+    await until(() => this.#isUpgraded);
     await this.#rest();
     while (this.busy.has("recover") || this.busy.has("rejoin")) await sleep(RETRY_MS);
     await this.#do("join", () => this.#joinAndDie());
@@ -318,7 +313,6 @@ export class SwarmOperator {
     const newcomers = Array.from({ length: this.#random.pick([1, 2, 2]) }, () => scene.cluster.addHost());
     await Promise.all(
       newcomers.map(async (host) => {
-        host.peerVersion = PEER_VERSION;
         host.start();
         await until(() => catalogOf(host) !== undefined);
         await sleep(this.#random.pick([0, this.#random.between(0, MAX_LIFE_MS)]));
@@ -334,7 +328,7 @@ export class SwarmOperator {
   /** Tries until the cluster can spare a node, or the faults are over. */
   async #rejoinOnce(): Promise<void> {
     const scene = this.#scene;
-    await until(() => scene.isUpgraded);
+    await until(() => this.#isUpgraded);
     for (; scene.now < scene.faultsFrom + scene.options.duration; await sleep(RETRY_MS))
       if (!this.busy.has("recover") && (await this.#do("rejoin", () => this.#rejoin()))) return;
   }

@@ -45,7 +45,7 @@ export class PairCounts {
   }
 
   missing(): readonly Pair[] {
-    // Other actions often rule a split out, as an upgrade and an operator's number do.
+    // Other actions often rule a split out, as an operator's number does.
     return pairsWhere((one, other) => this.of(one, other) === 0 && !(one in ACTIONS && other === "split"));
   }
 }

@@ -1,5 +1,5 @@
 /** Switches all machines off, and makes a new cluster from some of their disks, as `kvorum recover` does. */
-import { DiskError, PEER_VERSION } from "../../core/world.ts";
+import { DiskError } from "../../core/world.ts";
 import { examine, newestCatalog } from "../../node/lifecycle/recovery/examine.ts";
 import type { Examination } from "../../node/lifecycle/recovery/losses.ts";
 import { rebuild } from "../../node/lifecycle/recovery/rebuild.ts";
@@ -47,7 +47,6 @@ export async function recoverFrom(
   first.crash();
   for (let number = 1; number <= old.length; number++) {
     const host = number === 1 ? first : cluster.addHost(`r${number}`, [first.name]);
-    host.peerVersion = PEER_VERSION;
     host.start();
     await until(() => host.node?.ready === true);
   }

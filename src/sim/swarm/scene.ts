@@ -54,8 +54,6 @@ export class SwarmContext {
   readonly told: string[] = [];
   /** Features begin once the keyspaces exist, and faults a little later. */
   faultsFrom: Millis = Infinity;
-  /** Since then the cluster makes the promises of this version. */
-  upgradedAt: Millis;
   /** Faults and actions have ended well before this time, so every later call must succeed. */
   calmFrom: Millis = Infinity;
   /** Called when a coordinator answers a transaction, before its other shards have heard of the commit. */
@@ -68,15 +66,10 @@ export class SwarmContext {
     this.cluster = cluster;
     this.options = options;
     this.application = new Application(cluster);
-    this.upgradedAt = this.has("upgrade") ? Infinity : 0;
   }
 
   get now(): Millis {
     return this.cluster.scheduler.now();
-  }
-
-  get isUpgraded(): boolean {
-    return this.now >= this.upgradedAt;
   }
 
   get isCalm(): boolean {
@@ -94,11 +87,7 @@ export class SwarmContext {
   specOf(name: string): KeyspaceDeclaration {
     return {
       name,
-      ...(name === DATABASE
-        ? { shards: 1 }
-        : this.has("split") && this.isUpgraded
-          ? {}
-          : { shards: this.options.shards }),
+      ...(name === DATABASE ? { shards: 1 } : this.has("split") ? {} : { shards: this.options.shards }),
       ...(this.has("limits") && { limits: { maxBytes: MAX_BYTES, eviction: "volatile-lru" } }),
       ...(this.has("pins") && name !== "b" && { regions: [HOME_REGION] }),
     };

@@ -1,5 +1,4 @@
 /** Runs one swarm: features and an operator's actions together, under faults, and then the checkers. */
-import { PEER_VERSION } from "../../core/world.ts";
 import { FAULT_KINDS } from "../application/fault-kinds.ts";
 import { ApplicationFaults } from "../application/faults.ts";
 import { withVirtualGlobals } from "../application/globals.ts";
@@ -97,7 +96,6 @@ class Swarm {
     const cluster = new SimulatedCluster({
       ...world,
       defaultShards: 1,
-      peerVersion: PEER_VERSION - Number(swarm.includes("upgrade")),
       ...(swarm.includes("pins") && { siteOf }),
       ...(swarm.includes("rejoin") && { node: { rejoins: true } }),
       placement: { copyAheadRecords: 2, ...(swarm.includes("split") && { splitting: EAGER_SPLITTING }) },
@@ -149,10 +147,7 @@ class Swarm {
     const { cluster, application, options } = scene;
     const allServe = (): boolean => cluster.hosts.every(({ node }) => node?.ready === true);
     const ofProcesses = new ApplicationFaults(application, options.mix === "calm" ? [] : FAULT_KINDS, null);
-    await until(
-      () =>
-        allServe() && cluster.hosts.every(({ node, peerVersion }) => node!.clusterVersion === peerVersion),
-    );
+    await until(allServe);
     await this.#operator.prepare();
     this.#teams = FEATURE_NAMES.filter((name) => scene.has(name)).map(
       (name) => new Team(name, features[name], scene, ofProcesses),

@@ -1,7 +1,6 @@
 /** One run of a user's test, on a cluster of its own. */
 import type { Keyspaces } from "../../client/connect.ts";
 import { KvorumError } from "../../core/errors.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import { scopes, type Witness } from "../../objects/state/calls/scope.ts";
 import type { Application, ApplicationFailure } from "../application/application.ts";
 import { currentRuntime } from "../application/globals.ts";
@@ -58,10 +57,9 @@ export async function runWithSeed<K extends Keyspaces>(
 }
 
 export function startCluster(seed: number, nodes: number): SimulatedCluster {
-  const cluster = new SimulatedCluster({ seed, nodes, defaultShards: 1, peerVersion: PEER_VERSION });
+  const cluster = new SimulatedCluster({ seed, nodes, defaultShards: 1 });
   cluster.start();
-  const isUpToDate = (): boolean =>
-    cluster.hosts.every(({ node }) => node?.ready === true && node.clusterVersion === PEER_VERSION);
+  const isUpToDate = (): boolean => cluster.hosts.every(({ node }) => node?.ready === true);
   if (cluster.scheduler.runUntil(isUpToDate, START_LIMIT_MS)) return cluster;
   throw new KvorumError("internal", `The simulated cluster of seed ${seed} did not start.`);
 }

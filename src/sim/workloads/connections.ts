@@ -4,7 +4,6 @@
  */
 import { isDefinite } from "../../core/errors.ts";
 import { Failure, type Reply } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { Clock } from "../../core/world.ts";
 import type { CallOptions, KvorumNode } from "../../node/api.ts";
 import { SeenPositions } from "../../node/requests/seen-positions.ts";
@@ -89,8 +88,7 @@ class RedisClient {
   }
 
   #beginWrite(key: string): (reply: Reply) => void {
-    const { scheduler, hosts } = this.#context.cluster;
-    const isNumbered = hosts.every(({ peerVersion }) => peerVersion >= SINCE.numberedWrites);
+    const { scheduler } = this.#context.cluster;
     const end = this.#context.invoke("increment", key, 1, this.#session);
     const dueAt = scheduler.now() + TIMEOUT_MS - DEADLINE_MARGIN_MS;
     this.open++;
@@ -99,8 +97,7 @@ class RedisClient {
       if (!(reply instanceof Failure)) return end("ok", reply as number, { version: reply as number });
       if (isDefinite(reply)) return end("fail");
       const problem = this.node.status().obstacle?.problem;
-      const isExcused =
-        !isNumbered || scheduler.now() > dueAt || (problem !== undefined && problem !== "no-leader");
+      const isExcused = scheduler.now() > dueAt || (problem !== undefined && problem !== "no-leader");
       return end("info", 1, { error: isExcused ? reply.code! : NOT_REPEATED });
     };
   }

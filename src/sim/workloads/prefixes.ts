@@ -3,8 +3,6 @@ import type { AdminRequest, AdminResult } from "../../api/admin.ts";
 import type { KeyspaceDeclaration } from "../../api/keyspaces.ts";
 import { firstCallOf } from "../../core/algorithms/first-call.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
-import { SINCE } from "../../core/versions.ts";
-import { clusterVersion } from "../../node/catalog/state.ts";
 import type { Actor, ActorContext } from "../operations/actor.ts";
 import { checkLinearizability } from "../checkers/consistency/linearizability.ts";
 import { MODELS } from "../checkers/consistency/object-kinds.ts";
@@ -70,9 +68,7 @@ function operator(context: ActorContext, prefixes: UsedPrefixes): Actor {
   /** Null: no answer. */
   const ask = (request: AdminRequest, done: (result: AdminResult | null) => void): void => {
     const { node, clock } = random.pick(cluster.hosts);
-    const catalog = node?.backup?.catalog;
-    if (catalog === undefined || clusterVersion(catalog) < SINCE.prefixes)
-      return done({ ok: false, code: "upgrade-pending", message: "" });
+    if (node?.backup?.catalog === undefined) return done({ ok: false, code: "no-leader", message: "" });
     const end = firstCallOf((result: AdminResult | null): void => {
       timer.cancel();
       done(result);

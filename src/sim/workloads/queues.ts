@@ -8,7 +8,6 @@ import { JOB_STATES, MAX_JOBS_PER_COMMAND, MAX_COUNT } from "../../api/types/que
 import { jobOf, pageOf, takenOf } from "../../api/types/queue/replies.ts";
 import { binaryBytes, binaryString } from "../../core/bytes.ts";
 import { MapReply, type Reply } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { DatabaseCall } from "../../data/engine/database-call.ts";
 import { MAX_LEAD_MS } from "../../data/engine/state/rewinds.ts";
 import { type Audit, checkJobs, type Lease, type OpenJob } from "../checkers/features/jobs.ts";
@@ -226,9 +225,9 @@ export const replacedJobs: MakeWorkload = (prefix) => {
       return step("settle", commandOf(key, pick(random, endings)));
     },
     lastRead: take,
-    verdicts(operations, { peerVersion = SINCE.replacedJobs }) {
+    verdicts(operations) {
       const stale = operations.find(({ output }) => Array.isArray(output) && output.length > 0);
-      if (stale === undefined || peerVersion < SINCE.replacedJobs) return [ACCEPTED];
+      if (stale === undefined) return [ACCEPTED];
       return [refusedFor("jobs: an attempt has started with data that was replaced", [stale])];
     },
   };

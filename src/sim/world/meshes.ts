@@ -1,7 +1,6 @@
 /** The layouts of `--mesh`: where simulated nodes are, and how typed clients connect to them. */
 import type { ReachOptions } from "../../client/machine/reach.ts";
 import type { Mesh } from "../../core/replication/mesh.ts";
-import { PEER_VERSION } from "../../core/world.ts";
 import type { ClusterOptions } from "../simulated-cluster.ts";
 import type { SimulatedRandom } from "../simulated-random.ts";
 
@@ -11,9 +10,8 @@ const ZONES = ["a", "b", "c"];
 export const NODES_OF_MESH: Readonly<Record<Mesh, number>> = { full: 5, subset: 16, proxy: 8 };
 
 /** Three zones. With `proxy`, every fourth node is one. */
-export function meshLayout(mesh: Mesh): Pick<ClusterOptions, "peerVersion" | "siteOf" | "reachOf"> {
+export function meshLayout(mesh: Mesh): Pick<ClusterOptions, "siteOf" | "reachOf"> {
   return {
-    peerVersion: PEER_VERSION,
     siteOf: (host) => {
       const number = Number(host.slice(1));
       return {

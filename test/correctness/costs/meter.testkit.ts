@@ -1,7 +1,6 @@
 /** Counts what an operation costs a simulated cluster of three nodes. */
 import { onTestFinished } from "vitest";
 import { ClientStory } from "../../../src/client/simulated.testkit.ts";
-import { PEER_VERSION } from "../../../src/core/world.ts";
 import { ShardRecords } from "../../../src/io/storage/state/records.ts";
 import { MarkExchange } from "../../../src/node/running/mark-exchange.ts";
 import { decodePeerFrame, type PeerFrame } from "../../../src/node/network/peers/frames.ts";
@@ -61,7 +60,6 @@ export class Meter extends ClientStory {
     super({
       seed,
       defaultShards: 1,
-      peerVersion: PEER_VERSION,
       limits: DEFAULT_NODE_LIMITS,
       writesDurably: true,
       network: { delayMin: 0.23, delayMax: 0.23 },

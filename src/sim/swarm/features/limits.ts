@@ -38,9 +38,7 @@ export const limits: Feature = (team, scene) => {
       return;
     }
     const held = await team.call("audit", key, ids);
-    // The previous version gives each shard an equal share.
-    if (held !== null && held.length < (scene.isUpgraded ? ENTRIES_BELOW_LIMIT : 1))
-      await team.call("append", key, add("{hot}"));
+    if (held !== null && held.length < ENTRIES_BELOW_LIMIT) await team.call("append", key, add("{hot}"));
   });
   return (operations) =>
     succeeded(operations, "count")

@@ -112,7 +112,7 @@ function useServed(team: Team, scene: SwarmContext, name: KeyspaceName, other: K
       for (const object of scene.isCalm ? NAMES : [NAMES[below(NAMES.length)]!]) {
         const { call } = journals.get(object);
         await team.call("append", `${name}:${object}`, (id) => call.appendAndEcho(id));
-        if (scene.isUpgraded) await team.call("rows", `${name}:${object}`, () => call.shelve());
+        await team.call("rows", `${name}:${object}`, () => call.shelve());
         await team.call("audit", `${name}:${object}`, () => call.list());
       }
     });

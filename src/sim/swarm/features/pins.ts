@@ -28,8 +28,7 @@ export const pins: Feature = (team, scene) => {
         db.transaction(async (tx) => {
           await tx.a.get(key);
           tx.b.set(key, `public ${id}`);
-          // The previous version stores replies wherever the transaction is decided.
-          tx.a.set(key, `${scene.isUpgraded ? MARK : "public"} ${id}`);
+          tx.a.set(key, `${MARK} ${id}`);
         }),
       );
       const counter = below(2) === 0 ? `${RAW}visits` : "visits";

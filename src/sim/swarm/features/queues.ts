@@ -25,10 +25,9 @@ export const queues: Feature = (team, scene) => {
   team.work(keyspaces, async (db, name) => {
     const isLast = scene.isCalm;
     await team.call("enqueue", `${name}:default`, async (id) => void (await db[name].enqueue(id, RETRIES)));
-    if (scene.isUpgraded)
-      await team.call("replace", `${name}:latest`, async (id) => {
-        await db[name].named("latest").enqueue(id, { ...RETRIES, id: "only", replace: true });
-      });
+    await team.call("replace", `${name}:latest`, async (id) => {
+      await db[name].named("latest").enqueue(id, { ...RETRIES, id: "only", replace: true });
+    });
     if (!isLast) return;
     for (let open = 1; open > 0; await sleep(200)) {
       const { waiting, delayed, active } = await db[name].stats();
