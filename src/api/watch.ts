@@ -43,10 +43,7 @@ export interface WatchOptions {
   readonly from?: number;
   /** Only keys with this prefix, in internal form. A flush matches every prefix. */
   readonly prefix?: Uint8Array;
-  /**
-   * Include the cause of each change, and report a key once for each command that changed it. Until all nodes
-   * are upgraded, only events from the local replica do so.
-   */
+  /** Include the cause of each change, and report a key once for each command that changed it. */
   readonly causes?: boolean;
   /** Report which blocking pops the shard has called. */
   readonly calls?: boolean;
@@ -57,11 +54,6 @@ export interface WatchOptions {
    * watch ends with `RESHARDED` (core/reasons.ts) once it would miss changes in others.
    */
   readonly shards?: number;
-  /**
-   * In place of `shards`, for a typed client that knows of no resharding: the watch also covers the home's
-   * share of the added shards (node/compat/home-watch.ts).
-   */
-  readonly asHome?: true;
 }
 
 /** Why a watch cannot begin, or go on. */

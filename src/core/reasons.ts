@@ -78,9 +78,9 @@ export const reportedNeeds = (reply: Reply): number =>
 // Ends of watches
 
 export type WatchEndReason =
-  /** The node no longer receives the shard's changes. On `no-leader`, clients of every version try another. */
+  /** The node no longer receives the shard's changes. On `no-leader`, clients try another. */
   | "cut-off"
-  /** The watch no longer follows all shards of its keyspace. Older clients pass the error on. */
+  /** The watch no longer follows all shards of its keyspace. A client that knows no resharding passes the error on. */
   | "resharded";
 
 const CUT_OFF = "This node is cut off";

@@ -31,9 +31,8 @@ import type { BackupAccess } from "./cluster/backup/access.ts";
 import { ClusterClock } from "./cluster/cluster-clock.ts";
 import type { Identity } from "./cluster/identity.ts";
 import { Loads } from "./network/peers/loads.ts";
-import { HomeWatch, type HomeWatchHost } from "./compat/home-watch.ts";
 import { Lifecycle } from "./lifecycle/lifecycle.ts";
-import { openHomeWatches, openWatches } from "./lifecycle/open-watches.ts";
+import { openWatches } from "./lifecycle/open-watches.ts";
 import { backupAccess } from "./running/backup-access.ts";
 import type { NodeParts } from "./running/host.ts";
 import type { NodeState } from "./running/node-state.ts";
@@ -59,7 +58,6 @@ export class Node implements KvorumNode {
   readonly #prefixes: PrefixRouting;
   readonly #scripts: Scripts;
   readonly #watches: Watches;
-  readonly #homeWatches: HomeWatchHost;
   readonly #blocked: BlockedCalls;
   readonly catalog: CatalogReader;
   readonly channels: Channels;
@@ -130,7 +128,6 @@ export class Node implements KvorumNode {
       },
     });
     this.#watches = openWatches(world, options, this.#state, this.#requests, this.catalog);
-    this.#homeWatches = openHomeWatches(world, this.#state, this.#requests, this.#watches, this.catalog);
     const { clock, random, log: logger } = world;
     this.#blocked = new BlockedCalls(this, clock, () => random.next());
     this.lost = new LostFiles(world.disk);
@@ -269,9 +266,7 @@ export class Node implements KvorumNode {
   }
 
   watch(group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle {
-    return options.asHome === true
-      ? new HomeWatch(this.#homeWatches, group, options, listener)
-      : this.#watches.watch(group, options, listener);
+    return this.#watches.watch(group, options, listener);
   }
 
   tellWatchers(): void {

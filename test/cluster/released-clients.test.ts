@@ -1,20 +1,12 @@
-/** The typed clients of the releases, at today's nodes, through resharding. */
+/** The typed client of the last release, and one that knows no resharding, at today's nodes. */
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import * as today from "../../src/entries/client.ts";
-import { extent } from "../extent.ts";
 import { missing } from "../requirements.ts";
 import { WAIT_LIMIT_MS } from "../timeout.ts";
 import { TestCluster, until } from "./cluster.testkit.ts";
-import {
-  distOf,
-  hasRelease,
-  LAST_RELEASE,
-  RELEASE_IN_HISTORY,
-  RELEASES,
-  releasesFrom,
-} from "./released.testkit.ts";
+import { distOf, hasRelease, LAST_RELEASE, RELEASE_IN_HISTORY, RELEASES } from "./released.testkit.ts";
 
 const KEYS = Array.from({ length: 12 }, (_, i) => `key${i}`);
 
@@ -58,69 +50,53 @@ async function reshardWhile(name: string, shards: number, meanwhile?: () => Prom
   }, "resharding to end");
 }
 
-test.for(
-  extent<string[]>({
-    gate: [RELEASES["0.2.0"]],
-    release: [RELEASES["0.2.0"], LAST_RELEASE],
-    soak: Object.values(RELEASES),
-  }),
-)(
-  "the client of %s watches, resumes and reads its writes while shards come and go",
-  async (commit, { skip }) => {
-    skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
-    const name = `of${commit}`;
-    const keyspace = await open(await clientOf(commit), name);
-    const newer = await open(today, name);
-    const [watch, newerWatch] = [keyspace.watch(), newer.watch()];
-    const [from] = await Promise.all([watch.started(), newerWatch.started()]);
-    const live = Promise.all([valuesIn(watch), valuesIn(newerWatch)]);
-    const written: number[] = [];
-    const write = async (value: number): Promise<void> => {
-      written.push(value);
-      await Promise.all(KEYS.map((key) => keyspace.set(key, value)));
-      const read = await Promise.all(KEYS.map((key) => keyspace.get(key, { consistency: "sequential" })));
-      expect(read).toEqual(KEYS.map(() => value));
-    };
-    const reshard = (shards: number) => reshardWhile(name, shards, () => write(written.length));
-
-    await write(0);
-    await reshard(4);
-    const middle = keyspace.watch();
-    const fromMiddle = await middle.started();
-    const skipped = written.length;
-    await middle.return();
-    await reshard(1);
-    await write(-1);
-
-    const all = KEYS.map(() => written);
-    expect(await live).toEqual([all, all]);
-    expect(await valuesIn(keyspace.watch({ from }))).toEqual(all);
-    const rest = KEYS.map(() => written.slice(skipped));
-    expect(await valuesIn(keyspace.watch({ from: fromMiddle }))).toEqual(rest);
-    expect(await keyspace.getMany(KEYS)).toEqual(KEYS.map(() => -1));
-    expect(await keyspace.count()).toBe(KEYS.length);
-    const listed: string[] = [];
-    for await (const key of keyspace.keys()) listed.push(key);
-    expect(listed.sort()).toEqual(KEYS.toSorted());
-
-    // An upgraded program goes on from a revision of 0.3.0 or later, which knows of resharding. With an older one,
-    // it is told to read anew, and where to go on.
-    const outcome = await valuesIn(newer.watch({ from: fromMiddle })).catch((thrown: unknown) => thrown);
-    const isCompacted = outcome instanceof today.CompactedError;
-    const knowsResharding = releasesFrom("0.3.0").some(([, each]) => each === commit);
-    expect(isCompacted ? "compacted" : outcome).toEqual(knowsResharding ? rest : "compacted");
-    if (!isCompacted) return;
-    await write(-1);
-    const resumed = newer.watch({ from: outcome.revision! });
-    expect(await valuesIn(resumed)).toEqual(KEYS.map(() => [-1]));
-  },
-);
-
-test("a released client watches a range keyspace that loses shards, and waits for locks that move", async ({
+test("the last release's client watches, resumes and reads its writes while shards come and go", async ({
   skip,
 }) => {
   skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
-  const { connect, register, lock } = await clientOf(RELEASES["0.2.0"]);
+  const name = "spread";
+  const keyspace = await open(await clientOf(LAST_RELEASE), name);
+  const newer = await open(today, name);
+  const [watch, newerWatch] = [keyspace.watch(), newer.watch()];
+  const [from] = await Promise.all([watch.started(), newerWatch.started()]);
+  const live = Promise.all([valuesIn(watch), valuesIn(newerWatch)]);
+  const written: number[] = [];
+  const write = async (value: number): Promise<void> => {
+    written.push(value);
+    await Promise.all(KEYS.map((key) => keyspace.set(key, value)));
+    const read = await Promise.all(KEYS.map((key) => keyspace.get(key, { consistency: "sequential" })));
+    expect(read).toEqual(KEYS.map(() => value));
+  };
+  const reshard = (shards: number) => reshardWhile(name, shards, () => write(written.length));
+
+  await write(0);
+  await reshard(4);
+  const middle = keyspace.watch();
+  const fromMiddle = await middle.started();
+  const skipped = written.length;
+  await middle.return();
+  await reshard(1);
+  await write(-1);
+
+  const all = KEYS.map(() => written);
+  expect(await live).toEqual([all, all]);
+  expect(await valuesIn(keyspace.watch({ from }))).toEqual(all);
+  const rest = KEYS.map(() => written.slice(skipped));
+  expect(await valuesIn(keyspace.watch({ from: fromMiddle }))).toEqual(rest);
+  expect(await keyspace.getMany(KEYS)).toEqual(KEYS.map(() => -1));
+  expect(await keyspace.count()).toBe(KEYS.length);
+  const listed: string[] = [];
+  for await (const key of keyspace.keys()) listed.push(key);
+  expect(listed.sort()).toEqual(KEYS.toSorted());
+
+  expect(await valuesIn(newer.watch({ from: fromMiddle }))).toEqual(rest);
+});
+
+test("the last release's client watches a range keyspace that gains and loses shards, and waits for locks that move", async ({
+  skip,
+}) => {
+  skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
+  const { connect, register, lock } = await clientOf(LAST_RELEASE);
   const keyspaces = {
     ranged: register<number>({ placement: "range", shards: 2 }),
     locks: lock({ shards: 1 }),
@@ -136,12 +112,13 @@ test("a released client watches a range keyspace that loses shards, and waits fo
     await Promise.all(KEYS.map((key) => db.ranged.set(key, value)));
   };
   const node = cluster.nodes[0]!;
-  const split = await node.admin({ type: "range-split", name: "ranged", key: "key4", shard: 1 });
+  await reshardWhile("ranged", 3, write);
+  const split = await node.admin({ type: "range-split", name: "ranged", key: "key4", shard: 2 });
   expect(split).toMatchObject({ ok: true });
   await until(async () => {
     await write();
     const layout = (await node.status())?.keyspaces.find(({ name }) => name === "ranged")?.layout;
-    return layout?.move === null && layout.totals.moves > 0;
+    return layout?.move === null && layout.ranges.some(({ shard }) => shard === 2);
   }, "the range to move");
   await reshardWhile("ranged", 1, write);
   await write(-1);
@@ -155,4 +132,18 @@ test("a released client watches a range keyspace that loses shards, and waits fo
   await reshardWhile("locks", 3);
   expect(await Promise.all(held.map((each) => each.release()))).not.toContain(false);
   for (const [i, { token }] of (await waiting).entries()) expect(token).toBeGreaterThan(held[i]!.token);
+});
+
+test("a client that knows no resharding is told to upgrade, where it would miss changes", async ({
+  skip,
+}) => {
+  skip(missing(RELEASE_IN_HISTORY, !hasRelease()));
+  const keyspace = await open(await clientOf(RELEASES["0.2.0"]), "early");
+  const watch = keyspace.watch();
+  await watch.started();
+  await reshardWhile("early", 4);
+  await expect(watch.next()).rejects.toThrow("needs a newer client");
+  await Promise.all(KEYS.map((key) => keyspace.set(key, 1)));
+  const reads = KEYS.map((key) => keyspace.get(key, { consistency: "sequential" }));
+  await expect(Promise.all(reads)).rejects.toThrow("Upgrade the library");
 });

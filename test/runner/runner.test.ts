@@ -72,11 +72,7 @@ test("the release check runs every file once", () => {
 });
 
 test("a recording beside the release check times again the files that CI runs with fewer cases", () => {
-  const shorter = [
-    "test/cluster/released-clients.test.ts",
-    "test/cluster/upgrade.test.ts",
-    "test/correctness/planted/planted.test.ts",
-  ];
+  const shorter = ["test/cluster/upgrade.test.ts", "test/correctness/planted/planted.test.ts"];
   const others = ["test/release/package/next.test.ts", "src/core/bytes.test.ts"];
   expect(FILES_OF["shorter-in-ci"]!([...shorter, ...others])).toEqual(shorter);
 });

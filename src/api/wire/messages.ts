@@ -395,8 +395,8 @@ function readJson(reader: ByteReader): unknown {
 type SentKeyspace = KeyspaceInfo & { readonly resharded?: Partial<KeyspaceInfo> };
 
 /**
- * Clients that know no resharding see a keyspace with the number of shards that it began with. They go on
- * naming the same shard for a key, which keeps their sessions and idempotency keys; nodes find the key.
+ * The outer fields show the shards that the keyspace began with, and `resharded` the present ones
+ * (src/data/shard/ranges/SPEC.md, R7).
  */
 function asBeforeResharding(keyspace: KeyspaceInfo): SentKeyspace {
   const { layout, ...rest } = keyspace;

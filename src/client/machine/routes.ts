@@ -129,7 +129,7 @@ export class Routes {
   /** The shards of a transaction besides its decider, for nodes that check them. */
   otherGroups(target: Target, decider: GroupId): readonly GroupId[] | undefined {
     if (target.kind === "group" || !this.checksCatalog) return undefined;
-    // Nodes take a request without them for one of a client before 0.4, which may have missed a drop.
+    // Nodes up to 1.4.0 suspect a request without them of having missed a drop.
     if (target.kind === "keys") return target.meansKeyspace === true ? [] : undefined;
     const groups = this.groupsOf(target.keys);
     return groups instanceof KvorumError ? undefined : [...groups].filter((group) => group !== decider);

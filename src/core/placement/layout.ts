@@ -148,5 +148,5 @@ export const hasGrownRanges = (keyspace: {
   readonly layout?: Layout;
 }): boolean => keyspace.groups.length > (keyOrderOf(keyspace)?.homes ?? Infinity);
 
-/** By range: the shard that stands for this one in the eyes of clients that know no resharding. */
+/** By range: the home that stands for this shard (src/data/shard/ranges/SPEC.md, R11). */
 export const homeOfShard = ({ homes = Infinity }: Layout, shard: number): number => shard % homes;

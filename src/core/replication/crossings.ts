@@ -30,7 +30,7 @@ export function deliverableUpTo(
 }
 
 /**
- * Added to the revisions of a watch that merges shards for a client that knows no resharding (R9). No shard
- * counts so far, so any node recognizes such a revision, and newer clients take it for `RESHARDED`.
+ * Nodes up to 1.4.0 add this to the revisions of a watch that has missed a resharding. No shard counts so far, and
+ * clients take such a revision for `RESHARDED` (R9).
  */
 export const MERGED_REVISIONS = 2 ** 52;

@@ -13,8 +13,8 @@ export type Seen = LogIndex | Uint8Array;
 
 /**
  * Sent to typed clients in place of a position when the answer is not from the shard that they named, in a
- * keyspace whose slots move. Those that know no resharding keep it as the shard's highest position, and so
- * ask every node for linearizable reads from then on (src/data/shard/ranges/SPEC.md, R10).
+ * keyspace whose slots move. A client that sends it back knows no resharding, and is refused
+ * (src/data/shard/ranges/SPEC.md, R10).
  */
 export const SEEN_ELSEWHERE = 2 ** 52;
 

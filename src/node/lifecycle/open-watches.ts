@@ -7,8 +7,6 @@ import type { World } from "../../core/world.ts";
 import type { History } from "../../data/engine/state/history.ts";
 import type { CatalogReader } from "../api.ts";
 import { DEFAULT_KEYSPACE } from "../catalog/state.ts";
-import type { HomeWatchHost } from "../compat/home-watch.ts";
-import { Levels } from "../compat/levels.ts";
 import type { NodeOptions } from "../options.ts";
 import { shardStateOf } from "../replicas/shard-applier.ts";
 import type { Requests } from "../requests/requests.ts";
@@ -40,27 +38,6 @@ export function openWatches(
     ask: (...asked) => requests.askForChanges(...asked),
     askPresent: (group, done) => requests.askForPresent(group, done),
   });
-}
-
-export function openHomeWatches(
-  { clock }: World,
-  state: Readonly<NodeState>,
-  requests: Requests,
-  watches: Watches,
-  catalog: CatalogReader,
-): HomeWatchHost {
-  const levels = new Levels({
-    clock,
-    keyspaceOf: (group) => state.table.keyspaceOfGroup(group),
-    confirmMissing: (group, done) => catalog.confirmMissing(group, done),
-    ask: (group, call, done) => requests.askShard(group, call, {}, done),
-  });
-  return {
-    clock,
-    levels,
-    clusterVersion: () => state.table.clusterVersion,
-    watch: (group, options, listener) => watches.watch(group, options, listener),
-  };
 }
 
 function reshardedTo({ table, running }: Readonly<NodeState>, group: GroupId): number {

@@ -21,8 +21,6 @@ export interface CatalogReader {
   pinnedScriptHomes(): readonly GroupId[];
   /** Refuses if a restore has closed any keys of the shard. */
   refuseFlush(group: GroupId): Failure | null;
-  /** The dropped keyspace that had the key's prefix, unless it was created again. */
-  formerOwnerOf(key: Uint8Array): string | null;
   /** Changes whenever a keyspace with the key's prefix is created or dropped. */
   ownerOf(key: Uint8Array, database: number): string;
 }

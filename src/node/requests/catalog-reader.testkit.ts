@@ -6,7 +6,6 @@ export const currentCatalog = (): CatalogReader => ({
   confirmMissing: (_group, done) => done(null),
   isClosed: () => false,
   refuseFlush: () => null,
-  formerOwnerOf: () => null,
   settings: () => ({}),
   onSettings: () => undefined,
   lacks: () => false,

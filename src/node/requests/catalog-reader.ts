@@ -89,14 +89,6 @@ export class NodeCatalogReader implements CatalogReader {
     return why === null ? null : failureReply("contended", why);
   }
 
-  formerOwnerOf(key: Uint8Array): string | null {
-    const table = this.#host.table();
-    const { dropped } = table.catalog;
-    const name = dropped === undefined ? null : prefixOf(key);
-    if (name === null || table.keyspace(name) !== undefined) return null;
-    return dropped!.names.some(([each]) => each === name) ? name : null;
-  }
-
   ownerOf(key: Uint8Array, database: number): string {
     const name = database === 0 ? prefixOf(key) : null;
     if (name === null) return "";

@@ -8,7 +8,6 @@ import type { CatalogState } from "../../api/transport.ts";
 import type { GroupId, NodeId } from "../../core/ids.ts";
 import { SEEN_ELSEWHERE } from "../../core/replication/seen.ts";
 import { Failure } from "../../core/reply.ts";
-import { SINCE } from "../../core/versions.ts";
 import type { CommandCall } from "../../data/engine/contract.ts";
 import { callIn } from "../../data/engine/database-call.ts";
 import { failureReply, wrongArity } from "../../data/engine/failures.ts";
@@ -47,10 +46,6 @@ export function runClientRequest(
     traceparent: request.traceparent,
     timeout: Math.min(timeout, MAX_TIMEOUT_MS),
   };
-  if (atLeast === SEEN_ELSEWHERE) {
-    options.consistency = "linearizable";
-    options.atLeast = 0;
-  }
   if (envelope !== undefined) options.envelope = envelope;
   if (maxStaleness !== null) options.maxStaleness = maxStaleness;
   if (quorum !== null) options.quorum = quorum;
@@ -106,14 +101,8 @@ export const nextToAsk = (node: KvorumNode, group: GroupId): NodeId | null =>
   node.leaderOf(group) ?? node.redirect(group);
 
 /** For a topology. `version` is that of the node's status. */
-export const catalogStateOf = (
-  node: KvorumNode,
-  version: number | undefined,
-  isCurrent: boolean,
-): CatalogState | undefined =>
-  version === undefined || (node.clusterVersion ?? 0) < SINCE.catalogChecks
-    ? undefined
-    : { version, isCurrent };
+export const catalogStateOf = (version: number | undefined, isCurrent: boolean): CatalogState | undefined =>
+  version === undefined ? undefined : { version, isCurrent };
 
 /**
  * Checked first: with a wrong arity the keys cannot be determined, and no replica could decode the log entry.
@@ -123,7 +112,13 @@ export function refuseArity({ operation }: ClientRequest): Failure | null {
   return wrong === undefined ? null : wrongArity(wrong.spec.name);
 }
 
-function refuse(node: KvorumNode, { group, operation, write, otherGroups }: ClientRequest): Failure | null {
+function refuse(node: KvorumNode, request: ClientRequest): Failure | null {
+  const { group, operation, write, otherGroups } = request;
+  if (request.atLeast === SEEN_ELSEWHERE)
+    return failureReply(
+      "contradiction",
+      "The keyspace was resharded, which this client cannot follow. Upgrade the library.",
+    );
   const calls = callsOf(operation);
   const hidden = calls.find(({ spec }) => !spec.forClients);
   if (hidden !== undefined) return failureReply("bad-request", `'${hidden.spec.name}' is not for clients.`);

@@ -63,7 +63,7 @@ export class NodeTransport implements ClientTransport {
       toldBy: id,
       keyspaces,
       clusterVersion,
-      catalog: catalogStateOf(this.#node, catalogVersion, isCurrent),
+      catalog: catalogStateOf(catalogVersion, isCurrent),
       cluster: clusterTag(cluster ?? ""),
     });
   }

@@ -27,7 +27,6 @@ import type { KvorumNode } from "../../node/api.ts";
 import type { ForwardedRequest } from "../../node/network/peers/frames.ts";
 import { ChannelSession } from "../../node/requests/channel-session.ts";
 import { nextToAsk } from "../../node/requests/client-request.ts";
-import { DroppedKeyspaces } from "../compat/dropped-keyspaces.ts";
 import { parseAdminRequest } from "../schemas/admin.ts";
 import type { Access, Need } from "../security/access.ts";
 import { administer } from "../security/administer.ts";
@@ -84,7 +83,7 @@ export interface ClientStream {
 const MOVES_INTERVAL_MS = 100;
 /** A throttled client's pings wait too, so it gets a frame this often, or it would take the node for dead. */
 const KEEPALIVE_MS = 1_000;
-/** Ids begin at 1, and clients of every version ignore an answer that they do not await. */
+/** Ids begin at 1, and clients ignore an answer that they do not await. */
 const KEEPALIVE: NodeMessage = { type: "admin-result", id: 0, result: { ok: true, detail: "" } };
 
 export class AttachedClient implements FrameStreamOwner {
@@ -92,9 +91,8 @@ export class AttachedClient implements FrameStreamOwner {
   readonly #who: AttachedPeer;
   readonly #stream: ClientStream;
   readonly #watches: AttachedWatches;
-  readonly #dropped: DroppedKeyspaces;
   #firstTopology: "unasked" | "waiting" | "told" = "unasked";
-  /** Null until the client uses channels: an older one would not understand their messages. */
+  /** Null until the client uses channels. */
   #channels: ChannelSession | null = null;
   #relay: RelayLinks | null = null;
   /** Frames that wait for the user's rate, from `#nextDelayed` on. Empty if none does. */
@@ -113,7 +111,6 @@ export class AttachedClient implements FrameStreamOwner {
   constructor(host: AttachedHost, who: AttachedPeer, open: (owner: FrameStreamOwner) => ClientStream) {
     this.#host = host;
     this.#who = who;
-    this.#dropped = new DroppedKeyspaces(host.node, () => this.#tellTopology());
     this.#stream = open(this);
     this.#watches = new AttachedWatches({
       node: host.node,
@@ -247,23 +244,17 @@ export class AttachedClient implements FrameStreamOwner {
     this.#begin(bytes);
     const { group, id, operation } = request;
     if (operation.kind === "transaction") this.#chargeBatch(operation.calls.length);
-    runCall(
-      this.#host.node,
-      this.#who.access(),
-      request,
-      (reply, told) => {
-        const seen = told || (this.#host.node.hasMovingSlots(group) ? SEEN_ELSEWHERE : 0);
-        if (told === null) this.#tellMoves();
-        this.#finish(bytes);
-        const leader = nextToAsk(this.#host.node, group);
-        const answer = encodeNodeMessage({ type: "reply", id, reply, seen, leader });
-        if (answer.length <= MAX_FRAME_BYTES) this.#sendFrame(answer);
-        else this.#send({ type: "reply", id, reply: tooLong(request, answer.length), seen, leader });
-        this.#settle();
-        this.#closeWhenDone();
-      },
-      this.#dropped,
-    );
+    runCall(this.#host.node, this.#who.access(), request, (reply, told) => {
+      const seen = told || (this.#host.node.hasMovingSlots(group) ? SEEN_ELSEWHERE : 0);
+      if (told === null) this.#tellMoves();
+      this.#finish(bytes);
+      const leader = nextToAsk(this.#host.node, group);
+      const answer = encodeNodeMessage({ type: "reply", id, reply, seen, leader });
+      if (answer.length <= MAX_FRAME_BYTES) this.#sendFrame(answer);
+      else this.#send({ type: "reply", id, reply: tooLong(request, answer.length), seen, leader });
+      this.#settle();
+      this.#closeWhenDone();
+    });
   }
 
   /** An answer without a position may mean that the client has named a shard which the key has left. */
@@ -353,13 +344,11 @@ export class AttachedClient implements FrameStreamOwner {
         this.#stream.destroy();
         return;
       }
-      const topology = topologyOf(node, access, isCurrent);
-      this.#dropped.note(topology.keyspaces);
-      this.#send({ type: "topology", topology });
+      this.#send({ type: "topology", topology: topologyOf(node, access, isCurrent) });
     });
   }
 
-  /** Clients before 0.4 believe the first one. Without a majority it still leads them to merging keyspaces. */
+  /** The first one waits for a current catalog. Without a majority it still leads to merging keyspaces. */
   #answerTopology(): void {
     if (this.#firstTopology === "told") return this.#tellTopology();
     this.#firstTopology = "waiting";

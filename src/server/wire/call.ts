@@ -6,7 +6,6 @@ import {
   refuseUnlessBehind,
   runClientRequest,
 } from "../../node/requests/client-request.ts";
-import type { DroppedKeyspaces } from "../compat/dropped-keyspaces.ts";
 import { operationRefusal } from "../security/refusals.ts";
 import type { Access } from "../security/access.ts";
 
@@ -16,13 +15,8 @@ export function runCall(
   access: Access | null,
   request: ClientRequest,
   done: ReplyCallback,
-  dropped?: DroppedKeyspaces,
 ): void {
-  const refusal =
-    refuseArity(request) ??
-    operationRefusal(request.operation, request.group, access, node) ??
-    dropped?.refuse(request) ??
-    null;
+  const refusal = refuseArity(request) ?? operationRefusal(request.operation, request.group, access, node);
   if (refusal === null) runClientRequest(node, request, done);
   else if (access === null) done(refusal, null);
   else refuseUnlessBehind(node, request, refusal, done);

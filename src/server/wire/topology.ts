@@ -8,7 +8,6 @@ import { isDatabase } from "../../core/keys/databases.ts";
 import { siteOf } from "../../core/replication/mesh.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { catalogStateOf } from "../../node/requests/client-request.ts";
-import { withFirstNumbers } from "../compat/first-numbers.ts";
 import type { Access } from "../security/access.ts";
 
 export function topologyOf(node: KvorumNode, access: Access, isCurrent = false): WireTopology {
@@ -16,14 +15,13 @@ export function topologyOf(node: KvorumNode, access: Access, isCurrent = false):
   return {
     self: id,
     ...(cluster !== null && { cluster: clusterTag(cluster) }),
-    catalog: catalogStateOf(node, catalogVersion, isCurrent),
+    catalog: catalogStateOf(catalogVersion, isCurrent),
     clusterVersion: node.clusterVersion,
     fasterNodes: node.fasterNodes,
     ...(node.takesTraces === true && { takesTraces: true }),
     nodes: nodes.map(({ id, name, resp, ...rest }) => ({ id, name, resp, ...siteOf(rest) })),
     keyspaces: node
       .keyspaces()
-      .filter(({ name }) => !isDatabase(name) && (access.sees(name) || access.in(name, "call")))
-      .map(withFirstNumbers),
+      .filter(({ name }) => !isDatabase(name) && (access.sees(name) || access.in(name, "call"))),
   };
 }

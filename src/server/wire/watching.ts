@@ -10,7 +10,6 @@
 import type { WatchHandle } from "../../api/watch.ts";
 import type { ClientMessage, NodeMessage } from "../../api/wire/messages.ts";
 import { ERRORS, type ErrorCode } from "../../core/errors.ts";
-import { MERGED_REVISIONS } from "../../core/replication/crossings.ts";
 import type { KvorumNode } from "../../node/api.ts";
 import { CATALOG_BEHIND } from "../../node/requests/catalog-reader.ts";
 
@@ -72,15 +71,14 @@ export class AttachedWatches {
       this.#end(
         number,
         "contradiction",
-        `"${keyspace}" is placed by range: watching it needs a newer client.`,
+        `"${keyspace}" is placed by range: watching it needs a newer client. Upgrade the library.`,
         from,
       );
       return;
     }
-    const following = shards > 0 ? { shards } : ({ asHome: true } as const);
     const handle = node.watch(
       group,
-      { prefix, ...(from !== null && { from }), ...(crossings === true && { crossings }), ...following },
+      { prefix, ...(from !== null && { from }), ...(crossings === true && { crossings }), shards },
       {
         onStart: (revision) => {
           open.told = revision;
@@ -88,9 +86,7 @@ export class AttachedWatches {
         },
         onEvents: (events, upTo) => {
           if (this.#endIfRefused(number, open)) return;
-          // A watch that merges shards limits its own reports of progress (node/compat/home-watch.ts).
-          const isDue = upTo >= MERGED_REVISIONS || upTo - (open.told ?? 0) >= QUIET_REVISIONS;
-          if (events.length === 0 && !isDue) return;
+          if (events.length === 0 && upTo - (open.told ?? 0) < QUIET_REVISIONS) return;
           open.told = upTo;
           handle.pause();
           this.#host.send({ type: "watch-events", number, upTo, events });

@@ -288,7 +288,7 @@ export class SimulatedClientTransport implements ClientTransport {
     const { id: self, nodes, catalogVersion } = node.status();
     const keyspaces = node.keyspaces();
     const { clusterVersion, fasterNodes } = node;
-    const catalog = catalogStateOf(node, catalogVersion, isCurrent);
+    const catalog = catalogStateOf(catalogVersion, isCurrent);
     this.#later(this.#delay(name), () => {
       if (this.#closed) return;
       this.#asking = false;

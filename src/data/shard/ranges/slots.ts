@@ -93,8 +93,7 @@ export const slotCommands: readonly CommandSpec[] = [
     run: (records, args, context) => [countKeys(records, args, context), context.shard.ownership?.step ?? 0],
   }),
   /**
-   * `revision`: the shard's later changes are beyond it. The command takes no number of its own, so that idle
-   * shards stay at the position of their watchers.
+   * `revision`: the shard's later changes are beyond it. The command takes no number of its own.
    */
   writeCommand({
     ...SLOT_STEP,

@@ -15,12 +15,10 @@ import { firstSlotsOf, slotNameOf } from "../../../core/placement/slots.ts";
 import { intersection, isEmpty, type Span, unitOf } from "../../../core/placement/spans.ts";
 import { indexOf } from "../../../core/replication/seen.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { Args } from "../../../data/engine/contract.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { NO_KEYS } from "../../../data/engine/state/ownership.ts";
 import { MAX_TRACKED } from "../../../data/shard/ranges/ahead.ts";
-import type { Advanced } from "../../../data/shard/ranges/slots.ts";
 import type { ExportedElements, ExportedKeys, ExportedReplies } from "../../../data/shard/ranges/transfer.ts";
 import type { RangedKeyspace } from "../../catalog/ranges.ts";
 import type { NodeContext } from "../../context.ts";
@@ -69,13 +67,10 @@ export function* takeStep(
   keyspace: RangedKeyspace,
   mayMove: () => boolean,
 ): BackgroundTask {
-  const { clusterVersion } = node.table();
   const { name, groups, layout } = keyspace;
   const { step, move, flushes, bySlot = false, resharding } = layout;
-  const hasGrown = hasGrownRanges(keyspace) && clusterVersion >= SINCE.grownRanges;
   if (flushes[0] === step) {
     for (const group of groups) yield* askUntilAnswered(group, ".range-flush", step);
-    if (bySlot || hasGrown) yield* levelRevisions(groups);
   } else if (move === null) {
     if (bySlot) for (const group of groups) yield* askUntilAnswered(group, ".slot-unindex", step);
   } else if (move.switched) {
@@ -90,10 +85,10 @@ export function* takeStep(
     const room = isShort
       ? "full"
       : yield* bySlot
-          ? prepareSlots(keyspace, clusterVersion, isFlushWaiting)
+          ? prepareSlots(keyspace, isFlushWaiting)
           : roomAt(groups[move.target]!, ".range-expect");
     if (room === "unknown") return yield* sleep(RETRY_MS);
-    if (hasGrown) yield* warnHomes(keyspace, move);
+    if (hasGrownRanges(keyspace)) yield* warnHomes(keyspace, move);
     const mustStop = (): boolean => isFlushWaiting() || !mayMove();
     const transfer = transferOf(node, keyspace, move);
     const wanted = room !== "enough" ? NO_SLICE : yield* nextSlice(transfer, move, mustStop);
@@ -152,19 +147,10 @@ function* moveSlice(
   return false;
 }
 
-/** A watch that merges the shards by revision must report later writes after the flushes of them all. */
-function* levelRevisions(groups: readonly GroupId[]): BackgroundTask {
-  let highest = 0;
-  // The first pass finds the highest revision, and the second brings it to the shards before its own.
-  for (const group of [...groups, ...groups])
-    [[highest]] = yield* askUntilAnswered<Advanced>(group, ".slot-advance", highest);
-}
-
-/** Ends the watches of the homes alone, and puts the target's changes beyond all that those have seen. */
+/** Ends the watches that know of no added shards, also at nodes whose catalog is behind (R11). */
 function* warnHomes({ groups, layout }: RangedKeyspace, { source, target }: Move): BackgroundTask {
-  yield* askUntilAnswered(groups[homeOfShard(layout, source)]!, ".range-grown");
-  const [revision] = yield* askUntilAnswered<number>(groups[homeOfShard(layout, target)]!, ".range-grown");
-  yield* askUntilAnswered(groups[target]!, ".slot-advance", revision);
+  for (const shard of [source, target])
+    yield* askUntilAnswered(groups[homeOfShard(layout, shard)]!, ".range-grown");
 }
 
 /** Repeats a command while it answers that something is left. */
@@ -181,11 +167,7 @@ function* roomAt(...question: Parameters<typeof ask>): BackgroundTask<Room> {
 }
 
 /** Has the source index its keys by slot, and asks last whether the target has room. */
-function* prepareSlots(
-  keyspace: RangedKeyspace,
-  clusterVersion: number,
-  mustStop: () => boolean,
-): BackgroundTask<Room | "stopped"> {
+function* prepareSlots(keyspace: RangedKeyspace, mustStop: () => boolean): BackgroundTask<Room | "stopped"> {
   const { shards, groups, layout } = keyspace;
   const { source, target } = layout.move!;
   const order = (shard: number): Parameters<typeof ask> => {
@@ -193,8 +175,7 @@ function* prepareSlots(
     return [groups[shard]!, ".slot-order", from, to];
   };
   // A listing would lack a key whose removal is then lost in a failover.
-  const index: typeof indexRun =
-    clusterVersion >= SINCE.slotPacks && !mayLoseWrites(keyspace) ? indexRun : indexPage;
+  const index: typeof indexRun = mayLoseWrites(keyspace) ? indexPage : indexRun;
   const addKeys = (): BackgroundTask<number | null> =>
     index(groups[source]!, layout.step, lowestLeaving(layout, shards), mustStop);
   let left = yield* addKeys();

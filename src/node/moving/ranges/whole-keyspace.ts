@@ -6,7 +6,7 @@
 import { type Scan, scanArgs, scanOf, type ScanPage } from "../../../api/scan-call.ts";
 import { binaryBytes, binaryString } from "../../../core/bytes.ts";
 import type { GroupId } from "../../../core/ids.ts";
-import { firstPart, hasGrownRanges, shardAt } from "../../../core/placement/layout.ts";
+import { firstPart, shardAt } from "../../../core/placement/layout.ts";
 import { intersection, isEmpty, restOf, spanOfKeyspace } from "../../../core/placement/spans.ts";
 import { Failure, OK, type Reply } from "../../../core/reply.ts";
 import { keyArg } from "../../../data/engine/arguments/arguments.ts";
@@ -16,9 +16,8 @@ import { INDEXED_TYPES } from "../../../data/engine/records/header.ts";
 import { EMPTY } from "../../../data/engine/keys/keys.ts";
 import { matcher, stepSize } from "../../../data/engine/keys/scan-steps.ts";
 import { NOT_HERE } from "../../../data/engine/state/ownership.ts";
-import { internalCall, internalCallOf } from "../../../data/shard/internal-call.ts";
+import { internalCall } from "../../../data/shard/internal-call.ts";
 import { SCAN_PAGE_BYTES, type Standing } from "../../../data/shard/ranges/scans.ts";
-import type { Advanced } from "../../../data/shard/ranges/slots.ts";
 import type { CallOptions } from "../../api.ts";
 import { isRanged, notRanged, type RangedKeyspace } from "../../catalog/ranges.ts";
 import type { CatalogKeyspace } from "../../catalog/state.ts";
@@ -71,8 +70,6 @@ export class WholeKeyspace {
       done(keyspace === undefined ? DROPPED : failureReply("contradiction", notRanged(keyspace.name)));
     } else if (name === ".range-scan")
       this.#scan(keyspace, { ...scanOf(call.args), limit: stepSize(call.args[2]!) as number }, options, done);
-    else if (name === ".range-revisions" && hasGrownRanges(keyspace))
-      this.#commonRevision(keyspace, options, done);
     else if (name === ".range-revisions") this.#revisions(keyspace, call, options, done);
     else if (lists && keyspace.layout.bySlot === true) this.#listSlots(group, call, options, done);
     else if (group !== keyspace.groups[0]) done(EMPTY_SHARD_REPLIES.get(name)!);
@@ -191,26 +188,6 @@ export class WholeKeyspace {
       given,
       done,
     );
-  }
-
-  /** Like `#revisions`, with all shards raised to one: some clients keep one position for several. */
-  #commonRevision(
-    { groups }: RangedKeyspace,
-    { timeout = this.#host.requestTimeout() }: CallOptions,
-    done: Done,
-  ): void {
-    const raise = (revision: number, next: (highest: number) => void): void =>
-      onEach(
-        groups,
-        (group, heard) =>
-          this.#host.executeOn(group, internalCallOf(".slot-advance", [revision]), { timeout }, heard),
-        (replies) => {
-          const failure = replies.find((reply) => reply instanceof Failure);
-          if (failure !== undefined) done(failure);
-          else next(Math.max(...(replies as readonly Advanced[]).map(([reached]) => reached)));
-        },
-      );
-    raise(0, (highest) => raise(highest, () => done(groups.map(() => highest))));
   }
 
   #list(keyspace: RangedKeyspace, { spec, args }: CommandCall, options: CallOptions, done: Done): void {
