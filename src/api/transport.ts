@@ -171,7 +171,7 @@ export interface ClientTransport {
   watch(node: NodeId, group: GroupId, options: WatchOptions, listener: WatchListener): WatchHandle;
   /** Opens a link for channels to this node, or to one that stands in for it. A client has one at a time. */
   channels?(node: NodeId, listener: ChannelLinkListener): void;
-  /** Likewise opens a link to the relay of objects. A client may have many. */
+  /** Likewise opens a link to the relay, which served objects need. A client may have many. */
   relay?(node: NodeId, listener: ChannelLinkListener): void;
   close(): void;
 }

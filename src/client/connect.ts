@@ -13,7 +13,6 @@ import { keyspaceNameOf } from "../core/text/keyspace-name.ts";
 import { Caller } from "./calls/caller.ts";
 import { checkOptions, type AnyOptionNames, type OptionNames } from "./calls/check-options.ts";
 import { BOUNDS, type CallDefaults, type OfAck, READ_OPTIONS } from "./calls/options.ts";
-import { ofThisBuild, warnOfOtherBuild } from "./compat/other-build.ts";
 import type { directories, Directory } from "./directory/directory.ts";
 import { ClientDriver, type ClientRuntime } from "./driver.ts";
 import { CounterKeyspace } from "./keyspaces/counter.ts";
@@ -224,7 +223,7 @@ export async function openClient<const K extends Keyspaces = Record<never, never
     driver.close();
     throw error;
   }
-  const caller = ofThisBuild(new Caller(driver, options));
+  const caller = new Caller(driver, options);
   const controls: Controls = { close: () => driver.close(), status: () => driver.status() };
   const transactions: Transactions<K> = {
     transaction: async (body, how = {}) => {
@@ -247,7 +246,6 @@ export async function openClient<const K extends Keyspaces = Record<never, never
 function handleOf(caller: Caller, names: Names, descriptor: Descriptor): object {
   switch (descriptor.kind) {
     case "opened":
-      warnOfOtherBuild(descriptor.open);
       return descriptor.open(caller, names);
     case "register":
       return new SiblingRegisterKeyspace(caller, names, descriptor.values);

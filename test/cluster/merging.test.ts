@@ -121,7 +121,7 @@ describe.each(MERGING)("policies for conflicts with %s", (replication) => {
   });
 
   test("sets decided by timestamps", async () => {
-    const keyspaces = { likes: set({ ...options, conflict: "latest", codec: text() }) };
+    const keyspaces = { likes: set({ ...options, conflicts: "timestamps", codec: text() }) };
     const db = await connect(url(), { keyspaces, ensure: true });
     dropLater(db, "likes");
     await db.likes.addAll("post", ["ada", "bob"]);

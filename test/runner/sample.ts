@@ -49,7 +49,7 @@ export const SAMPLE: readonly string[] = [
   "test/correctness/costs/costs.test.ts",
   // Objects: one for each subject.
   "src/objects/classes/releases/releases.test.ts",
-  "src/objects/compat/replicated/old-copies.test.ts",
+  "src/objects/replicated/replica/old-data/old-entries.test.ts",
   "src/objects/gateway/calls.test.ts",
   "src/objects/gateway/login.test.ts",
   "src/objects/page/kept/outbox.test.ts",

@@ -2,19 +2,13 @@
  * The entries of the log of a replicated object (src/objects/replicated/SPEC.md). Anybody may have written
  * one, so decoding checks everything.
  */
-import {
-  detailsOf,
-  type EntryDetails,
-  markChecked,
-  unmarkChecked,
-  withDetails,
-} from "../compat/object-entries.ts";
+import { detailsOf, type EntryDetails, markChecked, unmarkChecked, withDetails } from "./entry-details.ts";
 import { isCount, isList, isText, MAX_CALLS_PER_ENTRY, parseArray } from "./effects.ts";
 import { REPLICATED_FORMAT } from "./replicated.ts";
 
 /**
  * - `calls`: calls, or only a report. A higher version than the object's takes effect here.
- * - `claim`: only read, and has no effect (src/objects/compat/README.md).
+ * - `claim`: found in logs of release 0.3.0, and has no effect.
  * - `snapshot`: written together with a snapshot, which ends with the last call of the report.
  * - `request`: a copy that cannot run the log waits for a snapshot.
  */

@@ -16,8 +16,9 @@ const SHARED_KEYS: ReadonlySet<string> = new Set([
   REVOCATIONS_KEY,
 ]);
 
-/** Callers of 0.3.0 have 20 random characters, and its servers end with their version and 12. */
-const isAddress = (name: string): boolean => served.isRelayed(name) || /(^\w{20}|\.v\d+\.\w{12})$/.test(name);
+/** Callers of 0.3.0 have 20 random characters. */
+const isAddress = (name: string): boolean =>
+  name.endsWith(served.CALLER_SUFFIX) || /^\w{20}$/.test(name) || served.isObjectServer(name);
 
 /** Whether objects, or their servers, callers or gateways, keep a key of such a name. */
 export function isObjectKey(key: string): boolean {

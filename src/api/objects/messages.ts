@@ -10,7 +10,7 @@ import {
 import { ERRORS, type ErrorCode, KvorumError } from "../../core/errors.ts";
 import type { Millis } from "../../core/replication/machine.ts";
 
-/** Sent by position, so new kinds go last. Servers of 0.3.0 know only `call`. */
+/** Sent by position, so new kinds go last. */
 const REQUEST_KINDS = [
   "call",
 
@@ -52,18 +52,18 @@ export interface Request {
   readonly waiters: readonly string[];
   /** The encoded identity of the visitor for whom the call is made. */
   readonly caller?: string | undefined;
-  /** The method of the class that has to allow the call to that visitor. Servers of 0.4.0 cannot read it. */
+  /** The method of the class that has to allow the call to that visitor. */
   readonly allow?: string | undefined;
-  /** The id of the visitor whose call has made this one. Servers of 0.4.0 cannot read it. */
+  /** The id of the visitor whose call has made this one. */
   readonly onBehalfOf?: string | undefined;
   /** From `keyOfUser`. */
   readonly idempotencyKey?: string | undefined;
   /** Not sent. The server sets it for a sender who has only the role `call`. */
   readonly user?: string;
   readonly traceparent?: string | undefined;
-  /** Carries the release of the caller's class. Servers of 0.4.0 cannot read it. */
+  /** Carries the release of the caller's class. */
   readonly signature?: string | undefined;
-  /** The sender has not just looked the object up, so it may have no owner. Servers up to 0.6.0 are not told. */
+  /** The sender has not just looked the object up, so it may have no owner. */
   readonly isGuess?: boolean;
 }
 
@@ -84,11 +84,11 @@ type AnswerKind = (typeof KINDS)[number];
 export interface Answer {
   readonly kind: AnswerKind;
   readonly body: Uint8Array;
-  /** For a reply: the object's count of calls that contains its effect. Callers of 0.3.0 cannot read it. */
+  /** For a reply: the object's count of calls that contains its effect. */
   readonly position?: number | undefined;
 }
 
-/** The optional fields that a request has, as a varint. 0.3.0 knows only `args`. */
+/** The optional fields that a request has, as a varint. */
 const HAS = {
   args: 1,
   kind: 2,
@@ -203,7 +203,7 @@ function readWaiters(reader: ByteReader): readonly string[] {
   return count === 0 ? NO_WAITERS : Array.from({ length: count }, () => reader.binary());
 }
 
-/** Without its position, as replies are stored and as 0.3.0 reads them. */
+/** Without its position, as replies are stored. */
 export function writeAnswer(writer: ByteWriter, { kind, body }: Answer): void {
   writer.u8(KINDS.indexOf(kind));
   writer.bytes(body);

@@ -1,16 +1,16 @@
 /** The keys of served objects, and the summary that operators see (src/objects/served/SPEC.md). */
-import { actualClaim, unmarked } from "../compat/trigger-claims.ts";
 import { binaryBytes } from "../../core/bytes.ts";
 import { KvorumError } from "../../core/errors.ts";
 import { type Call, call } from "../types/call.ts";
 import { arrayOf, bytesOrNull } from "../types/replies.ts";
+import { actualClaim, unmarked } from "./old-data/trigger-claims.ts";
 import type { Backlog, StoredTable, StoredTables } from "./tables.ts";
 
 /** All keys here lack the prefix of their keyspace. An object is one hash, whose key begins with this. */
 export const SERVED_PREFIX = "served/{";
 /** The directory that places the objects. Its keys are their names. */
 export const SERVERS_KEY = "servers";
-/** A hash in which servers count up, to show those of 0.3.0 that they are alive. */
+/** A hash in which each server up to 1.4.0 leaves a field. Nothing reads it. */
 export const PULSES_KEY = "pulses";
 /** A hash with a JSON array for each server: the names of its callable methods, its release and its signatures. */
 export const METHODS_KEY = "methods";
@@ -24,7 +24,7 @@ export const SOCKETS_KEY = "sockets";
 /** A member of `ALARMS_KEY`. `id` is that of the alarm. */
 export const dueMember = (object: string, id: string): string => `${id}:${object}`;
 
-/** Added to the scores of wakes. Servers of 0.3.0 would remove them as false, and never read this far. */
+/** Added to the scores of wakes. */
 export const WAKE_OFFSET: number = 2 ** 50;
 
 /** The parts of `ALARMS_KEY`: what each adds to its times. */
@@ -56,6 +56,7 @@ export const keptReplyKey = (name: string, idempotencyKey: string): string =>
 export const servedName = (key: string): string | null =>
   key.startsWith(SERVED_PREFIX) && key.endsWith("}") ? key.slice(SERVED_PREFIX.length, -1) : null;
 
+/** An expiring string that programs of release 0.3.0 have left. */
 export const mailboxKey = (address: string): string => `mail/{${address}}`;
 
 /** One of the ASCII keys above, as nodes know it. */
@@ -64,11 +65,17 @@ export const wholeKey = (keyspace: string, key: string): Uint8Array =>
 
 export const serversKeyOf = (keyspace: string): Uint8Array => wholeKey(keyspace, SERVERS_KEY);
 
-/** Ends the names of callers and servers that can use the nodes' relay. */
-export const RELAYED_SUFFIX = "_r";
+/** Ends the names of callers. Servers of 1.4.0 answer a caller without it in the form of 0.3.0. */
+export const CALLER_SUFFIX = "_r";
+/** Ends the names of servers from release 1.0.0 on. Nodes refuse any other server. */
+export const SERVER_SUFFIX = "_w_s_r";
 
-/** False for a caller or a server of 0.3.0. */
-export const isRelayed = (name: string): boolean => name.endsWith(RELAYED_SUFFIX);
+export const OUTDATED_SERVER =
+  "This program serves objects with Kvorum 0.6.0 or earlier. Upgrade Kvorum in it to 1.4.0 or later.";
+
+/** Tells a server of objects, of any release, from one in a program's own directory. */
+export const isObjectServer = (name: string): boolean =>
+  name.endsWith(SERVER_SUFFIX) || /\.v\d+\.\w{12}(_s)?(_r)?$/.test(name);
 
 /** A server's name ends with the version of its class and a random part. */
 export const versionOf = (server: string): number =>
@@ -80,7 +87,7 @@ export const serverLabel = (server: string): string =>
 
 /** An object has format 1 until it uses something that needs this one. */
 export const SERVED_FORMAT = 2;
-/** The format of an object that has had a trigger, which a server of 0.5.0 would skip. */
+/** The format of an object that has had a trigger. */
 export const TRIGGER_FORMAT = 3;
 export const CLAIM_FIELD = "o";
 export const PROGRESS_FIELD = "m";

@@ -2,7 +2,6 @@
 import { KvorumError } from "../../core/errors.ts";
 import { checkOptions, type OptionNames } from "../calls/check-options.ts";
 import { optionalNameText } from "../calls/name-text.ts";
-import { ofThisBuild } from "../compat/other-build.ts";
 import { VALUE_OPTIONS } from "../schema/declared-options.ts";
 import type { FitsJson } from "../schema/json-type.ts";
 import type { CheckedOptions, EncodedOptions, Opened, TypedOptions } from "../schema/keyspaces.ts";
@@ -60,9 +59,8 @@ export function channel<In, Out>(given: ChannelOptions & ValueOptions<In, Out> =
     kind: "opened",
     options: {},
     stored: false,
-    open: ofThisBuild(
-      (caller, { keyspace }) => new Channel(caller, prefix, checkedName(name ?? keyspace), valuesOf(given)),
-    ),
+    open: (caller, { keyspace }) =>
+      new Channel(caller, prefix, checkedName(name ?? keyspace), valuesOf(given)),
   };
 }
 

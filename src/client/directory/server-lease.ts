@@ -27,7 +27,7 @@ export interface LeaseTimes {
    * For a server whose lease somebody else ends when it dies: the longer time to ask of the directory. The
    * server still counts `ttl`, but confirms the lease by reads while it has nothing to report.
    */
-  readonly watchedTtl?: () => Millis | undefined;
+  readonly watchedTtl?: () => Millis;
 }
 
 /** A watched lease outlasts a breakpoint, and no write relies on it. Any other runs out meanwhile. */

@@ -1,7 +1,8 @@
 /** Declares keyspaces of registers, counters, sets and maps. */
+import { KvorumError } from "../../core/errors.ts";
 import type { OptionNames } from "../calls/check-options.ts";
 import type { Codec } from "../schema/codec.ts";
-import { checkDeclared, VALUE_OPTIONS } from "../schema/declared-options.ts";
+import { checkDeclared } from "../schema/declared-options.ts";
 import type { FitsJson } from "../schema/json-type.ts";
 import type {
   AckedOptions,
@@ -98,21 +99,10 @@ export function counter({ bigint, ...options }: KeyspaceOptions & Partial<AsBigi
   return { kind: "counter", options, ...(bigint === true && { bigint }) } as Descriptor;
 }
 
-type LatestOptions = Partial<MergingOptions> & {
-  /** @deprecated Write `{ replication: "gossip", conflicts: "timestamps" }`, which it stands for. */
-  readonly conflict: "latest";
-  readonly conflicts?: never;
-};
-
 /**
  * Declares a keyspace with a set for each key. Members are compared by their bytes, so JSON members by
  * content.
  */
-export function set<S extends StandardSchema>(
-  options: CheckedOptions<S, LatestOptions>,
-): MergingSetOf<InputOf<S>, OutputOf<S>>;
-export function set<T>(options: EncodedOptions<T, LatestOptions>): MergingSetOf<T>;
-export function set<T>(options: TypedOptions<T, LatestOptions>): MergingSetOf<NoInfer<T>>;
 export function set<S extends StandardSchema>(
   options: CheckedOptions<S, AckedOptions>,
 ): SetOf<InputOf<S>, OutputOf<S>> & Acked;
@@ -126,14 +116,15 @@ export function set<T>(options: EncodedOptions<T>): SetOf<T>;
 export function set<T>(options: EncodedOptions<T, MergingOptions>): MergingSetOf<T>;
 export function set<T>(options: TypedOptions<T, MergingOptions>): MergingSetOf<NoInfer<T>>;
 export function set<T>(this: FitsJson<T>, options?: TypedOptions<T>): SetOf<NoInfer<T>>;
-export function set({
-  conflict,
-  ...options
-}: Partial<AnyValueOptions> & { readonly conflict?: "latest" } = {}): Descriptor {
-  checkDeclared(options, { ...VALUE_OPTIONS, conflict: "" });
-  const chosen =
-    conflict === "latest" ? { replication: "gossip", ...options, conflicts: "timestamps" } : options;
-  return ofValues("set", chosen as AnyValueOptions);
+export function set(options: AnyValueOptions = {}): Descriptor {
+  // As an unknown option it would only warn, and the keyspace would get another protocol.
+  if ((options as { conflict?: unknown }).conflict !== undefined)
+    throw new KvorumError(
+      "bad-request",
+      'There is no option "conflict". For "latest", write { replication: "gossip", conflicts: "timestamps" }.',
+    );
+  checkDeclared(options);
+  return ofValues("set", options);
 }
 
 /** Declares a keyspace with a map of fields for each key. Each field is read and replaced on its own. */

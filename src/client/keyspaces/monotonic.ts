@@ -1,6 +1,5 @@
 /** Keyspaces with a number for each key that only rises, or only falls. */
 import type { MergingWriteOptions } from "../calls/options.ts";
-import { ofThisBuild } from "../compat/other-build.ts";
 import type { MergingOptions } from "../schema/keyspace-options.ts";
 import type { Opened } from "../schema/keyspaces.ts";
 import { valuesOf } from "../schema/values.ts";
@@ -32,10 +31,8 @@ function monotonic<N extends number | bigint>(
   return {
     kind: "opened",
     options: { replication: "gossip", ...options, conflicts } as MergingOptions,
-    open: ofThisBuild(
-      (caller, names) =>
-        new RegisterKeyspace(caller, names, valuesOf<N, N>(codec === undefined ? {} : { codec })),
-    ),
+    open: (caller, names) =>
+      new RegisterKeyspace(caller, names, valuesOf<N, N>(codec === undefined ? {} : { codec })),
   };
 }
 

@@ -14,7 +14,6 @@ import {
 } from "../../entries/client.ts";
 import type { Caller } from "../calls/caller.ts";
 import { accepted } from "../calls/replies.ts";
-import { ofThisBuild } from "../compat/other-build.ts";
 import { Names } from "../schema/names.ts";
 
 const TAMPERED = { code: "tampered", definite: true };
@@ -32,7 +31,7 @@ function open(heads?: HeadStore): LedgerKeyspace<string> {
   const ask = async (_target: unknown, { name, args }: ClientCommand): Promise<Reply> =>
     edit(accepted(shard.write(call(name, ...args))[0]!) as Reply[], name);
   return ledger({ codec: text(), ...(heads && { heads }) }).open(
-    ofThisBuild({ read: ask, write: ask, driver: { transport: {} } }) as unknown as Caller,
+    { read: ask, write: ask, driver: { transport: {} } } as unknown as Caller,
     new Names("default"),
   );
 }

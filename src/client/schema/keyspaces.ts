@@ -4,7 +4,6 @@
  */
 import { COMMAND_IDS } from "../../api/command-ids.ts";
 import type { Caller } from "../calls/caller.ts";
-import { ofThisBuild, warnOfOtherBuild } from "../compat/other-build.ts";
 import type { Names } from "./names.ts";
 import type { Codec } from "./codec.ts";
 import { checkDeclared } from "./declared-options.ts";
@@ -159,11 +158,10 @@ export type Descriptor = Ordered | Merging | PerKey | Opened<object>;
 export const openedBy = <Handle>(options: KeyspaceOptions, open: Opened<Handle>["open"]): Opened<Handle> => ({
   kind: "opened",
   options,
-  open: ofThisBuild((caller, names) => {
-    warnOfOtherBuild(caller);
+  open: (caller, names) => {
     caller.driver.transport.addCommands?.(COMMAND_IDS);
     return open(caller, names);
-  }),
+  },
 });
 
 /** Declares a keyspace whose only options of its own are the schema and the codec. */

@@ -188,3 +188,7 @@ describe("types", () => {
     expect(contradictions).toBeTypeOf("function");
   });
 });
+
+test("the option conflict of a set is refused by name, also beside other options", () => {
+  expect(() => set({ shards: 1, conflict: "latest" } as never)).toThrow('conflicts: "timestamps"');
+});

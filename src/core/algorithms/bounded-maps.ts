@@ -66,11 +66,6 @@ export class RecentMap<Key, Value> {
     this.#old.delete(key);
   }
 
-  deleteWhere(matches: (value: Value) => boolean): void {
-    for (const entries of [this.#young, this.#old])
-      for (const [key, value] of entries) if (matches(value)) entries.delete(key);
-  }
-
   /** Drops the entries that were not used since the previous call. */
   age(): void {
     this.#old = this.#young;

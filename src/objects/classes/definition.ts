@@ -187,8 +187,6 @@ export class Definition<T extends object = object> {
   readonly dependencies: readonly unknown[];
   /** False where a served class lacks its dependencies, as in a gateway. */
   readonly canConstruct: boolean;
-  /** Without a trial instance, any method whose name begins with `_` may be one. */
-  readonly mayHaveTriggers: boolean;
   readonly report: ((error: unknown) => void) | undefined;
   readonly comparison: Comparison;
   /** For each method and hook, the form in which its requests carry the release. */
@@ -284,14 +282,11 @@ export class Definition<T extends object = object> {
     this.comparison = new Comparison(this.name);
     this.dependencies = server?.dependencies ?? [];
     this.report = server?.report;
-    let mayHaveTriggers = [...this.#functions.keys()].some((name) => name.startsWith("_"));
     const lack = tryOut(this, (graph, initial) => {
       checkTableSteps(tablesIn(graph), this);
       if (server !== undefined) this.members = membersOfClass(this, initial, tablesIn(graph));
       this.tables = [...tablesIn(graph).keys()];
-      mayHaveTriggers = [...tablesIn(graph).values()].some(({ onChange }) => onChange !== undefined);
     });
-    this.mayHaveTriggers = mayHaveTriggers;
     if (lack !== null && (replicated || server !== undefined)) throw lack;
     this.canConstruct = lack === null;
   }

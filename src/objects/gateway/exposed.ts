@@ -1,5 +1,4 @@
 /** One keyspace as pages may use it. Every check of what is declared and allowed is here. */
-import { warnOfOtherBuild } from "../../client/compat/other-build.ts";
 import { InvalidValueError } from "../../client/errors.ts";
 import type { StandardSchema } from "../../client/schema/standard-schema.ts";
 import { dropPromises, isThenable } from "../../client/user-code.ts";
@@ -80,7 +79,6 @@ export class Exposed {
     this.access =
       (keyspace as Partial<Accessible> | undefined)?.[ACCESS]?.() ??
       refuseOption(`${where}: db.${name} is not a keyspace that was declared with served() or replicated().`);
-    warnOfOtherBuild(this.access.caller);
     this.definition =
       this.access.definition ?? refuseOption(`${where}: a gateway needs the class. Declare served(Class).`);
     this.instances = new Instances(this.definition);

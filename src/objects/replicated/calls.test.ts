@@ -27,8 +27,6 @@ test("calls with one idempotency key take effect once, also after a snapshot of 
     expect(await add(await scene.process(TAPES))).toBe(1);
     expect(await scene.command("hdel", SNAPSHOT, "x0")).toBe(1);
     expect(await add(await scene.process(TAPES))).toBe(1);
-    expect(await scene.command("del", `${SNAPSHOT}/replies`)).toBe(1);
-    expect(await add(await scene.process(TAPES))).toBe(1);
   }));
 
 test("a visitor's call has its caller, runs once through any client, and never after a later one", () =>

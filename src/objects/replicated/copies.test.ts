@@ -48,7 +48,7 @@ test("calls of one turn share an entry, keep their order, and are pushed to othe
     const entries = await scene.entries();
     expect(entries.filter(({ value }) => value.includes('"calls"'))).toHaveLength(2);
     expect(ann.copy.state.items).toEqual(["first", "a", "c", expect.stringMatching(/ 0\.\d+$/)]);
-    expect(Number.parseInt(ann.copy.state.items[3]!)).toBe(Number.parseInt(entries[2]!.id));
+    expect(Number.parseInt(ann.copy.state.items[3]!)).toBe(Number.parseInt(entries[1]!.id));
     await scene.sleep(100);
     expect([bob.copy.state.items, seen, requests]).toEqual([ann.copy.state.items, [4], 0]);
 

@@ -109,20 +109,6 @@ test("an old copy that missed the upgrade learns that its call was not applied",
     await expect(sleeper.call.add("late")).rejects.toMatchObject({ code: "outdated" });
   }));
 
-test("no call is sent to nodes of an earlier release", () =>
-  told(
-    async (scene) => {
-      const { copy } = await scene.process(V1);
-      await expect(copy.call.add("a")).rejects.toMatchObject({
-        code: "upgrade-pending",
-        definite: true,
-        message: "Replicated objects need all nodes upgraded.",
-      });
-    },
-    {},
-    { nodes: 1, peerVersion: 4 },
-  ));
-
 test("an old copy sends its skipped call only once while an upgrade waits for a silent caller", () =>
   told(async (scene) => {
     const old = await scene.process(V1);

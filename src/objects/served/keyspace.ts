@@ -24,7 +24,6 @@ import {
 import type { Definition } from "../classes/definition.ts";
 import { decodeValue, encodeArguments } from "../classes/encoding.ts";
 import { RECEIVER, type Receiver } from "../classes/receiver.ts";
-import { callerOfServer } from "../compat/served/old-clients.ts";
 import { signatureOfCall } from "../classes/releases/signature.ts";
 import { wellFormed } from "../classes/telemetry/traceparent.ts";
 import type { AnyDependencies, Calls } from "../classes/types.ts";
@@ -174,7 +173,7 @@ export class ServedKeyspace<T, Dependencies extends unknown[] = AnyDependencies>
     });
     if (definition.batchesWrites || definition.computed !== null)
       contexts.earlierWrites = () => currentRun()?.earlierWrites();
-    const host: ServerHost = new ServerHost(callerOfServer(this.#caller), this.#names, definition, terms);
+    const host: ServerHost = new ServerHost(this.#caller.forServer(), this.#names, definition, terms);
     await host.start();
     this.#isServedHere = true;
     this.#onServed();

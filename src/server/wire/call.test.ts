@@ -138,3 +138,35 @@ test("roles are checked for every part of a call, and a forged group id does not
   const peeking = { kind: "transaction", calls: [call("get", "other:a")], watched } as const;
   expect(await write(group, peeking, writer), "a watch tells whether a key has changed").toBe("forbidden");
 });
+
+const joining = (key: string, name: string, instance = name): Operation =>
+  command("directory.join", key, "kvorum:a", "name", name, "ttl", "1000", "instance", instance);
+const appending = (entry: string) => call(".xadd-after", "{a}/log", "{a}/latest", "0-0", entry);
+const OLD_ENTRY = '[1,"calls",1,"w",1,1,[],["add","[]"]]';
+
+test.each<[string, Operation]>([
+  ["a server of 0.3.0", joining("other:servers", "web.v1.abcdefghijkl")],
+  ["a server of 0.4.0", joining("servers", "web.v1.abcdefghijkl_r")],
+  ["a server of 0.6.0", joining("other:servers", "web.v1.v9999999999.abcdefghijkl_s_r")],
+  ["a caller of 0.3.0", command("set", "other:mail/{web.v1.abcdefghijkl_w_s_r}", "call", "px", "10000")],
+  ["a copy of 0.3.0", { kind: "command", ...appending(OLD_ENTRY) }],
+  ["its snapshot", { kind: "transaction", watched: [], calls: [call("del", "{a}/s"), appending(OLD_ENTRY)] }],
+])("%s is told to upgrade, and changes nothing", async (_, operation) => {
+  const node = new FakeNode();
+  expect(await send(node, node.groupOf("a"), operation)).toMatchObject({
+    code: "outdated",
+    message: expect.stringContaining("Upgrade Kvorum in it to 1.4.0 or later."),
+  });
+  expect(node.calls).toBe(0);
+});
+
+test.each<[string, string, Operation]>([
+  ["a server of 1.0.0", "servers", joining("servers", "web.v1.abcdefghijkl_w_s_r")],
+  ["a server of a program's own directory", "servers", joining("servers", "web.v1.abcdefghijkl", "random")],
+  ["one of another directory", "rooms", joining("rooms", "web.v1.abcdefghijkl")],
+  ["a program's own mail", "mail/{ada}", command("set", "mail/{ada}", "hello")],
+  ["a copy of 0.4.0", "a", { kind: "command", ...appending(`${OLD_ENTRY} \t\n\r`) }],
+])("%s is served", async (_, key, operation) => {
+  const node = new FakeNode();
+  expect(await send(node, node.groupOf(key), operation)).not.toBeInstanceOf(Failure);
+});

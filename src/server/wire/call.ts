@@ -8,6 +8,7 @@ import {
 } from "../../node/requests/client-request.ts";
 import { operationRefusal } from "../security/refusals.ts";
 import type { Access } from "../security/access.ts";
+import { refuseOutdatedObjects } from "./outdated-objects.ts";
 
 /** Calls back exactly once. `access` null: the client has not logged in. */
 export function runCall(
@@ -16,7 +17,10 @@ export function runCall(
   request: ClientRequest,
   done: ReplyCallback,
 ): void {
-  const refusal = refuseArity(request) ?? operationRefusal(request.operation, request.group, access, node);
+  const refusal =
+    refuseArity(request) ??
+    operationRefusal(request.operation, request.group, access, node) ??
+    refuseOutdatedObjects(request.operation);
   if (refusal === null) runClientRequest(node, request, done);
   else if (access === null) done(refusal, null);
   else refuseUnlessBehind(node, request, refusal, done);

@@ -39,6 +39,8 @@ class Tally {
 
 const keyspaces = { tallies: served(Tally) };
 
+const TIMEOUTS = { silence: 1, silenceAlone: 1, reconnect: 1 };
+
 const ONLY_CALLS: NonNullable<RelayClient["login"]> = {
   user: () => "eve",
   refusal: (_keyspace, role) => (role === "call" ? null : "forbidden"),
@@ -258,9 +260,7 @@ test(
       const hello = { type: "hello", keyspace: "tallies", name: "a", generation: 0, timeouts: null } as const;
       const forbidden = { type: "end", code: "forbidden" };
       expect(lastNotice(hello)).toMatchObject({ address: "eve/a" });
-      expect(lastNotice({ ...hello, timeouts: { silence: 1, silenceAlone: 1, reconnect: 1 } })).toMatchObject(
-        forbidden,
-      );
+      expect(lastNotice({ ...hello, name: "a_w_s_r", timeouts: TIMEOUTS })).toMatchObject(forbidden);
       expect(
         lastNotice(hello, { type: "packet", node: 1, address: "b", body: bytesOfText("") }),
       ).toMatchObject(forbidden);
@@ -278,29 +278,14 @@ test(
 );
 
 test(
-  "a user with the role call cannot evict a server of 0.3.0, and reaches the one that replaces it",
+  "a user with the role call cannot evict a server of a program's own directory",
   play(
     async (story) => {
       const { relay } = story.host("n1").node!;
-      const { db, transport } = await story.open({ keyspaces });
-      transport.relay = (_node, listener) => {
-        const send = (notice: Uint8Array): void => void story.sleep(1).then(() => listener.onNotice(notice));
-        const session = new RelaySession(relay, { send, login: ONLY_CALLS });
-        listener.onOpen({ send: (request) => session.onRequest(request), close: () => session.close(true) });
-      };
-      const { lease } = await story.askDirectory(
-        directoryCalls.join({ url: "kvorum:old", name: "old", ttl: 60_000 }),
-      );
-      const { call } = db.tallies.get("votes");
-      await expect(call.add()).rejects.toMatchObject({ code: "upgrade-pending" });
-
-      relay.send(TO_SERVER, { keyspace: "tallies", from: "eve/a", to: "old", body: bytesOfText("") });
+      await story.askDirectory(directoryCalls.join({ url: "http://own", name: "own_r", ttl: 60_000 }));
+      relay.send(TO_SERVER, { keyspace: "tallies", from: "eve/a", to: "own_r", body: bytesOfText("") });
       await story.sleep(3000);
       expect((await story.askDirectory(directoryCalls.info())).servers).toHaveLength(1);
-
-      await story.askDirectory(directoryCalls.leave(lease));
-      await story.serve();
-      expect(await call.add()).toBe(1);
     },
     { nodes: 1 },
   ),
@@ -321,6 +306,36 @@ test(
     }
     expect(await story.callAt("n1")).toBe(String(count + 1));
   }),
+);
+
+test.each([
+  ["0.3.0", "web.v1.abcdefghijkl"],
+  ["0.4.0", "web.v1.abcdefghijkl_r"],
+  ["0.6.0", "web.v1.v9999999999.abcdefghijkl_s_r"],
+])("a server of %s is refused, its lease ends, and its objects go on at a new one", (_release, name) =>
+  play(
+    async (story) => {
+      await story.askDirectory(directoryCalls.join({ url: `kvorum:${name}`, name, ttl: 300_000 }));
+      await story.askDirectory(directoryCalls.lookup(["votes"]));
+      const notices: unknown[] = [];
+      new RelaySession(story.host("n1").node!.relay, {
+        send: (notice) => void notices.push(decodeRelayNotice(notice)),
+      }).onRequest(
+        encodeRelayMessage({ type: "hello", keyspace: "tallies", name, generation: 0, timeouts: TIMEOUTS }),
+      );
+      expect(notices).toEqual([
+        { type: "end", code: "outdated", detail: expect.stringContaining("Upgrade Kvorum") },
+      ]);
+
+      const { server } = await story.serve();
+      const { db } = await story.open({ keyspaces });
+      expect(await story.timed(db.tallies.get("votes").call.add())).toBeLessThan(3000);
+      expect((await story.askDirectory(directoryCalls.info())).servers).toMatchObject([
+        { name: server.name },
+      ]);
+    },
+    { nodes: 1 },
+  )(),
 );
 
 test(

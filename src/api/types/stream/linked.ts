@@ -89,19 +89,17 @@ export function latestOf(bytes: Uint8Array): LinkedEntry[] | null {
 
 const appendBy =
   (name: ".xadd-after" | ".xadd-linked") =>
-  (key: Uint8Array, latest: Uint8Array, after: string, ...values: Uint8Array[]): KeyedCall<LinkedEntry[]> =>
-    keyedCall(name, [key, latest, after, ...values], (reply) => {
-      const [id, previous, missed, second] = arrayOf(reply);
+  (key: Uint8Array, latest: Uint8Array, after: string, value: Uint8Array): KeyedCall<LinkedEntry[]> =>
+    keyedCall(name, [key, latest, after, value], (reply) => {
+      const [id, previous, missed] = arrayOf(reply);
       const entries = linkedEntriesOf(missed!);
-      entries.push({ id: textOf(id!), previous: textOf(previous!), value: values[0]! });
-      if (second !== undefined)
-        entries.push({ id: textOf(second), previous: textOf(id!), value: values[1]! });
+      entries.push({ id: textOf(id!), previous: textOf(previous!), value });
       return entries;
     });
 
 /** Appends one value. Answers all entries after `after`, up to the new one. */
 export const appendAfter = /* @__PURE__ */ appendBy(".xadd-after");
-/** The same for one value or two, and its refusal does not undo a transaction. */
+/** The same, but its refusal does not undo a transaction. */
 export const appendLinked = /* @__PURE__ */ appendBy(".xadd-linked");
 
 /** The time in an id, in milliseconds since 1970. */

@@ -2,7 +2,7 @@
  * Knows at which node each server of objects is connected, and ends the leases of servers that are dead
  * (SPEC.md). It has no timer and sends nothing while it knows of no server.
  */
-import { isRelayed, PULSES_KEY, serversKeyOf, wholeKey } from "../../../api/objects/served.ts";
+import { isObjectServer, PULSES_KEY, serversKeyOf, wholeKey } from "../../../api/objects/served.ts";
 import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import type { ServerInfo } from "../../../api/types/directory/replies.ts";
 import * as hashCalls from "../../../api/types/hash/calls.ts";
@@ -100,8 +100,8 @@ export class Locations {
 
   /** Ends the server's lease unless it shows up. */
   expect(keyspace: string, name: string, within = EXPECT_MS): void {
-    // Any caller can name a server, and one that gets its calls by mail never shows up.
-    if (!isRelayed(name) || (this.#context.node.clusterVersion ?? 0) < SINCE.relay) return;
+    // Any caller can name a server, and one in a program's own directory never shows up.
+    if (!isObjectServer(name)) return;
     if (this.#servers.has(idOf(keyspace, name)) || this.#expected.size >= MAX_EXPECTED) return;
     this.#expected.add(this.#add(keyspace, name, within + this.#slack));
   }
@@ -237,7 +237,7 @@ export class Locations {
       ({ lease }, left) => ask(this.#context, keyspace, directoryCalls.leave(lease), left),
       (results) => {
         if ([...results.values()].some((result) => result instanceof KvorumError)) return finish(false);
-        // Each server has a field there for those of 0.3.0. One that stays behind does no harm.
+        // Each server up to 1.4.0 has a field there. One that stays behind does no harm.
         ask(
           this.#context,
           keyspace,

@@ -2,7 +2,6 @@
  * Calls a served object from within a node, for clients that cannot use the relay themselves. Like the typed
  * client, it repeats a request until it is answered, and its errors are definite only if no copy can have run.
  */
-import { whyUnreadable } from "../../../api/compat/retrying-servers.ts";
 import {
   type Answer,
   readAnswer,
@@ -12,7 +11,7 @@ import {
   writeRequest,
 } from "../../../api/objects/messages.ts";
 import { Packets } from "../../../api/objects/packets.ts";
-import { isRelayed, RELAYED_SUFFIX } from "../../../api/objects/served.ts";
+import { CALLER_SUFFIX } from "../../../api/objects/served.ts";
 import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import { addressOf, type RelayNotice, TO_SERVER } from "../../../api/wire/relay-messages.ts";
 import { type Backoff, delayAfter } from "../../../core/algorithms/backoff.ts";
@@ -20,7 +19,6 @@ import { invariant } from "../../../core/assert.ts";
 import { ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { type ErrorCode, isWorthRetrying, KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { SINCE } from "../../../core/versions.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import type { Endpoint, CallRelay } from "./call-relay.ts";
 import { ask } from "./context.ts";
@@ -63,7 +61,7 @@ function takeOrigin(relay: CallRelay): Origin {
   if (!IDLE_ORIGINS.has(relay)) IDLE_ORIGINS.set(relay, []);
   const half = (): string => Math.floor(relay.context.random.next() * 2 ** 52).toString(36);
   // `isNodeCaller` goes by the dash.
-  return IDLE_ORIGINS.get(relay)!.pop() ?? { name: `${half()}-${half()}${RELAYED_SUFFIX}`, sequence: 0 };
+  return IDLE_ORIGINS.get(relay)!.pop() ?? { name: `${half()}-${half()}${CALLER_SUFFIX}`, sequence: 0 };
 }
 
 export class NodeCaller implements Endpoint {
@@ -171,15 +169,7 @@ export class NodeCaller implements Endpoint {
         open.lastError = new KvorumError("no-server", `No server of "${this.#keyspace}" is up.`, hint);
         return this.#pause(open);
       }
-      const refusal = whyUnreadable(open.request.kind, server);
-      if (refusal !== null) return this.#fail(open, refusal);
-      if (isRelayed(server) && (context.node.clusterVersion ?? 0) >= SINCE.relay)
-        return this.#sendCopy(open, server);
-      const detail = `This call needs Kvorum 0.4 or later on all nodes, and in the server ${server}.`;
-      this.#fail(
-        open,
-        new KvorumError("upgrade-pending", detail, "Upgrade them, or call with the typed client."),
-      );
+      this.#sendCopy(open, server);
     });
   }
 

@@ -1,4 +1,5 @@
 /** The node's end of the link of one caller or server, on any transport. It enforces the roles. */
+import { OUTDATED_SERVER, SERVER_SUFFIX } from "../../../api/objects/served.ts";
 import {
   addressOf,
   decodeRelayRequest,
@@ -89,6 +90,8 @@ export class RelaySession implements Endpoint {
     const { context, locations } = this.#relay;
     const self = context.running()?.self;
     if (self === undefined) return this.end("no-leader", "The node is starting or shutting down.");
+    if (hello.timeouts !== null && !hello.name.endsWith(SERVER_SUFFIX))
+      return this.end("outdated", OUTDATED_SERVER);
     const attached = this.#attached ?? this.#attach(hello);
     if (attached === null) return;
     if (this.isServer && hello.timeouts !== null)

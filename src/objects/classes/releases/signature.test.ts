@@ -1,12 +1,10 @@
 /** Two releases of a class side by side. The later one can post a line for one reader only. */
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
-import { PACE_MS } from "../../../client/directory/poller.ts";
 import { context, replicated, served, servedContext } from "../../../entries/client.ts";
 import { gateway } from "../../../entries/gateway.ts";
 import { simulate, type Simulation } from "../../../entries/testing.ts";
 import { SimulatedCluster } from "../../../sim/simulated-cluster.ts";
-import * as compat from "../../compat/served/signatures.ts";
 import { ReplicatedAccess } from "../../replicated/access.ts";
 import { GRACE_MS } from "../../../api/objects/published.ts";
 
@@ -247,22 +245,6 @@ describe("a served call", () => {
       await sim.sleep(30_000);
       await post("hi", "bob");
       expect(await view()).toEqual(["hi for all"]);
-    }));
-
-  test("with arguments takes its object from a server of release 0.4.0, if there is a later one", () =>
-    play(async ({ sim, serve, room }) => {
-      const older = await serve(OLD);
-      const { checksSignatures } = compat;
-      const spy = vi
-        .spyOn(compat, "checksSignatures")
-        .mockImplementation((name) => name !== older.name && checksSignatures(name));
-      onTestFinished(() => spy.mockRestore());
-      await room.post("first");
-      const later = await serve(NEW);
-      // The caller follows the list of servers at the pace of its poller.
-      await sim.sleep(2 * PACE_MS);
-      await room.post("second");
-      expect([older.objects(), later.objects()]).toEqual([[], ["a"]]);
     }));
 });
 

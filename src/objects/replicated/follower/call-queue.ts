@@ -1,5 +1,5 @@
 /** A copy's calls from when they are made until their outcome is known. */
-import { DETAIL_EXPANSION } from "../../../api/compat/object-entries.ts";
+import { DETAIL_EXPANSION } from "../../../api/objects/entry-details.ts";
 import { type CallTag, MAX_CALLS_PER_ENTRY } from "../../../api/objects/effects.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";

@@ -15,7 +15,6 @@ import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { StateOf } from "../../classes/types.ts";
-import { handOver } from "../../compat/replicated/checkpoints.ts";
 import { type CallContext, callContext } from "../../state/calls/call-context.ts";
 import { codeOf, copyClosed, deleted, errorFrom, MissingState, outdated, refuseAsUnsent } from "../errors.ts";
 import { load } from "../replica/loading.ts";
@@ -204,17 +203,13 @@ export class Follower<T extends object> implements RunningCopy<T> {
     })());
   }
 
-  async append(
-    encode: () => Outgoing | null,
-    { isForced = true, onRefused, beforeRetry }: Appending = {},
-  ): Promise<void> {
+  async append(encode: () => Outgoing | null, { isForced = true, onRefused }: Appending = {}): Promise<void> {
     const { driver, store } = this.#setup;
     const deadline = driver.clock.now() + this.#options.timeout;
     for (let mustRead = !this.#isWatched; ; mustRead = true) {
       if (mustRead || this.#needsLoad || this.error !== null) await this.sync().catch(refuseAsUnsent);
       if (driver.clock.now() >= deadline)
         throw new KvorumError("overloaded", `This copy does not catch up with the log of "${store.name}".`);
-      if (mustRead) await beforeRetry?.();
       // A copy that has stopped since the read has told its callers that nothing was sent.
       if (this.#needsLoad || this.error !== null) continue;
       const { replica } = this;
@@ -309,7 +304,6 @@ export class Follower<T extends object> implements RunningCopy<T> {
     const { obstacle } = replica;
     if (replica.isOverwritten) this.#divergence.onOverwritten();
     if (codeOf(obstacle) === "outdated" && !(obstacle instanceof MissingState)) {
-      handOver(this.#setup, replica, this.#options.snapshotEvery).catch((error) => this.warn(error));
       // Unless the sent calls are before the new version's first entry, every copy skips them.
       this.#stop(obstacle!, !this.isAhead);
     }

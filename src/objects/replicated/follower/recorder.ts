@@ -1,15 +1,13 @@
 /** Stores the effects of pending entries: a copy's own at once, and others' if they fall silent. */
 import { type Effects, encodeEffectsEntry } from "../../../api/objects/effects.ts";
-import { encodeEntry } from "../../../api/objects/entry.ts";
 import { precedes, timeOf } from "../../../api/types/stream/linked.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { PROMPT_MS, takeOverOld } from "../../compat/replicated/checkpoints.ts";
 import { utf8Length } from "../../state/values/storable.ts";
 import { codeOf } from "../errors.ts";
 import type { Pending } from "../replica/pending.ts";
 import { effectsOf } from "../replica/run.ts";
-import { type RunningCopy, requestOf, type CopySetup } from "../replica/setup.ts";
+import { type RunningCopy, type CopySetup } from "../replica/setup.ts";
 import type { Outgoing } from "../storage/store.ts";
 import type { CallQueue } from "./call-queue.ts";
 import { NamedTimers } from "./timers.ts";
@@ -26,7 +24,7 @@ export class EffectsRecorder<T extends object> {
   readonly #setup: CopySetup<T>;
   readonly #host: RunningCopy<T>;
   readonly #queue: CallQueue;
-  readonly #timers: NamedTimers<"takeover" | "bystander" | "prompt" | "retry">;
+  readonly #timers: NamedTimers<"takeover" | "bystander" | "retry">;
   /** The writers of entries up to this time of the log have been silent for too long. */
   #overdue = -1;
   /** Entries up to this time of the log are to be settled, even if no call of this copy waits. */
@@ -53,14 +51,11 @@ export class EffectsRecorder<T extends object> {
         this.#wanted = Math.max(this.#wanted, timeOf(lastCurrent.id));
         this.review();
       });
-    const silent = awaited.find((item) => !this.#isDue(item));
-    if (silent !== undefined) {
+    if (awaited.some((item) => !this.#isDue(item)))
       this.#timers.after("takeover", TAKEOVER_MS, () => {
         this.#overdue = time;
         this.review();
       });
-      if (silent.entry.isOld) this.#timers.after("prompt", PROMPT_MS, () => this.#prompt(silent));
-    }
     if (!this.#isWriting && !this.#timers.has("retry") && this.#due().length > 0) void this.#write();
   }
 
@@ -94,9 +89,9 @@ export class EffectsRecorder<T extends object> {
   }
 
   #isDue(item: Pending): boolean {
-    if (item.entry.writer === this.#setup.writer || this.#host.replica.compat.confirm(item)) return true;
+    // Release 0.3.0 has stored no effects, so there is no writer to wait for.
+    if (item.entry.writer === this.#setup.writer || item.entry.isOld) return true;
     const time = timeOf(item.id);
-    if (item.entry.isOld) return time <= Math.max(this.#overdue, this.#host.replica.time - BYSTANDER_MS);
     // A writer whose effects did not count, since an earlier entry ran otherwise, needs time to store new ones.
     const since = item.records.size > 0 ? this.#host.replica.settledTime : time;
     return (
@@ -112,15 +107,6 @@ export class EffectsRecorder<T extends object> {
     const last = due.at(-1);
     if (last?.lastRun === null) this.#host.bare(() => replica.runPending(replica.pending.indexOf(last) + 1));
     return due.filter(({ lastRun, records }) => lastRun !== null && !records.has(lastRun.base));
-  }
-
-  #prompt(item: Pending): void {
-    const { pending, backlog } = this.#host.replica;
-    if (backlog.requested) return;
-    if (!pending.includes(item) || this.#isDue(item)) return this.review();
-    this.#host
-      .append(() => ({ value: encodeEntry(requestOf(this.#setup)) }))
-      .catch((error) => this.#host.warn(error));
   }
 
   async #write(): Promise<void> {
@@ -141,7 +127,7 @@ export class EffectsRecorder<T extends object> {
   #encode(): Outgoing | null {
     const { writer, store } = this.#setup;
     const due = this.#due();
-    takeOverOld(this.#host, due);
+    this.#takeOverOld(due);
     const all: [string, Effects][] = [];
     let room = store.maxEntryBytes - FRAME_BYTES;
     for (const item of due) {
@@ -155,6 +141,15 @@ export class EffectsRecorder<T extends object> {
       value: encodeEffectsEntry({ writer, effects: all }),
       traceparent: this.#queue.sent?.traceparent,
     };
+  }
+
+  /** Runs the first unconfirmed entry of release 0.3.0 again as this program's own, since no digest tells how it ran. */
+  #takeOverOld(due: readonly Pending[]): void {
+    const { replica } = this.#host;
+    const item = due.find((each) => each.entry.isOld && !replica.oldEntries.confirm(each));
+    if (item?.addsFields !== false) return;
+    item.addsFields = true;
+    this.#host.bare(() => replica.runPendingAgain());
   }
 
   /** The effects in as much detail as fits. */

@@ -2,7 +2,6 @@
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import type { Checkpoints } from "../../compat/replicated/checkpoints.ts";
 import { outdated } from "../errors.ts";
 import { type Pending, type Recorded, takenOver } from "../replica/pending.ts";
 import { type Answer, hasOnlyDigests } from "../replica/run.ts";
@@ -25,9 +24,8 @@ export class CallSender<T extends object> {
   readonly #queue: CallQueue;
   readonly #upkeep: Upkeep<T>;
   readonly #trials: Trials<T>;
-  readonly #compat: Checkpoints<T>;
   #sending: Promise<void> | null = null;
-  /** What has to be stored before the settled batch is acknowledged. */
+  /** The snapshot that has to be stored before the settled batch is acknowledged. */
   #securing: Promise<void> | null = null;
   #wake = ignore;
 
@@ -36,7 +34,6 @@ export class CallSender<T extends object> {
     this.#host = host;
     this.#queue = queue;
     this.#upkeep = upkeep;
-    this.#compat = upkeep.compat;
     this.#trials = new Trials(setup, host, queue);
   }
 
@@ -73,20 +70,17 @@ export class CallSender<T extends object> {
     this.#trials.onSettled(lastCall);
     const isOwn = recorded?.writer === this.#setup.writer;
     batch.answers = (isOwn && statedRun(batch, id, recorded.effects[0])?.steps) || answers;
-    const needsSnapshot = recorded !== undefined && hasOnlyDigests(recorded.effects);
-    if (needsSnapshot || this.#compat.mustSecure(batch))
-      this.#securing = this.#secure(batch, id, needsSnapshot);
+    if (recorded !== undefined && hasOnlyDigests(recorded.effects)) this.#securing = this.#secure(batch);
     else this.#finish();
   }
 
-  /** Stores what keeps a copy with other code from overwriting the calls, and acknowledges them. Never rejects. */
-  async #secure(batch: Batch, id: string, needsSnapshot: boolean): Promise<void> {
+  /** Stores the snapshot that a copy with other code needs to follow the calls, and acknowledges them. Never rejects. */
+  async #secure(batch: Batch): Promise<void> {
     const { replica } = this.#host;
     // Not within the copy's handling of an entry.
     await Promise.resolve();
     try {
-      if (needsSnapshot) await this.#upkeep.store();
-      await this.#compat.secure(batch, id, replica, needsSnapshot);
+      await this.#upkeep.store();
     } catch (error) {
       this.#host.warn(error);
     }
@@ -107,13 +101,8 @@ export class CallSender<T extends object> {
     do {
       // Gathers the calls of this turn, also those that the outcomes of the last batch lead to.
       await store.appends.turn();
-      const hold = this.#compat.beforeBatch(queue.waiting);
-      if (hold !== null) await hold;
       queue.rejectWaiting(driver.clock.now(), notSent);
-      const report = this.#compat.beforeAppend();
-      if (report !== null) await report;
       if (queue.waiting.length > 0) await this.#deliver(queue.take(store.maxEntryBytes));
-      this.#compat.afterBatch();
       this.#host.show();
     } while (queue.waiting.length > 0);
     this.#sending = null;
@@ -170,21 +159,15 @@ export class CallSender<T extends object> {
 
   async #append(batch: Batch, isForced = false, mayCompact = true): Promise<void> {
     const { attempts } = batch;
-    let refusals = 0;
-    const onRefused = (): void => {
-      batch.attempts = attempts;
-      refusals++;
-    };
-    const retries = (): number => (attempts === 0 ? refusals : Infinity);
-    const beforeRetry = (): Promise<void> | null => this.#compat.beforeAppend(retries());
+    const onRefused = (): void => void (batch.attempts = attempts);
     const encode = (): Outgoing | null => {
       if (this.#queue.sent !== batch || batch.answers !== null) return null;
-      const outgoing = this.#trials.encode(batch, (run) => this.#compat.pairedWith(batch, run, retries()));
+      const outgoing = this.#trials.encode(batch);
       batch.attempts++;
       return outgoing;
     };
     try {
-      await this.#host.append(encode, { isForced, onRefused, beforeRetry });
+      await this.#host.append(encode, { isForced, onRefused });
     } catch (error) {
       const wasSent = batch.attempts > attempts;
       if (error instanceof KvorumError && error.definite) onRefused();

@@ -1,5 +1,5 @@
 /** Tries calls before they are sent, so that their entry can carry their effects. */
-import { DETAIL_EXPANSION } from "../../../api/compat/object-entries.ts";
+import { DETAIL_EXPANSION } from "../../../api/objects/entry-details.ts";
 import type { Effects } from "../../../api/objects/effects.ts";
 import { encodeEntry, type Entry } from "../../../api/objects/entry.ts";
 import { KvorumError } from "../../../core/errors.ts";
@@ -55,7 +55,7 @@ export class Trials<T extends object> {
   }
 
   /** Throws `too-large`, or the error of a migration. */
-  encode(batch: Batch, pairedWith: (run: Run) => Uint8Array | undefined): Outgoing {
+  encode(batch: Batch): Outgoing {
     const { writer, store, driver } = this.#setup;
     const [{ maxEntryBytes }, { replica }, { traceparent }] = [store, this.#host, batch];
     const entry = this.#entryOf(batch);
@@ -67,11 +67,10 @@ export class Trials<T extends object> {
       const stated = this.#queue.stated(batch.sequence, null, run);
       entry.effects = effectsOf(stated, entry, writer, "all");
       const bytes = encodeEntry(entry);
-      const paired = pairedWith(stated);
       if (bytes.length <= maxEntryBytes) {
         // Tags come from outside, and are checked as every other copy checks them.
         if (entry.tags === undefined) replica.expected = { value: bytes, entry };
-        return { value: bytes, paired, traceparent };
+        return { value: bytes, traceparent };
       }
       entry.effects = undefined;
     }

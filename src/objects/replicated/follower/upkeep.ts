@@ -2,7 +2,6 @@
 import { encodeEntry } from "../../../api/objects/entry.ts";
 import { precedes } from "../../../api/types/stream/linked.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { Checkpoints } from "../../compat/replicated/checkpoints.ts";
 import { codeOf } from "../errors.ts";
 import { type RunningCopy, noticeOf, type CopySetup } from "../replica/setup.ts";
 import { isConflict } from "../storage/store.ts";
@@ -29,7 +28,6 @@ const MIN_SETTLE_MS = 5000;
 const MAX_ATTEMPTS = 3;
 
 export class Upkeep<T extends object> {
-  readonly compat: Checkpoints<T>;
   readonly #setup: CopySetup<T>;
   readonly #host: RunningCopy<T>;
   readonly #recorder: EffectsRecorder<T>;
@@ -53,7 +51,6 @@ export class Upkeep<T extends object> {
     this.#host = host;
     this.#recorder = recorder;
     this.#options = options;
-    this.compat = new Checkpoints(setup, host, () => this.store());
     this.#timers = new NamedTimers(setup.driver);
   }
 
@@ -87,16 +84,14 @@ export class Upkeep<T extends object> {
       if (!this.#timers.has("idle")) this.#awaitIdle();
     }
     if (this.#timers.has("pause")) return;
-    this.compat.review((error) => this.#pause(error));
     if (this.#isOld) void this.#work(() => this.#upgrade());
     // The copy whose call has made a snapshot due writes it.
     const { snapshotTime } = replica;
     const isDue = this.#urgency >= 1 && replica.time - snapshotTime >= MIN_INTERVAL_MS;
     if (isDue && !this.#wasDue && this.#isLastCaller) void this.#work(() => this.#write(false));
     this.#wasDue = isDue;
-    const turn = this.compat.snapshotTurn ?? FIRST_TURN;
     if (this.#isOverdue && !this.#timers.has("snapshot"))
-      this.#timers.after("snapshot", SPREAD_MS * (turn + this.#setup.driver.random.next()), () => {
+      this.#timers.after("snapshot", SPREAD_MS * (FIRST_TURN + this.#setup.driver.random.next()), () => {
         if (this.#host.replica.snapshotTime > snapshotTime) this.review();
         else if (this.#isOverdue) void this.#work(() => this.store());
       });

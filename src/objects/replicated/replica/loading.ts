@@ -4,9 +4,9 @@ import { decodeEntry, encodeEntry, type Entry } from "../../../api/objects/entry
 import type { Kept } from "../../../api/objects/replicated.ts";
 import type { LinkedEntry } from "../../../api/types/stream/linked.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import { recoverExtras } from "../../compat/replicated/receipts.ts";
 import { codeOf, damaged, MissingState, MissingVersion } from "../errors.ts";
 import type { LogStore, Snapshot } from "../storage/store.ts";
+import { recoverExtras } from "./old-data/receipts.ts";
 import { Replica, type ReplicaOwner } from "./replica.ts";
 import { noticeOf, requestOf, type CopySetup } from "./setup.ts";
 

@@ -6,13 +6,13 @@ import { decodeEffectsEntry, type Effects } from "../../../api/objects/effects.t
 import { decodeEntry, type Entry, lastCallOf } from "../../../api/objects/entry.ts";
 import { BEGINNING, type LinkedEntry, precedes, timeOf } from "../../../api/types/stream/linked.ts";
 import { sameBytes } from "../../../core/bytes.ts";
-import { missingCode, OldCopies } from "../../compat/replicated/old-copies.ts";
 import { callContext } from "../../state/calls/call-context.ts";
 import { damaged, errorFrom, MissingState, MissingVersion, outdated } from "../errors.ts";
 import { identified } from "../storage/replies.ts";
 import type { Snapshot } from "../storage/store.ts";
 import { Writers } from "../storage/writers.ts";
 import { Digests } from "./digests.ts";
+import { missingCode, OldEntries } from "./old-data/old-entries.ts";
 import { type Pending, type Recorded, takenOver } from "./pending.ts";
 import {
   type Answer,
@@ -68,7 +68,7 @@ export class Replica<T extends object> {
   isSuperseded = false;
   /** That snapshot differs at a settled call, as after a repair. */
   isOverwritten = false;
-  readonly compat: OldCopies;
+  readonly oldEntries: OldEntries;
   /** The entry that this copy has sent, which it need not decode again. */
   expected: { readonly value: Uint8Array; readonly entry: Entry } | null = null;
   readonly #name: string;
@@ -77,7 +77,7 @@ export class Replica<T extends object> {
   readonly #settledWriters: Writers;
   /** How many pending entries have run. */
   #running = 0;
-  /** How many pending entries are shown all the same, since copies of release 0.3.0 do not wait for effects. */
+  /** How many pending entries are shown all the same, since release 0.3.0 has acknowledged them without effects. */
   #visible = 0;
   /** Why the next pending entry cannot run. */
   #failure: Error | null = null;
@@ -98,7 +98,7 @@ export class Replica<T extends object> {
     this.digests = new Digests(this.settledCalls, snapshot?.digest);
     this.writers = new Writers(snapshot?.writers);
     this.#settledWriters = new Writers(snapshot?.writers);
-    this.compat = new OldCopies(this, snapshot?.extras);
+    this.oldEntries = new OldEntries(this);
     this.runner = new EntryRunner(name, classes, snapshot);
   }
 
@@ -143,7 +143,7 @@ export class Replica<T extends object> {
     // The copy's own calls before a newer version are settled first.
     const mustWait = this.pending.some(({ run, entry }) => run !== null && !entry.isOld);
     if (this.#failure !== null && !mustWait) return this.#failure;
-    return this.compat.obstacle(this.#name);
+    return this.oldEntries.obstacle(this.#name);
   }
 
   /** Applies the next entry of the stream. Throws if the object is damaged. */
@@ -162,7 +162,7 @@ export class Replica<T extends object> {
     this.id = id;
     this.backlog.entries++;
     this.backlog.bytes += value?.length ?? 0;
-    if (this.compat.arePresent) this.#showPending();
+    if (entry?.isOld) this.#showPending();
     this.#advance();
   }
 
@@ -174,7 +174,7 @@ export class Replica<T extends object> {
 
   /** A snapshot of the settled entries. Null if they leave no state of their version. */
   snapshot(): Snapshot | null {
-    const restore = this.compat.keepConfirmed();
+    const restore = this.oldEntries.keepConfirmed();
     this.#rewind();
     const { version, calls, state, replies } = this.runner;
     const snapshot = {
@@ -184,7 +184,7 @@ export class Replica<T extends object> {
       digest: this.digests.after(calls),
       writers: this.#settledWriters.stored(),
       state: state.snapshot(),
-      extras: { replies: replies.stored(), ...this.compat.stored },
+      extras: { replies: replies.stored() },
     };
     this.#advance();
     restore();
@@ -218,7 +218,7 @@ export class Replica<T extends object> {
 
   #take(entry: Entry, id: string): void {
     const { kind, version, writer, calls, effects } = entry;
-    this.compat.onEntry(entry, id, writer === this.#owner?.writer);
+    if (entry.isOld) this.oldEntries.onEntry(entry);
     if (kind === "request") this.backlog.requested = true;
     if (kind === "snapshot") return this.#onSnapshot(entry, id);
     const isUpgrade = kind === "calls" && version > this.version;
@@ -371,7 +371,7 @@ export class Replica<T extends object> {
   #rewind(): void {
     this.#undoAfter(0);
     for (const item of this.pending) item.lastRun = null;
-    this.compat.onRewind();
+    this.oldEntries.onRewind();
   }
 
   #undoAfter(count: number): void {
@@ -417,10 +417,9 @@ export class Replica<T extends object> {
 
   /** A snapshot settles all entries in it. */
   #onSnapshot(marker: Entry, id: string): void {
-    const { report, version, isOld } = marker;
+    const { report, version, isOld, isCheckpoint } = marker;
     const last = lastCallOf(report);
-    if (last > this.lastCall) return;
-    if (!this.compat.onMarker(marker)) return;
+    if (last > this.lastCall || isCheckpoint) return;
     this.snapshotTime = timeOf(id);
     const covered = this.pending.filter((each) => each.lastCall <= last && each.entry.version <= version);
     this.runPending(covered.length);

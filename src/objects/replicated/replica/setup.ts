@@ -19,8 +19,6 @@ export interface Appending {
   readonly isForced?: boolean;
   /** The entry was refused, and is about to be encoded again. */
   readonly onRefused?: () => void;
-  /** Awaited once the copy has read what it had missed. */
-  readonly beforeRetry?: () => Promise<void> | null;
 }
 
 /** A running copy, as its parts use it. */

@@ -1,4 +1,5 @@
 /** The requests that read and write the keys of one object. */
+import { oldKeysOf } from "../../../api/objects/old-data/reply-keys.ts";
 import {
   type Kept,
   keptKey,
@@ -32,7 +33,6 @@ import type { Names } from "../../../client/schema/names.ts";
 import { binaryString } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Reply } from "../../../core/reply.ts";
-import { type OldExtras, StoreCompat } from "../../compat/replicated/store.ts";
 import { codeOf, damaged } from "../errors.ts";
 import type { Appends } from "./appends.ts";
 import type { StoredReplies } from "./replies.ts";
@@ -46,7 +46,7 @@ const SNAPSHOT_TIMEOUT_MS = 30_000;
 /** Before the numbers of the fields with the pieces of the extras. */
 export const EXTRAS = "x";
 
-export interface Extras extends OldExtras {
+export interface Extras {
   readonly replies: StoredReplies;
 }
 
@@ -66,8 +66,6 @@ export interface Snapshot {
 /** An encoded entry. */
 export interface Outgoing {
   readonly value: Uint8Array;
-  /** Follows it in the same write, which is a `conflict` if any entry has come first. */
-  readonly paired?: Uint8Array | undefined;
   readonly traceparent?: string | undefined;
 }
 
@@ -105,10 +103,10 @@ export function checkedName(given: string): string {
 export class LogStore {
   readonly name: string;
   readonly appends: Appends;
-  readonly compat: StoreCompat;
   /** Full keys. */
   readonly log: Uint8Array;
   readonly latest: Uint8Array;
+  readonly oldKeys: readonly [replies: Uint8Array, receipts: Uint8Array];
   readonly #snapshot: Uint8Array;
   readonly #kept: Readonly<Record<Kept, Uint8Array>>;
   readonly #caller: Caller;
@@ -120,7 +118,8 @@ export class LogStore {
     this.log = names.inside(logKey(name));
     this.latest = names.inside(latestKey(name));
     this.#snapshot = names.inside(snapshotKey(name));
-    this.compat = new StoreCompat(caller.driver, names, name);
+    const [replies, receipts] = oldKeysOf(name);
+    this.oldKeys = [names.inside(replies), names.inside(receipts)];
     this.#kept = { older: names.inside(keptKey(name, "older")), newer: names.inside(keptKey(name, "newer")) };
     this.#caller = caller;
     this.#keyspace = names.keyspace;
@@ -140,7 +139,7 @@ export class LogStore {
 
   async delete(): Promise<boolean> {
     const { older, newer } = this.#kept;
-    const args = [this.log, this.latest, this.#snapshot, ...this.compat.keys, older, newer];
+    const args = [this.log, this.latest, this.#snapshot, ...this.oldKeys, older, newer];
     return countOf(await this.write({ kind: "command", name: "del", args })) > 0;
   }
 
@@ -180,32 +179,22 @@ export class LogStore {
    * Returns all entries after `after`, up to the new one. Throws `conflict` if the writer must read first.
    * An entry that `isForced` is taken by a full keyspace too.
    */
-  async append(after: string, outgoing: Outgoing, isForced: boolean): Promise<LinkedEntry[]> {
-    if (!this.compat.canAppend) await this.compat.awaitUpgrade();
-    const { value, paired, traceparent } = outgoing;
-    const { takesPairs } = this.compat;
+  async append(after: string, { value, traceparent }: Outgoing, isForced: boolean): Promise<LinkedEntry[]> {
     try {
-      const values = paired && takesPairs ? [value, paired] : [value];
-      const { name, args, decode } = (takesPairs ? appendLinked : appendAfter)(
-        this.log,
-        this.latest,
-        after,
-        ...values,
-      );
-      if (takesPairs) return decode(await this.appends.add({ name, args }, traceparent));
-      return decode(await this.write({ kind: "command", name, args }));
+      const { name, args, decode } = appendLinked(this.log, this.latest, after, value);
+      return decode(await this.appends.add({ name, args }, traceparent));
     } catch (error) {
       if (!isForced || !isFull(error)) throw error;
       const { name, args, decode } = appendAfter(this.log, this.latest, after, value);
-      const calls = [...this.#makingRoom, { name, args }];
+      const calls = [this.#makingRoom, { name, args }];
       return decode(
         arrayOf(await this.write({ kind: "transaction", mode: "atomic", watched: [], calls })).at(-1)!,
       );
     }
   }
 
-  get #makingRoom(): ClientCommand[] {
-    return this.compat.canMakeRoom ? [{ name: ".making-room", args: [this.log] }] : [];
+  get #makingRoom(): ClientCommand {
+    return { name: ".making-room", args: [this.log] };
   }
 
   summary(): Promise<ReplicatedSummary | null> {
@@ -252,17 +241,18 @@ export class LogStore {
       sinceKept: keeping.sinceKept,
     };
     const length = Math.min(MAX_PIECE_BYTES, this.#maxValueBytes);
-    const common = [
+    const fields = [
       [SUMMARY_FIELD, JSON.stringify(summary)] as const,
       ...piecesOf(new TextEncoder().encode(JSON.stringify(extras)), EXTRAS, length),
+      ...piecesOf(bytes, "", length),
     ];
-    const copies = extras?.replies.length ? this.compat.copyReplies(common, entry) : [];
     const { name, args } = appendAfter(this.log, this.latest, after, marker);
     const commands = [
       ...(await this.#keep(replaced, keeping, entry)),
       commandOf(this.#snapshot, keyCalls.remove()),
-      commandOf(this.#snapshot, hashCalls.set([...common, ...piecesOf(bytes, "", length)])),
-      ...copies.map(([key, write]) => commandOf(key, write)),
+      commandOf(this.#snapshot, hashCalls.set(fields)),
+      // The new snapshot has all replies.
+      ...this.oldKeys.map((key) => commandOf(key, keyCalls.remove())),
       { name, args },
     ];
     const watched = [{ key: this.#snapshot, version: replaced.version }];
@@ -273,7 +263,7 @@ export class LogStore {
   async #keep({ summary }: Replaced, keeping: Keeping, entry: string): Promise<ClientCommand[]> {
     if (keeping.kind === "compact") {
       const discard: ClientCommand = { name: "del", args: [this.#kept.older, this.#kept.newer] };
-      return [...this.#makingRoom, discard, commandOf(this.log, streamCalls.removeBefore(entry))];
+      return [this.#makingRoom, discard, commandOf(this.log, streamCalls.removeBefore(entry))];
     }
     if (keeping.kind === "stay")
       return keeping.discarded.map((kept) => commandOf(this.#kept[kept], keyCalls.remove()));

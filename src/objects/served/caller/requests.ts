@@ -8,7 +8,6 @@
  *      └──────────────────────────────┘ again, lost, too-old; no answer in time; the owner has moved or died
  * ```
  */
-import { SERVER_SUFFIX } from "../../../api/compat/retrying-servers.ts";
 import {
   AGAIN,
   type Answer,
@@ -19,7 +18,7 @@ import {
   type Request,
   writeRequest,
 } from "../../../api/objects/messages.ts";
-import { RELAYED_SUFFIX, SERVERS_KEY } from "../../../api/objects/served.ts";
+import { CALLER_SUFFIX, SERVERS_KEY } from "../../../api/objects/served.ts";
 import type { Owner } from "../../../api/types/directory/replies.ts";
 import { abortError, type AbortSignalLike, onAbort } from "../../../client/calls/abort-signal.ts";
 import { type Caller, MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
@@ -38,8 +37,6 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
 import { ForgottenCall, RefusedCopy } from "../../classes/access.ts";
-import { OldServers, readsAllRequests } from "../../compat/served/old-servers.ts";
-import { checksSignatures } from "../../compat/served/signatures.ts";
 import { PeerNetwork } from "../network/network.ts";
 import { MAX_OPEN_CALLS } from "../options.ts";
 import { uniqueId } from "../unique-id.ts";
@@ -60,7 +57,6 @@ interface Pending {
   args: Uint8Array;
   readonly sequence: number;
   readonly line: CallLine;
-  readonly startedAt: Millis;
   readonly deadline: Millis;
   readonly settle: Settle;
   unlisten: () => void;
@@ -113,7 +109,6 @@ export const directoryOf = ({ driver, defaultTimeout }: Caller, names: Names): R
 export class RequestSender {
   readonly #driver: ClientDriver;
   readonly #keyspace: string;
-  readonly #directory: Remote;
   readonly #lookups: Lookups;
   readonly #targets: Targets;
   /** May be outdated: a server, or its node, sends back the calls that are not for it. */
@@ -121,7 +116,6 @@ export class RequestSender {
   readonly #network: PeerNetwork;
   readonly #pending = new PendingMap<number, Pending>();
   readonly #lines = new PendingMap<string, CallLine>();
-  readonly #oldServers: OldServers<Pending>;
   /** By server, when it last replied, and the highest number among its replies. Kept while replies keep coming. */
   readonly #progress = new Map<string, { at: Millis; number: number }>();
   #lastNumber = 0;
@@ -130,10 +124,10 @@ export class RequestSender {
   constructor(caller: Caller, names: Names) {
     this.#driver = caller.driver;
     this.#keyspace = names.keyspace;
-    this.#directory = directoryOf(caller, names);
-    this.#targets = new Targets(this.#directory);
-    this.#lookups = new Lookups(this.#directory);
-    this.#network = new PeerNetwork(caller, names, uniqueId(caller.driver) + RELAYED_SUFFIX, null, {
+    const directory = directoryOf(caller, names);
+    this.#targets = new Targets(directory);
+    this.#lookups = new Lookups(directory);
+    this.#network = new PeerNetwork(caller, names, uniqueId(caller.driver) + CALLER_SUFFIX, null, {
       onOpen: () => this.#repeat(() => true),
       onMessage: (_from, reader) => this.#onAnswer(reader.varint(), readAnswer(reader)),
       onReturned: (reader) => this.#onAnswer(readRequest(reader).number, AGAIN),
@@ -142,17 +136,6 @@ export class RequestSender {
         for (const call of this.#pending.values()) if (call.server === server) this.#sendAgain(call);
       },
       onError: (error) => this.#failAll(error),
-    });
-    this.#oldServers = new OldServers<Pending>(this.#directory, this.#network, {
-      lookUpAgain: ({ line }) => {
-        this.#owners.delete(line.object);
-        this.#pause(line);
-      },
-      fail: (call, error) => this.#fail(call, error),
-      onLeases: (leases) => {
-        this.#owners.deleteWhere(({ lease }) => !leases.has(lease));
-        this.#repeat(({ lease }) => !leases.has(lease));
-      },
     });
     caller.driver.onClose(() => {
       this.#failAll(closedError());
@@ -174,15 +157,13 @@ export class RequestSender {
     // No name has a NUL.
     const id = isOrdered(outgoing) ? (origin === "" ? object : `${origin}\0${object}`) : `\0${number}`;
     const line = this.#lineOf(id, object);
-    const startedAt = this.#driver.clock.now();
     const call: Pending = {
       number,
       outgoing,
       args: outgoing.args,
       sequence: (identity ?? madeBy)?.sequence ?? number,
       line,
-      startedAt,
-      deadline: startedAt + timeout,
+      deadline: this.#driver.clock.now() + timeout,
       settle,
       unlisten: onAbort(signal, () => this.#fail(call, abortError(signal!))),
       stamp: (identity ?? madeBy?.maker)?.stamp ?? null,
@@ -222,11 +203,11 @@ export class RequestSender {
       waiters: outgoing.madeBy?.maker.waiters() ?? [],
       caller: outgoing.caller,
       allow: outgoing.allow,
-      onBehalfOf: checksSignatures(call.server) ? outgoing.madeBy?.maker.onBehalfOf : undefined,
+      onBehalfOf: outgoing.madeBy?.maker.onBehalfOf,
       idempotencyKey: outgoing.idempotencyKey,
-      traceparent: readsAllRequests(call.server) ? outgoing.traceparent : undefined,
-      signature: checksSignatures(call.server) ? outgoing.signature : undefined,
-      isGuess: isGuess && call.server.endsWith(SERVER_SUFFIX),
+      traceparent: outgoing.traceparent,
+      signature: outgoing.signature,
+      isGuess,
     };
   }
 
@@ -257,7 +238,6 @@ export class RequestSender {
     const now = this.#driver.clock.now();
     if (from === null) return;
     if (owner.token === UNOWNED && !areReads(from)) return void this.#lookUp(from.line);
-    if (this.#oldServers.holdsBack(owner.name, from, now) || !this.#network.reaches(owner.name)) return;
     for (let call: Pending | null = from; call !== null; call = call.next) {
       if (call.isSent || call.deadline <= now) continue;
       const { args } = call;
@@ -315,7 +295,6 @@ export class RequestSender {
     const lines = new Set<CallLine>();
     for (const call of this.#pending.values()) {
       if (!isDue(call)) continue;
-      if (call.isSent && this.#oldServers.lacks(call.lease)) this.#owners.delete(call.line.object);
       call.isSent = false;
       lines.add(call.line);
     }

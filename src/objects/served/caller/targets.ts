@@ -2,14 +2,12 @@
  * Where a caller sends the requests for an object whose owner it does not know: to the server that the directory would
  * choose. That server has the object assigned while it loads it, and for a read does without an owner.
  */
-import { SERVER_SUFFIX } from "../../../api/compat/retrying-servers.ts";
 import { bytesOfText } from "../../../api/objects/messages.ts";
 import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import type { DirectoryServer, Owner } from "../../../api/types/directory/replies.ts";
 import { Lookups } from "../../../client/directory/lookups.ts";
 import type { Remote } from "../../../client/directory/remote.ts";
 import { rendezvousSeed, rendezvousWinner } from "../../../core/placement/rendezvous.ts";
-import { readsAllRequests } from "../../compat/served/old-servers.ts";
 
 /** In the place of a token: the server does not own the object, and only reads it. */
 export const UNOWNED = 0;
@@ -22,20 +20,19 @@ interface Candidate {
   readonly seed: number;
   readonly weight: number;
   readonly reader: Owner;
-  /** Undefined for a server up to 0.6.0, which is quicker if its caller has the object assigned. */
-  readonly guess: Owner | undefined;
+  readonly guess: Owner;
 }
 
 const candidateOf = (server: DirectoryServer): Candidate => ({
   seed: rendezvousSeed(bytesOfText(server.name)),
   weight: server.weight,
   reader: { ...server, token: UNOWNED, shared: false },
-  guess: server.name.endsWith(SERVER_SUFFIX) ? { ...server, token: GUESSED, shared: false } : undefined,
+  guess: { ...server, token: GUESSED, shared: false },
 });
 
 /** The servers among which the directory chooses the owner of a sleeping object. */
 export const candidatesAmong = (servers: readonly DirectoryServer[]): Candidate[] =>
-  servers.filter(({ name, status }) => status === "up" && readsAllRequests(name)).map(candidateOf);
+  servers.filter(({ status }) => status === "up").map(candidateOf);
 
 export class Targets {
   readonly #directory: Remote;

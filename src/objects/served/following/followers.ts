@@ -2,7 +2,6 @@
 import { AGAIN, type Answer } from "../../../api/objects/messages.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import type { TimerHandle } from "../../../core/world.ts";
-import { isOutdatedFollower, outdatedFollower } from "../../compat/served/old-followers.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
 import type { CallTask } from "../owner/tasks.ts";
 import type { LoadedState } from "../storage/loaded-state.ts";
@@ -89,9 +88,8 @@ export class Followers {
 
   /** A snapshot of the calls that have ended. It must not leave before they are committed. */
   async snapshot(task: CallTask): Promise<Answer> {
-    const { calls: position, state, format } = this.#loaded;
+    const { calls: position, state } = this.#loaded;
     const cursor = cursorOf(task.args!);
-    if (isOutdatedFollower(cursor, format)) return outdatedFollower();
     const notes = this.#notesSince({ ...cursor, position: 0 }, position);
     const snapshot = await state.snapshotInSlices(() => this.#object.host.caller.driver.sleep(1));
     return answerOf({ snapshot, patches: [], ...notes, position, from: fromOf(cursor) });
@@ -118,7 +116,7 @@ export class Followers {
     for (const [task, waiting] of this.#waiting) {
       if (this.#answer(task, waiting)) continue;
       const from = fromOf(waiting.cursor);
-      if (from !== undefined) task.args = cursorBytes(from, true, waiting.cursor.wantsUsage);
+      if (from !== undefined) task.args = cursorBytes(from, true);
       this.#waiting.delete(task);
       behind.push(task);
     }
@@ -133,9 +131,7 @@ export class Followers {
     this.#waiting.clear();
   }
 
-  #indexOf(cursor: Cursor): number {
-    const { mark } = cursor;
-    if (isOutdatedFollower(cursor, this.#loaded.format)) return -1;
+  #indexOf({ mark }: Cursor): number {
     return mark === this.#mark
       ? this.#entries.length
       : this.#entries.findLastIndex((entry) => entry.mark === mark);
@@ -169,10 +165,8 @@ export class Followers {
   }
 
   #notesSince(cursor: Cursor, position: number): Pick<Update, "calls" | "usage"> {
-    const calls = cursor.wantsCalls
-      ? this.#loaded.replies.lastCalls(cursor.position, position, MAX_CALLERS)
-      : [];
-    const uses = cursor.wantsUsage ? this.#loaded.state.graph.links?.uses : undefined;
+    const calls = this.#loaded.replies.lastCalls(cursor.position, position, MAX_CALLERS);
+    const uses = this.#loaded.state.graph.links?.uses;
     return { calls, usage: uses?.usage(this.#loaded.calls === position) };
   }
 

@@ -8,7 +8,6 @@ import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import type { Serving } from "../../../client/directory/serving.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import { rendezvousWinner } from "../../../core/placement/rendezvous.ts";
-import { takeFromOldServers } from "../../compat/served/old-servers.ts";
 import { candidatesAmong } from "../caller/targets.ts";
 import type { Grant } from "../capacity/pool.ts";
 import type { OwnedObject } from "../owner/owned-object.ts";
@@ -111,11 +110,9 @@ export class DueSearch {
     if (entries.every(({ object }) => serving.owns(object))) return entries;
     const { servers } = await directory.ask(directoryCalls.info());
     const candidates = candidatesAmong(servers);
-    const own = entries.filter(
+    return entries.filter(
       ({ object }) =>
         serving.owns(object) || rendezvousWinner(candidates, bytesOfText(object))?.reader.name === server,
     );
-    if (this.#kind === "wake") await takeFromOldServers(this.#host, servers, own);
-    return own;
   }
 }

@@ -1,6 +1,4 @@
 /** A server's machinery: takes tasks from callers, sockets and alarms, and hands them to its objects. */
-import { SERVER_SUFFIX } from "../../../api/compat/retrying-servers.ts";
-import { TRIGGER_MARK } from "../../../api/compat/trigger-claims.ts";
 import {
   AGAIN,
   type Answer,
@@ -9,8 +7,9 @@ import {
   readRequest,
   refusal,
   type Request,
+  writeAnswerWithPosition,
 } from "../../../api/objects/messages.ts";
-import { keyOfUser } from "../../../api/objects/served.ts";
+import { keyOfUser, SERVER_SUFFIX } from "../../../api/objects/served.ts";
 import { userOf } from "../../../api/wire/relay-messages.ts";
 import { type Caller, MAX_TIMEOUT_MS } from "../../../client/calls/caller.ts";
 import { NotMineError } from "../../../client/directory/errors.ts";
@@ -30,8 +29,6 @@ import type { TimerHandle } from "../../../core/world.ts";
 import type { Definition } from "../../classes/definition.ts";
 import type { Backlog } from "../../classes/telemetry/metrics.ts";
 import { ReportThrottle } from "../../classes/telemetry/report-throttle.ts";
-import { hasRelay, hasWaking } from "../../compat/served/old-nodes.ts";
-import { writeAnswerTo } from "../../compat/served/old-servers.ts";
 import { contained, logFailure } from "../../state/calls/floating.ts";
 import { UNOWNED } from "../caller/targets.ts";
 import { directoryOf } from "../caller/requests.ts";
@@ -176,8 +173,7 @@ export class ServerHost implements HostServices {
     this.definition = definition;
     this.directory = directoryOf(caller, names);
     this.dueIndex = new DueIndex(caller, names);
-    const mark = definition.mayHaveTriggers ? TRIGGER_MARK : "";
-    this.server = `${terms.name}.v${definition.version}${mark}.${uniqueId(driver).slice(0, 12)}${SERVER_SUFFIX}`;
+    this.server = `${terms.name}.v${definition.version}.${uniqueId(driver).slice(0, 12)}${SERVER_SUFFIX}`;
     this.socketIndex = new SocketIndex(this);
     this.owners = new Lookups(this.directory, { assigns: false });
     this.versions = new BatchedReads(caller, names.keyspace, ".versions");
@@ -199,11 +195,7 @@ export class ServerHost implements HostServices {
     );
     this.#waitingSweep = new WaitingSweep(this, (error) => this.#reportOnce(error));
     this.#liveness = new Liveness(this, terms, {
-      onServers: (others) => {
-        this.#network.expect(others);
-        // Nodes do not announce that they have been upgraded.
-        if (!hasWaking(driver)) driver.transport.refresh();
-      },
+      onServers: (others) => this.#network.expect(others),
       onBeat: () => {
         const stalled = [...this.#stalled];
         this.#stalled.clear();
@@ -268,7 +260,7 @@ export class ServerHost implements HostServices {
           instance: this.server,
           settleDelay: SETTLE_DELAY_MS,
           resumes: false,
-          watchedTtl: () => (hasRelay(driver) ? this.#liveness.leaseMs : undefined),
+          watchedTtl: () => this.#liveness.leaseMs,
         },
       );
     } catch (error) {
@@ -392,7 +384,6 @@ export class ServerHost implements HostServices {
     if (!this.#isShutDown) this.scheduler.close();
     this.#isShutDown = true;
     for (const live of this.#unowned.values()) this.#drop(live);
-    this.#liveness.stop();
     this.deploys.stop();
     this.streams.close();
     this.#admission.close();
@@ -454,7 +445,7 @@ export class ServerHost implements HostServices {
   answer(to: string, number: number, answer: Answer): void {
     const writer = this.#network.to(to);
     writer.varint(number);
-    writeAnswerTo(to, writer, answer);
+    writeAnswerWithPosition(writer, answer);
   }
 
   take(name: string, task: Task): void {
@@ -487,9 +478,7 @@ export class ServerHost implements HostServices {
     };
     const [first] = tasks;
     try {
-      const mayBeAsleep =
-        (first?.kind === "due" || (first?.kind === "call" && first.request.isGuess === true)) &&
-        hasWaking(this.caller.driver);
+      const mayBeAsleep = first?.kind === "due" || (first?.kind === "call" && first.request.isGuess === true);
       const asked = mayBeAsleep ? this.serving.askFor(name) : undefined;
       const earlyRead =
         asked !== undefined && this.scheduler.memory.admits(this.#arriving.size)

@@ -1,7 +1,6 @@
 /** How a call wakes an object (../SPEC.md, "Waking"). `test/correctness/costs` counts its steps. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ClientDriver } from "../../../client/driver.ts";
-import { SINCE } from "../../../core/versions.ts";
 import { codeOf, events, play } from "../room.testkit.ts";
 
 const NAMES = Array.from({ length: 20 }, (_, at) => `room ${at}`);
@@ -90,21 +89,6 @@ test(
     expect(await Promise.all(rooms.map((room) => room.firstLength()))).toEqual(
       rooms.map((_, at) => 200_000 + at),
     );
-  }),
-);
-
-test(
-  "a running server learns that the nodes have been upgraded",
-  play(async ({ db, sleep }) => {
-    const submit = vi.spyOn(ClientDriver.prototype, "submit");
-    onTestFinished(() => submit.mockRestore());
-    await db.rooms.serve();
-    const driver = submit.mock.contexts.at(-1) as ClientDriver;
-    const earlier = { ...driver.topology!, clusterVersion: SINCE.waking - 1 };
-    const outdated = vi.spyOn(driver, "topology", "get").mockReturnValue(earlier);
-    driver.onTopology(() => outdated.mockRestore());
-    await sleep(3000);
-    expect(driver.topology!.clusterVersion).toBeGreaterThanOrEqual(SINCE.waking);
   }),
 );
 

@@ -20,9 +20,6 @@ export interface Cursor {
   /** From `markOf`; empty without a state. */
   readonly mark: string;
   readonly position: number;
-  /** Whether the update is to have `calls`. */
-  readonly wantsCalls: boolean;
-  readonly wantsUsage: boolean;
   /** Whether the request may stay open for several updates. */
   readonly isStanding: boolean;
 }
@@ -47,13 +44,13 @@ export const markOf = ({ version, digest }: Pick<ObjectState, "version" | "diges
 
 export const placeOf = (mark: string, position: number): string => `${mark} ${position}`;
 
-export const cursorBytes = (place: string, isStanding: boolean, wantsUsage = true): Uint8Array =>
-  bytesOfText(`${place} ${wantsUsage ? "usage" : "calls"}${isStanding ? " standing" : ""}`);
+/** Without the word "usage", an owner of 1.4.0 leaves `calls` and `usage` out. */
+export const cursorBytes = (place: string, isStanding: boolean): Uint8Array =>
+  bytesOfText(`${place} usage${isStanding ? " standing" : ""}`);
 
 export function cursorOf(bytes: Uint8Array): Cursor {
-  const [mark = "", position, calls, standing] = textOf(bytes).split(" ");
-  const [wantsCalls, wantsUsage] = [calls !== undefined, calls === "usage"];
-  return { mark, position: Number(position), wantsCalls, wantsUsage, isStanding: standing !== undefined };
+  const [mark = "", position, , standing] = textOf(bytes).split(" ");
+  return { mark, position: Number(position), isStanding: standing !== undefined };
 }
 
 export function answerOf({ snapshot, patches, calls, usage, position, from, hasMore }: Update): Answer {

@@ -6,7 +6,6 @@ import * as directoryCalls from "../../../api/types/directory/calls.ts";
 import type { Timeouts } from "../../../api/wire/relay-messages.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { PulseDetector } from "../../compat/served/pulse.ts";
 import type { ServerTerms } from "../options.ts";
 import type { Backend } from "../base/backend.ts";
 import { HEARTBEAT_MS, type Heartbeats } from "./relay-link.ts";
@@ -43,7 +42,6 @@ export class Liveness implements Heartbeats {
   readonly #backend: Backend;
   readonly #terms: ServerTerms;
   readonly #listener: LivenessListener;
-  readonly #pulse: PulseDetector;
   readonly #roundTrips: Millis[] = [];
   /** The longest recent pause of this process. */
   #pause: Millis = 0;
@@ -59,11 +57,6 @@ export class Liveness implements Heartbeats {
     this.#backend = backend;
     this.#terms = terms;
     this.#listener = listener;
-    this.#pulse = new PulseDetector(backend, {
-      timeout: () => this.#silence,
-      onBeat: () => this.#confirm(this.#now),
-      onError: (error) => listener.onError(error),
-    });
   }
 
   /** False if this server has been silent for so long that another one may have its objects. */
@@ -91,16 +84,12 @@ export class Liveness implements Heartbeats {
 
   onConfirmed(sentAt: Millis): void {
     if (this.#roundTrips.push(this.#now - sentAt) > ROUND_TRIPS) this.#roundTrips.shift();
-    this.#confirm(sentAt);
+    this.#confirmedAt = sentAt;
+    this.#listener.onBeat();
   }
 
   start(): void {
     this.#tickedAt = this.#now;
-    this.#pulse.start();
-  }
-
-  stop(): void {
-    this.#pulse.stop();
   }
 
   /** Called every `HEARTBEAT_MS`. */
@@ -128,11 +117,6 @@ export class Liveness implements Heartbeats {
     return HEARTBEAT_MS + Math.max(suspectAfter, Math.min(ttl, 2 * this.#pause));
   }
 
-  #confirm(at: Millis): void {
-    this.#confirmedAt = at;
-    this.#listener.onBeat();
-  }
-
   /** After a restart, nodes know nothing of a server that has died meanwhile. */
   #survey(): void {
     const { directory, server } = this.#backend;
@@ -147,7 +131,7 @@ export class Liveness implements Heartbeats {
       const { version, servers } = result.value;
       this.#cursor = version;
       if (servers !== null) this.#others = servers.flatMap(({ name }) => (name === server ? [] : name));
-      this.#listener.onServers(this.#pulse.follow(this.#others));
+      this.#listener.onServers(this.#others);
     });
   }
 }

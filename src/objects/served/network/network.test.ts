@@ -43,28 +43,25 @@ test("a server and its caller go on when their dropped keyspace is created again
   expect(errors).not.toContainEqual(expect.objectContaining({ code: "contradiction" }));
 });
 
-test.each([5, PEER_VERSION])(
-  "at cluster version %i, serve() fails for a keyspace that was dropped unnoticed, and works once it is created again",
-  async (peerVersion) => {
-    const story = new ClientStory({ nodes: 1, defaultShards: 1, peerVersion });
-    const spec = { name: "tallies", shards: 1 };
-    const open = () => passing(story.cluster, story.open({ keyspaces: { tallies: served(Tally) } }));
-    story.createKeyspace(spec);
-    const [early, late] = [await open(), await open()];
+test("serve() fails for a keyspace that was dropped unnoticed, and works once it is created again", async () => {
+  const story = new ClientStory({ nodes: 1, defaultShards: 1, peerVersion: PEER_VERSION });
+  const spec = { name: "tallies", shards: 1 };
+  const open = () => passing(story.cluster, story.open({ keyspaces: { tallies: served(Tally) } }));
+  story.createKeyspace(spec);
+  const [early, late] = [await open(), await open()];
 
-    story.admin("n1", { type: "keyspace-drop", name: spec.name });
-    await expect(passing(story.cluster, early.db.tallies.serve())).rejects.toMatchObject({
-      code: "unknown-keyspace",
-    });
+  story.admin("n1", { type: "keyspace-drop", name: spec.name });
+  await expect(passing(story.cluster, early.db.tallies.serve())).rejects.toMatchObject({
+    code: "unknown-keyspace",
+  });
 
-    story.createKeyspace(spec);
-    await passing(story.cluster, late.db.tallies.serve());
-    expect(await passing(story.cluster, late.db.tallies.get("votes").call.add())).toBe(1);
-  },
-);
+  story.createKeyspace(spec);
+  await passing(story.cluster, late.db.tallies.serve());
+  expect(await passing(story.cluster, late.db.tallies.get("votes").call.add())).toBe(1);
+});
 
-test("on nodes of 0.3.0, reads that are sent to a server that has just left go to another", async () => {
-  const story = new ClientStory({ nodes: 1, defaultShards: 1, peerVersion: 5 });
+test("reads that are sent to a server that has just left go to another", async () => {
+  const story = new ClientStory({ nodes: 1, defaultShards: 1, peerVersion: PEER_VERSION });
   story.createKeyspace({ name: "tallies", shards: 1 });
 
   async function play(): Promise<void> {
@@ -115,3 +112,17 @@ test.each(["write", "read"] as const)(
     expect(await passing(story.cluster, play())).toBeGreaterThanOrEqual(3000);
   },
 );
+
+test("without a relay in the transport, serving and calling are refused", async () => {
+  const story = new ClientStory({ nodes: 1, defaultShards: 1, peerVersion: PEER_VERSION });
+  story.createKeyspace({ name: "tallies", shards: 1 });
+  const { db, transport } = await passing(
+    story.cluster,
+    story.open({ keyspaces: { tallies: served(Tally) } }),
+  );
+  Object.assign(transport, { relay: undefined });
+
+  const refusal = { code: "bad-request", message: expect.stringContaining("lacks relay()") };
+  await expect(passing(story.cluster, db.tallies.serve())).rejects.toMatchObject(refusal);
+  await expect(passing(story.cluster, db.tallies.get("votes").call.add())).rejects.toMatchObject(refusal);
+});

@@ -3,7 +3,7 @@
  * The messages of one turn of the event loop for one peer form a batch.
  */
 import { Packets, wholeBatchOf } from "../../../api/objects/packets.ts";
-import { RELAYED_SUFFIX } from "../../../api/objects/served.ts";
+import { CALLER_SUFFIX } from "../../../api/objects/served.ts";
 import { TO_SERVER } from "../../../api/wire/relay-messages.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import type { ClientDriver } from "../../../client/driver.ts";
@@ -13,8 +13,6 @@ import { RecentMap } from "../../../core/algorithms/bounded-maps.ts";
 import { ByteReader, ByteWriter, CodecError } from "../../../core/bytes.ts";
 import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
-import { Mailbox } from "../../compat/served/mailbox.ts";
-import { hasRelay } from "../../compat/served/old-nodes.ts";
 import { uniqueId } from "../unique-id.ts";
 import { type Heartbeats, RelayLink } from "./relay-link.ts";
 
@@ -46,8 +44,6 @@ const OWN_SERVERS = /* @__PURE__ */ new WeakMap<ClientDriver, Map<string, PeerNe
 export class PeerNetwork {
   /** Whether a caller hands its messages directly to the servers of its own client. */
   deliversLocally = false;
-  /** The route to the peers that the relay does not reach. */
-  readonly mailbox: Mailbox;
   readonly #name: string;
   readonly #ownServers: Map<string, PeerNetwork>;
   /** For a server: the callers that have reached it directly, by address. */
@@ -76,11 +72,9 @@ export class PeerNetwork {
     OWN_SERVERS.set(caller.driver, this.#ownServers);
     if (heartbeats !== null) this.#ownServers.set(name, this);
     this.#callers = heartbeats === null ? null : new RecentMap(KNOWN_CALLERS);
-    const onOpen = (): void => (this.isOpen ? listener.onOpen() : undefined);
-    const onError = (error: KvorumError): void => listener.onError(error);
     this.#link = new RelayLink(caller.driver, names.keyspace, name, heartbeats, {
-      onOpen,
-      onError,
+      onOpen: () => listener.onOpen(),
+      onError: (error) => listener.onError(error),
       onNotice: (notice) => {
         try {
           if (notice.type === "packet") this.#onPacket(notice.node, notice.address, notice.body);
@@ -94,14 +88,12 @@ export class PeerNetwork {
     });
     this.#packets = new Packets(caller.driver.clock, (address, body) => {
       const node = this.#callers === null ? TO_SERVER : this.#callers.get(address);
-      if (node !== undefined && !this.mailbox.carries(address))
-        this.#link.send({ type: "packet", node, address, body });
+      if (node !== undefined) this.#link.send({ type: "packet", node, address, body });
     });
-    this.mailbox = new Mailbox(caller, names, name, this.#callers, { ...listener, onOpen });
   }
 
   get isOpen(): boolean {
-    return this.mailbox.isReadyBeside(this.#link.isOpen);
+    return this.#link.isOpen;
   }
 
   /** Whether the user may only call, and so cannot move objects. Known from `onOpen` on. */
@@ -111,9 +103,7 @@ export class PeerNetwork {
 
   /** The cluster's time in milliseconds since 1970, late by up to a round trip. Known from `onOpen` on. */
   get time(): number {
-    const { clock, realClock } = this.#caller.driver;
-    const { offset } = this.#link;
-    return Math.floor(offset === null ? clock.now() + this.mailbox.offset! : realClock.now() + offset);
+    return Math.floor(this.#caller.driver.realClock.now() + this.#link.offset!);
   }
 
   /** Unless this is null, `time` may be far behind. */
@@ -124,19 +114,12 @@ export class PeerNetwork {
   /** Opens the connection, and keeps it open. Called every 250 ms or sooner while messages are expected. */
   check(): void {
     if (this.#isClosed) return;
-    if (hasRelay(this.#caller.driver)) this.#link.check();
-    this.mailbox.check();
+    this.#link.check();
     this.#packets.tick();
-  }
-
-  /** Whether a caller would get this server's answer. If not, `onOpen` follows. */
-  reaches(server: string): boolean {
-    return this.isOpen && this.mailbox.reaches(server);
   }
 
   /** Whether a message that was sent at this time, or its answer, may still be waiting behind others. */
   isUnderWay(peer: string, sentAt: Millis): boolean {
-    if (this.mailbox.carries(peer)) return this.mailbox.isWriting(peer, sentAt);
     return this.#caller.driver.clock.now() - sentAt < MAX_QUEUEING_MS && this.#packets.isBusyWith(peer);
   }
 
@@ -162,12 +145,10 @@ export class PeerNetwork {
     this.#isClosed = true;
     this.#ownServers.delete(this.#name);
     for (const caller of this.#ownCallers.values()) driver.defer(() => caller.#onMoved(this.#name));
-    const mailed = this.mailbox.close();
     const deadline = driver.clock.now() + CLOSE_WAIT_MS;
     while (this.#packets.waitingBytes > 0 && !driver.closed && driver.clock.now() < deadline)
       await driver.sleep(POLL_MS);
     this.#link.close();
-    await mailed;
   }
 
   #flush(): void {
@@ -177,8 +158,7 @@ export class PeerNetwork {
   }
 
   #send(peer: string, batch: Uint8Array): void {
-    if (this.mailbox.carries(peer)) this.mailbox.send(peer, batch);
-    else if (!this.#sendLocally(peer, batch)) this.#packets.send(peer, batch);
+    if (!this.#sendLocally(peer, batch)) this.#packets.send(peer, batch);
   }
 
   /** Under the address that a node has given, so that a call has one origin and one role on both routes. */
@@ -220,7 +200,7 @@ export async function readClusterTime(caller: Caller, names: Names): Promise<num
   const { driver } = caller;
   const deadline = driver.clock.now() + caller.defaultTimeout;
   const errors: KvorumError[] = [];
-  const network = new PeerNetwork(caller, names, uniqueId(driver) + RELAYED_SUFFIX, null, {
+  const network = new PeerNetwork(caller, names, uniqueId(driver) + CALLER_SUFFIX, null, {
     onOpen: () => undefined,
     onMessage: (_from, reader) => void reader.raw(reader.remaining),
     onError: (error) => void errors.push(error),

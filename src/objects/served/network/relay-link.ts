@@ -189,13 +189,16 @@ export class RelayLink {
   }
 
   #open(node = this.#choose(this.#driver.nodes, this.#avoid)): void {
+    const { transport } = this.#driver;
+    if (transport.relay === undefined)
+      return this.#lose("bad-request", "This client's transport lacks relay(), which served objects need.");
     if (node === undefined) return this.#lose("unreachable", "");
     const generation = this.#generation;
     this.#avoid.add(node);
     this.#node = node;
     this.#phase = "opening";
     this.#silence = 0;
-    this.#driver.transport.relay!(node, {
+    transport.relay(node, {
       onOpen: (link) => {
         if (generation !== this.#generation) return link.close();
         this.#link = link;

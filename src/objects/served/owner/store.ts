@@ -1,5 +1,4 @@
 /** One object's hash in the cluster: loading and claiming it, and committing to it. */
-import { claimText } from "../../../api/compat/trigger-claims.ts";
 import { textOf } from "../../../api/objects/messages.ts";
 import {
   type Claim,
@@ -213,7 +212,7 @@ export class ObjectStore {
   async #import(loaded: LoadedState, stored: StoredFields, old: Claim, fields: Fields): Promise<void> {
     const before = (this.#progress = progressOf(stored.get(PROGRESS_FIELD)!));
     const tables = whileImporting(before.tables, loaded.tables!);
-    const claim = pooledBytes(claimText({ ...old, format: Math.max(old.format, SERVED_FORMAT) }));
+    const claim = pooledBytes(JSON.stringify({ ...old, format: Math.max(old.format, SERVED_FORMAT) }));
     for (const part of loaded.imported)
       await this.#write(part.set(CLAIM_FIELD, claim), { ...before, tables });
     // Like any claim, these count as no growth. In a full keyspace, the object could otherwise not even be deleted.

@@ -16,7 +16,6 @@ import { type Batcher, writeBatcher } from "../../../client/calls/batcher.ts";
 import type { Caller } from "../../../client/calls/caller.ts";
 import type { Names } from "../../../client/schema/names.ts";
 import { KvorumError } from "../../../core/errors.ts";
-import { canMakeRoom } from "../../compat/served/old-nodes.ts";
 
 export const PAGE: number = BATCH;
 const BACKLOG_PAGE = 1024;
@@ -104,7 +103,7 @@ export class DueIndex {
   add(added: DueChange["added"], frees: boolean): Promise<unknown> {
     return Promise.all(added.map((entry) => this.#add.ask(entry))).catch((error: unknown) => {
       const isFull = error instanceof KvorumError && error.code === "too-large";
-      if (!isFull || !frees || !canMakeRoom(this.#caller.driver)) throw error;
+      if (!isFull || !frees) throw error;
       const calls = [
         { name: ".making-room", args: this.#target.keys } as const,
         this.#command(sortedSetCalls.add(added)),

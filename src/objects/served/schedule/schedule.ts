@@ -3,7 +3,7 @@
  * runs.
  */
 import type { Alarm, Progress, Wake } from "../../../api/objects/served.ts";
-import { KeptField } from "../../compat/served/old-servers.ts";
+import { KeptField } from "./old-data/kept-field.ts";
 import { WaitingList } from "./waiting-list.ts";
 import { WorkTable } from "./work-table.ts";
 import { ChannelInbox } from "../messaging/inbox.ts";

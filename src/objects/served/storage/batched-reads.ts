@@ -5,7 +5,6 @@ import { isClosedKey } from "../../../client/machine/outcome.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { GroupId } from "../../../core/ids.ts";
 import type { Reply } from "../../../core/reply.ts";
-import { maxVersionsPerRead } from "../../compat/served/old-nodes.ts";
 
 /** A node reads up to a dozen records from its disk for each load. */
 const MAX_BATCH_KEYS = { ".versions": 512, ".hload": 128 } as const;
@@ -38,7 +37,7 @@ export class BatchedReads {
   }
 
   #flush(): void {
-    const size = Math.min(MAX_BATCH_KEYS[this.#name], maxVersionsPerRead(this.#caller.driver));
+    const size = MAX_BATCH_KEYS[this.#name];
     for (const batch of this.#batches.values())
       for (let at = 0; at < batch.length; at += size) void this.#ask(batch.slice(at, at + size));
     // Not `clear`, after which the old table keeps its values alive (core/algorithms/pending-map.ts).

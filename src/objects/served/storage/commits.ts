@@ -17,7 +17,6 @@ import { KvorumError } from "../../../core/errors.ts";
 import type { Millis } from "../../../core/replication/machine.ts";
 import { Failure, type Reply } from "../../../core/reply.ts";
 import { sharedTrace } from "../../classes/telemetry/traceparent.ts";
-import { canMakeRoom, commitAllOrNone, hasHashCommit } from "../../compat/served/old-nodes.ts";
 import { KEPT_REPLY_LIFETIME_MS } from "../options.ts";
 import type { DueChange, DueIndex } from "../schedule/due-index.ts";
 import { CommitBatches } from "./commit-batches.ts";
@@ -122,7 +121,7 @@ export class Commits {
 
   #isBesideIndex({ key }: Commit): boolean {
     const { driver } = this.#caller;
-    return hasHashCommit(driver) && driver.groupOfKey(key) === driver.groupOfKey(this.#dueIndex.key);
+    return driver.groupOfKey(key) === driver.groupOfKey(this.#dueIndex.key);
   }
 
   /** Adds the index entries before the commit, and removes the former ones after it (../SPEC.md, SV7). */
@@ -137,12 +136,9 @@ export class Commits {
   }
 
   async #send(commits: readonly Commit[]): Promise<void> {
-    const write = (operation: ClientOperation): Promise<readonly Reply[]> => this.#write(commits, operation);
     let replies: readonly Reply[];
     try {
-      replies = await (hasHashCommit(this.#caller.driver)
-        ? write(this.#transactionOf(commits))
-        : commitAllOrNone(commits, commits.flatMap(plainCommandsOf), write));
+      replies = await this.#write(commits);
     } catch (error) {
       // A refusal may concern only one of them, or only the index.
       for (const commit of commits) {
@@ -167,7 +163,7 @@ export class Commits {
     return { kind: "transaction", mode: "atomic", watched, calls };
   }
 
-  #write(commits: readonly Commit[], operation: ClientOperation): Promise<readonly Reply[]> {
+  #write(commits: readonly Commit[]): Promise<readonly Reply[]> {
     const keys = commits.map(({ key }) => key);
     if (commits.some(changesIndex)) keys.push(this.#dueIndex.key);
     const target = { kind: "keys", keyspace: this.#keyspace, keys } as const;
@@ -176,14 +172,14 @@ export class Commits {
       commits.length > 1
         ? { traceparent, failsIfClosed: true }
         : optionsOf(this.#caller, commits[0]!.change, traceparent);
-    return this.#caller.write(target, operation, "conditional", options).then(arrayOf);
+    return this.#caller.write(target, this.#transactionOf(commits), "conditional", options).then(arrayOf);
   }
 
   async #sendAlone(commit: Commit): Promise<void> {
     const { freed, extras } = commit.change;
     const outcome = await this.#writeAlone(commit, []);
     const isFull = outcome instanceof KvorumError && outcome.code === "too-large";
-    const mayExceed = isFull && freed >= 0 && extras.writes.length === 0 && canMakeRoom(this.#caller.driver);
+    const mayExceed = isFull && freed >= 0 && extras.writes.length === 0;
     if (mayExceed && this.#reserve.take(extras.kept, freed, this.#caller.driver.clock.now()))
       commit.done(await this.#writeAlone(commit, [{ name: ".making-room", args: [commit.key] }]));
     else commit.done(outcome);

@@ -3,7 +3,6 @@ import { crashesKey } from "../../../api/objects/crashes.ts";
 import { servedKey, USUAL_FIELDS } from "../../../api/objects/served.ts";
 import { isClosedKey } from "../../../client/machine/outcome.ts";
 import type { Reply } from "../../../core/reply.ts";
-import { hasWaking } from "../../compat/served/old-nodes.ts";
 import type { Backend } from "../base/backend.ts";
 import type { StoredFields } from "../base/fields.ts";
 import type { BatchedReads } from "./batched-reads.ts";
@@ -36,13 +35,12 @@ export function readFirst(
   host: Backend & { readonly loads: BatchedReads },
   name: string,
 ): Promise<FirstRead> {
-  const { caller, names, loads } = host;
+  const { names, loads } = host;
   const found: { -readonly [Part in keyof FirstRead]: FirstRead[Part] } = {
     usual: null,
     mayHaveCrashes: true,
     closed: null,
   };
-  if (!hasWaking(caller.driver)) return Promise.resolve(found);
   return new Promise((resolve) => {
     let left = 2;
     loads.read(names.inside(servedKey(name)), (reply) => {

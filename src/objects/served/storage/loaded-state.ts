@@ -1,5 +1,4 @@
 /** An object's hash in the memory of its owner (../SPEC.md, "Keys"), with the changes yet to be committed. */
-import { claimText } from "../../../api/compat/trigger-claims.ts";
 import { textOf } from "../../../api/objects/messages.ts";
 import {
   type Claim,
@@ -202,7 +201,7 @@ export class LoadedState {
   #writeClaim(fields: Fields): Fields {
     const { definition, server } = this.#backend;
     const claim: Claim = { format: this.format, version: definition.version, token: this.#token, server };
-    return fields.set(CLAIM_FIELD, pooledBytes(claimText(claim)));
+    return fields.set(CLAIM_FIELD, pooledBytes(JSON.stringify(claim)));
   }
 
   /** Notes in `fields` what a call has just changed. */

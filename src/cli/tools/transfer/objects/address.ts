@@ -10,7 +10,7 @@ import {
 } from "../../../../api/objects/replicated.ts";
 import { servedKey, servedName } from "../../../../api/objects/served.ts";
 import { compileGlob } from "../../../../data/engine/arguments/glob.ts";
-import { oldKeysOf } from "../../../../objects/compat/replicated/store.ts";
+import { oldKeysOf } from "../../../../api/objects/old-data/reply-keys.ts";
 import { binaryOf, quoted } from "../items.ts";
 
 export interface Address {

@@ -291,7 +291,7 @@ export class IncomingObject {
     };
     if (line.type === "replicated") {
       this.head = { ...head, tables: [], alarm: null, erased: undefined, hasWork: false };
-      const extras = JSON.stringify({ replies: line.receipts, legacyTime: null });
+      const extras = JSON.stringify({ replies: line.receipts });
       // The first line lists the writers.
       return [...pieces(`[]\n${snapshot}`, ""), ...pieces(extras, EXTRAS)];
     }

@@ -2,7 +2,6 @@
  * Writes an object under another key, and renames that when it is complete. So the object is replaced in one step,
  * after which its owner's commits and its copies' appends are refused, and they load it again.
  */
-import { claimText } from "../../../../api/compat/trigger-claims.ts";
 import { encodeEntry, NO_REPORT } from "../../../../api/objects/entry.ts";
 import {
   REPLICATED_FORMAT,
@@ -306,7 +305,7 @@ function publication(object: IncomingObject, terms: string): Words {
       keys.length,
       ...keys,
       terms,
-      binaryOf(claimText(claim)),
+      binaryOf(JSON.stringify(claim)),
       json(progress),
       visits.length,
     ];

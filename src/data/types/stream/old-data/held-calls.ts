@@ -1,5 +1,5 @@
 /** Holds back the calls of copies of release 0.3.0 (src/data/OLD-DATA.md). */
-import { keepsHold } from "../../../../api/compat/object-entries.ts";
+import { keepsHold } from "../../../../api/objects/entry-details.ts";
 import { decodeEntry } from "../../../../api/objects/entry.ts";
 import { SINCE } from "../../../../core/versions.ts";
 import { decodeId, firstIdAt } from "../ids.ts";

@@ -1,8 +1,9 @@
 /** Objects that copies of release 0.3.0 have written to. */
 import { expect, test } from "vitest";
-import { keyOfUser } from "../../../api/objects/served.ts";
-import { replicated } from "../../../entries/client.ts";
-import { LATEST, LOG, SNAPSHOT, Tape, told } from "../../replicated/scene.testkit.ts";
+import { keyOfUser } from "../../../../api/objects/served.ts";
+import { replicated } from "../../../../entries/client.ts";
+import { LATEST, LOG, SNAPSHOT, Tape, told } from "../../scene.testkit.ts";
+import { identified } from "../../storage/replies.ts";
 
 const TAPES = replicated(Tape);
 const KEY = { idempotencyKey: "k" };
@@ -37,75 +38,63 @@ test("a call that an upgrade has skipped runs when it is repeated after a snapsh
     expect(await (await scene.process(tapes)).copy.with(KEY).call.add("a")).toBe(2);
   }));
 
-test("a key is remembered after copies of release 0.3.0 alone have trimmed the log", () =>
+test("the replies that release 1.4.0 has stored beside a snapshot outlast one of release 0.3.0", () =>
   told(async (scene) => {
-    await scene.append({});
     const first = await scene.process(TAPES);
     await first.copy.with(KEY).call.add("a");
     await first.copy.call.add("b");
-    // Leaves the keys as a snapshot of that release would.
-    await scene.command("rename", `${SNAPSHOT}/receipts`, `${SNAPSHOT}/aside`);
     await first.copy.close();
-    await scene.command("rename", `${SNAPSHOT}/aside`, `${SNAPSHOT}/receipts`);
+    await scene.command("copy", SNAPSHOT, `${SNAPSHOT}/replies`);
     await scene.command("hdel", SNAPSHOT, "x0");
-    await scene.command("del", `${SNAPSHOT}/replies`);
+    await scene.command("xtrim", LOG, "maxlen", "2");
+    expect(await (await scene.process(TAPES)).copy.with(KEY).call.add("a")).toBe(1);
+  }));
+
+test("a receipt makes up for a log that release 0.3.0 has trimmed, until the next snapshot has its reply", () =>
+  told(async (scene) => {
+    const first = await scene.process(TAPES);
+    await first.copy.with(KEY).call.add("a");
+    const { id } = (await scene.entries())[0]!;
+    await first.copy.call.add("b");
+    await first.copy.call.add("c");
+    await first.copy.close();
+    const { identity, fingerprint } = identified(["key", keyOfUser(null, "k"), 1, 0, 0], "add", '["a"]');
+    const receipt = JSON.stringify([[identity], fingerprint, "1"]);
+    await scene.command("xadd", `${SNAPSHOT}/receipts`, "*", "previous", id, "value", receipt);
+    await scene.command("hdel", SNAPSHOT, "x0");
     await scene.command("xtrim", LOG, "maxlen", "2");
     const { copy } = await scene.process(TAPES);
-    expect([await copy.with(KEY).call.add("a"), await copy.call.add("c")]).toEqual([1, 3]);
+    expect([await copy.with(KEY).call.add("a"), await copy.call.add("d")]).toEqual([1, 4]);
     await copy.close();
-    expect(await scene.command("xlen", `${SNAPSHOT}/receipts`)).toBe(0);
+    expect(await scene.command("exists", `${SNAPSHOT}/receipts`)).toBe(0);
+    expect(await (await scene.process(TAPES)).copy.with(KEY).call.add("a")).toBe(1);
   }));
 
-test("no checkpoint is written for a trial run if an entry of release 0.3.0 is appended first", () =>
+test("a checkpoint of release 1.4.0 does not count as a snapshot, and settles no call", () =>
   told(async (scene) => {
-    const { copy } = await scene.process(TAPES);
-    await Promise.all([copy.call.add("a"), scene.append({ sequence: 1, calls: ["add", '["b"]'] })]);
-    const entries = (await scene.entries()).map(({ value }) => JSON.parse(value) as unknown[]);
-    expect(copy.state.items).toEqual(["b", "a"]);
-    expect(entries.filter(([, kind]) => kind === "snapshot").map((entry) => entry[5])).toEqual([2]);
+    const { copy, errors } = await scene.process(TAPES);
+    await copy.call.add("a");
+    const entry = { writer: "other", isOld: false } as const;
+    await scene.append({ ...entry, sequence: 1, calls: ["add", '["b"]'] });
+    await scene.append({ ...entry, kind: "snapshot", isCheckpoint: true, report: { first: 3, digests: [] } });
+    expect((await copy.sync()).items).toEqual(["a"]);
+    expect([await copy.call.add("c"), errors]).toEqual([3, []]);
   }));
 
-test("calls of release 0.3.0 are refused from a hold until its checkpoint, or until it lapses", () =>
+test("shards refuse the calls of release 0.3.0 from a hold until its checkpoint, or until it lapses", () =>
   told(async (scene) => {
     const oldCall = (sequence: number) => scene.append({ sequence, calls: ["add", '["old"]'] });
     await oldCall(1);
-    const { copy } = await scene.process(TAPES);
-    const stamped = copy.call.stamp();
-    await scene.sleep(100);
+    await scene.append({ writer: "new", isOld: false, isHold: true });
     await expect(oldCall(2)).rejects.toThrow("holds the stream");
     await scene.append({});
-    await stamped;
-    await scene.append({ writer: "new", isOld: false, isHold: true });
     await scene.append({ writer: "new", kind: "snapshot", isOld: false, isCheckpoint: true });
     await oldCall(2);
     await scene.append({ writer: "dead", isOld: false, isHold: true });
     await scene.sleep(1600);
     await oldCall(3);
-    expect((await copy.sync()).items).toHaveLength(4);
+    expect((await scene.process(TAPES)).copy.state.items).toHaveLength(3);
   }));
-
-test("the holds of several copies all end with their calls, and the next one fits into a short timeout", () =>
-  told(async (scene) => {
-    await scene.append({ sequence: 1, calls: ["add", '["old"]'] });
-    const all = [await scene.process(TAPES), await scene.process(TAPES), await scene.process(TAPES)];
-    await all[0]!.copy.call.add("a");
-    await Promise.all(all.map(({ copy }) => copy.call.stamp()));
-    expect(await all[1]!.copy.with({ timeout: 500 }).call.add("b")).toBe(6);
-    await scene.append({ sequence: 2, calls: ["add", '["old"]'] });
-  }));
-
-test("a call that is refused ends its hold", () =>
-  told(
-    async (scene) => {
-      await scene.append({ sequence: 1, calls: ["add", '["old"]'] });
-      const { copy } = await scene.process(TAPES);
-      await expect(copy.call.add("x".repeat(5000))).rejects.toMatchObject({ code: "too-large" });
-      await scene.sleep(100);
-      await scene.append({ sequence: 2, calls: ["add", '["old"]'] });
-      expect((await copy.sync()).items).toEqual(["old", "old"]);
-    },
-    { limits: { maxValueBytes: 4096 } },
-  ));
 
 class Attic {
   items: unknown[] = [Buffer.from("a")];

@@ -1,60 +1,19 @@
-/** Keeps and recovers the replies that snapshots of release 0.3.0 leave out (../README.md). */
+/** Recovers the replies that snapshots of release 0.3.0 leave out (README.md). */
 import {
-  type CallTag,
   decodeEffectsEntry,
   type Effects,
   isCount,
   isOutcome,
   isTag,
   parseArray,
-} from "../../../api/objects/effects.ts";
-import { decodeEntry, type Entry } from "../../../api/objects/entry.ts";
-import { SUMMARY_FIELD, summaryOf } from "../../../api/objects/replicated.ts";
-import { call } from "../../../api/types/call.ts";
-import { textOf } from "../../../api/types/replies.ts";
-import {
-  BEGINNING,
-  type LinkedEntry,
-  linkedFields,
-  precedes,
-  timeOf,
-} from "../../../api/types/stream/linked.ts";
-import { binaryBytes } from "../../../core/bytes.ts";
-import type { Outcome } from "../../replicated/errors.ts";
-import { type Answer, briefly, stepIn } from "../../replicated/replica/run.ts";
-import { identified, Replies } from "../../replicated/storage/replies.ts";
-import {
-  commandOf,
-  type Extras,
-  extrasOf,
-  type LogStore,
-  type Page,
-} from "../../replicated/storage/store.ts";
-import { Writers } from "../../replicated/storage/writers.ts";
-
-/** Keeps the replies to keys and messages of the settled entry `id` where such copies do not trim them. */
-export async function storeReceipts(
-  store: LogStore,
-  id: string,
-  calls: readonly { readonly tag: CallTag | null; readonly method: string; readonly args: string }[],
-  answers: readonly Answer[],
-): Promise<void> {
-  const receipts = calls.flatMap(({ tag, method, args }, at) => {
-    const { outcome, isSkipped } = answers[at]!;
-    if (tag === null || tag[0][0] === "session" || isSkipped) return [];
-    const { identity, fingerprint } = identified(tag[0], method, args);
-    const encode = (kept: Outcome | null): Uint8Array =>
-      new TextEncoder().encode(JSON.stringify([[identity], fingerprint, kept]));
-    const whole = encode(outcome);
-    return [whole.length <= store.maxEntryBytes ? whole : encode(briefly(outcome))];
-  });
-  if (receipts.length === 0) return;
-  // Each receipt names the entry of its call as `previous`.
-  const adds = receipts.map((value) =>
-    commandOf(store.compat.keys[1], call("xadd", ["*", ...linkedFields(binaryBytes(id), value)], textOf)),
-  );
-  await store.write({ kind: "transaction", mode: "atomic", watched: [], calls: adds });
-}
+} from "../../../../api/objects/effects.ts";
+import { decodeEntry, type Entry } from "../../../../api/objects/entry.ts";
+import { SUMMARY_FIELD, summaryOf } from "../../../../api/objects/replicated.ts";
+import { BEGINNING, type LinkedEntry, precedes, timeOf } from "../../../../api/types/stream/linked.ts";
+import { stepIn } from "../run.ts";
+import { identified, Replies } from "../../storage/replies.ts";
+import { type Extras, extrasOf, type LogStore, type Page } from "../../storage/store.ts";
+import { Writers } from "../../storage/writers.ts";
 
 /** What is left of a stream after `id`. */
 async function* entriesSince(store: LogStore, key: Uint8Array, id: string): AsyncGenerator<LinkedEntry> {
@@ -67,7 +26,8 @@ async function* entriesSince(store: LogStore, key: Uint8Array, id: string): Asyn
 /** Makes up for the trimmed entries between two ids. */
 async function bridge(store: LogStore, replies: Replies, after: string, before: string): Promise<void> {
   replies.doubtUpTo(timeOf(before));
-  for await (const { previous: id, value } of entriesSince(store, store.compat.keys[1], BEGINNING)) {
+  // Each receipt names the entry of its call as `previous`.
+  for await (const { previous: id, value } of entriesSince(store, store.oldKeys[1], BEGINNING)) {
     if (id === null || !precedes(after, id) || !precedes(id, before)) continue;
     const [tag, fingerprint, outcome = null] = parseArray(value!);
     if (isTag(tag) && isCount(fingerprint) && isOutcome(outcome))
@@ -80,7 +40,7 @@ async function bridge(store: LogStore, replies: Replies, after: string, before: 
  * it, and adds those of the log since then.
  */
 export async function recoverExtras(store: LogStore, last: string): Promise<Extras> {
-  const fields = await store.fields(store.compat.keys[0]);
+  const fields = await store.fields(store.oldKeys[0]);
   const extras = extrasOf(fields);
   const stored = extras && { ...summaryOf(fields.get(SUMMARY_FIELD) ?? new Uint8Array()), extras };
   const isUsable = stored !== null && !precedes(last, stored.entry);
@@ -113,5 +73,5 @@ export async function recoverExtras(store: LogStore, last: string): Promise<Extr
       if (replies.find(known, timeOf(id)) === undefined)
         replies.add(known, step?.outcome ?? null, timeOf(id));
     }
-  return { replies: replies.stored(), legacyTime: timeOf(last) };
+  return { replies: replies.stored() };
 }

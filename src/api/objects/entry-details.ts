@@ -1,25 +1,18 @@
 /**
  * Stores the details of a replicated object's entry behind its JSON, as whitespace with two bits in each character.
- * Copies of release 0.3.0 ignore that, but would skip an entry with a further element (src/objects/compat/README.md).
+ * An entry without it is one of release 0.3.0 (src/objects/replicated/replica/old-data/README.md).
  */
 import { Slabs } from "../../core/encoding/slabs.ts";
-import {
-  type CallDetails,
-  isEffects,
-  isList,
-  isTag,
-  MAX_CALLS_PER_ENTRY,
-  parseArray,
-} from "../objects/effects.ts";
+import { type CallDetails, isEffects, isList, isTag, MAX_CALLS_PER_ENTRY, parseArray } from "./effects.ts";
 
 export interface EntryDetails extends CallDetails {
   /** Release 0.3.0 has written it. It has acknowledged the calls at once, and stores no effects. */
   readonly isOld?: boolean;
   /** The option `guard` of such a writer. Every copy runs these calls with it. */
   readonly guard?: boolean;
-  /** An entry of the kind `snapshot` without a snapshot. It stops the copies of 0.3.0 that differ. */
+  /** An entry of the kind `snapshot` without a snapshot. Copies up to 1.4.0 write these. */
   readonly isCheckpoint?: boolean;
-  /** Nodes refuse the calls of such copies until this writer ends the hold, for a short time at most. */
+  /** Copies up to 1.4.0 write these too. For a short time, shards then refuse the calls of release 0.3.0. */
   readonly isHold?: boolean;
 }
 
@@ -94,7 +87,7 @@ export function detailsOf(bytes: Uint8Array, parts: readonly unknown[]): EntryDe
   };
 }
 
-/** Begins the name of a method that has to be allowed. Copies of 0.4.0 lack it, and so cannot run it unchecked. */
+/** Begins the name of a method that the class's `allow` has to check. */
 const CHECKED = "?";
 
 export const markChecked = (calls: readonly string[], { tags }: CallDetails): readonly string[] =>
