@@ -11,31 +11,25 @@ export interface Published {
   readonly entry: string;
   readonly first: number;
   readonly last: number;
-  /** When a program up to 0.6.0 last published it, to the hour, or 0. */
-  readonly lastByOlder: number;
   /** Has no space, and is empty for most kinds of entries. */
   readonly content: string;
 }
 
-const HOUR_MS = 3_600_000;
-const hourOf = (time: number): number => Math.ceil(time / HOUR_MS);
-
 /**
- * A value is `FIRST LAST HOURS CONTENT`, or only `FIRST` for a new entry. Programs up to 0.6.0 write `FIRST LAST`.
- * `HOURS` says how long before `LAST` one of them did so, and is empty if none has.
+ * A value is `FIRST LAST  CONTENT`, or only `FIRST` for a new entry. The third word is not read, and is written empty.
+ * Programs of 1.4.0 stop pruning if they find a value with only two.
  */
 export function publishedOf([entry, value]: readonly [Uint8Array, Uint8Array]): Published {
-  const words = textOf(value).split(" ");
-  const [first = 0, last = first, hours = 0] = words.slice(0, 3).map(Number);
-  const lastByOlder = words.length === 2 || words[2] ? (hourOf(last) - hours) * HOUR_MS : 0;
-  return { entry: textOf(entry), first, last, lastByOlder, content: words[3] ?? "" };
+  const [first = "", last = first, , content = ""] = textOf(value).split(" ");
+  return { entry: textOf(entry), first: Number(first), last: Number(last), content };
 }
 
 /** The reverse of `publishedOf`. */
-export function fieldOf({ entry, first, last, lastByOlder, content }: Published): readonly [string, string] {
-  const hours = lastByOlder === 0 ? "" : hourOf(last) - hourOf(lastByOlder);
-  const rest = `${hours}${content && ` ${content}`}`;
-  return [entry, last === first && rest === "" ? String(first) : `${first} ${last} ${rest}`];
+export function fieldOf({ entry, first, last, content }: Published): readonly [string, string] {
+  return [
+    entry,
+    last === first && content === "" ? String(first) : `${first} ${last} ${content && ` ${content}`}`,
+  ];
 }
 
 export const isRecent = ({ last }: Published, now: number): boolean => now - last < GRACE_MS;

@@ -22,8 +22,8 @@ export interface ServedVersion extends Pick<ObjectAccess, "caller" | "names"> {
   readonly version: number;
   /** Whether this client has started a server of the class. */
   isServedHere(): boolean;
-  /** Resolves once it has. Absent if the client comes from a copy of release 1.0.0. */
-  readonly whenServed?: Promise<void>;
+  /** Resolves once it has. */
+  readonly whenServed: Promise<void>;
 }
 
 export interface ObjectAccess {

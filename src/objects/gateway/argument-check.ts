@@ -1,6 +1,6 @@
 /**
  * A gateway runs the calls of a replicated class itself, so it checks their signatures as an owner does
- * (../compat/README.md).
+ * (../classes/releases/SPEC.md).
  */
 import { isRecent, type Published } from "../../api/objects/published.ts";
 import type { Definition } from "../classes/definition.ts";

@@ -3,7 +3,7 @@ import { isScalar, join, split } from "../protocol/values.ts";
 import { INSTANCES } from "../protocol/instances.ts";
 
 /**
- * A copy that the program may change, as in 0.5.0. Undeclared getters stay non-enumerable, so a `toJSON` carries them
+ * A copy that the program may change. Undeclared getters stay non-enumerable, so a `toJSON` carries them
  * into the props of a client component.
  */
 export function ownCopy<T>(value: T): T {

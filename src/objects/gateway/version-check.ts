@@ -49,7 +49,7 @@ export class VersionCheck {
     this.#isExposed = isExposed;
     this.#report = report;
     // The first check must not wait for the timer, since a higher version may appear meanwhile.
-    if (isExposed || served.whenServed === undefined) void this.#check();
+    if (isExposed) void this.#check();
     else void served.whenServed.then(() => (this.#isStopped ? undefined : this.#check()));
   }
 

@@ -1,4 +1,4 @@
-/** Names an error that declares no name after its class, as all releases have (../compat/README.md). */
+/** Names an error that declares no name after its class. */
 
 const warned = new WeakSet<object>();
 

@@ -1,4 +1,4 @@
-/** Reads from the source of a class whether it needs a dependency, as 0.5.0 did. */
+/** Reads from the source of a class whether it needs a dependency, so that `serve` can refuse to run without it. */
 import { KvorumError } from "../../core/errors.ts";
 import { codeOfClass, parameterCount } from "./values/inspect.ts";
 import type { ValueClass } from "./values/value-classes.ts";

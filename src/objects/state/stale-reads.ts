@@ -2,8 +2,12 @@
  * Finds out whether a view has read a part of a transient field that differs at the owner. The owner says which parts
  * do. A miss is harmless in a cache, so it counts only if the owner's answer gives the view another result.
  */
-import { type Difference, differenceIn, digestOfKey } from "../../core/algorithms/field-watch.ts";
-import { assumedDifference } from "../compat/state/old-usage.ts";
+import {
+  type Difference,
+  differenceIn,
+  digestOfKey,
+  type FieldUsage,
+} from "../../core/algorithms/field-watch.ts";
 import type { Graph } from "./graph.ts";
 import { isObject } from "./originals/relinking.ts";
 
@@ -84,6 +88,17 @@ class Probe {
       },
     });
   }
+}
+
+/**
+ * An owner whose calls are ahead of its commits names only the changed members of a plain object. All other keys are
+ * then taken for unchanged, and each size for changed.
+ */
+function assumedDifference(usage: FieldUsage, path: string): Difference {
+  const members = Object.keys(usage)
+    .filter((inner) => inner.startsWith(`${path}.`))
+    .map((inner) => [digestOfKey(inner.slice(path.length + 1)), assumedDifference(usage, inner)] as const);
+  return { members: Object.fromEntries(members), growth: 1 };
 }
 
 /** Runs the view again, with a proxy in the place of the field. `runAgain` says whether its result differs. */

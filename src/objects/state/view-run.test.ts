@@ -68,7 +68,7 @@ test("a view may fill a transient memo cache", () => {
   expect(viewOf(state, ({ cache }) => cache.get("e2"))).toBe(1);
 });
 
-test("with an owner of 1.0.0, which names no keys, only a lookup counts as unaffected", () => {
+test("while the owner names no keys, only a lookup counts as unaffected", () => {
   const state = game().view as Game;
   followUsage(state, "game", { seen: true, moves: true });
   const reads: boolean[] = [];

@@ -1,5 +1,5 @@
 /**
- * Sends getters that no `toJSON` declares, as 0.5.0 did (../compat/README.md). Nothing at run time tells a private getter
+ * Sends getters that no `toJSON` declares (../gateway/SPEC.md, GV6). Nothing at run time tells a private getter
  * from a public one, so a getter may use only what the page gets anyway: it is compiled again without the variables
  * around it, and runs on a stand-in that has only the fields which are sent. One that needs more is left out.
  */

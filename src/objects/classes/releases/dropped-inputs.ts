@@ -1,4 +1,4 @@
-/** Whether a call loses an input on code that ignores it, for programs without the option `release` (../../compat/README.md). */
+/** Whether a call loses an input on code that ignores it, for programs without the option `release` (SPEC.md). */
 import { isRecent, type Published } from "../../../api/objects/published.ts";
 import type { KvorumError } from "../../../core/errors.ts";
 import type { Definition } from "../definition.ts";

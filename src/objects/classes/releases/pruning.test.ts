@@ -39,23 +39,13 @@ test("the histories of two programs that prune at the same time are merged", () 
   ]);
 });
 
-test("one signature of 0.5.0 stays, by which its keyspace is known", () => {
-  const all = [...onDay(1, "a [1,0]", "b [1,0]"), ...onDay(2, "serves=#a")];
-  expect(pruningOf(all, 99 * DAY).deleted).toEqual(["b [1,0]"]);
-});
-
-test("renewals keep the time at which a program of 0.6.0 has last run", () => {
-  for (const [value, lastByOlder] of [
-    [`1 ${DAY}`, DAY],
-    ["1", 0],
-  ] as const) {
-    let entry = stored("release=1", value);
-    for (let last = DAY; last < 2 * DAY; last += 999_999) entry = stored(...fieldOf({ ...entry, last }));
-    expect(entry).toMatchObject({ first: 1, lastByOlder });
-  }
-});
-
-test("nothing is pruned for 30 days after a program of 0.6.0 has run", () => {
-  const all = [...onDay(1, "release=new"), stored("release=old", `${DAY} ${2 * DAY}`)];
-  expect([31, 32].map((day) => pruningOf(all, day * DAY).deleted.length)).toEqual([0, 2]);
+test.each([
+  ["1", { last: 1, content: "" }, "1"],
+  ["1 2", { last: 2, content: "" }, "1 2 "],
+  ["1 2 ", { last: 2, content: "" }, "1 2 "],
+  ["1 2 7", { last: 2, content: "" }, "1 2 "],
+  ["1 1  a,b", { last: 1, content: "a,b" }, "1 1  a,b"],
+])("the stored value %j is read, and never written with two words", (value, expected, written) => {
+  const entry = stored("release=1", value);
+  expect([entry, fieldOf(entry)[1]]).toEqual([{ entry: "release=1", first: 1, ...expected }, written]);
 });

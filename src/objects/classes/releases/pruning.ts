@@ -5,8 +5,7 @@
 import { bytesOfText } from "../../../api/objects/messages.ts";
 import { isRecent, OUTLINE, PAGES, type Published, RELEASE, SERVES } from "../../../api/objects/published.ts";
 import { hash64 } from "../../../core/encoding/hash64.ts";
-import { signatureOf05 } from "../../compat/classes/copied-rows.ts";
-import { mayOlderProgramsRead, widestSignatures } from "../../compat/classes/kept-entries.ts";
+import { parseSignature } from "./signature.ts";
 
 /** An item has 19 bytes. A deploy adds one for its servers, one for its gateways, and one for each changed signature. */
 export const MAX_HISTORY_ITEMS = 10_000;
@@ -52,7 +51,6 @@ interface Pruning {
 }
 
 export function pruningOf(all: readonly Published[], now: number): Pruning {
-  if (mayOlderProgramsRead(all, now)) return { history: null, deleted: [] };
   const needed = neededIn(all, now);
   const unneeded = all.filter((each) => !needed.has(each));
   const ordered = unneeded.filter(
@@ -77,7 +75,6 @@ function neededIn(all: readonly Published[], now: number): Set<Published> {
     ...served.slice(0, 1),
     ...[...served, ...ofKind(all, OUTLINE)].filter((each) => isRecent(each, lastServed)),
     ...lastPagesOfServers(all, recent),
-    ...signatureOf05(all),
     ...widestSignatures(all, recent),
   ]);
 }
@@ -94,6 +91,24 @@ function lastPagesOfServers(all: readonly Published[], recent: readonly Publishe
   });
 }
 
+/**
+ * For each method that is still published, the signature with most arguments. It tells whether any release has ever
+ * taken an argument.
+ */
+function widestSignatures(all: readonly Published[], recent: readonly Published[]): Published[] {
+  const methodOf = ({ entry }: Published): string => entry.split(" ", 1)[0]!;
+  const methods = new Set(recent.map(methodOf));
+  const widest = new Map<string, { published: Published; count: number }>();
+  for (const published of all) {
+    const method = methodOf(published);
+    if (!methods.has(method) || !published.entry.startsWith(`${method} [`)) continue;
+    const [, parameters = 0, rest] = parseSignature(published.entry.slice(method.length + 1)) ?? [];
+    const count = rest === "taken" ? Infinity : parameters;
+    if (count > (widest.get(method)?.count ?? 0)) widest.set(method, { published, count });
+  }
+  return Array.from(widest.values(), ({ published }) => published);
+}
+
 function historyWith(all: readonly Published[], pruned: readonly Published[]): Published {
   const items = [
     ...historyIn(all),
@@ -104,5 +119,5 @@ function historyWith(all: readonly Published[], pruned: readonly Published[]): P
     .sort((a, b) => timeOf(a) - timeOf(b))
     .slice(-MAX_HISTORY_ITEMS)
     .join(",");
-  return { entry: HISTORY + digestOf(content), first: 0, last: 0, lastByOlder: 0, content };
+  return { entry: HISTORY + digestOf(content), first: 0, last: 0, content };
 }

@@ -16,7 +16,6 @@ import type { Caller } from "../../../client/calls/caller.ts";
 import type { Names } from "../../../client/schema/names.ts";
 import { isTransient } from "../../../client/watch/waiting.ts";
 import type { TimerHandle } from "../../../core/world.ts";
-import { mayExpectCopies, signatureOf05 } from "../../compat/classes/copied-rows.ts";
 import { firstPublished, pruningOf } from "./pruning.ts";
 import { idOfName, isNamed, isOtherBuild, type Release } from "./release.ts";
 
@@ -144,7 +143,6 @@ export class Publisher {
     // Most renewals read no other entry, so their cost does not depend on the history.
     const readsAll = own.length < this.#entries.length || now - this.#prunedAt >= GRACE_MS;
     const all = readsAll ? await published(this.#keyspace) : own;
-    if (readsAll && signatureOf05(all).length > 0) mayExpectCopies.add(this.#keyspace.names);
     const renewed = this.#entries.map((entry) => renewal(all, entry, now));
     await write(this.#keyspace, hashCalls.set(renewed.map(fieldOf)));
     if (!readsAll) return;
@@ -172,7 +170,7 @@ function renewal(all: readonly Published[], entry: string, now: number): Publish
     const earlier = entry.startsWith(SERVES) ? all.filter((each) => each.entry.startsWith(SERVES)) : [];
     first = earlier.reduce((at, each) => Math.max(at, each.first + 1), now);
   }
-  return { entry, first, last: now, lastByOlder: 0, content: "" };
+  return { entry, first, last: now, content: "" };
 }
 
 export const read = async <R>(keyspace: Keyspace, call: Call<R>): Promise<R> =>

@@ -1,4 +1,4 @@
-/** Which inputs of a call a method takes (../../compat/README.md). */
+/** Which inputs of a call a method takes (SPEC.md). */
 import { isPlain } from "../../../client/schema/canonical-json.ts";
 import { decodeValue } from "../encoding.ts";
 import type { Release } from "./release.ts";
@@ -15,9 +15,9 @@ export type Signature = readonly [
   closed: readonly number[],
   /** The paths of the fields that it is known to take, such as `to.name`. */
   fields: readonly string[],
-  /** The id of the caller's release, which 0.5.0 neither sends nor reads. */
+  /** The id of the caller's release. Stored work of 0.5.0 lacks it. */
   release?: string,
-  /** The build of a named release, which 0.6.0 neither sends nor reads. */
+  /** The build of a named release. */
   build?: string,
 ];
 

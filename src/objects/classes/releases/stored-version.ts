@@ -23,10 +23,7 @@ export async function storedVersion(keyspace: Keyspace): Promise<StoredVersion |
 
 export async function setStoredVersion(keyspace: Keyspace, stored: StoredVersion): Promise<void> {
   const content = encodeURIComponent(JSON.stringify(stored));
-  await write(
-    keyspace,
-    hashCalls.set([fieldOf({ entry: ENTRY, first: 0, last: 0, lastByOlder: 0, content })]),
-  );
+  await write(keyspace, hashCalls.set([fieldOf({ entry: ENTRY, first: 0, last: 0, content })]));
 }
 
 /** What to do about objects of a version that no server has. */

@@ -17,7 +17,7 @@ import { type Contents, contentsOf, freeze, hasChanged, isFrozen, restore } from
 import { type HeldRow, HeldRows } from "./held-rows.ts";
 import { DroppedObjects } from "./late-changes.ts";
 import { rowClasses } from "./row-classes.ts";
-import { warnOfLaterChange, warnOfRefill } from "./row-warnings.ts";
+import { warnOfRefill } from "./row-warnings.ts";
 import type { Written } from "./written.ts";
 
 /** Bounds the memory of a scan that never pauses. */
@@ -173,12 +173,6 @@ export class RowObjects {
         encodeRow(this.#tables.backend, name, value, copies),
       );
       if (text !== row.text) write(name, key, text);
-      if (
-        text !== row.text &&
-        row.storedBy !== undefined &&
-        this.#tables.declared.get(name)!.copy === undefined
-      )
-        warnOfLaterChange(this.#tables.backend, row);
       for (const other of this.#tables.generators) other.#forget(row.contents);
       hasAny ||= text !== row.text;
       this.#held.hold({

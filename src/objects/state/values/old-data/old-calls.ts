@@ -1,6 +1,6 @@
 /** Has states follow the rules of release 0.3, so that the entries it has logged lead to the same digests. */
 
-/** In both, a stored `Buffer` becomes a `Uint8Array`. ../README.md has the further rules of calls. */
+/** In both, a stored `Buffer` becomes a `Uint8Array`. ../../SPEC.md has the further rules of calls. */
 type Rules = "start" | "calls" | null;
 
 let rules: Rules = null;
